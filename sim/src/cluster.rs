@@ -30,6 +30,7 @@ mod self_audit;
 mod per_server;
 mod queue;
 mod options;
+mod subject;
 mod entry;
 mod packet;
 mod answers;
@@ -75,6 +76,7 @@ use server::SimulatedServer;
 pub use server::Status;
 pub use server::Unrecognised;
 pub(crate) use state::State;
+pub use subject::Subject;
 use world::World;
 
 // Names of the first release.
@@ -504,7 +506,8 @@ impl Cluster {
         self.simulated[server].handle(&mut self.world, Input::Timer);
     }
 
-    fn ids(&self) -> impl Iterator<Item = NodeId> + use<> {
+    /// The ids of all servers.
+    pub(crate) fn ids(&self) -> impl Iterator<Item = NodeId> + use<> {
         (1..=self.simulated.len() as u64).filter_map(NodeId::new)
     }
 }

@@ -13,13 +13,15 @@
 //! 2. The checks: [`members`], [`audit`], [`checks`] and their [`invariants`].
 //! 3. The [`cluster`] of [implementations](implementation) that runs in this environment and is observed
 //!    by the checks. [Actions](action) change it, and [events](event) record what happened.
-//! 4. Random runs: [`fault_injector`] injects faults, [`swarm`] chooses configurations. Then
+//! 4. [Scripts](script): what is done to a cluster, step by step.
+//! 5. Random runs: [`fault_injector`] injects faults, [`swarm`] chooses configurations. Then
 //!    [`run`], [`explore`], [`shrink`] and [`explain`].
-//! 5. [Exhaustive searches](exhaustive), which try every run of a small scope.
+//! 6. [Exhaustive searches](exhaustive), which try every run of a small scope.
 
 mod environment;
 mod checking;
 pub mod cluster;
+pub mod script;
 mod random;
 pub mod exhaustive;
 

@@ -204,7 +204,7 @@ fn a_failure_by_chance_in_the_recovery_phase_shrinks() {
         snapshot_every_entries: Amount::Sometimes(1..=30),
         ..FaultModel::without_faults()
     };
-    hunt::shrinks_by_chance(&model, &adapter::<messages::HearsNoPreVotesWhileAsking>(), 126..130);
+    hunt::shrinks_by_chance(&model, &adapter::<messages::HearsNoPreVotesWhileAsking>(), 158..160);
 }
 
 /// Nothing happens to these clusters before the end of the run, when their leader has to hand over, and is lost.

@@ -117,6 +117,12 @@ fn a_mistake_is_reported_with_its_place_its_text_and_what_was_expected() {
         (file("", &format!("{expect} crash(\"n1\")")), (4, 26), "\"n1\"", "expected a name"),
         (file("", &format!("{expect} crash(c1)")), (4, 26), "c1", "expected a server: `n1` to `n9`"),
         (file("", &format!("{expect} deliver(nth: 0)")), (4, 33), "0", "counted from 1"),
+        (
+            file("", &format!("{expect} drop(nth: 1, nth_last: 1)")),
+            (4, 20),
+            "drop(nth: 1, nth_last: 1)",
+            "but not both",
+        ),
         (file("", &format!("{expect} cut(from: n1)")), (4, 32), ")", "`to` is missing"),
         (
             file("", &format!("{expect} get(key: \"x\", value: \"1\")")),

@@ -46,7 +46,12 @@ const BY_HAND: [Case; 3] = [
     ),
 ];
 
-const MESSAGES: [Case; 10] = [
+const MESSAGES: [Case; 12] = [
+    (PLAIN, "campaign(n1), deliver(nth_last: 1), expect(no_vote(n2)), expect(vote(n3, n1))"),
+    (
+        PLAIN,
+        "campaign(n1), drop(kind: RequestVote), redeliver(nth_last: 2), expect(vote(n2, n1)), expect(no_vote(n3))",
+    ),
     // Later than it would have come, and then all the same.
     (
         PLAIN,

@@ -28,6 +28,12 @@ use wavetank_sim::{
     tank::{Entry, Post, Tank, TankOptions, program as programs_of_a_tank},
 };
 
+// These come from `wavetank-sim`, and `api` does not see what a package exports of another one.
+use wavetank::scenario::{
+    Change, ClientName, ClientOperation, Condition, EndpointName, Kind, Messages, RoleName, Server, Step,
+    TransitionName,
+};
+
 // Methods of the first release.
 #[test]
 fn methods_keep_their_old_names() {

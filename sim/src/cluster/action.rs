@@ -6,8 +6,7 @@
 //!
 //! To add an action, add a variant, carry it out in `apply.rs` (or in `server/actions.rs`, if it
 //! concerns a single server), and describe it in [`event`](crate::event). If random runs use the
-//! action, `translate.rs` in `wavetank/src/files/scenario/write_down` turns it into a step of a
-//! scenario.
+//! action, `sim/src/script/transcript.rs` turns it into a step of a script.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -353,34 +352,6 @@ impl Action {
             | Self::Busy { server, .. } => vec![server],
             _ => Vec::new(),
         }
-    }
-
-    /// Whether [`apply`](crate::cluster::Cluster::apply) adds this action to the recording. Faults
-    /// of the network and of clocks are left out. The recording has their effects instead: the
-    /// messages that arrive, and what the clocks show then. Deliveries, and actions that consist of
-    /// them, are recorded where they are carried out.
-    pub(crate) fn is_recorded(&self) -> bool {
-        matches!(
-            self,
-            Self::Start(_)
-                | Self::ChangeVersion { .. }
-                | Self::Crash(_)
-                | Self::Stop(_)
-                | Self::LosePower { .. }
-                | Self::Abandon(_)
-                | Self::BackUp(_)
-                | Self::Mistake { .. }
-                | Self::Correct(_)
-                | Self::Pause(_)
-                | Self::Resume(_)
-                | Self::Order { .. }
-                | Self::SetDisk { .. }
-                | Self::BreakDisk { .. }
-                | Self::MendDisk(_)
-                | Self::Busy { .. }
-                | Self::AddClient(_)
-                | Self::StopClients
-        )
     }
 }
 

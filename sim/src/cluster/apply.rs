@@ -47,7 +47,11 @@ impl Cluster {
             _ => (),
         }
         let effect = self.change(&action)?;
-        if action.is_recorded() {
+        // A recording lacks faults of the network and of clocks, and what only delays a disk. It has their
+        // effects instead: the inputs that arrive, and what the clocks show then.
+        let delays = matches!(action, Action::Skew { .. } | Action::Stall { .. } | Action::KeepFault { .. });
+        let is_about_clients = matches!(action, Action::AddClient(_) | Action::StopClients);
+        if is_about_clients || (action.servers().len() == 1 && !delays) {
             self.record(|| action.clone());
         }
         match action {

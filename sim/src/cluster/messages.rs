@@ -129,7 +129,7 @@ const FEWER_DELIVERIES: u64 = 2_000;
 impl Cluster {
     /// Stops after fewer deliveries if the cluster does not settle. This is for searches and for the
     /// exam, in which many runs may never settle.
-    pub fn settle_sooner(&mut self) {
+    pub(crate) fn settle_sooner(&mut self) {
         self.world.most_deliveries = FEWER_DELIVERIES;
     }
 

@@ -69,12 +69,18 @@ impl Cluster {
     }
 
     /// What the clock of a server showed when something last happened to the server.
-    pub fn last_clock(&self, server: NodeId) -> Span {
+    pub(crate) fn last_clock(&self, server: NodeId) -> Span {
         Span::from_nanos(self.simulated[server].recorded_clock.0)
     }
 
+    /// Gives the next event the number that it had in a recording. Messages and requests to disks then get
+    /// the same ids as there.
+    pub(crate) fn renumber(&mut self, event: u64) {
+        self.world.events = event;
+    }
+
     /// Makes these the next random choices. All later ones are the mildest.
-    pub fn choose(&mut self, choices: &[u64]) {
+    pub(crate) fn choose(&mut self, choices: &[u64]) {
         self.world.choices.set_source(Given::new(choices));
     }
 
@@ -129,7 +135,7 @@ impl Cluster {
             Action::Skew { forward, .. } => (clock + forward.as_nanos(), true),
             _ => (*clock, false),
         };
-        self.world.events = *event;
+        self.renumber(*event);
         let before = match action.servers().first() {
             None => None,
             Some(id) => {

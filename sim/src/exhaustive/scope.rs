@@ -11,6 +11,7 @@ use crate::{
     checks::ObservedServer,
     cluster::{Cluster, position},
     disk::{Fate, Fates},
+    script::{Scene, Step},
 };
 
 /// What can happen in a search, besides the arrival of messages.
@@ -98,6 +99,11 @@ impl Possibility {
         actions: impl Fn(&Cluster, u8) -> Vec<Action> + Send + Sync + 'static,
     ) -> Self {
         Self { name: name.into(), times, actions: Arc::new(actions) }
+    }
+
+    /// A step of a script, once. It has to be a single action.
+    pub fn step(name: impl Into<String>, step: Step) -> Self {
+        Self::new(name, 1, move |cluster, _| Scene::of(cluster).action(&step).into_iter().collect())
     }
 
     /// An election timeout of any server that does not lead. No time passes for the others.

@@ -19,21 +19,21 @@ use serde::{Deserialize, Serialize};
 use wavetank_process::raft_core::{LogIndex, NodeId};
 
 use crate::{
-    action::{Action, Demand, Impossible},
-    checks::{self, Check, CheckCounters, MakeCheck, Violation},
+    action::{Action, Demand},
+    checks::{CheckCounters, Violation},
     choices::{Choices, Random},
-    client::{KvWorkload, MakeRecorder, Recorder, recorder},
     cluster::{Cluster, ClusterOptions, Tally},
     event::{Event, Fingerprint},
     fault_injector::{Budget, FaultCounters, FaultInjector},
     implementation::{self, Implementation, UnknownImplementation},
+    script::Player,
     swarm::RunOptions,
     time::{Span, Time},
 };
 
 use super::watchdog::WatchedRun;
 pub use super::watchdog::is_any_under_way;
-pub use crate::cluster::{Entry, Keep};
+pub use crate::cluster::{Entry, Keep, Subject};
 use lasting::Lasting;
 use recovery::Recovery;
 
@@ -98,44 +98,6 @@ pub struct Report {
     pub recording: Vec<Entry>,
 }
 
-/// What a run tests, and the checks that it uses.
-#[expect(missing_debug_implementations, reason = "checks need not be printable")]
-pub struct Subject<'a> {
-    /// The implementations under test. If there are several, n1 runs the first one, n2 the second
-    /// one, and so on, from the beginning again after the last one.
-    pub programs: &'a [Arc<dyn Implementation>],
-    /// Chooses what clients ask for, and checks the answers.
-    pub recorder: Box<dyn Recorder>,
-    /// The checks, which look at the cluster after every event.
-    pub checks: Vec<Box<dyn Check>>,
-}
-
-impl<'a> Subject<'a> {
-    /// These implementations with the key-value store and all built-in checks.
-    pub fn new(programs: &'a [Arc<dyn Implementation>]) -> Self {
-        Self { programs, recorder: recorder(KvWorkload::default()), checks: checks::built_in() }
-    }
-
-    /// These implementations with these clients. The checks are the built-in ones and `others`.
-    pub fn of(
-        programs: &'a [Arc<dyn Implementation>],
-        recorder: &MakeRecorder,
-        others: &[MakeCheck],
-    ) -> Self {
-        let others = others.iter().map(|make| make());
-        let checks = checks::built_in().into_iter().chain(others).collect();
-        Self { programs, recorder: recorder(), checks }
-    }
-
-    /// From now on, wrong answers are reported without an explanation. An explanation takes as long
-    /// as many runs, so this is for runs that only have to fail.
-    #[must_use]
-    pub fn brief(mut self) -> Self {
-        self.recorder.be_brief();
-        self
-    }
-}
-
 /// The run of a seed, for an implementation that comes with the simulator.
 ///
 /// # Errors
@@ -181,56 +143,36 @@ pub fn run_while(
 /// Repeats a [recorded](Report::recording) run with the same configuration: every process gets the
 /// same inputs. If the last action stops the clients, the fault phase is over, and the usual recovery
 /// phase follows.
-pub fn play(
-    options: &RunOptions,
-    Subject { programs, recorder, checks }: Subject<'_>,
-    recording: &[Entry],
-    keep: Keep,
-) -> Report {
-    let cluster = Cluster::listed(recorder, options.tank.clone(), programs, checks, keep);
-    play_in(cluster, options, recording, RECOVERY_LIMIT)
+pub fn play(options: &RunOptions, subject: Subject<'_>, recording: &[Entry], keep: Keep) -> Report {
+    play_on(Player::listed(&options.tank, subject, keep), options, recording, RECOVERY_LIMIT)
 }
 
-/// Like [`play`], in this cluster, and with this limit for the recovery phase.
-pub(crate) fn play_in(
-    mut cluster: Cluster,
-    options: &RunOptions,
-    recording: &[Entry],
-    recovery_limit: u64,
-) -> Report {
-    let mut lost = 0;
-    for entry in recording {
-        if cluster.violation().is_some() {
-            break;
-        }
-        match cluster.play(entry) {
-            Ok(_) => (),
-            // It would not settle in later actions either, and finding this out takes long.
-            Err(endless @ Impossible::NeverSettles(_)) => {
-                return end(cluster, Verdict::Inconclusive(endless.to_string()));
-            }
-            Err(_) => lost += 1,
-        }
-    }
-    let violation = cluster.violation().cloned();
-    let mut report = match (violation, recording.last().and_then(Entry::recovery_seed)) {
-        (Some(violation), _) => end(cluster, Verdict::Fail(violation)),
-        (None, Some(seed)) => {
-            let mut run = Run::recovering(cluster, options.clone(), recovery_limit, seed);
-            while run.step() {}
-            run.report()
-        }
-        (None, None) => {
-            let verdict = verdict_of(&cluster);
-            end(cluster, verdict)
-        }
+/// Like [`play`], with this player, and with this limit for the recovery phase.
+pub(crate) fn play_on(mut player: Player, options: &RunOptions, recording: &[Entry], limit: u64) -> Report {
+    let lost = match player.repeat(recording) {
+        Ok(lost) => lost,
+        Err(endless) => return end(player.into_cluster(), Verdict::Inconclusive(endless.to_string())),
     };
+    let mut report = conclude(player, options.clone(), limit);
+    report.verdict = unless_undescribed(report.verdict, report.tally);
     if 0 < lost && report.verdict == Verdict::Pass {
         let all = recording.len();
         let reason = format!("{lost} of the {all} things that were done in this run cannot be done any more");
         report.verdict = Verdict::Inconclusive(reason);
     }
     report
+}
+
+/// The report on a script or a recording that has been played. If it ends the faults, a recovery phase
+/// follows, with `limit` instead of [`RECOVERY_LIMIT`].
+pub fn conclude(player: Player, options: RunOptions, limit: u64) -> Report {
+    let (seed, cluster) = (player.recovery(), player.into_cluster());
+    let verdict = match (cluster.violation(), seed) {
+        (Some(violation), _) => Verdict::Fail(violation.clone()),
+        (None, Some(seed)) => return Run::recovering(cluster, options, limit, seed).finish(),
+        (None, None) => check_history(&cluster),
+    };
+    end(cluster, verdict)
 }
 
 /// The report on a run that ends with this verdict, without a recovery phase.
@@ -254,25 +196,22 @@ pub fn recover(cluster: Cluster, limit: u64) -> Report {
 /// Like [`recover`]. `changes` says whether members change, `transfers` whether the leader hands
 /// over.
 pub fn recover_with(cluster: Cluster, limit: u64, changes: bool, transfers: bool) -> Report {
-    recover_from(cluster, 0, limit, changes, transfers)
+    let options = recovery_options(cluster.options(), changes, transfers);
+    Run::recovering(cluster, options, limit, 0).finish()
 }
 
-/// Like [`recover_with`]. All random choices come from this seed.
-pub fn recover_from(cluster: Cluster, seed: u64, limit: u64, changes: bool, transfers: bool) -> Report {
-    // A change of members may be under way. With `changes`, the recovery waits until it has ended.
-    let mut options = scripted(Vec::new(), cluster.options().clone());
-    let [changes, transfers] = [changes, transfers].map(u64::from);
-    (options.faults.changes, options.faults.transfers) = (changes, transfers);
-    let mut run = Run::recovering(cluster, options, limit, seed);
-    while run.step() {}
-    run.report()
+/// Like [`scripted`]. A change of members may be under way: with `changes`, the recovery waits until it
+/// has ended.
+pub(crate) fn recovery_options(cluster: &ClusterOptions, changes: bool, transfers: bool) -> RunOptions {
+    let mut options = scripted(Vec::new(), cluster.clone());
+    (options.faults.changes, options.faults.transfers) = (changes.into(), transfers.into());
+    options
 }
 
 /// Heals all faults. Returns whether the cluster gets stuck before it serves clients again and all
 /// members have the same log. This takes a small part of the time of [`recover`].
 pub fn gets_stuck(cluster: Cluster) -> bool {
-    let mut options = scripted(Vec::new(), cluster.options().clone());
-    (options.faults.changes, options.faults.transfers) = (0, 0);
+    let options = recovery_options(cluster.options(), false, false);
     let mut run = Run::recovering(cluster, options, RECOVERY_LIMIT, 0);
     // After that, the leader has to go on for a while.
     while !matches!(run.stage, Stage::Rest { .. }) && run.step() {}
@@ -352,12 +291,10 @@ impl Run {
         subject: Subject<'_>,
         (done, left): (&[Entry], &[Entry]),
     ) -> Self {
-        let Subject { programs, recorder, checks } = subject.brief();
-        let mut cluster = Cluster::listed(recorder, options.tank.clone(), programs, checks, Keep::default());
-        for entry in done {
-            // Entries that can no longer be carried out are skipped, as in `play`.
-            _ = cluster.play(entry);
-        }
+        let mut player = Player::listed(&options.tank, subject.brief(), Keep::default());
+        // Entries that can no longer be carried out are skipped, as in `play`.
+        _ = player.repeat(done);
+        let mut cluster = player.into_cluster();
         let arrivals = left.iter().filter_map(|entry| match &entry.action {
             Action::Deliver(message) => Some(*message),
             _ => None,
@@ -432,6 +369,12 @@ impl Run {
         true
     }
 
+    /// Runs all remaining events.
+    fn finish(mut self) -> Report {
+        while self.step() {}
+        self.report()
+    }
+
     /// Whether the next event happens by this time.
     fn is_due(&self, until: Time) -> bool {
         self.cluster.next_event().is_some_and(|next| next <= until)
@@ -484,8 +427,12 @@ impl Run {
 
 /// The verdict on a run in which no check has found a violation.
 fn verdict_of(cluster: &Cluster) -> Verdict {
-    let undescribed = cluster.tally().undescribed_messages;
-    match check_history(cluster) {
+    unless_undescribed(check_history(cluster), cluster.tally())
+}
+
+/// A run does not pass if the checks could not read all of its messages.
+fn unless_undescribed(verdict: Verdict, Tally { undescribed_messages: undescribed, .. }: Tally) -> Verdict {
+    match verdict {
         Verdict::Pass if 0 < undescribed => Verdict::Inconclusive(format!(
             "{undescribed} messages could not be described, so their promises were not checked"
         )),

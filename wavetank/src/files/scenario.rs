@@ -51,8 +51,8 @@
 //! [`Step`] lists the steps and [`Condition`] what can be expected. These rules apply:
 //!
 //! - `deliver`, `drop`, `duplicate`, `hold`, `release` and `delay` act on *all* matching messages,
-//!   in the order in which they were sent; `nth` picks one. Messages that a step causes are not
-//!   among them, so a conversation takes several steps.
+//!   in the order in which they were sent; `nth` picks one. Except in `delay`, `nth_last` counts from
+//!   the end. Messages that a step causes are not among them, so a conversation takes several steps.
 //! - Time passes only in `run_for` and `run_until`. Disks answer at once, within the step. After
 //!   `slow`, each request takes the given time, and to make something durable takes two requests, a
 //!   write and a sync.
@@ -68,29 +68,14 @@
 //! - An injected disk fault must take effect before the script ends, and so must `busy`.
 //! - With [`by_hand`](ScenarioCluster::by_hand) in `cluster`, disks answer and timers fire only when
 //!   a step says so. wavetank writes such a scenario if a failure depends on their order.
-//!
-//! # To add a step or a condition
-//!
-//! A step is a variant of [`Step`]. It also needs:
-//!
-//! - its action in `play/action.rs`, or, if it takes time or several actions, its part of
-//!   `Player::step` in `play.rs`;
-//! - an example in its documentation, which messages about mistakes repeat;
-//! - a case in `wavetank/tests/mistakes.rs`, and one in `wavetank/tests/steps.rs` or a scenario.
-//!
-//! A condition is a variant of [`Condition`], which `scene.rs` evaluates.
 
-mod names;
-mod scene;
-mod condition;
-mod step;
 mod examples;
 mod given;
 mod text;
 mod validate;
 mod play;
 mod may;
-mod write_down;
+mod found;
 #[cfg(feature = "cli")]
 pub(crate) mod schedule;
 
@@ -101,37 +86,31 @@ use std::{
 
 use ron::{extensions::Extensions, value::RawValue};
 use serde::{Deserialize, Serialize};
-use wavetank_process::{LastingFault, RaftOptions, SnapshotOptions, Tuning};
+#[doc(inline)]
+pub use wavetank_sim::script::{
+    Change, ClientName, ClientOperation, Condition, EndpointName, Kind, Messages, RoleName, ScenarioCluster,
+    Script, Server, Step, TransitionName,
+};
 
 pub use crate::disk::{Fate, Fates};
 pub use crate::mistake::Mistake;
-pub use condition::Condition;
+pub use found::{Account, Found, Stage, find};
 pub use given::Given;
 use may::May;
 pub use may::{Unsearched, continue_search, search};
-pub use names::{ClientName, EndpointName, Kind, Messages, RoleName, Server, TransitionName};
 #[cfg(feature = "cli")]
 pub(crate) use play::replay;
 pub use play::{Outcome, examine, play, play_expecting, play_negated};
-pub use step::{Change, ClientOperation, Step};
-pub use write_down::{Account, Found, Stage, find};
+#[cfg(feature = "cli")]
+pub(crate) use text::written;
 
-use crate::{
-    client::ClientOptions,
-    cluster::ClusterOptions,
-    disk::{DiskOptions, FileSystem, Guarantees},
-    files::io,
-    members::Members,
-    mistake::Place,
-    network::NetworkOptions,
-    time::Span,
-};
+use crate::{files::io, members::Members, mistake::Place};
 
 // Names of the first release.
 #[doc(hidden)]
 pub use self::{
-    ScenarioCluster as Cluster, names::EndpointName as Party, play::play_expecting as play_claiming,
-    step::ClientOperation as Call,
+    ClientOperation as Call, EndpointName as Party, ScenarioCluster as Cluster,
+    play::play_expecting as play_claiming,
 };
 
 /// A scenario that was read and validated.
@@ -160,132 +139,6 @@ struct Scripted {
     place: Place,
     /// The comment before the step, which the trace shows.
     remark: String,
-}
-
-/// The cluster of a scenario. Every setting has a default.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-#[serde(rename = "Cluster")]
-pub struct ScenarioCluster {
-    /// The number of voters at the beginning, from n1 on. A cluster has at most 9 servers.
-    pub voters: u64,
-    /// The number of learners at the beginning.
-    pub learners: u64,
-    /// The number of further servers, which can be added later.
-    pub spares: u64,
-    /// The number of clients, at most 9.
-    pub clients: u64,
-    /// Whether an election begins with a pre-vote.
-    pub pre_vote: bool,
-    /// Whether a leader steps down when it does not hear from a quorum.
-    pub check_quorum: bool,
-    /// The base T of the election timeout, in ticks.
-    pub election_timeout_ticks: u64,
-    /// The time between two heartbeats, in ticks.
-    pub heartbeat_ticks: u64,
-    /// The most payload bytes in one `AppendEntries`; with 0 each message carries one entry.
-    pub max_message_bytes: u64,
-    /// The most unanswered `AppendEntries` to one follower.
-    pub max_inflight_messages: usize,
-    /// When servers take snapshots, and how snapshots are sent.
-    pub snapshots: SnapshotOptions,
-    /// Further settings, which few scenarios need.
-    pub tuning: Tuning,
-    /// How the file systems of the servers behave.
-    pub file_system: FileSystem,
-    /// What a loss of power may leave: see [`DiskOptions::strict`].
-    pub strict_disks: Option<Guarantees>,
-    /// The fault that a minority of the servers has when `recover` has healed all others, and keeps to
-    /// the end.
-    pub lasting_fault: Option<LastingFault>,
-    /// With this setting, time stands still: disks answer and timers fire only in the steps
-    /// `complete`, `wake`, `settle` and `settle_among`. So every run can be written down. The numbers
-    /// are the random [choices](Step::Choose) at the start.
-    pub by_hand: Option<Vec<u64>>,
-    /// The length of a tick.
-    pub tick: Span,
-    /// How long a message takes to arrive, in steps that let time pass.
-    pub latency: Span,
-    /// How long a client waits for an answer before it times out.
-    pub client_timeout: Span,
-}
-
-impl Default for ScenarioCluster {
-    fn default() -> Self {
-        Self { clients: 1, ..Self::of(&ClusterOptions::default()) }
-    }
-}
-
-impl ScenarioCluster {
-    /// The cluster of a run.
-    fn of(cluster: &ClusterOptions) -> Self {
-        let raft = cluster.raft.clone();
-        Self {
-            voters: cluster.voters,
-            learners: cluster.learners,
-            spares: cluster.spares,
-            clients: cluster.clients.len() as u64,
-            pre_vote: raft.pre_vote,
-            check_quorum: raft.check_quorum,
-            election_timeout_ticks: raft.election_timeout_ticks,
-            heartbeat_ticks: raft.heartbeat_ticks,
-            max_message_bytes: raft.max_message_bytes,
-            max_inflight_messages: raft.max_inflight_messages,
-            snapshots: raft.snapshots,
-            tuning: raft.tuning,
-            file_system: cluster.disk.file_system,
-            strict_disks: cluster.disk.strict,
-            lasting_fault: cluster.lasting_fault,
-            by_hand: None,
-            tick: cluster.tick,
-            latency: NetworkOptions::default().latency_mean,
-            client_timeout: Span::from_secs(2),
-        }
-        .with_new_logs()
-    }
-
-    /// The same cluster, without [what only old saved runs](Tuning::trusts_second_sync) need.
-    fn with_new_logs(mut self) -> Self {
-        self.tuning.trusts_second_sync = false;
-        self
-    }
-
-    /// The simulator's options for this cluster. Its clients start no operations of their own.
-    fn cluster_options(&self) -> ClusterOptions {
-        let (strict, file_system) = (self.strict_disks, self.file_system);
-        let client =
-            ClientOptions { operations: 0, timeout: self.client_timeout, ..ClientOptions::default() };
-        ClusterOptions {
-            voters: self.voters,
-            learners: self.learners,
-            spares: self.spares,
-            tick: self.tick,
-            raft: RaftOptions {
-                election_timeout_ticks: self.election_timeout_ticks,
-                heartbeat_ticks: self.heartbeat_ticks,
-                pre_vote: self.pre_vote,
-                check_quorum: self.check_quorum,
-                max_message_bytes: self.max_message_bytes,
-                max_inflight_messages: self.max_inflight_messages,
-                snapshots: self.snapshots.clone(),
-                tuning: self.tuning.clone(),
-            },
-            network: NetworkOptions {
-                latency_min: self.latency,
-                latency_mean: self.latency,
-                ..NetworkOptions::default()
-            },
-            disk: DiskOptions {
-                strict,
-                file_system,
-                reorder: self.by_hand.is_some(),
-                ..DiskOptions::default()
-            },
-            clients: (0..self.clients).map(|_| client.clone()).collect(),
-            lasting_fault: self.lasting_fault,
-            ..ClusterOptions::default()
-        }
-    }
 }
 
 /// A scenario file whose steps are not parsed yet. Each is parsed by itself, so that a mistake is
@@ -328,14 +181,6 @@ impl Scenario {
         self.implementation.as_deref()
     }
 
-    /// The same scenario, with the name of the implementation in which it was found.
-    fn found_in(self, implementation: Option<&str>) -> Self {
-        let Some(name) = implementation else { return self };
-        let source =
-            self.source.replacen("    story:", &format!("    implementation: {name:?},\n    story:"), 1);
-        parse(&self.path, &source).unwrap_or(self)
-    }
-
     /// The text of the scenario's file.
     pub fn source(&self) -> &str {
         &self.source
@@ -343,7 +188,7 @@ impl Scenario {
 
     /// The settings of the scenario's cluster that differ from the defaults, as text.
     pub fn settings(&self) -> Option<String> {
-        text::settings(&self.cluster)
+        self.cluster.settings()
     }
 
     /// The check that failed when the scenario was written, if the scenario shows a bug.
@@ -357,18 +202,14 @@ impl Scenario {
         &self.seen
     }
 
-    /// A scenario with this cluster and nothing else.
-    fn bare(cluster: ScenarioCluster) -> Self {
-        let [name, path, source, story] = [(); 4].map(|()| String::new());
-        let (given, breaks, script, then) = (Vec::new(), None, Vec::new(), Vec::new());
-        let seen = Vec::new();
-        let (implementation, may) = (None, None);
-        Self { name, path, source, story, implementation, cluster, given, seen, breaks, script, then, may }
-    }
-
     /// The members at the beginning.
     pub fn founding_members(&self) -> Members {
         self.cluster.cluster_options().founding_members()
+    }
+
+    /// A mistake at this place of the file.
+    fn mistake(&self, place: Place, title: impl Into<String>, expected: impl Into<String>) -> Mistake {
+        Mistake::new(&self.path, &self.source, place, title, expected)
     }
 
     /// The scenario's file.
@@ -394,10 +235,10 @@ impl Scenario {
         self.may.is_some()
     }
 
-    /// Whether the scenario ends with `recover`.
-    fn recovers(&self) -> bool {
-        let last = self.script.iter().chain(&self.then).next_back();
-        last.is_some_and(|scripted| scripted.step == Step::Recover)
+    /// The cluster, and the steps of `script` and `then`.
+    fn whole_script(&self) -> Script {
+        let steps = self.script.iter().chain(&self.then).map(|scripted| scripted.step.clone());
+        Script { cluster: self.cluster.clone(), steps: steps.collect() }
     }
 
     /// The text of the scenario's file in pieces, so that it can be cut off after any step.
@@ -500,7 +341,9 @@ pub fn parse(path: &str, source: &str) -> Result<Scenario, Mistake> {
     let name =
         Path::new(path).file_stem().map_or_else(String::new, |stem| stem.to_string_lossy().into_owned());
     let may = file.may.map(|raw| May::parse(path, source, raw)).transpose()?;
-    let mut cluster = file.cluster.with_new_logs();
+    let mut cluster = file.cluster;
+    // Only old saved runs need this.
+    cluster.tuning.trusts_second_sync = false;
     cluster.clients = cluster.clients.saturating_add(may.as_ref().map_or(0, |(may, _)| may.clients()));
     let scenario = Scenario {
         name,

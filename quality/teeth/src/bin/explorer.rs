@@ -32,7 +32,7 @@ fn implementation(bug: &str) -> Arc<dyn Implementation> {
 
 /// The limits for `explorer shrink`: as many runs as `wavetank shrink` tries, and a time that a user
 /// would wait.
-const SHRINKING_RUNS: u64 = 20_000;
+const SHRINKING_RUNS: u64 = 200_000;
 const SHRINKING_TIME: Duration = Duration::from_secs(120);
 
 fn main() -> ExitCode {

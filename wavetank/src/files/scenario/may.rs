@@ -6,7 +6,7 @@ use ron::value::RawValue;
 use serde::Deserialize;
 use wavetank_process::ClientId;
 
-use super::{Mistake, Scenario, Step, language, play::set_up, scene::Scene, text};
+use super::{Mistake, Scenario, Step, language, play::set_up, text};
 use crate::{
     client::{KvWorkload, Workload as _},
     exhaustive::{self, Begun, Possibility, Scope, Searched, Unrecognised},
@@ -83,27 +83,25 @@ impl May {
     }
 }
 
-impl Step {
-    /// Whether a search can take this step: it is a single action, and over at once.
-    pub(super) fn may_happen(&self) -> bool {
-        self.operation().is_some()
-            || matches!(
-                self,
-                Self::Campaign(_)
-                    | Self::Transfer { .. }
-                    | Self::ForgetLeader(_)
-                    | Self::Unreachable { .. }
-                    | Self::Update { .. }
-                    | Self::Change(_)
-                    | Self::Leave(_)
-                    | Self::Snapshot(_)
-                    | Self::Compact(_)
-                    | Self::Crash(_)
-                    | Self::LosePower(..)
-                    | Self::Ask { .. }
-                    | Self::Retry { .. }
-            )
-    }
+/// Whether a search can take this step: it is a single action, and over at once.
+pub(super) fn may_happen(step: &Step) -> bool {
+    step.operation().is_some()
+        || matches!(
+            step,
+            Step::Campaign(_)
+                | Step::Transfer { .. }
+                | Step::ForgetLeader(_)
+                | Step::Unreachable { .. }
+                | Step::Update { .. }
+                | Step::Change(_)
+                | Step::Leave(_)
+                | Step::Snapshot(_)
+                | Step::Compact(_)
+                | Step::Crash(_)
+                | Step::LosePower(..)
+                | Step::Ask { .. }
+                | Step::Retry { .. }
+        )
 }
 
 impl Scenario {
@@ -126,13 +124,7 @@ impl Scenario {
             Possibility::drop(may.drop),
             Possibility::overtake(may.overtake),
         ];
-        let steps = may.steps.iter().cloned().map(|step| {
-            let name = text::written(&step);
-            Possibility::new(name, 1, move |cluster, _| {
-                let scene = Scene { cluster, last_crashed: None, refusal: None };
-                scene.action(&step).into_iter().collect()
-            })
-        });
+        let steps = may.steps.iter().map(|step| Possibility::step(text::written(step), step.clone()));
         let options = options.into_iter().filter(|possibility| 0 < possibility.times).chain(steps).collect();
         Some(Scope {
             options,

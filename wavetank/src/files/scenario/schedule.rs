@@ -14,7 +14,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use wavetank_process::{Observation, raft_core::NodeId};
 
-use super::{Mistake, Scenario, play::Player};
+use super::{Mistake, Scenario, play::player};
 use crate::{
     action::Action,
     checks::Violation,
@@ -138,12 +138,12 @@ impl Schedule {
 
 /// Every message between servers that the script leads to.
 fn sent(scenario: &Scenario, subject: Subject<'_>) -> Result<Vec<Mail>, Mistake> {
-    let mut player = Player::new(scenario, subject, Keep::default())?;
+    let mut player = player(scenario, subject, Keep::default())?;
     for scripted in scenario.script.iter().chain(&scenario.then) {
         if player.cluster().violation().is_some() {
             break;
         }
-        player.take(&scripted.step);
+        _ = player.take(&scripted.step);
     }
     let mail = player.cluster().messages().iter().filter_map(|message| {
         let (from, to) = (message.from.server()?.number(), message.to.server()?.number());

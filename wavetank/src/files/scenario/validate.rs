@@ -1,9 +1,10 @@
 //! Validates a scenario before it is played: its settings can run, its names exist, and it expects
 //! something.
 
+use wavetank_sim::script::MAX_NAMED;
+
 use super::{
-    Mistake, Scenario, ScenarioCluster, Scripted, Server, Step,
-    names::{ClientName, EndpointName, MAX_NAMED},
+    ClientName, EndpointName, Mistake, Scenario, ScenarioCluster, Scripted, Server, Step, may::may_happen,
     text,
 };
 use crate::{
@@ -26,6 +27,7 @@ pub(super) fn validate(scenario: &Scenario) -> Result<(), Mistake> {
             scenario.validate_change(step, *place)?;
             scenario.validate_group(step, *place)?;
             scenario.validate_span(step, *place)?;
+            scenario.validate_messages(step, *place)?;
         }
     }
     scenario.validate_scope()?;
@@ -34,10 +36,6 @@ pub(super) fn validate(scenario: &Scenario) -> Result<(), Mistake> {
 }
 
 impl Scenario {
-    fn mistake(&self, place: Place, title: impl Into<String>, expected: impl Into<String>) -> Mistake {
-        Mistake::new(&self.path, &self.source, place, title, expected)
-    }
-
     /// Reports a mistake unless something holds.
     fn require(
         &self,
@@ -142,10 +140,22 @@ impl Scenario {
 
     /// Whether a client's operation has exactly the fields that it needs.
     fn validate_operation(&self, step: &Step, place: Place) -> Result<(), Mistake> {
-        let is_whole = !matches!(step.operation(), Some((_, Err(_))));
+        let is_whole = !matches!(step.operation(), Some((_, None)));
         let expected = "expected a `value` for `put` and `append`, none for `get`, and for `cas` a `value` and, if \
                         something must be there, what is `expected`";
         self.require(is_whole, place, "these are not the fields of this request", expected)
+    }
+
+    /// Whether a step picks its message in one way.
+    fn validate_messages(&self, step: &Step, place: Place) -> Result<(), Mistake> {
+        use Step::{Deliver, Drop, Duplicate, Hold, Redeliver, Release};
+        let (Deliver(which) | Redeliver(which) | Drop(which) | Duplicate(which) | Hold(which)
+        | Release(which)) = step
+        else {
+            return Ok(());
+        };
+        let is_clear = which.nth.is_none() || which.nth_last.is_none();
+        self.require(is_clear, place, "this picks two messages", "expected `nth` or `nth_last`, but not both")
     }
 
     /// Whether a change of members changes something, and names each server once.
@@ -225,7 +235,7 @@ impl Scenario {
             self.validate_operation(step, *place)?;
             self.validate_change(step, *place)?;
             let expected = "expected an order of an operator such as `transfer`, `change` or `snapshot`, or a request of a client";
-            self.require(step.may_happen(), *place, "a search cannot take this step", expected)?;
+            self.require(may_happen(step), *place, "a search cannot take this step", expected)?;
         }
         let something = self.scope().is_some_and(|scope| {
             !scope.options.is_empty() || 0 < scope.power_losses || 0 < scope.slow_disks || scope.recovers
@@ -256,12 +266,5 @@ fn expected_client(clients: u64) -> String {
     match clients {
         0 => "the cluster has no clients; set `clients` in `cluster`".to_owned(),
         _ => format!("expected a client from c1 to c{clients}; `clients` in `cluster` sets how many"),
-    }
-}
-
-impl ScenarioCluster {
-    /// The number of servers.
-    pub(super) fn servers(&self) -> u64 {
-        self.voters.saturating_add(self.learners).saturating_add(self.spares)
     }
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use wavetank_process::Role;
 
 /// The most servers, and the most clients, that have a name.
-pub(super) const MAX_NAMED: u64 = 9;
+pub const MAX_NAMED: u64 = 9;
 
 /// Something that a file names with one word.
 trait Named: Copy + PartialEq {
@@ -111,16 +111,6 @@ pub enum EndpointName {
     Client(ClientName),
 }
 
-impl EndpointName {
-    /// Whether a file can name this server or client.
-    pub(super) fn has_name(self) -> bool {
-        match self {
-            Self::Server(Server::Number(number)) | Self::Client(ClientName(number)) => number <= MAX_NAMED,
-            Self::Server(_) => true,
-        }
-    }
-}
-
 impl Named for EndpointName {
     const EXPECTED: &'static str =
         "a server (`n1` to `n9`, `leader`, `follower`, `last_crashed`) or a client (`c1` to `c9`)";
@@ -200,6 +190,21 @@ pub struct Messages {
     /// Only this one of the matching messages: 1 is the one sent first.
     #[serde(deserialize_with = "from_one", skip_serializing_if = "Option::is_none")]
     pub nth: Option<NonZeroUsize>,
+    /// Like `nth`, counted from the end: 1 is the one sent last.
+    #[serde(deserialize_with = "from_one", skip_serializing_if = "Option::is_none")]
+    pub nth_last: Option<NonZeroUsize>,
+}
+
+impl Messages {
+    /// Those of the matching messages that are meant.
+    pub(super) fn among<'m, M>(&self, matching: &'m [M]) -> Option<&'m [M]> {
+        let place = match (self.nth, self.nth_last) {
+            (Some(nth), _) => nth.get() - 1,
+            (None, Some(nth)) => matching.len().checked_sub(nth.get())?,
+            (None, None) => return Some(matching),
+        };
+        matching.get(place..=place)
+    }
 }
 
 /// A role, by name.

@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// What a condition can depend on: the cluster, and what the script has done so far.
-pub(super) struct Scene<'a> {
+pub(crate) struct Scene<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) last_crashed: Option<usize>,
     /// The position of the server that refused the last request for a change, and its reason.
@@ -22,7 +22,7 @@ pub(super) struct Scene<'a> {
 
 /// Why a condition does not hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Instead {
+pub enum Instead {
     /// The condition is false; the text says what is the case instead.
     Otherwise(String),
     /// The condition is neither true nor false, for example because the server is down. Its
@@ -32,7 +32,7 @@ pub(super) enum Instead {
 
 impl Instead {
     /// The text.
-    pub(super) fn into_words(self) -> String {
+    pub fn into_words(self) -> String {
         match self {
             Self::Otherwise(words) | Self::Unjudged(words) => words,
         }
@@ -47,7 +47,12 @@ fn equal<T: PartialEq>(actual: T, expected: T, instead: impl FnOnce(T) -> String
     if actual == expected { Ok(()) } else { Err(Instead::Otherwise(instead(actual))) }
 }
 
-impl Scene<'_> {
+impl<'a> Scene<'a> {
+    /// A cluster before any step.
+    pub(crate) fn of(cluster: &'a Cluster) -> Self {
+        Self { cluster, last_crashed: None, refusal: None }
+    }
+
     /// The position of a server in the cluster, or why there is no such server.
     pub(super) fn find(&self, server: Server) -> Result<usize, Instead> {
         let servers = self.cluster.servers();

@@ -5,41 +5,30 @@
 
 use wavetank_process::{Control, raft_core::NodeId};
 
-use super::{
-    simplify::{Script, Sought},
-    translate::order,
-};
+use super::sought::{Sought, played};
 use crate::{
     action::{Action, Effect},
     event::{Event, What},
-    run::{Keep, Subject},
-    scenario::{Scenario, Server, Step, play::Player},
+    run::{self, Keep},
+    script::{Script, Server, Step, order},
 };
 
 /// The same script with the orders of `recover` written out as steps before it. `None` if the
 /// script does not fail because of these orders.
-pub(super) fn written_out<'a>(
-    script: &Script,
-    sought: &Sought<'_, impl Fn() -> Subject<'a>>,
-) -> Option<Script> {
+pub(super) fn written_out(script: &Script, sought: &Sought<'_, '_>) -> Option<Script> {
     let (_, before) = script.steps.split_last().filter(|(last, _)| **last == Step::Recover)?;
-    let scenario = Scenario::bare(script.cluster.clone());
-    let play = |keep: Keep| {
-        let mut player = Player::new(&scenario, (sought.subject)(), keep).ok()?;
-        before.iter().for_each(|step| _ = player.take(step));
-        Some(player)
+    // The events of the recovery phase, and whether the script fails.
+    let recover = |changes: bool, transfers: bool| {
+        let player = played(script, (sought.subject)(), Keep { trace: true, ..Keep::default() });
+        let from = player.cluster().trace().len();
+        let options = run::recovery_options(player.cluster().options(), changes, transfers);
+        let mut report = run::conclude(player, options, sought.recovery_limit);
+        (report.trace.split_off(from), sought.is_met(&report.verdict))
     };
-    let player = play(Keep { trace: true, ..Keep::default() })?;
-    let from = player.cluster().trace().len();
-    let orders = orders(&player.recover(sought.recovery_limit, true, true).trace[from..]);
+    let orders = orders(&recover(true, true).0);
     let is_change = |control: &Control| matches!(control, Control::Change(_));
-    let fails_without = |changes: bool| {
-        let verdict = play(Keep::default())?.recover(sought.recovery_limit, !changes, changes).verdict;
-        Some(sought.is_met(&verdict))
-    };
     let matters = [false, true].map(|changes| {
-        let is_given = orders.iter().any(|(_, control)| is_change(control) == changes);
-        is_given && fails_without(changes) == Some(false)
+        orders.iter().any(|(_, control)| is_change(control) == changes) && !recover(!changes, changes).1
     });
     let orders = orders.iter().filter(|(_, control)| matters[usize::from(is_change(control))]);
     let steps = orders.clone().filter_map(|(server, control)| order(*server, control));
@@ -49,8 +38,7 @@ pub(super) fn written_out<'a>(
     let election = [Step::Campaign(Server::Number(leader.number())), Step::Settle];
     [&[][..], &election].into_iter().find_map(|election| {
         let steps = [before, election, &steps, &[Step::Recover]].concat();
-        let longer = Script { cluster: script.cluster.clone(), steps };
-        sought.fails(&longer).filter(|failed| *failed == longer)
+        Some(Script { cluster: script.cluster.clone(), steps }).filter(|longer| sought.needs(longer))
     })
 }
 

@@ -8,9 +8,9 @@ use super::*;
 use crate::{
     checks::{Check, Fact, Finding, ObservedServer},
     choices::{Choices, Random},
-    cluster::Cluster,
     fault_injector::Budget,
     implementation::Implementation,
+    scenario::{ScenarioCluster, Step},
 };
 
 /// Objects to a second leader if the first still leads, or if a server has been restarted.
@@ -75,46 +75,11 @@ fn a_report_names_the_faults_without_which_a_run_does_not_fail() {
         let cluster = scenario.cluster.cluster_options();
         let options = RunOptions { programs: Vec::new(), tank: cluster, faults: Budget::default() };
         let shrunk = Shrunk { options, done: Vec::new(), runs: 0, is_minimal: true };
-        let found = Found { shrunk, scenario: Some(scenario), runs: 0 };
+        let found = Found { shrunk, scenario: Some(scenario), runs: 0, ended_early: false };
         let account = Account::of(violation, trace, events, 20);
         assert_eq!(found.needed_faults(&account, subject, || ControlFlow::Continue(())), needed, "{script}");
         assert!(found.needed_faults(&account, subject, || ControlFlow::Break(())).is_empty(), "{script}");
     }
-}
-
-/// Otherwise a run that fails might have no scenario.
-#[test]
-fn a_script_by_hand_goes_exactly_as_the_run() {
-    let core = [implementation::built_in().remove(0)];
-    let subject = || Subject::new(&core);
-    let (mut compared, keep) = (0, Keep { recording: true, ..Keep::default() });
-    for seed in 0..40 {
-        let options = RunOptions::choose(&*core[0], &mut Choices::new(Random::new(seed)));
-        let done = run::run(&options, subject(), seed, keep).recording;
-        let end = done.iter().position(|entry| entry.action == Action::StopClients).unwrap_or(done.len());
-        let done = done[..end].iter().map(translate::as_scripted).collect::<Vec<_>>();
-        let mut run =
-            Cluster::listed(subject().recorder, options.tank.clone(), &core, Vec::new(), Keep::default());
-        // A scenario names each server once in a change of members. If a run does not, it may go on
-        // otherwise.
-        if done.iter().any(|entry| run.play(entry).is_err()) {
-            continue;
-        }
-        let sought = Sought { subject: &subject, check: "Votes", recovery_limit: 0 };
-        let Script { cluster, steps } = transcript(&options, &done, &sought).unwrap();
-        let scenario = Scenario::bare(cluster);
-        let mut player = Player::new(&scenario, subject(), Keep::default()).unwrap();
-        assert!(steps.iter().all(|step| player.take(step)), "seed {seed}");
-        let states = |cluster: &Cluster| {
-            let servers = cluster.servers().iter();
-            servers
-                .map(|server| (server.observation, cluster.open_requests(server.id).len()))
-                .collect::<Vec<_>>()
-        };
-        assert_eq!(states(player.cluster()), states(&run), "seed {seed}");
-        compared += 1;
-    }
-    assert!(30 < compared, "{compared}");
 }
 
 /// Otherwise a scenario that was found would be played in another cluster.
@@ -125,7 +90,8 @@ fn a_scenario_keeps_all_settings_of_its_cluster() {
         let options = RunOptions::choose(&*core, &mut Choices::new(Random::new(seed)));
         // A scenario has at most 9 servers.
         let cluster = ScenarioCluster { spares: 0, ..ScenarioCluster::of(&options.tank) };
-        let written = Scenario::written("s", &cluster, "Votes", &[Step::Settle], &[]);
+        let script = Script { cluster: cluster.clone(), steps: vec![Step::Settle] };
+        let written = text::scenario("s", None, "Votes", &script, 1);
         let played = written.map(|written| written.cluster.cluster_options());
         assert_eq!(played, Some(cluster.cluster_options()), "seed {seed}");
     }

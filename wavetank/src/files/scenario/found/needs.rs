@@ -5,15 +5,12 @@
 
 use std::ops::ControlFlow;
 
+use super::{Account, Found};
 use crate::{
     event::What,
-    run::{self, Subject},
-    scenario::{Messages, Step},
-};
-
-use super::{
-    Account, Found,
-    simplify::{Script, Sought},
+    run::Subject,
+    scenario::{Messages, Script, Step},
+    shrink,
 };
 
 /// The most faults that are left out, the last ones first.
@@ -28,18 +25,14 @@ impl Found {
         subject: impl Fn() -> Subject<'a>,
         go_on: impl FnMut() -> ControlFlow<()>,
     ) -> Vec<String> {
-        let (check, recovery_limit) = (&*account.violation.check, run::RECOVERY_LIMIT);
-        let sought = Sought { subject: &subject, check, recovery_limit };
         let Some(scenario) = &self.scenario else { return Vec::new() };
-        let steps = scenario.script.iter().chain(&scenario.then).map(|scripted| scripted.step.clone());
-        let steps = steps.collect::<Vec<_>>();
+        let Script { cluster, steps } = scenario.whole_script();
         let told = words(account);
         // What follows the violation is not in the trace.
         let taken = 0..steps.len().min(told.len());
         // By hand, disks answer and clocks advance only in steps.
-        let is_usual = |step: &Step| {
-            scenario.cluster.by_hand.is_some() && matches!(step, Step::Complete(..) | Step::Skew { .. })
-        };
+        let is_usual =
+            |step: &Step| cluster.by_hand.is_some() && matches!(step, Step::Complete(..) | Step::Skew { .. });
         let is_fault = |step: &Step| without_fault(step).is_some() && !is_usual(step);
         let faults = taken.filter(|place| is_fault(&steps[*place]));
         let fails_without = |left_out: &[usize]| {
@@ -47,11 +40,10 @@ impl Found {
                 let rest = without_fault(step).filter(|_| left_out.contains(&place));
                 rest.unwrap_or_else(|| vec![step.clone()])
             });
-            let script = Script { cluster: scenario.cluster.clone(), steps: rest.collect() };
-            sought.fails(&script).is_some()
+            let script = Script { cluster: cluster.clone(), steps: rest.collect() };
+            shrink::violates(&script, subject(), &account.violation.check)
         };
-        let words = |place: usize| told[place].clone();
-        needed(faults.collect(), fails_without, words, go_on)
+        needed(faults.collect(), fails_without, |place| told[place].clone(), go_on)
     }
 }
 

@@ -11,12 +11,10 @@ use super::{Failure, possible};
 use crate::{
     action::{Action, Impossible},
     client::{KvWorkload, Workload},
-    cluster::Packet,
+    cluster::{Packet, position},
     disk::{DiskFault, DiskOptions},
     network::{Endpoint, InFlight, MessageId},
-    scenario::{
-        ClientName, EndpointName, Messages, Server, Step, TransitionName, scene::Scene, step::Change,
-    },
+    script::{Change, ClientName, EndpointName, Messages, Scene, Server, Step, TransitionName},
     time::Span,
 };
 
@@ -26,7 +24,7 @@ impl Scene<'_> {
     }
 
     /// The action of a step that is a single action.
-    pub(in crate::files::scenario) fn action(&self, step: &Step) -> Result<Action, Failure> {
+    pub(crate) fn action(&self, step: &Step) -> Result<Action, Failure> {
         let id = |server: &Server| self.id(*server);
         let order = |server, control| Ok::<_, Failure>(Action::Order { server: id(server)?, control });
         let break_disk = |server, fault| Ok::<_, Failure>(Action::BreakDisk { server: id(server)?, fault });
@@ -35,12 +33,20 @@ impl Scene<'_> {
             Step::Transfer { from, to } => order(from, Control::Transfer(id(to)?))?,
             Step::ForgetLeader(server) => order(server, Control::ForgetLeader)?,
             Step::Update { to, server, add, learn, remove } => {
-                let mut changes = self.changes(add, learn, remove)?;
+                let mut changes = self.changes([add, learn, remove])?;
                 changes.push(MemberChange::Update(id(server)?));
                 order(to, Control::Change(ConfChange { changes, ..ConfChange::default() }))?
             }
             Step::Unreachable { to, server } => order(to, Control::Unreachable(id(server)?))?,
-            Step::Change(change) => order(&change.to, Control::Change(self.change(change)?))?,
+            Step::Change(Change { to, add, learn, remove, transition, .. }) => {
+                let changes = self.changes([add, learn, remove])?;
+                let transition = match transition {
+                    TransitionName::Automatic => Transition::Automatic,
+                    TransitionName::Implicit => Transition::JointImplicit,
+                    TransitionName::Explicit => Transition::JointExplicit,
+                };
+                order(to, Control::Change(ConfChange { transition, changes, ..ConfChange::default() }))?
+            }
             Step::Leave(server) => order(server, Control::Change(ConfChange::leave_joint()))?,
             Step::Snapshot(server) => order(server, Control::Snapshot)?,
             Step::Compact(server) => order(server, Control::Compact)?,
@@ -51,6 +57,10 @@ impl Scene<'_> {
                 Action::Mend { from, to }
             }
             Step::Heal => Action::MendAll,
+            Step::Settle => Action::Settle,
+            Step::SettleAmong(servers) => {
+                Action::SettleAmong(servers.iter().map(id).collect::<Result<_, _>>()?)
+            }
             Step::Crash(server) => Action::Crash(id(server)?),
             Step::Stop(server) => Action::Stop(id(server)?),
             Step::LosePower(server, fates) => {
@@ -88,7 +98,7 @@ impl Scene<'_> {
             }
             Step::Retry { client, to } => Action::Retry { client: ClientId(client.0), to: id(to)? },
             step => {
-                let Some((operation, Ok(command))) = step.operation() else {
+                let Some((operation, Some(command))) = step.operation() else {
                     unreachable!("{step:?} is no single action, or did not pass the validation")
                 };
                 let (client, command) = (ClientId(operation.client.0), KvWorkload::encode(&command));
@@ -124,33 +134,12 @@ impl Scene<'_> {
         Ok((forward != Span::ZERO).then_some(Action::Skew { server, forward, ppm }))
     }
 
-    fn changes(
-        &self,
-        add: &[Server],
-        learn: &[Server],
-        remove: &[Server],
-    ) -> Result<Vec<MemberChange>, Failure> {
-        let mut changes = Vec::new();
-        for (servers, step) in [
-            (add, MemberChange::AddVoter as fn(NodeId) -> MemberChange),
-            (learn, MemberChange::AddLearner),
-            (remove, MemberChange::Remove),
-        ] {
-            for server in servers {
-                changes.push(step(self.id(*server)?));
-            }
-        }
-        Ok(changes)
-    }
-
-    fn change(&self, change: &Change) -> Result<ConfChange, Failure> {
-        let changes = self.changes(&change.add, &change.learn, &change.remove)?;
-        let transition = match change.transition {
-            TransitionName::Automatic => Transition::Automatic,
-            TransitionName::Implicit => Transition::JointImplicit,
-            TransitionName::Explicit => Transition::JointExplicit,
-        };
-        Ok(ConfChange { transition, changes, ..ConfChange::default() })
+    /// The changes that make these servers voters, learners and no members.
+    fn changes(&self, lists: [&Vec<Server>; 3]) -> Result<Vec<MemberChange>, Failure> {
+        let kinds = [MemberChange::AddVoter, MemberChange::AddLearner, MemberChange::Remove];
+        let all =
+            kinds.iter().zip(lists).flat_map(|(kind, servers)| servers.iter().map(move |it| (kind, it)));
+        all.map(|(kind, server)| Ok(kind(self.id(*server)?))).collect()
     }
 
     /// The actions that cut all intact links between servers of different groups.
@@ -163,42 +152,36 @@ impl Scene<'_> {
                 }
             }
         }
-        let ids = self.cluster.servers().iter().map(|server| server.id).zip(group_of).collect::<Vec<_>>();
-        let pairs = ids.iter().flat_map(|from| ids.iter().map(move |to| (*from, *to)));
-        let apart = pairs.filter(|((from, from_group), (to, to_group))| {
-            from_group != to_group && !self.cluster.network().is_cut((*from).into(), (*to).into())
-        });
-        let cuts = apart.map(|((from, _), (to, _))| Action::Cut { from, to }).collect::<Vec<_>>();
+        let links = self.cluster.ids().flat_map(|from| self.cluster.ids().map(move |to| (from, to)));
+        let apart = links.filter(|(from, to)| group_of[position(*from)] != group_of[position(*to)]);
+        let whole = apart.filter(|(from, to)| !self.cluster.network().is_cut((*from).into(), (*to).into()));
+        let cuts = whole.map(|(from, to)| Action::Cut { from, to }).collect::<Vec<_>>();
         if cuts.is_empty() { Err(Failure::Step("no link is cut by this".to_owned())) } else { Ok(cuts) }
     }
 
-    /// The matching messages, in the order in which they were sent; at least one.
+    /// The matching messages, in the order in which they were sent.
     pub(super) fn matching(&self, messages: &Messages) -> Result<Vec<MessageId>, Failure> {
         let fits = self.fits(messages)?;
-        let fitting =
-            self.cluster.network().in_flight().filter(|message| fits(message)).map(|message| message.id);
-        let found: Vec<_> = match messages.nth {
-            None => fitting.collect(),
-            Some(nth) => fitting.skip(nth.get() - 1).take(1).collect(),
-        };
-        if found.is_empty() { Err(Failure::NoMessage) } else { Ok(found) }
+        let fitting = self.cluster.network().in_flight().filter(|message| fits(message));
+        let fitting = fitting.map(|message| message.id).collect::<Vec<_>>();
+        Ok(messages.among(&fitting).unwrap_or_default().to_vec())
     }
 
-    /// The old message that matches: the one sent last, unless `nth` picks another.
+    /// The old message that matches: the one sent last, unless the step picks another.
     fn old_message(&self, messages: &Messages) -> Result<MessageId, Failure> {
         let fits = self.fits(messages)?;
-        let mut fitting = self.cluster.messages().iter().filter(|message| fits(message));
-        let old = match messages.nth {
-            None => fitting.next_back(),
-            Some(nth) => fitting.nth(nth.get() - 1),
-        };
+        let fitting = self.cluster.messages().iter().filter(|message| fits(message)).collect::<Vec<_>>();
+        let old = messages.among(&fitting).and_then(<[_]>::last);
         old.map(|message| message.id).ok_or_else(|| Failure::Step("no such message was ever sent".to_owned()))
     }
 
     /// A function that says whether a message matches.
     fn fits(&self, messages: &Messages) -> Result<impl Fn(&InFlight<Packet>) -> bool, Failure> {
-        let end =
-            |endpoint: Option<EndpointName>| endpoint.map(|endpoint| self.endpoint(endpoint)).transpose();
+        let end = |end: Option<EndpointName>| match end {
+            Some(EndpointName::Server(server)) => self.id(server).map(|id| Some(Endpoint::from(id))),
+            Some(EndpointName::Client(ClientName(number))) => Ok(Some(ClientId(number).into())),
+            None => Ok(None),
+        };
         let (from, to, kind) = (end(messages.from)?, end(messages.to)?, messages.kind.clone());
         Ok(move |message: &InFlight<Packet>| {
             from.is_none_or(|from| message.from == from)
@@ -229,13 +212,6 @@ impl Scene<'_> {
         match waiting.is_empty() {
             true => "no such message: the mailboxes are empty".to_owned(),
             false => format!("no such message; in the mailboxes: {}", waiting.join(", ")),
-        }
-    }
-
-    fn endpoint(&self, endpoint: EndpointName) -> Result<Endpoint, Failure> {
-        match endpoint {
-            EndpointName::Server(server) => Ok(self.id(server)?.into()),
-            EndpointName::Client(ClientName(number)) => Ok(ClientId(number).into()),
         }
     }
 }

@@ -4,12 +4,10 @@ use std::num::NonZeroUsize;
 
 use serde::{Deserialize, Serialize};
 
-use super::{
-    ClientName, Condition, EndpointName, Fates, Kind, Messages, Server, TransitionName, names::from_one,
-};
+use super::{ClientName, Condition, EndpointName, Kind, Messages, Server, TransitionName, names::from_one};
 use crate::{
     action::WrongStart,
-    disk::{Damage, DiskOperation},
+    disk::{Damage, DiskOperation, Fates},
     kv::Command,
     time::Span,
 };
@@ -82,16 +80,18 @@ pub enum Step {
     Deliver(Messages),
     /// Delivers an old message between servers again, whether it arrived or was lost:
     /// `redeliver(kind: AppendEntries, to: n2)`. If several match, it is the one sent last, unless
-    /// `nth` picks another.
+    /// `nth` or `nth_last` picks another.
     Redeliver(Messages),
     /// Loses every matching message: `drop(kind: Heartbeat, from: n1)`.
     Drop(Messages),
-    /// Puts a second copy of every matching message in the mailboxes. This is for messages between
-    /// servers only: clients use connections, which repeat nothing.
+    /// Puts a second copy of every matching message in the mailboxes:
+    /// `duplicate(kind: AppendEntries, to: n2)`. This is for messages between servers only: clients use
+    /// connections, which repeat nothing.
     Duplicate(Messages),
-    /// Holds back every matching message until it is released.
+    /// Holds back every matching message until it is released:
+    /// `hold(kind: AppendEntriesReply, from: n2)`.
     Hold(Messages),
-    /// Releases every matching message that is held.
+    /// Releases every matching message that is held: `release(kind: AppendEntriesReply, from: n2)`.
     Release(Messages),
     /// Delays every matching message: `delay(kind: Heartbeat, by: "1s")`.
     Delay {
@@ -322,7 +322,7 @@ pub struct Change {
 
 impl Change {
     /// Every server that the change names.
-    pub(super) fn concerned(&self) -> Vec<Server> {
+    pub fn concerned(&self) -> Vec<Server> {
         [&self.add[..], &self.learn, &self.remove].concat()
     }
 }
@@ -348,13 +348,18 @@ pub struct ClientOperation {
     pub value: Option<String>,
 }
 
-/// An operation has fields that do not belong to its step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Misfit;
-
 impl Step {
-    /// The operation of a client, if this step is one.
-    pub(super) fn operation(&self) -> Option<(&ClientOperation, Result<Command, Misfit>)> {
+    /// An example of the step with this name, if possible one with arguments. The examples stand in
+    /// backticks in the documentation above.
+    pub fn example(name: &str) -> Option<&'static str> {
+        let examples = include_str!("step.rs").split('`').skip(1).step_by(2);
+        let examples = examples.filter(|example| example.split('(').next() == Some(name));
+        examples.min_by_key(|example| !example.contains('('))
+    }
+
+    /// The operation of a client, if this step is one, and its command, if it has the fields that belong to
+    /// the step.
+    pub fn operation(&self) -> Option<(&ClientOperation, Option<Command>)> {
         let (Self::Put(operation) | Self::Get(operation) | Self::Cas(operation) | Self::Append(operation)) =
             self
         else {
@@ -362,17 +367,17 @@ impl Step {
         };
         let key = operation.key.clone();
         let command = match (self, operation.value.clone(), operation.expected.clone()) {
-            (Self::Put(_), Some(value), None) => Ok(Command::Put { key, value }),
-            (Self::Get(_), None, None) => Ok(Command::Get { key }),
-            (Self::Cas(_), Some(value), expected) => Ok(Command::Cas { key, expected, value }),
-            (Self::Append(_), Some(value), None) => Ok(Command::Append { key, value }),
-            _ => Err(Misfit),
+            (Self::Put(_), Some(value), None) => Some(Command::Put { key, value }),
+            (Self::Get(_), None, None) => Some(Command::Get { key }),
+            (Self::Cas(_), Some(value), expected) => Some(Command::Cas { key, expected, value }),
+            (Self::Append(_), Some(value), None) => Some(Command::Append { key, value }),
+            _ => None,
         };
         Some((operation, command))
     }
 
     /// Whether a member is to become two things at once.
-    pub(super) fn is_contradictory(&self) -> bool {
+    pub fn is_contradictory(&self) -> bool {
         let concerned = match self {
             Self::Change(change) => change.concerned(),
             Self::Update { server, add, learn, remove, .. } => [&[*server][..], add, learn, remove].concat(),
@@ -382,7 +387,7 @@ impl Step {
     }
 
     /// This step and all steps inside it.
-    pub(super) fn all(&self) -> Vec<&Self> {
+    pub fn all(&self) -> Vec<&Self> {
         match self {
             Self::Together(steps) => std::iter::once(self).chain(steps.iter().flat_map(Self::all)).collect(),
             _ => vec![self],
@@ -390,7 +395,7 @@ impl Step {
     }
 
     /// Whether `together` allows this step.
-    pub(super) fn is_momentary(&self) -> bool {
+    pub fn is_momentary(&self) -> bool {
         !matches!(
             self,
             Self::RunFor(_)
@@ -403,7 +408,7 @@ impl Step {
     }
 
     /// Every server and client that the step names.
-    pub(super) fn endpoints(&self) -> Vec<EndpointName> {
+    pub fn endpoints(&self) -> Vec<EndpointName> {
         let (mut servers, mut clients) = (Vec::new(), Vec::new());
         self.clone().for_each_name(&mut |server| servers.push(*server), &mut |client| clients.push(*client));
         let conditions = self.all().into_iter().flat_map(|step| match step {
@@ -416,7 +421,7 @@ impl Step {
 
     /// Calls a function for the name of every server and client, which may change it. Names in
     /// conditions are left out.
-    pub(super) fn for_each_name(
+    pub(crate) fn for_each_name(
         &mut self,
         server: &mut dyn FnMut(&mut Server),
         client: &mut dyn FnMut(&mut ClientName),

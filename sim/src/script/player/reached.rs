@@ -7,9 +7,9 @@
 use wavetank_process::raft_core::LogIndex;
 
 use super::Player;
-use crate::{client::Status, disk::DiskFault, scenario::Step};
+use crate::{client::Status, disk::DiskFault, script::Step};
 
-impl Player<'_> {
+impl Player {
     /// Whether the cluster is already in the state to which this step leads.
     pub(super) fn is_reached(&self, step: &Step) -> bool {
         match step {

@@ -1,0 +1,60 @@
+//! Scripts: what is done to a cluster, step by step.
+//!
+//! A [`Step`] is as coarse as "all messages arrive", or as exact as "this disk completes its second
+//! request". So a person can write a script, and every recorded run can be written as one. One
+//! [`Player`] plays scenarios, saved runs, the beginning of an exhaustive search, and the scripts that
+//! are tried while a failing run is [shrunk](crate::shrink).
+//!
+//! A step names things by their state: `leader`, or "the `RequestVote` to n2". The player resolves the
+//! names, and applies the resulting [actions](crate::action). So a step often keeps its meaning if others
+//! are left out, or if the implementation changes.
+//!
+//! # To add a step or a condition
+//!
+//! A step is a variant of [`Step`]. It also needs:
+//!
+//! - its action in `player/action.rs`, or, if it takes time or several actions, its part of
+//!   `Player::step`;
+//! - a line in `transcript.rs`, if random runs use its action;
+//! - an example in its documentation, which messages about mistakes repeat;
+//! - a case in `wavetank/tests/mistakes.rs`, and one in `wavetank/tests/steps.rs` or a scenario.
+//!
+//! A condition is a variant of [`Condition`], which `scene.rs` evaluates.
+
+mod names;
+mod scene;
+mod condition;
+mod step;
+mod settings;
+mod player;
+mod transcript;
+
+pub use condition::Condition;
+pub use names::{ClientName, EndpointName, Kind, MAX_NAMED, Messages, RoleName, Server, TransitionName};
+pub use player::{Failure, Played, Player};
+pub use scene::Instead;
+pub(crate) use scene::Scene;
+pub use settings::ScenarioCluster;
+pub use step::{Change, ClientOperation, Step};
+pub(crate) use transcript::{order, transcript};
+
+/// A cluster, and the steps that are taken in it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Script {
+    /// The steps.
+    pub steps: Vec<Step>,
+    /// The cluster.
+    pub cluster: ScenarioCluster,
+}
+
+impl Script {
+    /// Whether a file can name all servers and clients of the steps.
+    pub fn has_names(&self) -> bool {
+        self.steps.iter().flat_map(Step::endpoints).all(|end| match end {
+            EndpointName::Server(Server::Number(number)) | EndpointName::Client(ClientName(number)) => {
+                number <= MAX_NAMED
+            }
+            EndpointName::Server(_) => true,
+        })
+    }
+}

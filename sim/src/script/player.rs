@@ -1,0 +1,379 @@
+//! Plays a script, step by step.
+
+mod action;
+mod reached;
+
+use std::{collections::BTreeMap, mem};
+
+use wavetank_process::{Role, disk::FileName};
+
+use super::{Instead, Messages, ScenarioCluster, Scene, Server, Step};
+use crate::{
+    action::{Action, Applied, Effect, Impossible},
+    choices::{Choices, Given},
+    cluster::{Cluster, ClusterOptions, Entry, Keep, Subject, position},
+    disk::DiskFault,
+    event::What,
+    network::MessageId,
+    time::{Span, Time},
+};
+
+/// Why a script stops.
+#[derive(Clone, Debug)]
+pub enum Failure {
+    /// An expectation does not hold: the scenario fails.
+    Expectation(Instead),
+    /// A step cannot be taken: the script has a mistake.
+    Step(String),
+    /// A step does not end, because the servers send messages without end.
+    Endless(String),
+}
+
+impl From<Instead> for Failure {
+    /// A step that names a missing server or client cannot be taken.
+    fn from(instead: Instead) -> Self {
+        Self::Step(instead.into_words())
+    }
+}
+
+/// The result of a step.
+pub type Played = Result<(), Failure>;
+
+fn possible(done: bool, otherwise: &str) -> Played {
+    if done { Ok(()) } else { Err(Failure::Step(otherwise.to_owned())) }
+}
+
+/// The most events of a scenario. Scenarios are short, so more events mean a mistyped duration.
+const MAX_EVENTS: u64 = 500_000;
+
+/// The most events if the player is to [stop sooner](Player::stop_sooner). The core needs an eighth of this.
+const FEW_EVENTS: u64 = 20_000;
+
+/// How many timers may fire before an election begins. Some implementations have one for each tick.
+const MAX_TIMERS: u64 = 100;
+
+/// Events within this time count as simultaneous. Disks that answer at once do so a nanosecond
+/// apart, to keep the order of their requests.
+const MOMENT: Span = Span::from_nanos(1_000);
+
+/// A cluster, and what a script has done to it so far. Steps are numbered from 0 in the order in which they
+/// were tried.
+#[derive(Debug)]
+pub struct Player {
+    pub(super) cluster: Cluster,
+    /// Whether [time stands still](ScenarioCluster::by_hand).
+    is_by_hand: bool,
+    /// Whether a step that finds no message fails without listing the mailboxes.
+    pub(crate) is_brief: bool,
+    /// With more events, the servers send messages without end.
+    most_events: u64,
+    /// The number of the current step.
+    number: usize,
+    last_crashed: Option<usize>,
+    /// The position of the server that refused the last request for a change, and its reason.
+    refusal: Option<(usize, String)>,
+    /// Injected disk faults: the position of the server, the fault, and the number of the step.
+    ordered: Vec<(usize, DiskFault, usize)>,
+    /// State machines that were told to be busy: the position of the server, and the number of the step.
+    busy: Vec<(usize, usize)>,
+    /// Whether steps are taken together, so that nothing happens between them.
+    together: bool,
+    /// The random choices of the next step.
+    choices: Vec<u64>,
+    /// The seed of the recovery phase, if the last step has ended the faults.
+    recovery: Option<u64>,
+    /// The numbers of the steps that were skipped, because the cluster had already reached their goal.
+    pub skipped: Vec<usize>,
+}
+
+impl Player {
+    /// A player whose servers have just been started, with these files on their disks.
+    pub fn new(
+        cluster: &ScenarioCluster,
+        files: &[BTreeMap<FileName, Vec<u8>>],
+        Subject { programs, recorder, checks }: Subject<'_>,
+        keep: Keep,
+    ) -> Self {
+        let (options, keep) = (cluster.cluster_options(), Keep { messages: true, ..keep });
+        let choices = Choices::new(Given::new(cluster.by_hand.as_deref().unwrap_or_default()));
+        let started = Cluster::of(recorder, options, files, programs, checks, choices, keep);
+        let mut player = Self::of(started, cluster.by_hand.is_some());
+        if player.is_by_hand {
+            player.cluster.stop_time();
+        }
+        player.settle_moment();
+        player
+    }
+
+    /// A player for a [recording](Self::repeat). Its servers are off.
+    pub(crate) fn listed(options: &ClusterOptions, subject: Subject<'_>, keep: Keep) -> Self {
+        let Subject { programs, recorder, checks } = subject;
+        Self::of(Cluster::listed(recorder, options.clone(), programs, checks, keep), true)
+    }
+
+    fn of(cluster: Cluster, is_by_hand: bool) -> Self {
+        Self {
+            cluster,
+            is_by_hand,
+            is_brief: false,
+            most_events: MAX_EVENTS,
+            number: 0,
+            last_crashed: None,
+            refusal: None,
+            ordered: Vec::new(),
+            busy: Vec::new(),
+            together: false,
+            choices: Vec::new(),
+            recovery: None,
+            skipped: Vec::new(),
+        }
+    }
+
+    /// The cluster.
+    pub fn cluster(&self) -> &Cluster {
+        &self.cluster
+    }
+
+    /// The cluster, when the script has ended.
+    pub fn into_cluster(self) -> Cluster {
+        self.cluster
+    }
+
+    /// The seed of the recovery phase, if one follows now.
+    pub(crate) fn recovery(&self) -> Option<u64> {
+        self.recovery
+    }
+
+    /// See [`Cluster::heading`].
+    pub fn heading(&mut self, heading: What) {
+        self.cluster.heading(heading);
+    }
+
+    /// Ends a step after fewer events if the servers send messages without end. This is for searches and
+    /// for the exam, in which that may happen in many runs.
+    pub fn stop_sooner(&mut self) {
+        self.most_events = FEW_EVENTS;
+        self.cluster.settle_sooner();
+    }
+
+    /// Takes a step, and lets its immediate consequences happen.
+    ///
+    /// # Errors
+    /// When the step cannot be taken, or its expectation does not hold.
+    pub fn take(&mut self, step: &Step) -> Played {
+        let played = self.step(step);
+        self.settle_moment();
+        // Choices are for one step.
+        if !matches!(step, Step::Choose(_)) && !mem::take(&mut self.choices).is_empty() {
+            self.cluster.choose(&[]);
+        }
+        self.number += 1;
+        played
+    }
+
+    /// Plays a recording, up to a violation. Returns how many of its entries could not be carried out.
+    ///
+    /// # Errors
+    /// When the cluster never settles. It would not in later entries either, and finding this out takes long.
+    pub(crate) fn repeat(&mut self, recording: &[Entry]) -> Result<usize, Impossible> {
+        let mut lost = 0;
+        for entry in recording {
+            match self.cluster.play(entry) {
+                _ if self.cluster.violation().is_some() => break,
+                Err(endless @ Impossible::NeverSettles(_)) => return Err(endless),
+                applied => lost += usize::from(applied.is_err()),
+            }
+            self.recovery = entry.recovery_seed();
+        }
+        Ok(lost)
+    }
+
+    /// The number of a step that has injected a fault which has not taken effect.
+    pub fn idle_fault(&self) -> Option<usize> {
+        let waiting =
+            self.ordered.iter().find(|(server, fault, _)| self.cluster.disk_fault_waits(*server, *fault));
+        let not_busy = self.busy.iter().find(|(server, _)| self.cluster.will_be_busy(*server));
+        waiting.map(|(.., step)| *step).or(not_busy.map(|(_, step)| *step))
+    }
+
+    /// Whether a step moves the clock of one server alone.
+    pub(crate) fn moves_one_clock(&self, step: &Step) -> bool {
+        match step {
+            Step::Wake(server) => !matches!(self.scene().clock_to_timer(*server), Ok(None)),
+            step => matches!(step, Step::Skew { .. }),
+        }
+    }
+
+    fn scene(&self) -> Scene<'_> {
+        Scene { cluster: &self.cluster, last_crashed: self.last_crashed, refusal: self.refusal.as_ref() }
+    }
+
+    /// Takes a step, which is an action, several actions, or time that passes.
+    fn step(&mut self, step: &Step) -> Played {
+        match step {
+            Step::RunUntil { .. } | Step::Stall(..) | Step::Slow(..) | Step::Delay { .. }
+                if self.is_by_hand =>
+            {
+                possible(false, "nothing happens by itself in a cluster that is played `by_hand`")
+            }
+            Step::Deliver(messages) => self.each(messages, Action::Deliver),
+            Step::Drop(messages) => self.each(messages, Action::Drop),
+            Step::Duplicate(messages) => self.each(messages, Action::Duplicate),
+            Step::Hold(messages) => self.each(messages, Action::Hold),
+            Step::Release(messages) => self.each(messages, Action::Release),
+            Step::Delay { kind, from, to, nth, by } => {
+                let messages =
+                    Messages { kind: kind.clone(), from: *from, to: *to, nth: *nth, nth_last: None };
+                self.each(&messages, |message| Action::Delay { message, by: *by })
+            }
+            Step::Wake(server) => {
+                self.scene().clock_to_timer(*server)?.map_or(Ok(()), |skew| self.act(skew))?;
+                self.act(Action::Wake(self.scene().id(*server)?))
+            }
+            Step::Choose(choices) => {
+                self.cluster.choose(choices);
+                self.choices.clone_from(choices);
+                Ok(())
+            }
+            // Time passes, but nothing happens by itself.
+            &Step::RunFor(forward) if self.is_by_hand => {
+                self.cluster.ids().try_for_each(|server| self.act(Action::Skew { server, forward, ppm: 0 }))
+            }
+            Step::Partition(groups) => {
+                self.scene().partition(groups)?.into_iter().try_for_each(|cut| self.act(cut))
+            }
+            Step::Together(steps) => self.together(steps),
+            Step::RunFor(span) => {
+                let until = self.cluster.now() + *span;
+                self.pass(until, |_| false).map(|()| self.cluster.run_to(until))
+            }
+            Step::RunUntil { condition, within } => {
+                self.pass(self.cluster.now() + *within, |scene| condition.evaluate(scene).is_ok())?;
+                let late =
+                    |instead: Instead| Instead::Otherwise(format!("after {within} {}", instead.into_words()));
+                condition.evaluate(&self.scene()).map_err(late).map_err(Failure::Expectation)
+            }
+            // The recovery phase runs after the last step, in `run::conclude`.
+            Step::Recover => {
+                self.recovery = Some(self.choices.first().copied().unwrap_or_default());
+                Ok(())
+            }
+            Step::Expect(condition) => condition.evaluate(&self.scene()).map_err(Failure::Expectation),
+            Step::Change(change) if change.even_if_refused => match self.act(self.scene().action(step)?) {
+                Err(Failure::Step(_)) if self.refusal.is_some() => Ok(()),
+                played => played,
+            },
+            step => {
+                let is_reached = self.is_reached(step);
+                match self.act(self.scene().action(step)?) {
+                    Err(Failure::Step(_)) if is_reached => {
+                        self.skipped.push(self.number);
+                        Ok(())
+                    }
+                    played => played,
+                }
+            }
+        }
+    }
+
+    /// Lets time pass for one server alone until it begins an election. `None` if it does not.
+    pub fn wait_for_election(&mut self, server: Server) -> Option<()> {
+        let position = self.scene().find(server).ok()?;
+        let before = self.cluster.servers()[position].observation?;
+        for _ in 0..MAX_TIMERS {
+            self.step(&Step::Wake(server)).ok()?;
+            self.settle_moment();
+            let now = self.cluster.servers()[position].observation?;
+            if now.role != Role::Follower && (now.role, now.term) != (before.role, before.term) {
+                return Some(());
+            }
+        }
+        None
+    }
+
+    /// Applies an action to the cluster. If a server refuses it, the step cannot be taken.
+    fn act(&mut self, action: Action) -> Played {
+        let ordered = if let Action::Order { server, .. } = action { Some(server) } else { None };
+        match action {
+            Action::Order { .. } => self.refusal = None,
+            Action::BreakDisk { server, fault } => {
+                self.ordered.push((position(server), fault, self.number));
+            }
+            Action::Busy { server, .. } => self.busy.push((position(server), self.number)),
+            Action::Crash(server) | Action::Stop(server) | Action::LosePower { server, .. } => {
+                self.last_crashed = Some(position(server));
+            }
+            _ => (),
+        }
+        let effect = self.apply(action).map_err(|impossible| self.scene().cannot(&impossible))?;
+        if let (Some(server), Effect::Refused(reason)) = (ordered, effect) {
+            self.refusal = Some((position(server), reason.clone()));
+            return Err(Failure::Step(format!("{server} refuses: {reason}")));
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, action: Action) -> Applied {
+        if !self.is_by_hand {
+            return self.cluster.apply(action);
+        }
+        // Before a timer fires, only the clock moves.
+        let is_clock = matches!(action, Action::Skew { .. });
+        let choices = if is_clock { Vec::new() } else { mem::take(&mut self.choices) };
+        self.cluster.play(&Entry { event: self.cluster.events(), clock: 0, action, choices })
+    }
+
+    /// Applies an action to every matching message. There must be one, and the action must be
+    /// possible for each.
+    fn each(&mut self, messages: &Messages, act: impl Fn(MessageId) -> Action) -> Played {
+        let matching = self.scene().matching(messages)?;
+        if matching.is_empty() {
+            return Err(Failure::Step(if self.is_brief { String::new() } else { self.scene().none_fits() }));
+        }
+        for id in matching {
+            self.apply(act(id)).map_err(|impossible| {
+                let named = self.cluster.messages().iter().find(|message| message.id == id.original());
+                let named = named.map(action::name);
+                Failure::Step(format!("{}: {impossible}", named.unwrap_or_default()))
+            })?;
+            self.settle_moment();
+        }
+        Ok(())
+    }
+
+    /// Lets everything happen that takes no time, unless steps are being taken together.
+    fn settle_moment(&mut self) {
+        if self.together || self.is_by_hand {
+            return;
+        }
+        let now = self.cluster.now();
+        self.cluster.run_to(now);
+        while self.cluster.violation().is_none()
+            && let Some(next) = self.cluster.next_event().filter(|next| *next < now + MOMENT)
+        {
+            self.cluster.run_to(next);
+        }
+    }
+
+    /// Takes several steps at once. Nested groups join the outermost one.
+    fn together(&mut self, steps: &[Step]) -> Played {
+        let is_nested = mem::replace(&mut self.together, true);
+        let played = steps.iter().try_for_each(|step| self.step(step));
+        self.together = is_nested;
+        played
+    }
+
+    /// Lets time pass until a goal is reached, at most until `until`.
+    fn pass(&mut self, until: Time, goal: impl Fn(&Scene<'_>) -> bool) -> Played {
+        let (most, last_crashed, refusal) = (self.most_events, self.last_crashed, self.refusal.as_ref());
+        let is_over =
+            |cluster: &Cluster| most < cluster.events() || goal(&Scene { cluster, last_crashed, refusal });
+        self.cluster.run_until(until, is_over);
+        if self.cluster.events() <= most {
+            return Ok(());
+        }
+        let reason =
+            format!("more than {most} events: too long for a scenario, and there are still messages");
+        Err(Failure::Endless(reason + &self.scene().some_in_flight()))
+    }
+}

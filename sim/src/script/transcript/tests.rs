@@ -1,0 +1,59 @@
+//! A script by hand goes exactly as the run. Otherwise a run that fails might have no scenario.
+
+use super::*;
+use crate::{
+    choices::{Choices, Random},
+    cluster::Cluster,
+    implementation, run,
+    swarm::RunOptions,
+};
+
+/// The same entry with its change of members as a step says it: in the order of the step, each server once.
+fn as_scripted(cluster: &Cluster, entry: &Entry) -> Entry {
+    let Action::Order { server, control } = &entry.action else { return entry.clone() };
+    let action = order(*server, control).map(|step| super::super::Scene::of(cluster).action(&step).unwrap());
+    Entry { action: action.unwrap_or_else(|| entry.action.clone()), ..entry.clone() }
+}
+
+#[test]
+fn a_script_by_hand_goes_exactly_as_the_run() {
+    let core = [implementation::built_in().remove(0)];
+    let subject = || Subject::new(&core);
+    let (mut compared, keep) = (0, Keep { recording: true, ..Keep::default() });
+    for seed in 0..40 {
+        let options = RunOptions::choose(&*core[0], &mut Choices::new(Random::new(seed)));
+        let done = run::run(&options, subject(), seed, keep).recording;
+        let done = &done[..done.iter().position(|entry| entry.action == Action::StopClients).unwrap()];
+        let mut run = Player::listed(&options.tank, subject(), Keep::default()).into_cluster();
+        // If a run names a server twice in a change of members, it may go on otherwise.
+        if done.iter().any(|entry| run.play(&as_scripted(&run, entry)).is_err()) {
+            continue;
+        }
+        let Script { cluster, steps } = transcript(&options.tank, done, subject(), false);
+        let mut player = Player::new(&cluster, &[], subject(), Keep::default());
+        assert!(steps.iter().all(|step| player.take(step).is_ok()), "seed {seed}");
+        let states = |cluster: &Cluster| {
+            let servers = cluster.servers().iter();
+            servers
+                .map(|server| (server.observation, cluster.open_requests(server.id).len()))
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(states(player.cluster()), states(&run), "seed {seed}");
+        compared += 1;
+    }
+    assert!(30 < compared, "{compared}");
+}
+
+#[test]
+fn a_change_that_no_step_can_say_keeps_its_joint_configuration() {
+    let [n1, n2] = [1, 2].map(|number| NodeId::new(number).unwrap());
+    for (first, transition, expected) in [
+        (MemberChange::Remove(n2), Transition::Automatic, TransitionName::Implicit),
+        (MemberChange::Update(n1), Transition::JointExplicit, TransitionName::Explicit),
+    ] {
+        let changes = vec![first, MemberChange::AddLearner(n2)];
+        let step = order(n1, &Control::Change(ConfChange { changes, transition, ..ConfChange::default() }));
+        let Some(Step::Change(Change { learn, remove, transition, .. })) = step else { panic!("{step:?}") };
+        assert_eq!((learn, remove, transition), (vec![named(n2)], vec![], expected));
+    }
+}
