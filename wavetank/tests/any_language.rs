@@ -197,6 +197,40 @@ fn the_exam_finds_what_is_wrong_with_a_raft_in_python() {
 }
 
 #[test]
+fn shrinking_shows_what_it_has_and_says_if_it_ends_early() {
+    if !has_python() {
+        return;
+    }
+    let votes_twice = example().replace("self.vote in (None, candidate) and ", "");
+    let slow = votes_twice
+        .replace("for line in sys.stdin:\n", "import time\nfor line in sys.stdin:\n    time.sleep(0.01)\n");
+    let [long, short] =
+        ["long", "short"].map(|name| format!("{}/votes_twice_{name}.ron", env!("CARGO_TARGET_TMPDIR")));
+    let script = "campaign(n1), campaign(n2), deliver(to: n3)";
+    let text =
+        format!("Scenario(story: \"s\", cluster: (pre_vote: false), breaks: Votes, script: [{script}])");
+    fs::write(&long, text).expect("there is room");
+    let shrink = |program: &str, more: &[&str]| {
+        let mut wavetank = Command::new(env!("CARGO_BIN_EXE_wavetank"));
+        wavetank.args(["shrink", &long, "--save", &short, "--implementation", program]).args(more);
+        let output = wavetank.output().expect("the command is there");
+        assert_eq!(output.status.code(), Some(1), "{output:?}");
+        [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned())
+    };
+    let fast = python("votes_twice", &votes_twice);
+    for (runs, said) in [("1", r#""ended_early":true"#), ("100000", r#""ended_early":false"#)] {
+        let [json, _] = shrink(&fast, &["--json", "--runs", runs]);
+        assert!(json.contains(said) && json.contains("votes_twice_short.ron"), "{json}");
+    }
+    let [report, progress] = shrink(&python("votes_twice_slowly", &slow), &["--time", "6s"]);
+    assert!(report.contains("the search ended early"), "{report}");
+    assert!(
+        progress.contains("the shortest script so far") && progress.contains("  campaign(n"),
+        "{progress}"
+    );
+}
+
+#[test]
 fn a_program_is_upgraded_to_another() {
     if !has_python() {
         return;

@@ -146,7 +146,7 @@ fn search(
             });
         }
     }
-    let mut written = None;
+    let (mut written, mut ended_early) = (None, false);
     if let Ending::Violation { violation, recording } = &searched.ending {
         let path = shrink::usual_path(folder.unwrap_or(Path::new(FOLDER)), &violation.check, &target);
         let target = target.with_recording(recording.clone());
@@ -155,7 +155,7 @@ fn search(
             if !arguments.json {
                 shrink::print(&found, &account, output);
             }
-            written = Some(shrink::write(&path, &found));
+            (written, ended_early) = (Some(shrink::write(&path, &found)), found.ended_early);
         }
     }
     let scenario = written.as_ref().and_then(|written| written.as_ref().ok());
@@ -170,6 +170,7 @@ fn search(
             .with("kinds", searched.kinds.into_iter().collect::<BTreeMap<_, _>>())
             .with("checks", searched.checks)
             .with("scenario", scenario)
+            .with("shrinking_ended_early", ended_early)
             .with("wall_seconds", render::seconds(wall));
         output.json(&line);
     } else if let Some(path) = scenario {

@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    io::{self, Write as _},
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -13,7 +14,8 @@ use crate::{
     report,
     run::{Keep, Report, Verdict},
     saved::SavedRun,
-    scenario::{self, Account, Found, Stage},
+    scenario::{self, Account, Found, Script},
+    shrink,
     stopwatch::Stopwatch,
 };
 use clap::Args;
@@ -44,7 +46,7 @@ use super::{
     "  wavetank shrink 17 --html short.html      also as a page for a browser\n",
     "  wavetank shrink run.ron                   the same for a saved run or a scenario\n",
     "\n",
-    "Ctrl-C ends it with the shortest scenario so far.\n",
+    "After five seconds, it shows the shortest script so far. Ctrl-C ends it with that one.\n",
     "\n",
     exit_codes!()
 ))]
@@ -69,13 +71,15 @@ pub(super) struct Arguments {
 }
 
 /// The default number of runs. It is enough for nearly every failure.
-const USUAL_RUNS: u64 = 20_000;
+const USUAL_RUNS: u64 = 200_000;
 
 /// Limits for shrinking a run.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limit {
     pub(super) runs: u64,
     pub(super) time: Duration,
+    /// Whether the shortest script so far is shown from time to time.
+    pub(super) previews: bool,
 }
 
 /// The time limit for shrinking when the user waits for other results, as in `explore`.
@@ -83,8 +87,11 @@ pub(super) const USUAL_TIME: Duration = Duration::from_secs(30);
 
 impl Limit {
     /// The limits when the user waits for other results.
-    pub(super) const USUAL: Self = Self { runs: USUAL_RUNS, time: USUAL_TIME };
+    pub(super) const USUAL: Self = Self { runs: USUAL_RUNS, time: USUAL_TIME, previews: false };
 }
+
+/// The time before the shortest script so far is shown, and before a shorter one is.
+const PREVIEW_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The most lines of an explanation on a terminal.
 const SHOWN_LINES: usize = 40;
@@ -100,7 +107,8 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let Verdict::Fail(violation) = &whole.verdict else {
         return Ok(render::no_failure("shrink", &target.title(), &whole.verdict, arguments.json, output));
     };
-    let limit = Limit { runs: arguments.runs, time: arguments.time.unwrap_or(Duration::MAX) };
+    let time = arguments.time.unwrap_or(Duration::MAX);
+    let limit = Limit { runs: arguments.runs, time, previews: !arguments.json };
     let (interrupt, stopwatch) = (Interrupt::watch()?, Stopwatch::start());
     let Some((found, mut account)) = find(&target, &whole, limit, &interrupt) else {
         print_unshrunk(arguments, &target, &whole, violation, output);
@@ -125,7 +133,8 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
             .with("steps", found.steps())
             .with("events_before", whole.events)
             .with("events_after", account.events)
-            .with("runs", found.runs);
+            .with("runs", found.runs)
+            .with("ended_early", found.ended_early);
         output.json(&line);
     } else {
         let go_on = || interrupt.go_on_while(stopwatch.elapsed() < limit.time);
@@ -241,23 +250,47 @@ pub(super) fn find(
     let subject = || target.subject();
     let stopwatch = Stopwatch::start();
     let mut progress = Progress::up_to(limit.runs, "runs");
-    let go_on = |Stage { runs, left }| {
-        let left = count(left as u64, "step");
-        let found = format!("{} violates {}, now in {left}", target.name, violation.check);
-        progress.update(runs, &found, stopwatch.elapsed());
-        interrupt.go_on_while(stopwatch.elapsed() < limit.time)
+    let (mut shown, mut next) = (SHOWN_LINES, PREVIEW_INTERVAL);
+    let go_on = &mut |shrink::Progress { runs, left, script, .. }: shrink::Progress<'_>| {
+        let found =
+            format!("{} violates {}, now in {}", target.name, violation.check, count(left as u64, "step"));
+        let elapsed = stopwatch.elapsed();
+        progress.update(runs, &found, elapsed);
+        if let Some(script) = script
+            .filter(|_| limit.previews && left < shown && next <= elapsed)
+            .filter(|script| script.has_names())
+        {
+            (shown, next) = (left, elapsed + PREVIEW_INTERVAL);
+            // If standard error is closed, the preview is dropped.
+            progress.aside(|| _ = io::stderr().write_all(preview(script).as_bytes()));
+        }
+        interrupt.go_on_while(elapsed < limit.time)
     };
     let (check, done) = (&violation.check, &whole.recording);
-    let mut found = scenario::find(&target.options, subject, check, done, limit.runs, go_on)?;
+    let reduced = shrink::reduce(&target.options, &subject, check, done, limit.runs, go_on)?;
+    let mut found = Found::of(reduced, subject(), check);
     let account = found.describe(subject(), SHOWN_LINES);
     found.scenario = found.scenario.map(|scenario| scenario.possible_for_core(subject()));
     account.map(|account| (found, account))
 }
 
+/// The shortest script so far, while the search goes on.
+fn preview(Script { cluster, steps }: &Script) -> String {
+    let cluster = cluster.settings().map(|settings| format!(", in a cluster {settings}")).unwrap_or_default();
+    let lines = steps
+        .iter()
+        .map(|step| format!("{}\n", report::shortened(&format!("  {}", scenario::written(step)))));
+    format!("the shortest script so far{cluster}:\n{}", lines.collect::<String>())
+}
+
 /// Prints the violation, and how it came about.
 pub(super) fn print(found: &Found, account: &Account, output: &mut Output) {
     output.styled(FAILED, format_args!("{} is violated", account.violation.check), "");
-    print_report(&report::steps(account, found.settings(), report::MAX_LINES), output);
+    let room = report::MAX_LINES - usize::from(found.ended_early);
+    print_report(&report::steps(account, found.settings(), room), output);
+    if found.ended_early {
+        output.line("the search ended early: with more time or runs, `shrink` may find fewer steps");
+    }
 }
 
 /// Prints a [report](report), with its steps highlighted.

@@ -360,24 +360,20 @@ impl FailedRun {
         }
         self.trace_file.tell(f, "whole trace")?;
         self.page_file.tell(f, "as a page")?;
-        let Some(MinimalScenario { file, .. }) = &self.short else {
-            return write!(f, "run it again   {}", self.replay_command());
+        let command = self.replay_command();
+        let Some(MinimalScenario { file, found, .. }) = &self.short else {
+            return write!(f, "run it again   {command}");
         };
         file.tell(f, "the scenario")?;
+        if found.ended_early {
+            let longer = 12 * shrink_time().unwrap_or_default().as_secs().max(5);
+            writeln!(f, "ended early    to look longer for fewer steps: {SHRINK}={longer} {command}")?;
+        }
         match file {
             WrittenFile::Written(path) => {
                 write!(f, "run it again   {}", self.place.scenario_command(from_here(path)))
             }
-            WrittenFile::Failed { .. } => write!(f, "run it again   {}", self.replay_command()),
-            WrittenFile::None => {
-                let command = self.replay_command();
-                let longer = 12 * shrink_time().unwrap_or_default().as_secs().max(5);
-                writeln!(
-                    f,
-                    "still long     there was no time for more; take longer: {SHRINK}={longer} {command}"
-                )?;
-                write!(f, "run it again   {command}")
-            }
+            WrittenFile::Failed { .. } | WrittenFile::None => write!(f, "run it again   {command}"),
         }
     }
 }
@@ -387,7 +383,7 @@ impl fmt::Display for FailedRun {
         writeln!(f, "{}", self.headline())?;
         let report = match &self.short {
             Some(MinimalScenario { found, account, .. }) => {
-                report::steps(account, found.settings(), report::MAX_LINES)
+                report::steps(account, found.settings(), report::MAX_LINES - usize::from(found.ended_early))
             }
             None => report::whole(&self.options, &self.report, report::MAX_LINES),
         };

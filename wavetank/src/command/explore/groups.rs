@@ -42,11 +42,11 @@ const FEW_STEPS: usize = 10;
 /// How many kinds of failures are listed after the first one, which is reported in full.
 const MAX_LISTED: usize = 3;
 
-/// With more steps than this, further shrinking is suggested.
+/// With more steps than this, further shrinking is suggested instead of the trace.
 const MANY_STEPS: usize = 20;
 
 /// The most runs for shrinking one failure.
-const RUNS: u64 = 4_000;
+const RUNS: u64 = 10_000;
 
 /// The time limit for shrinking failures.
 #[derive(Debug, Default, Args)]
@@ -71,6 +71,8 @@ pub(in crate::command) struct Group {
     message: String,
     /// The number of steps in the minimal scenario.
     steps: usize,
+    /// Whether the search for that scenario ended early.
+    ended_early: bool,
     /// The file with the scenario.
     file: Option<String>,
     /// The shrunk run, if there is one.
@@ -237,10 +239,12 @@ fn group(
     let (command, flag) = (implementations::command(), implementations::flag(implementation));
     let steps = whole.recording.len();
     let mut group = Group { steps, ..Group::unshrunk(implementation, check, outcome) };
-    let Some((found, account)) = shrink::find(&target, &whole, Limit { runs: RUNS, time }, interrupt) else {
+    let Some((found, account)) =
+        shrink::find(&target, &whole, Limit { runs: RUNS, time, ..Limit::USUAL }, interrupt)
+    else {
         return Ok(group);
     };
-    group.steps = found.steps();
+    (group.steps, group.ended_early) = (found.steps(), found.ended_early);
     group.message = account.violation.message.lines().next().unwrap_or_default().to_owned();
     let steps = account.lines.iter().filter(|line| !line.starts_with(' '));
     group.shape = steps.map(|line| line.split('(').next().unwrap_or(line)).collect::<Vec<_>>().join(" ");
@@ -252,10 +256,8 @@ fn group(
         }
         Err(mistake) => group.unwritten = Some(mistake),
     }
-    if MANY_STEPS < group.steps {
-        let steps = number(group.steps as u64);
-        group.command =
-            format!("{steps} steps are many; for fewer: {command} shrink {} {flag}", outcome.seed);
+    if found.ended_early && MANY_STEPS < group.steps {
+        group.command = format!("for fewer steps: {command} shrink {} {flag}", outcome.seed);
     }
     group.found = Some((found, account));
     Ok(group)
@@ -295,7 +297,7 @@ pub(super) fn print(implementation: &str, groups: &[Group], output: &mut Output)
     output.styled(FAILED, format_args!("seed {seed} of {implementation} violates {check}"), alike);
     let room = report::MAX_LINES - 2 * others.len().min(MAX_LISTED);
     shrink::print_report(&first.report(room), output);
-    output.line(command);
+    output.line(format_args!("{}{command}", if first.ended_early { "the search ended early; " } else { "" }));
     output.line("");
     print_others(others, output);
 }
