@@ -51,9 +51,8 @@ impl Script {
     /// Whether a file can name all servers and clients of the steps.
     pub fn has_names(&self) -> bool {
         self.steps.iter().flat_map(Step::endpoints).all(|end| match end {
-            EndpointName::Server(Server::Number(number)) | EndpointName::Client(ClientName(number)) => {
-                number <= MAX_NAMED
-            }
+            EndpointName::Server(Server::Number(number)) => number <= MAX_NAMED,
+            EndpointName::Client(client) => client.0 <= MAX_NAMED,
             EndpointName::Server(_) => true,
         })
     }

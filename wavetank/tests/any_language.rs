@@ -224,10 +224,7 @@ fn shrinking_shows_what_it_has_and_says_if_it_ends_early() {
     }
     let [report, progress] = shrink(&python("votes_twice_slowly", &slow), &["--time", "6s"]);
     assert!(report.contains("the search ended early"), "{report}");
-    assert!(
-        progress.contains("the shortest script so far") && progress.contains("  campaign(n"),
-        "{progress}"
-    );
+    assert!(progress.contains("the fewest steps so far") && progress.contains("  campaign(n"), "{progress}");
 }
 
 #[test]

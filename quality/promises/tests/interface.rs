@@ -8,7 +8,7 @@ use wavetank::{
     chance, command,
     harness::{Harness, Short},
     mistake, page, program, saved,
-    scenario::{self, Call, Cluster as ScenarioCluster, Party, play_claiming},
+    scenario::{self, Call, Cluster as ClusterOfAScenario, Party, play_claiming},
     storm, tank,
 };
 use wavetank_driver::network::caller;
@@ -30,8 +30,8 @@ use wavetank_sim::{
 
 // These come from `wavetank-sim`, and `api` does not see what a package exports of another one.
 use wavetank::scenario::{
-    Change, ClientName, ClientOperation, Condition, EndpointName, Kind, Messages, RoleName, Server, Step,
-    TransitionName,
+    Change, ClientName, ClientOperation, Condition, EndpointName, Kind, Messages, RoleName, ScenarioCluster,
+    Server, Step, TransitionName,
 };
 
 // Methods of the first release.

@@ -324,34 +324,24 @@ pub enum Demand {
 impl Action {
     /// The servers that this action acts on.
     pub fn servers(&self) -> Vec<NodeId> {
-        match *self {
-            Self::Cut { from, to } | Self::Mend { from, to } => vec![from, to],
-            Self::Deliver(MessageId { to: Endpoint::Server(server), .. })
-            | Self::Redeliver(MessageId { to: Endpoint::Server(server), .. })
-            | Self::DeliverOld { to: server, .. }
-            | Self::Answer { server, .. }
-            | Self::Wake(server)
-            | Self::Start(server)
-            | Self::ChangeVersion { server, .. }
-            | Self::Crash(server)
-            | Self::Stop(server)
-            | Self::LosePower { server, .. }
-            | Self::Abandon(server)
-            | Self::KeepFault { server, .. }
-            | Self::BackUp(server)
-            | Self::Mistake { server, .. }
-            | Self::Correct(server)
-            | Self::Pause(server)
-            | Self::Resume(server)
-            | Self::Order { server, .. }
-            | Self::Skew { server, .. }
-            | Self::SetDisk { server, .. }
-            | Self::BreakDisk { server, .. }
-            | Self::MendDisk(server)
-            | Self::Stall { server, .. }
-            | Self::Busy { server, .. } => vec![server],
-            _ => Vec::new(),
-        }
+        let server = match *self {
+            Self::Cut { from, to } | Self::Mend { from, to } => return vec![from, to],
+            // Inputs.
+            Self::Deliver(message) | Self::Redeliver(message) => return Vec::from_iter(message.to.server()),
+            Self::DeliverOld { to: server, .. } | Self::Answer { server, .. } => server,
+            Self::Wake(server) | Self::Order { server, .. } => server,
+            // Processes and clocks.
+            Self::Start(server) | Self::ChangeVersion { server, .. } | Self::Abandon(server) => server,
+            Self::Crash(server) | Self::Stop(server) | Self::LosePower { server, .. } => server,
+            Self::Pause(server) | Self::Resume(server) | Self::Busy { server, .. } => server,
+            Self::KeepFault { server, .. } | Self::Skew { server, .. } => server,
+            // Disks.
+            Self::BackUp(server) | Self::Mistake { server, .. } | Self::Correct(server) => server,
+            Self::SetDisk { server, .. } | Self::Stall { server, .. } => server,
+            Self::BreakDisk { server, .. } | Self::MendDisk(server) => server,
+            _ => return Vec::new(),
+        };
+        vec![server]
     }
 }
 

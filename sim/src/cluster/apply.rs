@@ -58,11 +58,8 @@ impl Cluster {
             // The first start of a server is not an event, and not in the trace.
             Action::Start(server) if self.server(server)?.0.is_new() => (),
             Action::SetDisk { .. } | Action::SetNetwork(_) | Action::AddClient(_) | Action::StopClients => (),
-            Action::Drop(_)
-            | Action::Duplicate(_)
-            | Action::Hold(_)
-            | Action::Release(_)
-            | Action::Delay { .. } => self.world.count_event(),
+            Action::Drop(_) | Action::Duplicate(_) | Action::Delay { .. } => self.world.count_event(),
+            Action::Hold(_) | Action::Release(_) => self.world.count_event(),
             _ => {
                 self.world.count_event();
                 self.world.note(None, || What::Done { action: action.clone(), effect: effect.clone() });
@@ -145,12 +142,9 @@ impl Cluster {
     }
 
     /// A server, and the [`World`] that all servers share.
-    pub(super) fn server(
-        &mut self,
-        server: NodeId,
-    ) -> Result<(&mut SimulatedServer, &mut World), Impossible> {
-        possible(self.simulated.of(server).is_some(), Impossible::NoSuch(server.into()))?;
-        Ok((&mut *self.simulated[server], &mut self.world))
+    pub(super) fn server(&mut self, id: NodeId) -> Result<(&mut SimulatedServer, &mut World), Impossible> {
+        possible(self.simulated.of(id).is_some(), Impossible::NoSuch(id.into()))?;
+        Ok((&mut *self.simulated[id], &mut self.world))
     }
 
     fn find_both(&mut self, from: NodeId, to: NodeId) -> Result<(), Impossible> {

@@ -62,8 +62,8 @@ impl Cluster {
         keep: Keep,
     ) -> Self {
         let options = ClusterOptions { network: NetworkOptions::default(), ..options };
-        let mut cluster =
-            Self::switched_off(recorder, options, programs, checks, Choices::new(Given::default()), keep);
+        let choices = Choices::new(Given::default());
+        let mut cluster = Self::switched_off(recorder, options, programs, checks, choices, keep);
         cluster.world.is_listed = true;
         cluster
     }
@@ -131,10 +131,8 @@ impl Cluster {
     /// When the action is impossible, because the event that caused it has not happened.
     pub fn play(&mut self, entry: &Entry) -> Applied {
         let Entry { event, clock, action, choices } = entry;
-        let (clock, only_clock) = match action {
-            Action::Skew { forward, .. } => (clock + forward.as_nanos(), true),
-            _ => (*clock, false),
-        };
+        let forward = if let Action::Skew { forward, .. } = action { Some(forward.as_nanos()) } else { None };
+        let (clock, only_clock) = (clock + forward.unwrap_or(0), forward.is_some());
         self.renumber(*event);
         let before = match action.servers().first() {
             None => None,

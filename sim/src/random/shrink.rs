@@ -59,13 +59,13 @@ pub fn reduce<'a>(
     go_on: &mut dyn FnMut(Progress<'_>) -> ControlFlow<()>,
 ) -> Option<Reduced> {
     // The recovery phase is the same as in a scenario.
-    let options = run::scripted(options.programs.clone(), options.tank.clone());
-    let sought = Sought { subject, programs: &options.programs, check, recovery_limit: run::RECOVERY_LIMIT };
-    reduce_with(&options, &sought, done, &mut Effort::new(budget, go_on))
+    let options = &run::scripted(options.programs.clone(), options.tank.clone());
+    let sought = Sought { options, subject, check, recovery_limit: run::RECOVERY_LIMIT };
+    reduce_with(&sought, done, &mut Effort::new(budget, go_on))
 }
 
-/// Like [`reduce`], for a list of inputs. In the end, none of them can be left out. `progress` gets the
-/// shortest list so far.
+/// Like [`reduce`], and then leaves out single inputs with the rest of the budget. `progress` gets the number
+/// of runs, and the list, which gets shorter only in that second part.
 pub fn shrink<'a>(
     options: &RunOptions,
     subject: impl Fn() -> Subject<'a> + Sync,
@@ -88,7 +88,7 @@ pub fn shrink_within<'a>(
     budget: u64,
     mut progress: impl FnMut(&Shrunk) -> ControlFlow<()>,
 ) -> Option<Shrunk> {
-    let sought = Sought { subject: &subject, programs: &options.programs, check, recovery_limit };
+    let sought = Sought { options, subject: &subject, check, recovery_limit };
     let mut so_far = Shrunk::of(options, done.to_vec());
     let go_on = &mut |Progress { runs, list, .. }: Progress<'_>| {
         so_far.runs = runs;
@@ -96,35 +96,27 @@ pub fn shrink_within<'a>(
         progress(&so_far)
     };
     let effort = &mut Effort::new(budget, go_on);
-    let Reduced { script, shrunk, .. } = reduce_with(options, &sought, done, effort)?;
+    let Reduced { script, shrunk, .. } = reduce_with(&sought, done, effort)?;
     Some(if script.is_some() { effort.leave_out(shrunk, &sought, None) } else { shrunk })
 }
 
-fn reduce_with(
-    options: &RunOptions,
-    sought: &Sought<'_, '_>,
-    done: &[Entry],
-    effort: &mut Effort<'_>,
-) -> Option<Reduced> {
+fn reduce_with(sought: &Sought<'_, '_>, done: &[Entry], effort: &mut Effort<'_>) -> Option<Reduced> {
+    let Sought { options, check, .. } = *sought;
     if done.iter().any(|entry| MAX_EVENT < entry.event) {
         return None;
     }
-    let script = beginnings(done, sought.check).find_map(|done| {
-        effort.runs += 1;
-        sought.script(options, &done)
-    });
+    let script =
+        beginnings(done, check).inspect(|_| effort.runs += 1).find_map(|it| sought.script(options, &it));
     let script = script.map(|script| simplified(&script, sought, effort));
-    let shrunk = if let Some(script) = &script {
+    let lists = script.iter().flat_map(|script| {
         // By hand, `settle` is one input.
         let cluster = ScenarioCluster { by_hand: Some(Vec::new()), ..script.cluster.clone() };
         let by_hand = Script { cluster, steps: [&[Step::Settle], &script.steps[..]].concat() };
-        let lists =
-            [sought.inputs(script), sought.inputs(&by_hand), Some(Shrunk::of(options, done.to_vec()))];
-        lists.into_iter().flatten().min_by_key(|list| list.done.len())?
-    } else {
-        let list = beginnings(done, sought.check).find_map(|done| sought.list_fails(options, &done))?;
-        effort.leave_out(list, sought, None)
-    };
+        [script, &by_hand].map(|script| sought.inputs(script).filter(|list| list.done.len() <= done.len()))
+    });
+    let list = lists.flatten().min_by_key(|list| list.done.len());
+    let list = list.or_else(|| beginnings(done, check).find_map(|it| sought.list_fails(options, &it)))?;
+    let shrunk = if script.is_some() { list } else { effort.leave_out(list, sought, None) };
     Some(Reduced { script, shrunk: Shrunk { runs: effort.runs, ..shrunk }, ended_early: effort.is_over })
 }
 
@@ -154,10 +146,7 @@ fn beginnings<'d>(done: &'d [Entry], check: &str) -> impl Iterator<Item = Vec<En
 
 /// The simplest script that is found from this one.
 fn simplified(script: &Script, sought: &Sought<'_, '_>, effort: &mut Effort<'_>) -> Script {
-    // A short recovery phase makes runs faster. But a cluster that only recovers late is correct.
-    let hasty = Sought { recovery_limit: sought.recovery_limit.min(run::SHORT_RECOVERY_LIMIT), ..*sought };
-    let best = sought.fails(&walk::simplest(script, &hasty, effort));
-    let best = best.unwrap_or_else(|| walk::simplest(script, sought, effort));
+    let best = walk::simplest(script, sought, effort);
     // A failure may depend on the order of servers.
     let renamed = [true, false].map(|servers| with_low_numbers(best.clone(), servers));
     let script = renamed.into_iter().find(|renamed| sought.needs(renamed)).unwrap_or(best);
@@ -171,9 +160,8 @@ fn with_low_numbers(mut script: Script, servers: bool) -> Script {
     let (mut seen, mut clients) = (Vec::new(), BTreeSet::new());
     for end in script.steps.iter().flat_map(Step::endpoints) {
         match end {
-            EndpointName::Server(server) => {
-                seen.extend((servers && !seen.contains(&server)).then_some(server))
-            }
+            EndpointName::Server(server) if servers && !seen.contains(&server) => seen.push(server),
+            EndpointName::Server(_) => (),
             EndpointName::Client(client) => _ = clients.insert(client.0),
         }
     }

@@ -190,9 +190,8 @@ impl Player {
 
     /// The number of a step that has injected a fault which has not taken effect.
     pub fn idle_fault(&self) -> Option<usize> {
-        let waiting =
-            self.ordered.iter().find(|(server, fault, _)| self.cluster.disk_fault_waits(*server, *fault));
-        let not_busy = self.busy.iter().find(|(server, _)| self.cluster.will_be_busy(*server));
+        let waiting = self.ordered.iter().find(|(at, fault, _)| self.cluster.disk_fault_waits(*at, *fault));
+        let not_busy = self.busy.iter().find(|(at, _)| self.cluster.will_be_busy(*at));
         waiting.map(|(.., step)| *step).or(not_busy.map(|(_, step)| *step))
     }
 
@@ -242,7 +241,13 @@ impl Player {
             Step::Partition(groups) => {
                 self.scene().partition(groups)?.into_iter().try_for_each(|cut| self.act(cut))
             }
-            Step::Together(steps) => self.together(steps),
+            // Nested groups join the outermost one.
+            Step::Together(steps) => {
+                let is_nested = mem::replace(&mut self.together, true);
+                let played = steps.iter().try_for_each(|step| self.step(step));
+                self.together = is_nested;
+                played
+            }
             Step::RunFor(span) => {
                 let until = self.cluster.now() + *span;
                 self.pass(until, |_| false).map(|()| self.cluster.run_to(until))
@@ -259,19 +264,15 @@ impl Player {
                 Ok(())
             }
             Step::Expect(condition) => condition.evaluate(&self.scene()).map_err(Failure::Expectation),
-            Step::Change(change) if change.even_if_refused => match self.act(self.scene().action(step)?) {
-                Err(Failure::Step(_)) if self.refusal.is_some() => Ok(()),
-                played => played,
-            },
             step => {
                 let is_reached = self.is_reached(step);
+                let may_be_refused = matches!(step, Step::Change(change) if change.even_if_refused);
                 match self.act(self.scene().action(step)?) {
-                    Err(Failure::Step(_)) if is_reached => {
-                        self.skipped.push(self.number);
-                        Ok(())
-                    }
-                    played => played,
+                    Err(Failure::Step(_)) if is_reached => self.skipped.push(self.number),
+                    Err(Failure::Step(_)) if may_be_refused && self.refusal.is_some() => (),
+                    played => return played,
                 }
+                Ok(())
             }
         }
     }
@@ -279,12 +280,12 @@ impl Player {
     /// Lets time pass for one server alone until it begins an election. `None` if it does not.
     pub fn wait_for_election(&mut self, server: Server) -> Option<()> {
         let position = self.scene().find(server).ok()?;
-        let before = self.cluster.servers()[position].observation?;
+        let state = |cluster: &Cluster| cluster.servers()[position].observation.map(|it| (it.role, it.term));
+        let before = state(&self.cluster);
         for _ in 0..MAX_TIMERS {
             self.step(&Step::Wake(server)).ok()?;
             self.settle_moment();
-            let now = self.cluster.servers()[position].observation?;
-            if now.role != Role::Follower && (now.role, now.term) != (before.role, before.term) {
+            if state(&self.cluster).is_some_and(|now| now.0 != Role::Follower && Some(now) != before) {
                 return Some(());
             }
         }
@@ -326,7 +327,7 @@ impl Player {
     /// Applies an action to every matching message. There must be one, and the action must be
     /// possible for each.
     fn each(&mut self, messages: &Messages, act: impl Fn(MessageId) -> Action) -> Played {
-        let matching = self.scene().matching(messages)?;
+        let matching = self.scene().matching(messages, self.cluster.network().in_flight())?;
         if matching.is_empty() {
             return Err(Failure::Step(if self.is_brief { String::new() } else { self.scene().none_fits() }));
         }
@@ -353,14 +354,6 @@ impl Player {
         {
             self.cluster.run_to(next);
         }
-    }
-
-    /// Takes several steps at once. Nested groups join the outermost one.
-    fn together(&mut self, steps: &[Step]) -> Played {
-        let is_nested = mem::replace(&mut self.together, true);
-        let played = steps.iter().try_for_each(|step| self.step(step));
-        self.together = is_nested;
-        played
     }
 
     /// Lets time pass until a goal is reached, at most until `until`.

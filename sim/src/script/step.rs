@@ -396,15 +396,8 @@ impl Step {
 
     /// Whether `together` allows this step.
     pub fn is_momentary(&self) -> bool {
-        !matches!(
-            self,
-            Self::RunFor(_)
-                | Self::RunUntil { .. }
-                | Self::Settle
-                | Self::SettleAmong(_)
-                | Self::Recover
-                | Self::Expect(_)
-        )
+        let settles = matches!(self, Self::Settle | Self::SettleAmong(_));
+        !settles && !matches!(self, Self::RunFor(_) | Self::RunUntil { .. } | Self::Recover | Self::Expect(_))
     }
 
     /// Every server and client that the step names.
@@ -427,32 +420,19 @@ impl Step {
         client: &mut dyn FnMut(&mut ClientName),
     ) {
         match self {
-            Self::Campaign(name)
-            | Self::ForgetLeader(name)
-            | Self::Crash(name)
-            | Self::Stop(name)
-            | Self::LosePower(name, _)
-            | Self::Restart(name)
-            | Self::ChangeVersion(name, _)
-            | Self::Abandon(name)
-            | Self::BackUp(name)
-            | Self::Correct(name)
-            | Self::Pause(name)
-            | Self::Resume(name)
-            | Self::Wake(name)
-            | Self::Stall(name, _)
-            | Self::Complete(name, _)
-            | Self::Busy(name, _)
-            | Self::Slow(name, _)
-            | Self::Skew { server: name, .. }
-            | Self::Fail(name, _)
-            | Self::Fill(name)
-            | Self::Tear(name, _)
-            | Self::Rot(name, _)
-            | Self::MendDisk(name)
-            | Self::Leave(name)
-            | Self::Snapshot(name)
-            | Self::Compact(name) => server(name),
+            // Orders of an operator.
+            Self::Campaign(name) | Self::ForgetLeader(name) | Self::Leave(name) => server(name),
+            Self::Snapshot(name) | Self::Compact(name) | Self::BackUp(name) => server(name),
+            // Processes.
+            Self::Crash(name) | Self::Stop(name) | Self::LosePower(name, _) => server(name),
+            Self::Restart(name) | Self::ChangeVersion(name, _) | Self::Abandon(name) => server(name),
+            Self::Pause(name) | Self::Resume(name) | Self::Busy(name, _) => server(name),
+            // Clocks.
+            Self::Wake(name) | Self::Skew { server: name, .. } => server(name),
+            // Disks.
+            Self::Stall(name, _) | Self::Complete(name, _) | Self::Slow(name, _) => server(name),
+            Self::Fail(name, _) | Self::Fill(name) | Self::Tear(name, _) => server(name),
+            Self::Rot(name, _) | Self::MendDisk(name) | Self::Correct(name) => server(name),
             Self::Change(Change { to, add, learn, remove, .. }) => {
                 server(to);
                 [add, learn, remove].into_iter().flatten().for_each(server);
@@ -462,12 +442,9 @@ impl Step {
                 server(member);
                 [add, learn, remove].into_iter().flatten().for_each(server);
             }
-            Self::Transfer { from, to }
-            | Self::Unreachable { to: from, server: to }
-            | Self::Cut { from, to }
-            | Self::Mend { from, to } => {
-                [from, to].into_iter().for_each(server);
-            }
+            Self::Unreachable { to, server: other } => [to, other].into_iter().for_each(server),
+            Self::Transfer { from, to } => [from, to].into_iter().for_each(server),
+            Self::Cut { from, to } | Self::Mend { from, to } => [from, to].into_iter().for_each(server),
             Self::Mistake(name, mistake) => {
                 server(name);
                 mistake.names().iter_mut().for_each(server);
@@ -498,13 +475,8 @@ impl Step {
                 server(to);
             }
             Self::Together(steps) => steps.iter_mut().for_each(|step| step.for_each_name(server, client)),
-            Self::RunUntil { .. }
-            | Self::Expect(_)
-            | Self::Choose(_)
-            | Self::Heal
-            | Self::RunFor(_)
-            | Self::Settle
-            | Self::Recover => (),
+            Self::RunUntil { .. } | Self::Expect(_) => (),
+            Self::Choose(_) | Self::Heal | Self::RunFor(_) | Self::Settle | Self::Recover => (),
         }
     }
 }

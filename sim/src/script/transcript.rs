@@ -112,7 +112,7 @@ impl Transcript {
                     cluster.messages().iter().filter(|old| (old.from, old.to) == (from.into(), to.into()));
                 self.deliver(on_link.map(|old| old.id).rfind(|id| id.event <= event)?)?
             }
-            Action::Answer { server, request } => {
+            Action::Answer { server, request } if position(server) < cluster.servers().len() => {
                 let place = cluster.open_requests(server).iter().position(|open| *open == request)?;
                 Step::Complete(named(server), NonZeroUsize::new(place + 1)?)
             }
@@ -133,11 +133,8 @@ impl Transcript {
             Action::ChangeVersion { server, version } => Step::ChangeVersion(named(server), version),
             Action::Crash(server) => Step::Crash(named(server)),
             Action::Stop(server) => Step::Stop(named(server)),
-            Action::LosePower { server, fate: Some(ref fates) } => {
-                Step::LosePower(named(server), fates.clone())
-            }
-            Action::LosePower { server, fate: None } => {
-                Step::LosePower(named(server), Fates::new(vec![Fate::Chosen])?)
+            Action::LosePower { server, ref fate } => {
+                Step::LosePower(named(server), fate.clone().or_else(|| Fates::new(vec![Fate::Chosen]))?)
             }
             Action::Busy { server, ticks } => Step::Busy(named(server), ticks),
             Action::Abandon(server) => Step::Abandon(named(server)),
@@ -184,10 +181,8 @@ fn name_among<'m>(
     all: impl Iterator<Item = &'m InFlight<Packet>>,
     InFlight { id, from, to, payload, .. }: &InFlight<Packet>,
 ) -> Messages {
-    let later = all.skip_while(|other| other.id != *id);
-    let alike =
-        later.filter(|other| (other.from, other.to, other.payload.kind()) == (*from, *to, payload.kind()));
-    let nth_last = NonZeroUsize::new(alike.count());
+    let on_link = all.skip_while(|it| it.id != *id).filter(|it| (it.from, it.to) == (*from, *to));
+    let nth_last = NonZeroUsize::new(on_link.filter(|it| it.payload.kind() == payload.kind()).count());
     let [from, to] = [*from, *to].map(|end| match end {
         Endpoint::Server(server) => Some(EndpointName::Server(named(server))),
         Endpoint::Client(client) => Some(EndpointName::Client(ClientName(client.0))),
@@ -230,11 +225,10 @@ pub(crate) fn order(server: NodeId, control: &Control) -> Option<Step> {
             if add.is_empty() && learn.is_empty() && remove.is_empty() {
                 return None;
             }
+            // Several changes of one server need a joint configuration, although only one is named.
+            let is_repeated = 1 < change.changes.len() && seen.len() == 1;
             let transition = match change.transition {
-                // Several changes of one server need a joint configuration, although only one is named.
-                Transition::Automatic if 1 < change.changes.len() && seen.len() == 1 => {
-                    TransitionName::Implicit
-                }
+                Transition::Automatic if is_repeated => TransitionName::Implicit,
                 Transition::Automatic => TransitionName::Automatic,
                 Transition::JointImplicit => TransitionName::Implicit,
                 Transition::JointExplicit => TransitionName::Explicit,
@@ -251,19 +245,18 @@ pub(crate) fn order(server: NodeId, control: &Control) -> Option<Step> {
 fn ask(recorder: &dyn Recorder, client: ClientId, bytes: &Bytes, to: NodeId) -> Option<Step> {
     let (client, to) = (ClientName(client.0), named(to));
     let operation = |key, expected, value| ClientOperation { client, to, key, expected, value };
-    match recorder.command(bytes) {
-        Some(Command::Get { key }) => return Some(Step::Get(operation(key, None, None))),
-        Some(Command::Put { key, value }) => return Some(Step::Put(operation(key, None, Some(value)))),
-        Some(Command::Append { key, value }) => return Some(Step::Append(operation(key, None, Some(value)))),
-        Some(Command::Cas { key, expected, value }) => {
-            return Some(Step::Cas(operation(key, expected, Some(value))));
+    Some(match recorder.command(bytes) {
+        Some(Command::Get { key }) => Step::Get(operation(key, None, None)),
+        Some(Command::Put { key, value }) => Step::Put(operation(key, None, Some(value))),
+        Some(Command::Append { key, value }) => Step::Append(operation(key, None, Some(value))),
+        Some(Command::Cas { key, expected, value }) => Step::Cas(operation(key, expected, Some(value))),
+        _ => {
+            let words = recorder.request(bytes).ok()?;
+            let understood = recorder.parse(&words).is_ok_and(|parsed| parsed == bytes);
+            let digits = || bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+            Step::Ask { client, to, command: if understood { words } else { digits() } }
         }
-        _ => (),
-    }
-    let words = recorder.request(bytes).ok()?;
-    let understood = recorder.parse(&words).is_ok_and(|parsed| parsed == bytes);
-    let digits = || bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-    Some(Step::Ask { client, to, command: if understood { words } else { digits() } })
+    })
 }
 
 #[cfg(test)]

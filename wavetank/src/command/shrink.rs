@@ -46,7 +46,7 @@ use super::{
     "  wavetank shrink 17 --html short.html      also as a page for a browser\n",
     "  wavetank shrink run.ron                   the same for a saved run or a scenario\n",
     "\n",
-    "After five seconds, it shows the shortest script so far. Ctrl-C ends it with that one.\n",
+    "After five seconds, it shows the fewest steps so far. Ctrl-C ends it with these.\n",
     "\n",
     exit_codes!()
 ))]
@@ -78,7 +78,7 @@ const USUAL_RUNS: u64 = 200_000;
 pub(super) struct Limit {
     pub(super) runs: u64,
     pub(super) time: Duration,
-    /// Whether the shortest script so far is shown from time to time.
+    /// Whether the fewest steps so far are shown from time to time.
     pub(super) previews: bool,
 }
 
@@ -90,7 +90,7 @@ impl Limit {
     pub(super) const USUAL: Self = Self { runs: USUAL_RUNS, time: USUAL_TIME, previews: false };
 }
 
-/// The time before the shortest script so far is shown, and before a shorter one is.
+/// The time before the fewest steps so far are shown, and before fewer ones are.
 const PREVIEW_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The most lines of an explanation on a terminal.
@@ -274,13 +274,13 @@ pub(super) fn find(
     account.map(|account| (found, account))
 }
 
-/// The shortest script so far, while the search goes on.
+/// The fewest steps so far, while the search goes on.
 fn preview(Script { cluster, steps }: &Script) -> String {
     let cluster = cluster.settings().map(|settings| format!(", in a cluster {settings}")).unwrap_or_default();
     let lines = steps
         .iter()
         .map(|step| format!("{}\n", report::shortened(&format!("  {}", scenario::written(step)))));
-    format!("the shortest script so far{cluster}:\n{}", lines.collect::<String>())
+    format!("the fewest steps so far{cluster}:\n{}", lines.collect::<String>())
 }
 
 /// Prints the violation, and how it came about.

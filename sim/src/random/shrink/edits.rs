@@ -5,7 +5,7 @@
 
 use std::{mem, num::NonZeroUsize};
 
-use super::part::{Dice, Part, is_input, rounded};
+use super::part::{Dice, Part, destroys, is_input, rounded};
 use crate::{
     disk::{Fate, Fates},
     script::{
@@ -114,8 +114,7 @@ fn with_another_step(part: &mut Part<'_>) -> Option<Script> {
 
 /// Any one step is said in a simpler way.
 fn with_a_simpler_step(Part { script, dice, .. }: &mut Part<'_>) -> Option<Script> {
-    let mut script = script.clone();
-    let place = dice.below(script.steps.len());
+    let (place, mut script) = (dice.below(script.steps.len()), script.clone());
     let step = script.steps.get_mut(place)?;
     match step {
         Step::Deliver(messages) | Step::Redeliver(messages) if dice.coin() => messages.nth_last = None,
@@ -123,18 +122,18 @@ fn with_a_simpler_step(Part { script, dice, .. }: &mut Part<'_>) -> Option<Scrip
         Step::Complete(_, nth) if 1 < nth.get() => *nth = NonZeroUsize::new(dice.below(nth.get()))?,
         Step::Deliver(_) | Step::SettleAmong(_) | Step::Complete(..) => *step = Step::Settle,
         Step::Skew { forward: time, .. } | Step::RunFor(time) if *time != rounded(*time) => {
-            *time = rounded(*time)
+            *time = rounded(*time);
         }
         Step::Wake(server) | Step::Skew { server, .. } => *step = Step::Campaign(*server),
         Step::LosePower(_, fates) if fates.given().is_none() && dice.coin() => {
             let (lost, kept) = (Fate::Lost, Fate::Kept);
             *fates = Fates::new(dice.pick(&[vec![lost], vec![kept], vec![lost, kept], vec![kept, lost]])?)?;
         }
-        Step::Stop(server) | Step::LosePower(server, _) | Step::Fill(server) | Step::Fail(server, _) => {
+        Step::LosePower(server, _) | Step::Fill(server) | Step::Fail(server, _) => {
             *step = Step::Crash(*server);
         }
         Step::Cas(write) | Step::Append(write) => {
-            *step = Step::Put(ClientOperation { expected: None, ..write.clone() })
+            *step = Step::Put(ClientOperation { expected: None, ..write.clone() });
         }
         Step::Put(ClientOperation { value: Some(value), .. }) => *value = "x".repeat(value.len().div_ceil(2)),
         Step::Change(change) => change.transition = TransitionName::Automatic,
@@ -172,18 +171,16 @@ fn moved(part: &mut Part<'_>) -> Option<Script> {
 /// Two servers change their places in the part.
 fn renamed(part: &mut Part<'_>) -> Option<Script> {
     let (pair, mut steps) = ([part.server(), part.server()], part.steps().to_vec());
-    let swap = &mut |name: &mut Server| {
-        *name = pair.iter().position(|it| it == name).map_or(*name, |at| pair[1 - at])
-    };
-    steps.iter_mut().for_each(|step| step.for_each_name(swap, &mut |_| ()));
-    Some(part.replaced(steps))
+    let other = |name: Server| pair.iter().position(|it| *it == name).map_or(name, |at| pair[1 - at]);
+    steps.iter_mut().for_each(|step| step.for_each_name(&mut |name| *name = other(*name), &mut |_| ()));
+    (!steps.iter().any(destroys)).then(|| part.replaced(steps))
 }
 
 /// A client sends its request to the right server at once, instead of to another one first.
 fn asked_once(part: &mut Part<'_>) -> Option<Script> {
     let mut script = part.script.clone();
-    let place =
-        (part.range.start..script.steps.len()).find(|at| matches!(script.steps[*at], Step::Retry { .. }))?;
+    let is_retry = |step: &Step| matches!(step, Step::Retry { .. });
+    let place = part.range.start + script.steps[part.range.start..].iter().position(is_retry)?;
     let Step::Retry { client, to } = script.steps.remove(place) else { return None };
     let asks = |step: &Step| !is_input(step) && step.endpoints().contains(&EndpointName::Client(client));
     let mut request = script.steps.remove(script.steps[..place].iter().rposition(asks)?);

@@ -81,7 +81,9 @@ impl<'e> Effort<'e> {
             let without = |start: &usize| [&done[..*start], &done[done.len().min(start + size)..]].concat();
             let left = script.map_or(done.len(), |script| script.steps.len());
             let so_far = Progress { runs: 0, left, script, list: script.is_none().then_some(&list) };
-            match self.first(so_far, &starts, |start| sought.list_fails(options, &without(start))) {
+            // If a list ends the faults, it comes back with its recovery phase.
+            let fails = |start: &usize| sought.list_fails(options, &without(start));
+            match self.first(so_far, &starts, |start| fails(start).filter(|it| it.done.len() < done.len())) {
                 ControlFlow::Break(()) => break,
                 ControlFlow::Continue(Some((which, shorter))) => (list, from) = (shorter, starts[which]),
                 ControlFlow::Continue(None) => from += ABREAST * size,

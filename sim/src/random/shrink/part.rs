@@ -83,8 +83,8 @@ impl<'p> Part<'p> {
         if among.is_empty() { Step::Settle } else { Step::SettleAmong(among) }
     }
 
-    /// A plain step, or one that the script has elsewhere. No plain step crashes a server or breaks a disk:
-    /// the implementation need not endure a fault that the run did not have.
+    /// A plain step, or one that the script has elsewhere. No plain step stops a server or breaks a disk:
+    /// the implementation need not endure that, unless the run had it.
     pub(super) fn word(&mut self) -> Option<Step> {
         let server = self.server();
         let end = Some(EndpointName::Server(server));
@@ -99,9 +99,14 @@ impl<'p> Part<'p> {
             9 => Step::Drop(Messages { from, to, ..Messages::default() }),
             10 => Step::Partition(vec![vec![server]]),
             11 => Step::Snapshot(server),
-            _ => self.dice.pick(&self.script.steps)?,
+            _ => self.dice.pick(&self.script.steps).filter(|step| !destroys(step))?,
         })
     }
+}
+
+/// Whether a step destroys durable data. No Raft endures that on more servers than a run allows.
+pub(super) fn destroys(step: &Step) -> bool {
+    matches!(step, Step::Rot(..) | Step::Mistake(..))
 }
 
 /// Whether `settle` can stand for a step.

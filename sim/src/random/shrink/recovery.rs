@@ -25,7 +25,7 @@ pub(super) fn written_out(script: &Script, sought: &Sought<'_, '_>) -> Option<Sc
         let mut report = run::conclude(player, options, sought.recovery_limit);
         (report.trace.split_off(from), sought.is_met(&report.verdict))
     };
-    let orders = orders(&recover(true, true).0);
+    let orders = recover(true, true).0.iter().filter_map(order_in).collect::<Vec<_>>();
     let is_change = |control: &Control| matches!(control, Control::Change(_));
     let matters = [false, true].map(|changes| {
         orders.iter().any(|(_, control)| is_change(control) == changes) && !recover(!changes, changes).1
@@ -42,13 +42,8 @@ pub(super) fn written_out(script: &Script, sought: &Sought<'_, '_>) -> Option<Sc
     })
 }
 
-/// What `recover` told the servers to do.
-fn orders(trace: &[Event]) -> Vec<(NodeId, Control)> {
-    let order = |event: &Event| match &event.what {
-        What::Done { action: Action::Order { server, control }, effect: Effect::Done } => {
-            Some((*server, control.clone()))
-        }
-        _ => None,
-    };
-    trace.iter().filter_map(order).collect()
+/// What a server was told to do in this event.
+fn order_in(event: &Event) -> Option<(NodeId, Control)> {
+    let What::Done { action: Action::Order { server, control }, effect } = &event.what else { return None };
+    (*effect == Effect::Done).then(|| (*server, control.clone()))
 }

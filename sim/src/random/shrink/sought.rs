@@ -54,8 +54,8 @@ fn conclude(player: Player, limit: u64) -> Report {
 /// What a run has to violate.
 pub(super) struct Sought<'s, 'a> {
     pub(super) subject: &'s (dyn Fn() -> Subject<'a> + Sync),
-    /// The names of the implementations.
-    pub(super) programs: &'s [String],
+    /// The configuration of the whole run.
+    pub(super) options: &'s RunOptions,
     pub(super) check: &'s str,
     /// The length of the recovery phase, in longest election timeouts.
     pub(super) recovery_limit: u64,
@@ -103,11 +103,10 @@ impl Sought<'_, '_> {
                 are_possible &= is_taken;
             }
         }
+        let is_stuck = |player: Player| self.is_met(&conclude(player, self.recovery_limit).verdict);
         let is_met = match player.cluster().violation() {
             Some(violation) => violation.check == self.check,
-            None => {
-                player.recovery().is_some() && self.is_met(&conclude(player, self.recovery_limit).verdict)
-            }
+            None => player.recovery().is_some() && is_stuck(player),
         };
         // A step that could not be taken may still have had an effect.
         is_met.then_some(taken).and_then(|taken| if are_possible { Some(taken) } else { self.fails(&taken) })
@@ -130,7 +129,10 @@ impl Sought<'_, '_> {
         if let Some((end, seed)) = done.last_mut().filter(|end| end.action == Action::StopClients).zip(seed) {
             end.choices = vec![seed];
         }
-        self.list_fails(&run::scripted(self.programs.to_vec(), script.cluster.cluster_options()), &done)
+        self.list_fails(
+            &run::scripted(self.options.programs.clone(), script.cluster.cluster_options()),
+            &done,
+        )
     }
 
     /// For liveness, the recovery phase is not part of a list: it would always fail.

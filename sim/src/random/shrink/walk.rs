@@ -15,7 +15,10 @@ use super::{
     part::{Dice, Part, rounded},
     sought::Sought,
 };
-use crate::script::{Script, Step, TransitionName};
+use crate::{
+    run::SHORT_RECOVERY_LIMIT,
+    script::{Script, Step, TransitionName},
+};
 
 /// A script with more steps is hard to read.
 pub(super) const READABLE_STEPS: usize = 15;
@@ -23,7 +26,7 @@ pub(super) const READABLE_STEPS: usize = 15;
 /// In a longer script, only the number of steps is worth more runs.
 const MANY_STEPS: usize = 25;
 
-/// As many steps more are easier to read than a script that is played by hand.
+/// A script that is played by hand counts as this many steps longer.
 const BY_HAND: usize = 3;
 
 /// How often the search begins, at most.
@@ -35,8 +38,8 @@ const EDITS_IN_VAIN: usize = 60;
 /// The search wanders for this many runs, for each step of a readable script.
 const RUNS_IN_VAIN: usize = 100;
 
-/// If no script is readable yet, it wanders this many times as long.
-const PATIENCE: usize = 6;
+/// If no script is readable yet, it wanders as long as for one with this many steps.
+const PATIENCE: usize = 90;
 
 /// The simplest script that is found from this one, also if the search ends early.
 pub(super) fn simplest(script: &Script, sought: &Sought<'_, '_>, effort: &mut Effort<'_>) -> Script {
@@ -69,9 +72,17 @@ impl Walk<'_, '_, '_> {
     fn go_to(&mut self, scripts: &[Script]) -> ControlFlow<(), Option<usize>> {
         let (left, script) = (self.best.steps.len(), Some(&self.best));
         let so_far = Progress { left, script, ..Progress::default() };
-        let found = self.effort.first(so_far, scripts, |script| self.sought.fails(script))?;
+        // A short recovery phase makes runs faster. But a cluster that only recovers late is correct, so the
+        // best script has to fail with the whole phase. For a long script, that is tried only now and then.
+        let recovers = |it: &Script| it.steps.last() == Some(&Step::Recover);
+        let is_due = |it: &Script| !recovers(it) || it.steps.len() <= MANY_STEPS.max(left * 3 / 4);
+        let is_best = |it: &Script| is_due(it) && is_simpler(it, &self.best);
+        let recovery_limit = self.sought.recovery_limit.min(SHORT_RECOVERY_LIMIT);
+        let hasty = Sought { recovery_limit, ..*self.sought };
+        let is_sure = |it: &Script| !recovers(it) || !is_best(it) || self.sought.needs(it);
+        let found = self.effort.first(so_far, scripts, |script| hasty.fails(script).filter(is_sure))?;
         let Some((which, script)) = found else { return ControlFlow::Continue(None) };
-        if is_simpler(&script, &self.best) {
+        if is_best(&script) {
             self.best = script.clone();
         }
         self.here = script;
@@ -135,9 +146,8 @@ impl Walk<'_, '_, '_> {
     /// Tries small edits, several at a time, even if they add a step. Once the script is shorter, descends from
     /// there and returns `true`.
     fn wander(&mut self) -> ControlFlow<(), bool> {
-        let (goal, patience) = (length(&self.here), if self.is_readable() { 1 } else { PATIENCE });
-        let until =
-            self.effort.runs + (patience * RUNS_IN_VAIN * self.here.steps.len().min(READABLE_STEPS)) as u64;
+        let runs = RUNS_IN_VAIN * if self.is_readable() { self.here.steps.len() } else { PATIENCE };
+        let (goal, until) = (length(&self.here), self.effort.runs + runs as u64);
         while self.effort.runs < until && goal <= length(&self.here) {
             let most = if self.dice.below(4) == 0 { goal + 1 } else { length(&self.here) };
             let others = [(); ABREAST].map(|()| {
@@ -176,18 +186,18 @@ fn is_simpler(one: &Script, other: &Script) -> bool {
 
 /// How hard a step is to understand.
 fn difficulty(step: &Step) -> usize {
+    let usual = match step {
+        Step::Settle => 1,
+        Step::Campaign(_) | Step::Crash(_) => 2,
+        Step::SettleAmong(_) | Step::Put(_) => 3,
+        Step::Complete(_, nth) => 3 + nth.get(),
+        Step::Change(change) => 4 + usize::from(change.transition != TransitionName::Automatic),
+        Step::LosePower(_, fates) => 4 + usize::from(fates.given().is_none()),
+        Step::Skew { forward: time, .. } | Step::RunFor(time) => 4 + usize::from(*time != rounded(*time)),
+        Step::Deliver(messages) => 5 + usize::from(messages.nth_last.is_some()),
+        Step::Redeliver(messages) => 7 + usize::from(messages.nth_last.is_some()),
+        _ => 4,
+    };
     let value = step.operation().and_then(|(operation, _)| operation.value.as_ref());
-    value.map_or(0, |value| value.len() / LONG_VALUE)
-        + match step {
-            Step::Settle => 1,
-            Step::Campaign(_) | Step::Crash(_) => 2,
-            Step::SettleAmong(_) | Step::Put(_) => 3,
-            Step::Complete(_, nth) => 3 + nth.get(),
-            Step::Change(change) => 4 + usize::from(change.transition != TransitionName::Automatic),
-            Step::LosePower(_, fates) => 4 + usize::from(fates.given().is_none()),
-            Step::Skew { forward: time, .. } | Step::RunFor(time) => 4 + usize::from(*time != rounded(*time)),
-            Step::Deliver(messages) => 5 + usize::from(messages.nth_last.is_some()),
-            Step::Redeliver(messages) => 7 + usize::from(messages.nth_last.is_some()),
-            _ => 4,
-        }
+    usual + value.map_or(0, |value| value.len() / LONG_VALUE)
 }

@@ -81,7 +81,11 @@ impl Scene<'_> {
             Step::Stall(server, after) => Action::Stall { server: id(server)?, after: *after },
             Step::Complete(server, nth) => self.complete(id(server)?, nth.get())?,
             Step::Busy(server, ticks) => Action::Busy { server: id(server)?, ticks: *ticks },
-            Step::Slow(server, latency) => self.slow(*server, *latency)?,
+            Step::Slow(server, latency) => {
+                let present = self.cluster.disk_options(self.find(*server)?).clone();
+                let options = DiskOptions { latency_min: *latency, latency_mean: *latency, ..present };
+                Action::SetDisk { server: id(server)?, options }
+            }
             Step::Skew { server, ppm, forward } => {
                 let present = self.cluster.drift_ppm(self.find(*server)?);
                 Action::Skew { server: id(server)?, forward: *forward, ppm: ppm.unwrap_or(present) }
@@ -91,7 +95,12 @@ impl Scene<'_> {
             Step::Tear(server, bytes) => break_disk(server, DiskFault::Tear { bytes: *bytes })?,
             Step::Rot(server, damage) => break_disk(server, DiskFault::Rot(*damage))?,
             Step::MendDisk(server) => Action::MendDisk(id(server)?),
-            Step::Redeliver(messages) => Action::Redeliver(self.old_message(messages)?),
+            Step::Redeliver(messages) => {
+                let last = self.matching(messages, self.cluster.messages().iter())?.pop();
+                Action::Redeliver(
+                    last.ok_or_else(|| Failure::Step("no such message was ever sent".to_owned()))?,
+                )
+            }
             Step::Ask { client, to, command } => {
                 let command = self.cluster.recorder().parse(command).map_err(Failure::Step)?;
                 Action::Ask { client: ClientId(client.0), command, to: id(to)? }
@@ -105,13 +114,6 @@ impl Scene<'_> {
                 Action::Ask { client, command, to: id(&operation.to)? }
             }
         })
-    }
-
-    /// Each request to the disk of a server takes so long.
-    fn slow(&self, server: Server, latency: Span) -> Result<Action, Failure> {
-        let present = self.cluster.disk_options(self.find(server)?).clone();
-        let options = DiskOptions { latency_min: latency, latency_mean: latency, ..present };
-        Ok(Action::SetDisk { server: self.id(server)?, options })
     }
 
     /// The disk answers the nth open request of a server.
@@ -159,35 +161,23 @@ impl Scene<'_> {
         if cuts.is_empty() { Err(Failure::Step("no link is cut by this".to_owned())) } else { Ok(cuts) }
     }
 
-    /// The matching messages, in the order in which they were sent.
-    pub(super) fn matching(&self, messages: &Messages) -> Result<Vec<MessageId>, Failure> {
-        let fits = self.fits(messages)?;
-        let fitting = self.cluster.network().in_flight().filter(|message| fits(message));
-        let fitting = fitting.map(|message| message.id).collect::<Vec<_>>();
-        Ok(messages.among(&fitting).unwrap_or_default().to_vec())
-    }
-
-    /// The old message that matches: the one sent last, unless the step picks another.
-    fn old_message(&self, messages: &Messages) -> Result<MessageId, Failure> {
-        let fits = self.fits(messages)?;
-        let fitting = self.cluster.messages().iter().filter(|message| fits(message)).collect::<Vec<_>>();
-        let old = messages.among(&fitting).and_then(<[_]>::last);
-        old.map(|message| message.id).ok_or_else(|| Failure::Step("no such message was ever sent".to_owned()))
-    }
-
-    /// A function that says whether a message matches.
-    fn fits(&self, messages: &Messages) -> Result<impl Fn(&InFlight<Packet>) -> bool, Failure> {
+    /// Those of these messages that a step means, in the same order.
+    pub(super) fn matching<'m>(
+        &self,
+        messages: &Messages,
+        all: impl Iterator<Item = &'m InFlight<Packet>>,
+    ) -> Result<Vec<MessageId>, Failure> {
         let end = |end: Option<EndpointName>| match end {
             Some(EndpointName::Server(server)) => self.id(server).map(|id| Some(Endpoint::from(id))),
             Some(EndpointName::Client(ClientName(number))) => Ok(Some(ClientId(number).into())),
             None => Ok(None),
         };
-        let (from, to, kind) = (end(messages.from)?, end(messages.to)?, messages.kind.clone());
-        Ok(move |message: &InFlight<Packet>| {
-            from.is_none_or(|from| message.from == from)
-                && to.is_none_or(|to| message.to == to)
-                && kind.as_ref().is_none_or(|kind| message.payload.kind() == kind.0)
-        })
+        let (from, to) = (end(messages.from)?, end(messages.to)?);
+        let on_link =
+            all.filter(|it| from.is_none_or(|from| it.from == from) && to.is_none_or(|to| it.to == to));
+        let fitting =
+            on_link.filter(|it| messages.kind.as_ref().is_none_or(|kind| it.payload.kind() == kind.0));
+        Ok(messages.among(&fitting.map(|it| it.id).collect::<Vec<_>>()).unwrap_or_default().to_vec())
     }
 
     /// Why an action is impossible. If the servers send each other messages without end, it says
@@ -208,10 +198,9 @@ impl Scene<'_> {
 
     /// The message for a step that no message matches. It lists those in the mailboxes.
     pub(super) fn none_fits(&self) -> String {
-        let waiting: Vec<_> = self.cluster.network().in_flight().map(name).collect();
-        match waiting.is_empty() {
-            true => "no such message: the mailboxes are empty".to_owned(),
-            false => format!("no such message; in the mailboxes: {}", waiting.join(", ")),
+        match self.cluster.network().in_flight().map(name).collect::<Vec<_>>().join(", ") {
+            none if none.is_empty() => "no such message: the mailboxes are empty".to_owned(),
+            waiting => format!("no such message; in the mailboxes: {waiting}"),
         }
     }
 }

@@ -12,18 +12,14 @@ use crate::{client::Status, disk::DiskFault, script::Step};
 impl Player {
     /// Whether the cluster is already in the state to which this step leads.
     pub(super) fn is_reached(&self, step: &Step) -> bool {
-        match step {
-            Step::Campaign(server) | Step::Transfer { to: server, .. } => self.scene().leads(*server).is_ok(),
+        let scene = self.scene();
+        match *step {
+            Step::Campaign(server) | Step::Transfer { to: server, .. } => scene.leads(server).is_ok(),
             Step::Retry { client, .. } => {
-                let is_answered = |status: Option<&Status>| matches!(status, Some(Status::Done(_)));
-                self.scene().came_out(*client, |status, _| is_answered(status)).is_ok()
+                scene.came_out(client, |it, _| matches!(it, Some(Status::Done(_)))).is_ok()
             }
-            Step::Snapshot(server) => {
-                self.scene().find(*server).is_ok_and(|position| self.has_snapshot(position))
-            }
-            Step::MendDisk(server) => {
-                self.scene().find(*server).is_ok_and(|position| self.has_failed(position))
-            }
+            Step::Snapshot(server) => scene.find(server).is_ok_and(|position| self.has_snapshot(position)),
+            Step::MendDisk(server) => scene.find(server).is_ok_and(|position| self.has_failed(position)),
             _ => false,
         }
     }

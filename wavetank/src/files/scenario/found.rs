@@ -63,6 +63,21 @@ pub struct Account {
 }
 
 impl Found {
+    /// Writes the result of a search as a scenario, with a story that tells what happens in it.
+    pub(crate) fn of(reduced: Reduced, subject: Subject<'_>, check: &str) -> Self {
+        let Reduced { script, shrunk, ended_early } = reduced;
+        // Several implementations have no name that a scenario could have.
+        let implementation = if let [only] = &shrunk.options.programs[..] { Some(&**only) } else { None };
+        let scenario = script.filter(Script::has_names).and_then(|script| {
+            let scenario =
+                |story: &str| text::scenario(story, implementation, check, &script, script.steps.len());
+            let Outcome { verdict, trace, .. } = play(&scenario("unknown")?, subject);
+            let Ok(Verdict::Fail(violation)) = verdict else { return None };
+            scenario(&summarize(&violation, &trace))
+        });
+        Self { runs: shrunk.runs, shrunk, scenario, ended_early }
+    }
+
     /// The members at the beginning.
     pub fn founding_members(&self) -> Members {
         let founding = self.scenario.as_ref().map(Scenario::founding_members);
@@ -133,23 +148,6 @@ pub fn find<'a>(
 ) -> Option<Found> {
     let go_on = &mut |Progress { runs, left, .. }: Progress<'_>| go_on(Stage { runs, left });
     Some(Found::of(shrink::reduce(options, &subject, check, done, budget, go_on)?, subject(), check))
-}
-
-impl Found {
-    /// Writes the result of a search as a scenario, with a story that tells what happens in it.
-    pub(crate) fn of(reduced: Reduced, subject: Subject<'_>, check: &str) -> Self {
-        let Reduced { script, shrunk, ended_early } = reduced;
-        // Several implementations have no name that a scenario could have.
-        let implementation = if let [only] = &shrunk.options.programs[..] { Some(&**only) } else { None };
-        let scenario = script.filter(Script::has_names).and_then(|script| {
-            let scenario =
-                |story: &str| text::scenario(story, implementation, check, &script, script.steps.len());
-            let Outcome { verdict, trace, .. } = play(&scenario("unknown")?, subject);
-            let Ok(Verdict::Fail(violation)) = verdict else { return None };
-            scenario(&summarize(&violation, &trace))
-        });
-        Self { runs: shrunk.runs, shrunk, scenario, ended_early }
-    }
 }
 
 impl Scenario {

@@ -38,7 +38,7 @@ impl Outcome {
 
 /// Plays a scenario.
 pub fn play(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
-    play_with(scenario, subject, as_written).0
+    play_with(scenario, subject, &as_written).0
 }
 
 /// Plays a scenario that was written for any implementation, as `wavetank exam` does.
@@ -50,19 +50,17 @@ pub fn play(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
 /// The verdict is inconclusive if the scenario is about promises, and the implementation does not say
 /// what its messages promise.
 pub fn examine(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
-    let (mut outcome, has_promises) =
-        play_with(scenario, subject, |player, _, Scripted { step, remark, .. }| {
-            player.stop_sooner();
-            match (player.take(step), step) {
-                // The remark on an expectation says which implementations do not meet it.
-                (Err(Failure::Expectation(_)), _) if !remark.is_empty() => {
-                    Err(Failure::Step(remark.trim_end_matches('.').to_owned()))
-                }
-                (Err(Failure::Expectation(instead)), _) => Err(instead.into()),
-                (Err(refused), Step::Campaign(server)) => player.wait_for_election(*server).ok_or(refused),
-                (played, _) => played,
-            }
-        });
+    let take = |player: &mut Player, _, Scripted { step, remark, .. }: &Scripted| {
+        player.stop_sooner();
+        match (player.take(step), step) {
+            // The remark on an expectation says which implementations do not meet it.
+            (Err(Failure::Expectation(instead)), _) if remark.is_empty() => Err(instead.into()),
+            (Err(Failure::Expectation(_)), _) => Err(Failure::Step(remark.trim_end_matches('.').to_owned())),
+            (Err(refused), Step::Campaign(server)) => player.wait_for_election(*server).ok_or(refused),
+            (played, _) => played,
+        }
+    };
+    let (mut outcome, has_promises) = play_with(scenario, subject, &take);
     if outcome.verdict == Ok(Verdict::Pass) && scenario.breaks() == Some("Promises") && !has_promises {
         outcome.verdict = Ok(Verdict::Inconclusive("no message says what it promises".to_owned()));
     }
@@ -78,7 +76,7 @@ pub fn play_negated(scenario: &Scenario, subject: Subject<'_>, step: usize) -> O
         Err(Failure::Expectation(Instead::Otherwise(_))) if position == step => Ok(()),
         played => played,
     };
-    play_with(scenario, subject, negated).0
+    play_with(scenario, subject, &negated).0
 }
 
 /// Plays a scenario with another expectation in place of the step at this position.
@@ -117,7 +115,7 @@ pub(super) fn set_up(
 ) -> Result<Result<Cluster, Verdict>, Mistake> {
     let mut player = player(scenario, subject, keep)?;
     let verdict = scenario.play_script(&mut player, &as_written)?;
-    Ok(verdict.map_or_else(|| Ok(player.into_cluster()), Err))
+    Ok(verdict.map_or(Ok(player.into_cluster()), Err))
 }
 
 /// A player at the beginning of a scenario.
@@ -137,16 +135,12 @@ fn as_written(player: &mut Player, _: usize, scripted: &Scripted) -> Played {
 
 /// Plays a scenario, and takes the steps of `script` with this function. Also returns whether a message has
 /// said what it promises.
-fn play_with(
-    scenario: &Scenario,
-    subject: Subject<'_>,
-    take: impl Fn(&mut Player, usize, &Scripted) -> Played,
-) -> (Outcome, bool) {
-    let (played, passed_over, report) =
-        match player(scenario, subject, Keep { trace: true, ..Keep::default() }) {
-            Ok(player) => scenario.play_whole(player, &take),
-            Err(mistake) => return (Outcome::refused(mistake), false),
-        };
+fn play_with(scenario: &Scenario, subject: Subject<'_>, take: Take<'_>) -> (Outcome, bool) {
+    let keep = Keep { trace: true, ..Keep::default() };
+    let (played, passed_over, report) = match player(scenario, subject, keep) {
+        Ok(player) => scenario.play_whole(player, take),
+        Err(mistake) => return (Outcome::refused(mistake), false),
+    };
     let Report { verdict, trace, events, hash, checks, .. } = report;
     let has_promises = checks.get("Promises").is_none_or(|counters| 0 < counters.evaluations);
     (Outcome { verdict: played.map(|()| verdict), passed_over, trace, events, hash }, has_promises)

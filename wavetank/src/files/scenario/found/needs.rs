@@ -103,27 +103,15 @@ fn words(account: &Account) -> Vec<String> {
 /// What is left of a step without its faults; `None` if it has none.
 fn without_fault(step: &Step) -> Option<Vec<Step>> {
     match step {
-        Step::Drop(_)
-        | Step::Duplicate(_)
-        | Step::Hold(_)
-        | Step::Delay { .. }
-        | Step::Partition(_)
-        | Step::Cut { .. }
-        | Step::Crash(_)
-        | Step::Stop(_)
-        | Step::LosePower(..)
-        | Step::Abandon(_)
-        | Step::Mistake(..)
-        | Step::Pause(_)
-        | Step::Stall(..)
-        | Step::Complete(..)
-        | Step::Busy(..)
-        | Step::Slow(..)
-        | Step::Skew { .. }
-        | Step::Fail(..)
-        | Step::Fill(_)
-        | Step::Tear(..)
-        | Step::Rot(..) => Some(Vec::new()),
+        // The network.
+        Step::Drop(_) | Step::Duplicate(_) | Step::Hold(_) | Step::Delay { .. } => Some(Vec::new()),
+        Step::Partition(_) | Step::Cut { .. } => Some(Vec::new()),
+        // Processes and clocks.
+        Step::Crash(_) | Step::Stop(_) | Step::LosePower(..) | Step::Abandon(_) => Some(Vec::new()),
+        Step::Mistake(..) | Step::Pause(_) | Step::Busy(..) | Step::Skew { .. } => Some(Vec::new()),
+        // Disks.
+        Step::Stall(..) | Step::Complete(..) | Step::Slow(..) => Some(Vec::new()),
+        Step::Fail(..) | Step::Fill(_) | Step::Tear(..) | Step::Rot(..) => Some(Vec::new()),
         // The message may have been lost before. Then it is needed, and not that it comes twice.
         Step::Redeliver(messages) => Some(vec![Step::Deliver(Messages { nth: None, ..messages.clone() })]),
         // Some messages do not arrive.
