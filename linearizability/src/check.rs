@@ -16,7 +16,7 @@ use crate::{
     partition::{self, Part, bare},
     proof,
     reason::{Reason, reason},
-    search::{Allowance, NEVER_STOPPED, Outcome, Reductions, Spending, Step},
+    search::{Allowance, NEVER_STOPPED, Reductions, Searched, Spending, Step},
     specification::{HistoryOf, Specification},
     story,
     verdict::{Budget, Confirmation, Cost, Precision, Report, UnknownReason, Verdict, Violation},
@@ -460,15 +460,15 @@ fn confirm<S: Specification>(
     let is_kept = |position: u32| core.binary_search(&position).is_ok();
     let (outcome, _) = search.search(event, allowance, is_kept);
     let proves = match outcome {
-        Outcome::Stuck(_) => true,
-        Outcome::Order(_) => false,
-        Outcome::Spent(_) => second.prove(&core) == Tried::NoneExplains,
+        Searched::Stuck(_) => true,
+        Searched::Order(_) => false,
+        Searched::Spent(_) => second.prove(&core) == Tried::NoneExplains,
     };
     if proves {
         return Some(core);
     }
     let (outcome, _) = search.search(event, allowance, |_| true);
-    (!matches!(outcome, Outcome::Order(_))).then(|| ended(search.part, event))
+    (!matches!(outcome, Searched::Order(_))).then(|| ended(search.part, event))
 }
 
 /// The most nodes for confirming a refutation.

@@ -7,7 +7,7 @@
 
 use crate::{
     part_search::PartSearch,
-    search::{Allowance, Outcome},
+    search::{Allowance, Searched},
     specification::Specification,
 };
 
@@ -39,9 +39,9 @@ pub(crate) fn reduce<S: Specification>(
         let (outcome, spending) = search.search(last, allowance, |name| kept.binary_search(&name).is_ok());
         steps = steps.saturating_sub(spending.nodes * steps_of_node + operations * STEPS_OF_SETTING_OUT);
         match outcome {
-            Outcome::Stuck(_) => Attempt::Proves,
-            Outcome::Order(_) | Outcome::Spent(_) if steps == 0 => Attempt::Last,
-            Outcome::Order(_) | Outcome::Spent(_) => Attempt::Fails,
+            Searched::Stuck(_) => Attempt::Proves,
+            Searched::Order(_) | Searched::Spent(_) if steps == 0 => Attempt::Last,
+            Searched::Order(_) | Searched::Spent(_) => Attempt::Fails,
         }
     };
     for length in LAST_OPERATIONS.into_iter().filter(|&length| length < core.len()) {

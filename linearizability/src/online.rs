@@ -25,7 +25,7 @@ use crate::{
     partition::bare,
     problem::{Call, NEVER, Problem},
     reason::no_order,
-    search::{self, Allowance, Outcome, Reductions, Step},
+    search::{self, Allowance, Reductions, Searched, Step},
     specification::{Effect as Impact, HistoryOf, Keys, Specification},
     story::UNCONFIRMED,
     verdict::{Budget, Confirmation, Precision, Report, UnknownReason, Verdict, Violation},
@@ -478,15 +478,15 @@ impl<S: Specification> Part<S> {
         loop {
             self.give_up(beginning);
             match self.search_behind(spec, event, budget) {
-                Outcome::Order(steps) => {
+                Searched::Order(steps) => {
                     steps.into_iter().for_each(|step| self.place_step(spec, step));
                     self.is_stale = false;
                     self.settled_for = None;
                     return Effect::Explained;
                 }
-                Outcome::Spent(reason) => return Effect::Spent(reason),
-                Outcome::Stuck(_) if beginning == 0 => return Effect::Violated,
-                Outcome::Stuck(_) => beginning = beginning.saturating_sub(step_back),
+                Searched::Spent(reason) => return Effect::Spent(reason),
+                Searched::Stuck(_) if beginning == 0 => return Effect::Violated,
+                Searched::Stuck(_) => beginning = beginning.saturating_sub(step_back),
             }
             step_back *= 4;
         }
@@ -506,7 +506,7 @@ impl<S: Specification> Part<S> {
     }
 
     /// Searches for an order of the operations that are not in it yet.
-    fn search_behind(&mut self, spec: &S, event: u32, budget: Budget) -> Outcome {
+    fn search_behind(&mut self, spec: &S, event: u32, budget: Budget) -> Searched {
         let root = self.state_before(self.order.len());
         let calls = self.window.iter().map(|&name| {
             let Operation { id: _, invoked, unanswered, ending } = self.operations[name as usize];

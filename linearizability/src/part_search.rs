@@ -5,7 +5,7 @@ use crate::{
     model::{ClassId, Model, StateId},
     partition::{End, Part, PartOperation},
     problem::{Call, NEVER, Problem},
-    search::{self, Allowance, Foresight, Outcome, Reductions, Spending, Step, Stuck},
+    search::{self, Allowance, Foresight, Reductions, Searched, Spending, Step, Stuck},
     specification::Specification,
     verdict::UnknownReason,
 };
@@ -94,7 +94,7 @@ impl<'p, 'h, S: Specification> PartSearch<'p, 'h, S> {
         last: u32,
         allowance: Allowance<'_>,
         kept: impl Fn(u32) -> bool,
-    ) -> (Outcome, Spending) {
+    ) -> (Searched, Spending) {
         let calls = self.calls(last, kept);
         let (mut rules, known) = self.model.split(self.spec);
         let problem = Problem::new(&rules, known, self.root, calls);
@@ -105,9 +105,9 @@ impl<'p, 'h, S: Specification> PartSearch<'p, 'h, S> {
     pub(crate) fn explain(&mut self, last: u32, allowance: Allowance<'_>) -> (Round, Spending) {
         let (outcome, mut spending) = self.search(last, allowance, |_| true);
         let round = match outcome {
-            Outcome::Order(steps) => Round::Explained(steps),
-            Outcome::Spent(reason) => Round::Spent(reason),
-            Outcome::Stuck(stuck) => {
+            Searched::Order(steps) => Round::Explained(steps),
+            Searched::Spent(reason) => Round::Spent(reason),
+            Searched::Stuck(stuck) => {
                 let high = self.ends.partition_point(|&end| end <= last) - 1;
                 let mut narrowed = self.narrowed(stuck, 0, high);
                 let rest = Allowance { nodes: allowance.nodes.saturating_sub(spending.nodes), ..allowance };
@@ -148,12 +148,12 @@ impl<'p, 'h, S: Specification> PartSearch<'p, 'h, S> {
             let (outcome, spending) = self.search(self.ends[probe], rest, |_| true);
             all = Spending { nodes: all.nodes + spending.nodes, bytes: all.bytes.max(spending.bytes) };
             match outcome {
-                Outcome::Order(_) => {
+                Searched::Order(_) => {
                     violation.low = probe + 1;
                     violation.stride = 2 * violation.stride + 1;
                 }
-                Outcome::Stuck(stuck) => *violation = self.narrowed(stuck, violation.low, probe),
-                Outcome::Spent(_) => break,
+                Searched::Stuck(stuck) => *violation = self.narrowed(stuck, violation.low, probe),
+                Searched::Spent(_) => break,
             }
         }
         all

@@ -60,7 +60,7 @@ impl Allowance<'static> {
 
 /// The result of a search.
 #[derive(Debug)]
-pub(crate) enum Outcome {
+pub(crate) enum Searched {
     /// An order that explains everything.
     Order(Vec<Step>),
     /// There is no such order.
@@ -112,7 +112,7 @@ pub(crate) fn search(
     problem: &Problem,
     reductions: Reductions,
     allowance: Allowance<'_>,
-) -> (Outcome, Spending) {
+) -> (Searched, Spending) {
     Search::new(rules, known, problem, reductions).run(allowance)
 }
 
@@ -220,7 +220,7 @@ impl<'p> Search<'p> {
         }
     }
 
-    fn run(mut self, allowance: Allowance<'_>) -> (Outcome, Spending) {
+    fn run(mut self, allowance: Allowance<'_>) -> (Searched, Spending) {
         let outcome = self.find(allowance);
         let spending = Spending { nodes: self.spent().min(allowance.nodes), bytes: self.bytes() };
         (outcome, spending)
@@ -232,7 +232,7 @@ impl<'p> Search<'p> {
         self.nodes.len() as u64 + self.comparisons / COMPARISONS_IN_A_NODE
     }
 
-    fn find(&mut self, allowance: Allowance<'_>) -> Outcome {
+    fn find(&mut self, allowance: Allowance<'_>) -> Searched {
         let mut next = Some(Node {
             answer: 0,
             state: self.problem.root,
@@ -247,23 +247,23 @@ impl<'p> Search<'p> {
         });
         while let Some(node) = next {
             if node.answer as usize == self.problem.returns.len() {
-                return Outcome::Order(self.order(&node));
+                return Searched::Order(self.order(&node));
             }
             if allowance.nodes <= self.spent() {
-                return Outcome::Spent(UnknownReason::Nodes { budget: allowance.nodes });
+                return Searched::Spent(UnknownReason::Nodes { budget: allowance.nodes });
             }
             if self.nodes.len().is_multiple_of(NODES_BETWEEN_LOOKS) {
                 if allowance.bytes < self.bytes() {
-                    return Outcome::Spent(UnknownReason::Bytes { budget: allowance.bytes });
+                    return Searched::Spent(UnknownReason::Bytes { budget: allowance.bytes });
                 }
                 if allowance.stop.load(Ordering::Relaxed) {
-                    return Outcome::Spent(UnknownReason::Nodes { budget: self.spent() });
+                    return Searched::Spent(UnknownReason::Nodes { budget: self.spent() });
                 }
             }
             self.admit(node);
             next = self.next_node();
         }
-        Outcome::Stuck(self.stuck())
+        Searched::Stuck(self.stuck())
     }
 
     fn bytes(&self) -> u64 {

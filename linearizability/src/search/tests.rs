@@ -34,7 +34,7 @@ fn a_budget_of_nodes_also_limits_comparisons() {
     let mut search = Search::new(&mut rules, known, &problem, Reductions::ALL);
     let budget = 5_000;
     let outcome = search.find(Allowance::new(budget, u64::MAX));
-    assert!(matches!(outcome, Outcome::Spent(UnknownReason::Nodes { .. })), "{outcome:?}");
+    assert!(matches!(outcome, Searched::Spent(UnknownReason::Nodes { .. })), "{outcome:?}");
     let nodes = search.nodes.len() as u64;
     assert!(search.comparisons < COMPARISONS_IN_A_NODE * budget + nodes, "{}", search.comparisons);
     assert!(nodes < budget, "{nodes} nodes and {} comparisons", search.comparisons);

@@ -23,7 +23,7 @@ use std::{fs, process::ExitCode, time::Instant};
 use clap::Parser;
 
 use bug::{Bug, Expected};
-use report::{Outcome, Report, Row};
+use report::{Examined, Report, Row};
 use scratch::{Scratch, at, sources, workspace};
 
 /// Test the checks with bugs that Raft implementations have had
@@ -165,12 +165,12 @@ fn row(bug: Option<&Bug>, scratch: &Scratch, arguments: &Arguments) -> Row {
     let exploring = Instant::now();
     let name = bug.map_or(CORRECT, |bug| &bug.name);
     let outcome = match bug.map(|bug| &bug.expected) {
-        Some(Expected::Impossible(_)) => Outcome::Impossible,
+        Some(Expected::Impossible(_)) => Examined::Impossible,
         _ => {
             match exploration::explore(scratch, name, arguments.seeds, arguments.first_seed, arguments.finds)
             {
-                Ok(explored) => Outcome::Explored(explored),
-                Err(error) => Outcome::Broken(error),
+                Ok(explored) => Examined::Explored(explored),
+                Err(error) => Examined::Broken(error),
             }
         }
     };

@@ -16,14 +16,14 @@ pub(crate) struct Row {
     /// `None` for the correct sources.
     pub(crate) bug: Option<Bug>,
     /// Its result.
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: Examined,
     /// How long the exploration took.
     pub(crate) exploration: Duration,
 }
 
 /// The result for one bug.
 #[derive(Debug)]
-pub(crate) enum Outcome {
+pub(crate) enum Examined {
     /// It was explored.
     Explored(Explored),
     /// There is nothing to explore.
@@ -40,9 +40,9 @@ impl Row {
     /// Why the result is not as expected. `None` if it is.
     fn failure(&self) -> Option<String> {
         let explored = match &self.outcome {
-            Outcome::Impossible => return None,
-            Outcome::Broken(reason) => return Some(reason.clone()),
-            Outcome::Explored(explored) => explored,
+            Examined::Impossible => return None,
+            Examined::Broken(reason) => return Some(reason.clone()),
+            Examined::Explored(explored) => explored,
         };
         let expected = self.bug.as_ref().map(|bug| &bug.expected);
         match (expected, &explored.found) {
@@ -75,7 +75,7 @@ impl Row {
     }
 
     fn is_found(&self) -> bool {
-        matches!(&self.outcome, Outcome::Explored(explored) if explored.found.is_some())
+        matches!(&self.outcome, Examined::Explored(explored) if explored.found.is_some())
     }
 
     fn verdict(&self) -> &'static str {
@@ -94,13 +94,13 @@ impl Row {
     /// a difference.
     fn figures(&self) -> [String; 4] {
         match &self.outcome {
-            Outcome::Explored(explored) => [
+            Examined::Explored(explored) => [
                 explored.found.as_ref().map_or("-", |found| &*found.check).to_owned(),
                 number(explored.seeds),
                 number(explored.events),
                 if self.bug.is_some() { number(explored.made) } else { "-".to_owned() },
             ],
-            Outcome::Impossible | Outcome::Broken(_) => ["-"; 4].map(str::to_owned),
+            Examined::Impossible | Examined::Broken(_) => ["-"; 4].map(str::to_owned),
         }
     }
 
@@ -156,7 +156,7 @@ impl Report {
     pub(crate) fn page(&self, seeds: u64) -> String {
         let lines: Vec<String> = self.rows.iter().filter_map(Row::markdown).collect();
         let found = self.rows.iter().filter(|row| row.bug.is_some() && row.is_found()).count();
-        let impossible = self.rows.iter().filter(|row| matches!(row.outcome, Outcome::Impossible)).count();
+        let impossible = self.rows.iter().filter(|row| matches!(row.outcome, Examined::Impossible)).count();
         let missed = lines.len() - found - impossible;
         format!(
             "# Known bugs that the checks find\n\n\
@@ -198,14 +198,14 @@ mod tests {
     use super::*;
     use crate::exploration::Found;
 
-    fn explored(check: Option<&str>, inconclusive: usize) -> Outcome {
+    fn explored(check: Option<&str>, inconclusive: usize) -> Examined {
         let found = |check: &str| Found { check: check.to_owned(), seed: 3, message: "m".to_owned() };
         let inconclusive = vec!["seed 2: open".to_owned(); inconclusive];
         let found = check.map(found);
-        Outcome::Explored(Explored { seeds: 4, inconclusive, events: 1_234_567, made: 5, found })
+        Examined::Explored(Explored { seeds: 4, inconclusive, events: 1_234_567, made: 5, found })
     }
 
-    fn verdict(expected: Option<Expected>, outcome: Outcome) -> &'static str {
+    fn verdict(expected: Option<Expected>, outcome: Examined) -> &'static str {
         let bug = expected.map(|expected| Bug::new("a", expected));
         Row { bug, outcome, exploration: Duration::ZERO }.verdict()
     }
@@ -217,7 +217,7 @@ mod tests {
         assert_eq!(verdict(votes(), explored(Some("Votes"), 1)), "found");
         assert_eq!(verdict(votes(), explored(Some("Panic"), 0)), "FAILED");
         assert_eq!(verdict(votes(), explored(None, 0)), "FAILED");
-        assert_eq!(verdict(votes(), Outcome::Broken("does not run".to_owned())), "FAILED");
+        assert_eq!(verdict(votes(), Examined::Broken("does not run".to_owned())), "FAILED");
         assert_eq!(verdict(missed(), explored(None, 0)), "missed");
         assert_eq!(verdict(missed(), explored(Some("Votes"), 0)), "FAILED", "its file is out of date");
         assert_eq!(verdict(None, explored(None, 0)), "passed");

@@ -159,7 +159,7 @@ struct Change<'g> {
 
 /// The outcome of an attempt to change a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Outcome {
+enum Attempted {
     Done,
     /// A condition does not hold.
     ConditionFailed,
@@ -190,9 +190,9 @@ impl<'g> Change<'g> {
             _ => self.compare().await?,
         };
         match outcome {
-            Outcome::Done => Ok(()),
-            Outcome::ConditionFailed => Err(changed()),
-            Outcome::OtherRequest => {
+            Attempted::Done => Ok(()),
+            Attempted::ConditionFailed => Err(changed()),
+            Attempted::OtherRequest => {
                 let error = "another request was sent with this idempotency key";
                 let next = "use a new key for each request";
                 Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, error, next))
@@ -220,14 +220,14 @@ impl<'g> Change<'g> {
 
     /// Sends a command to the store. `tag` is its condition: `None` for none, `Some(None)` if the
     /// key must have a value, and `Some(Some(tag))` if it must have the value with this tag.
-    async fn attempt(&self, command: Command, tag: Option<Option<u128>>) -> Result<Outcome, Problem> {
+    async fn attempt(&self, command: Command, tag: Option<Option<u128>>) -> Result<Attempted, Problem> {
         let condition = tag.map(|tag| Condition { key: self.key.clone(), tag });
         let once = self.preconditions.1.clone();
         let request = Request::Server(ServerRequest::Execute { command, condition, once });
         match self.ask(&request).await? {
-            Reply::Written | Reply::CasResult { ok: true, .. } => Ok(Outcome::Done),
-            Reply::CasResult { ok: false, .. } => Ok(Outcome::ConditionFailed),
-            reply if reply == other_request() => Ok(Outcome::OtherRequest),
+            Reply::Written | Reply::CasResult { ok: true, .. } => Ok(Attempted::Done),
+            Reply::CasResult { ok: false, .. } => Ok(Attempted::ConditionFailed),
+            reply if reply == other_request() => Ok(Attempted::OtherRequest),
             // The store knows a later start of this member. So the member's data folder is an older
             // copy.
             _ => Err(Failure::Unknown("the store refuses the requests of this member").into()),
@@ -237,16 +237,16 @@ impl<'g> Change<'g> {
     /// Tries the tags of a list one by one, beginning with that of the present value. The store
     /// recognises a retry only if it has the same tag as the first attempt. So a retry may have to
     /// try all of them.
-    async fn attempt_each(&self, tags: &[u128]) -> Result<Outcome, Problem> {
+    async fn attempt_each(&self, tags: &[u128]) -> Result<Attempted, Problem> {
         let mut tags = tags.to_vec();
         if 1 < tags.len() {
             let held = self.held().await?;
             tags.sort_by_key(|tag| Some(*tag) != held);
         }
-        let mut outcome = Outcome::ConditionFailed;
+        let mut outcome = Attempted::ConditionFailed;
         for tag in tags {
             outcome = self.attempt(self.command(), Some(Some(tag))).await?;
-            if outcome != Outcome::OtherRequest {
+            if outcome != Attempted::OtherRequest {
                 break;
             }
         }
@@ -255,18 +255,18 @@ impl<'g> Change<'g> {
 
     /// Checks the conditions here. The store then makes the change only if the value is still the
     /// same.
-    async fn compare(&self) -> Result<Outcome, Problem> {
+    async fn compare(&self) -> Result<Attempted, Problem> {
         loop {
             let held = self.held().await?;
             if !self.preconditions.0.hold(held) {
-                return Ok(Outcome::ConditionFailed);
+                return Ok(Attempted::ConditionFailed);
             }
             let outcome = match held {
                 Some(_) => self.attempt(self.command(), Some(held)).await?,
                 None if self.value.is_some() => self.attempt(self.creation(), None).await?,
-                None => Outcome::Done,
+                None => Attempted::Done,
             };
-            if outcome != Outcome::ConditionFailed {
+            if outcome != Attempted::ConditionFailed {
                 return Ok(outcome);
             }
         }
