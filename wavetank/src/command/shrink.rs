@@ -53,7 +53,7 @@ use super::{
 pub(super) struct Arguments {
     #[command(flatten)]
     given: Given,
-    /// How many runs to try at most
+    /// About how many runs to try at most
     #[arg(long, value_name = "N", default_value_t = USUAL_RUNS, value_parser = parse_count, allow_negative_numbers = true)]
     runs: u64,
     /// Stop after this time, as in 30s or 5m, with the shortest scenario so far
@@ -131,6 +131,8 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
             // There is no file if no scenario was found, or if it could not be written.
             .with("scenario", found.scenario.as_ref().and(written.as_ref().ok()))
             .with("steps", found.steps())
+            // An earlier scenario in that file is kept if it is shorter.
+            .with("steps_of_kept_scenario", shorter)
             .with("events_before", whole.events)
             .with("events_after", account.events)
             .with("runs", found.runs)
@@ -308,7 +310,7 @@ fn print_file(found: &Found, whole: &Report, path: Option<&String>, output: &mut
     let (runs, done) = (count(found.runs, "run"), number(whole.recording.len() as u64));
     let steps = count(found.steps() as u64, "step");
     output.line("");
-    output.line(format_args!("{steps} of what were {done}, found in {runs}"));
+    output.line(format_args!("{steps} instead of {done} inputs, found in {runs}"));
     let (Some(path), command) = (path, implementations::command()) else { return };
     match &found.scenario {
         Some(_) => output.line(format_args!("to play it again: {command} run {path} --trace")),
