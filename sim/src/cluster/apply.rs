@@ -47,8 +47,8 @@ impl Cluster {
             _ => (),
         }
         let effect = self.change(&action)?;
-        // A recording lacks faults of the network and of clocks, and what only delays a disk. It has their
-        // effects instead: the inputs that arrive, and what the clocks show then.
+        // Actions on one server or on the clients are recorded. Faults of the network are not, and
+        // neither is what only delays a server: the recorded inputs and clocks show their effects.
         let delays = matches!(action, Action::Skew { .. } | Action::Stall { .. } | Action::KeepFault { .. });
         let is_about_clients = matches!(action, Action::AddClient(_) | Action::StopClients);
         if is_about_clients || (action.servers().len() == 1 && !delays) {

@@ -8,8 +8,8 @@ use super::action::Action;
 /// happen after the recording was played.
 pub const MAX_EVENT: u64 = 1 << 44;
 
-/// Events with this number or a higher one were not in the run that was recorded. They are added to
-/// a recording when the cluster settles, after a part of that run was left out.
+/// Events with this number or a higher one were not in the run that was recorded. Only saved runs that
+/// an earlier version has shrunk have them.
 pub const FIRST_ADDED: u64 = 1 << 40;
 
 /// An action in a run.

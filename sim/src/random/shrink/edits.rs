@@ -18,7 +18,7 @@ use crate::{
 /// Returns the edited script, or `None` if the edit does not apply to this part.
 pub(super) type Edit = fn(&mut Part<'_>) -> Option<Script>;
 
-/// Each edit, and how often it is tried: on the way down to a simpler script, and while the search wanders.
+/// Each edit, with its weights while the search descends and while it wanders.
 const EDITS: [(Edit, [usize; 2]); 14] = [
     (|part| Some(without(part, &|_| true)), [2, 2]),
     (thinned, [4, 1]),
@@ -255,7 +255,8 @@ fn is_time(step: &Step) -> bool {
     matches!(step, Step::Wake(_) | Step::Skew { .. } | Step::RunFor(_))
 }
 
-/// Whether two steps are of one kind. So are their messages, and they move the same clock.
+/// Whether two steps are of one kind. Deliveries also need the same kind of message, and skews the same
+/// server.
 fn is_like(one: &Step, other: &Step) -> bool {
     match (one, other) {
         (Step::Deliver(one), Step::Deliver(other)) => one.kind == other.kind,

@@ -63,8 +63,8 @@ impl<'e> Effort<'e> {
         ControlFlow::Continue(found)
     }
 
-    /// Leaves out halves of a list, then quarters and so on, until each of its inputs is needed. `script` is the
-    /// best result so far, unless that is the list.
+    /// Delta debugging: leaves out halves of a list, then quarters and so on, until each input is needed.
+    /// The progress shows `script`, or the list if there is none.
     pub(super) fn leave_out(
         &mut self,
         mut list: Shrunk,

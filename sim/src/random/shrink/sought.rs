@@ -80,7 +80,7 @@ impl Sought<'_, '_> {
 
     /// The steps of a script that are taken until it violates the check; `None` if it does not.
     pub(super) fn fails(&self, script: &Script) -> Option<Script> {
-        // Clients that only follow steps are never too many.
+        // The limit on clients is for those that choose their own operations.
         let options = ClusterOptions { clients: Vec::new(), ..script.cluster.cluster_options() };
         // A removed server may disrupt the others for ever, in any implementation (§4.2.3 of the Raft
         // dissertation).

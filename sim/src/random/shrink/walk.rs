@@ -1,9 +1,11 @@
-//! The search for a simpler script. It goes from script to script, and all of them fail.
+//! A local search among failing scripts, for the simplest one.
 //!
-//! It *descends* as long as a random [edit](super::edits) gives a simpler script. Where none does, a
-//! shorter one may still be a few edits away. So the search takes the script apart into single inputs, and
-//! leaves some of them out. Or it *wanders*: it accepts edits that do not help, until one leads further down.
-//! If the script is still hard to read in the end, the search begins again, and takes another way.
+//! It *descends* as long as a random [edit](super::edits) gives a simpler script. It has three ways out
+//! of a local minimum, and uses them in this order:
+//!
+//! 1. It takes the script apart into single inputs, and leaves some of them out.
+//! 2. It *wanders*: a random walk among scripts that are as long, or one step longer.
+//! 3. If the script is still hard to read, it restarts from the whole run.
 //!
 //! The numbers here were tuned with `teeth --shrink`.
 
@@ -29,7 +31,7 @@ const MANY_STEPS: usize = 25;
 /// A script that is played by hand counts as this many steps longer.
 const BY_HAND: usize = 3;
 
-/// How often the search begins, at most.
+/// The most starts, with restarts.
 const STARTS: usize = 8;
 
 /// A descent ends after this many edits in vain, for each step of a readable script.
@@ -125,8 +127,8 @@ impl Walk<'_, '_, '_> {
         ControlFlow::Continue(())
     }
 
-    /// Leaves out single inputs of a long script, and descends from the script of the others. A list of inputs
-    /// names each by its cause, so other things can be left out of it. Returns whether that has helped.
+    /// Turns a long script into a list of inputs, reduces the list, and descends from its transcript. A
+    /// list names inputs by their causes, so it has other local minima. Returns whether that has helped.
     fn take_apart(&mut self) -> ControlFlow<(), bool> {
         let is_long = READABLE_STEPS < self.here.steps.len();
         let list = if is_long { self.sought.inputs(&self.here) } else { None };
