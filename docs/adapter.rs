@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use wavetank_process::{
     Adapter, Boot, Committed, Description, Observation, Outputs, Persist, Promise, Recovered, Refusal, Role,
-    message,
+    Semantics, message,
     raft_core::{Entry, EntryId, HardState, LogIndex, LogSlice, NodeId, Term},
 };
 
@@ -13,6 +13,12 @@ pub struct MyRaft {
 
 impl Adapter for MyRaft {
     const NAME: &'static str = "my-raft";
+
+    /// What holds for your Raft. Without `read`, reads go through the log, so each answer is confirmed
+    /// by a majority. If you add reads by a lease, remove `confirms_answers`.
+    fn semantics(_program: &str) -> Semantics {
+        Semantics { confirms_answers: true, ..Semantics::default() }
+    }
 
     /// Starts server `boot.id` of the cluster `boot.voters` with what its disk holds.
     fn start(boot: &Boot, recovered: Recovered) -> Result<Self, String> {

@@ -36,7 +36,10 @@ class Server:
     def handle(self, event):
         """Do what an event calls for, and return the answer to it."""
         self.answer = {"send": []}
-        if "ticks" in event:
+        if "start" in event:
+            # Reads go through the log, so no answer is stale, and no request is dropped.
+            self.answer["semantics"] = {"confirms_answers": True, "answers_every_request": True}
+        elif "ticks" in event:
             self.pass_time(event["ticks"])
         elif "receive" in event:
             self.receive(event["receive"]["from"], event["receive"]["message"])

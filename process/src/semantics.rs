@@ -11,6 +11,8 @@
 //! - A server replaces its vote by the leader of the term, once it knows the leader.
 //! - A leader sends entries before they are durable on its own disk, and counts itself only when
 //!   they are durable there.
+//! - A candidate writes its term first, and its vote afterwards. A lone voter records no vote.
+//! - A server on an empty disk begins in term 1.
 //! - A new leader appends no entry of its own, and waits for the next command.
 
 use std::{
@@ -63,6 +65,12 @@ pub struct Semantics {
     /// The rules that the implementation breaks on purpose, each with the reason why this does no
     /// harm. `docs/checks.md` lists the rules.
     pub deviations: BTreeMap<String, String>,
+    /// The rules whose warnings fail a run. This demands one rule, and only as much of it as holds in
+    /// every design. [`steps_down_as_etcd`](Self::steps_down_as_etcd),
+    /// [`confirms_answers`](Self::confirms_answers) and
+    /// [`answers_every_request`](Self::answers_every_request) demand more.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub enforces: BTreeSet<String>,
     /// The mistakes of an operator that a server notices when it starts. It then refuses to serve,
     /// and random runs make these mistakes. After any other mistake, a Raft guarantees nothing, so
     /// only scenarios make such mistakes.
@@ -179,7 +187,8 @@ pub enum InForce {
     /// If the change is removed from the log, the configuration before it is in force again.
     ///
     /// A leader may count by the old configuration until the change is durable on its own disk, and
-    /// send the change only then. Declare the deviation `committed-on-majority` as well in this case.
+    /// send the change only then. Declare the deviation `committed-by-new-members` as well in this
+    /// case.
     WhenAppended,
 }
 

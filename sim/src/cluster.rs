@@ -58,6 +58,7 @@ use crate::{
     client::{KvWorkload, Recorder, recorder},
     disk::{DiskCounters, DiskFault, DiskOptions},
     network::{InFlight, Network, NetworkCounters},
+    rules::Warnings,
     shared::Shared,
     time::{Span, Time},
 };
@@ -170,6 +171,10 @@ pub struct Tally {
     /// Messages that the implementation of the sender could not describe. The checks do not know what
     /// such a message promises.
     pub undescribed_messages: u64,
+    /// The broken rules that need a declaration which the implementation has not made. Some apply
+    /// only to Rafts with a certain feature: [`trial`](crate::trial) finds out which are warnings.
+    #[serde(skip)]
+    pub warnings: Warnings,
 }
 
 impl std::fmt::Debug for Cluster {
@@ -349,7 +354,7 @@ impl Cluster {
 
     /// The counters of the run.
     pub fn tally(&self) -> Tally {
-        self.world.tally
+        Tally { warnings: self.world.checks.warnings(), ..self.world.tally }
     }
 
     /// How often the processes have reached each rare branch of their code, by the name of the

@@ -15,7 +15,7 @@
 //!    by the checks. [Actions](action) change it, and [events](event) record what happened.
 //! 4. [Scripts](script): what is done to a cluster, step by step.
 //! 5. Random runs: [`fault_injector`] injects faults, [`swarm`] chooses configurations. Then
-//!    [`run`], [`explore`], [`shrink`] and [`explain`].
+//!    [`run`], [`explore`], [`trial`], [`shrink`] and [`explain`].
 //! 6. [Exhaustive searches](exhaustive), which try every run of a small scope.
 
 mod environment;
@@ -32,7 +32,7 @@ pub use environment::{choices, client, clock, disk, kv, network, time};
 use environment::{lookup, shared};
 #[cfg(feature = "proptest")]
 pub use random::strategies;
-pub use random::{explain, explore, fault_injector, memory, model, run, shrink, stopwatch, swarm};
+pub use random::{explain, explore, fault_injector, memory, model, run, shrink, stopwatch, swarm, trial};
 
 // Names of the first release.
 #[doc(hidden)]

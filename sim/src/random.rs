@@ -5,6 +5,7 @@
 //! - [`fault_injector`]: injects faults during a run.
 //! - [`run`]: one run, with its recovery phase and its verdict.
 //! - [`explore`]: runs many seeds.
+//! - [`trial`]: finds out which features an implementation has.
 //! - [`shrink`]: reduces a failing run to what the failure needs.
 //! - [`explain`]: finds the event that made a failure likely.
 
@@ -15,6 +16,7 @@ pub mod memory;
 mod watchdog;
 pub mod run;
 pub mod explore;
+pub mod trial;
 pub mod shrink;
 pub mod explain;
 pub mod stopwatch;

@@ -80,9 +80,14 @@
 //!   [`allow_inconclusive`](Harness::allow_inconclusive) permits this for a given reason.
 //! - A check was never *exercised*: nothing happened that it could have rejected. Or an enabled
 //!   fault never took effect. [`allow_idle`](Harness::allow_idle) permits this for a given check or
-//!   fault.
+//!   fault. If the implementation lacks what the check or the fault needs, such as snapshots, the test
+//!   finds that out itself, and says so in one line.
 //! - The same seed gives two different runs. Then the implementation depends on something that the
 //!   simulator does not control, such as the time of day.
+//!
+//! A test that passes prints a *warning* if a run breaks a rule that only some designs must keep, such
+//! as a read that no majority has confirmed. [`enforce`](Harness::enforce) makes that a failure, and
+//! [`allow_deviation`](Harness::allow_deviation) allows it.
 //!
 //! # Which faults
 //!
@@ -152,6 +157,8 @@
 mod directions;
 mod place;
 mod failure;
+mod reduce;
+mod coverage;
 mod exhaustive;
 mod subcommands;
 
@@ -162,24 +169,24 @@ use std::{
     ops::{ControlFlow, Range},
     path::{Path, PathBuf},
     slice,
-    sync::Arc,
-    time::Duration,
+    sync::{Arc, OnceLock},
 };
 
 use wavetank_process::{Adapter, Database, Server, StateMachine, Storage, WalStore};
 
 use crate::{
-    checks::{Check, MakeCheck, Violation},
+    checks::{Check, MakeCheck},
     choices::{Choices, Random},
     client::{KvWorkload, MakeRecorder, Workload, recorder},
     cluster::debugger::Breakpoint,
     explore::{self, Summary},
     implementation::{self, Audit, Implementation, Upgrade},
     report,
-    run::{self, Entry, Keep, Report, Subject, Verdict},
-    scenario::{self, Account, Found, Outcome},
+    run::{self, Keep, Report, Subject, Verdict},
+    scenario::{self, Account, Outcome},
     stopwatch::Stopwatch,
     swarm::{Amount, FaultModel, RunOptions},
+    warning::Tested,
 };
 
 pub use crate::cluster::debugger::BreakError;
@@ -212,6 +219,8 @@ pub struct Harness {
     model: FaultModel,
     /// Limits a fault model to what the implementation supports.
     adapt: fn(FaultModel) -> FaultModel,
+    /// Whether the implementation refuses every membership change, once a trial has shown it.
+    has_fixed_members: OnceLock<bool>,
     has_strict_disks: bool,
     seeds: Range<u64>,
     checks: Vec<MakeCheck>,
@@ -238,6 +247,12 @@ fn for_blocking_without_snapshots(model: FaultModel) -> FaultModel {
         snapshot_every_bytes: Amount::NONE,
         ..for_blocking(model)
     }
+}
+
+/// Prints a line that is seen even if the test passes. Test runners capture `println!` and `eprintln!`,
+/// but not direct writes to standard error.
+fn announce(line: &str) {
+    _ = writeln!(io::stderr(), "{line}");
 }
 
 impl std::fmt::Debug for Harness {
@@ -310,6 +325,7 @@ impl Harness {
             recorder: Arc::new(move || recorder(workload.clone())),
             model: FaultModel::default(),
             adapt: |model| model,
+            has_fixed_members: OnceLock::new(),
             has_strict_disks: false,
             seeds: 0..SEEDS,
             checks: Vec::new(),
@@ -326,6 +342,7 @@ impl Harness {
     pub fn upgraded_to(mut self, new: &Self, upgrade: Upgrade) -> Self {
         self.program = implementation::upgrade(self.program, Arc::clone(&new.program), upgrade);
         self.model = (new.adapt)(self.model);
+        self.has_fixed_members = OnceLock::new();
         self
     }
 
@@ -376,6 +393,16 @@ impl Harness {
     pub fn allow_deviation(mut self, rule: &str, reason: &str) -> Self {
         self.program = implementation::deviating(self.program, rule, reason)
             .unwrap_or_else(|unknown| panic!("{unknown}"));
+        self
+    }
+
+    /// Makes a run fail if it breaks this [rule](crate::invariants), instead of giving a warning.
+    ///
+    /// # Panics
+    /// When there is no such rule.
+    pub fn enforce(mut self, rule: &str) -> Self {
+        self.program =
+            implementation::enforcing(self.program, rule).unwrap_or_else(|unknown| panic!("{unknown}"));
         self
     }
 
@@ -493,11 +520,12 @@ impl Harness {
             return Err(Failure::NothingJudged { runs: summary.runs() });
         }
         // Something rare may need more runs.
-        if self.check_idleness(&summary).is_err() {
+        if !self.coverage(&summary).is_enough() {
             let more = seeds.end..seeds.end.saturating_add(seeds.end - seeds.start);
             summary.append(self.explore_once(more, place, kept)?);
-            self.check_idleness(&summary)?;
         }
+        self.warn(&mut summary);
+        self.check_coverage(&summary)?;
         let Summary { passed, events, changes, allowed, .. } = &summary;
         println!(
             "{}: {passed} seeds passed, {events} events, {changes} changes of members",
@@ -523,9 +551,7 @@ impl Harness {
                 if told < periods {
                     told = periods;
                     let (name, runs, failed) = (self.program.name(), summary.runs(), summary.failed.len());
-                    // Test runners capture `println!` and `eprintln!`, but not direct writes to
-                    // stderr.
-                    _ = writeln!(io::stderr(), "{name}: {runs} of {all} seeds have run, {failed} failed");
+                    announce(&format!("{name}: {runs} of {all} seeds have run, {failed} failed"));
                 }
                 if summary.has_seen_enough() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             },
@@ -551,28 +577,6 @@ impl Harness {
         }
     }
 
-    /// Runs the seed of a failed or inconclusive run again, to get its trace.
-    fn tell(
-        &self,
-        outcome: &explore::Outcome,
-        summary: &Summary,
-        place: Place,
-        kept: Option<&Path>,
-    ) -> Failure {
-        let seed = outcome.seed;
-        let options = self.options(seed);
-        let report = self.report(&options, seed, Keep { trace: true, ..Keep::default() });
-        if report.hash != outcome.hash {
-            return Failure::NotRepeatable { seed, first: outcome.hash, second: report.hash };
-        }
-        let origin = Origin::Explored {
-            kinds: summary.kinds(),
-            first: summary.first_failures(),
-            runs: summary.looked_at(),
-        };
-        self.failure(options, seed, report, origin, place, kept)
-    }
-
     /// Runs one seed and prints its trace.
     fn replay(&self, seed: u64, place: Place, kept: Option<&Path>) -> Result<Summary, Failure> {
         let options = self.options(seed);
@@ -588,85 +592,8 @@ impl Harness {
         println!("seed {seed} of {}: {}, {} events", self.program.name(), report.verdict, report.events);
         let mut summary = Summary::default();
         summary.add(seed, report);
+        self.warn(&mut summary);
         Ok(summary)
-    }
-
-    fn failure(
-        &self,
-        options: RunOptions,
-        seed: u64,
-        report: Report,
-        origin: Origin,
-        place: Place,
-        kept: Option<&Path>,
-    ) -> Failure {
-        // A caller of `run_one`, such as proptest, shrinks its configurations itself.
-        let time = if origin == Origin::Given { None } else { directions::shrink_time().ok() };
-        let time = time.unwrap_or_default();
-        let mut failed = FailedRun {
-            program: self.program.name().to_owned(),
-            seed,
-            options,
-            report,
-            origin,
-            place,
-            short: None,
-            trace_file: WrittenFile::None,
-            page_file: WrittenFile::None,
-        };
-        if let Some(violation) = failed.violation().filter(|_| !time.is_zero()) {
-            let seconds = time.as_secs();
-            let (name, check) = (self.program.name(), &violation.check);
-            eprintln!("seed {seed} of {name} violates {check}; shrinking it, for {seconds} seconds at most");
-            failed.short = self.shorten(&failed, violation, kept, time);
-        }
-        Failure::Run(Box::new(failed.written_to(self.directory.as_deref())))
-    }
-
-    /// Shrinks a failing run within this time, and writes the result to a file as a scenario.
-    fn shorten(
-        &self,
-        failed: &FailedRun,
-        violation: &Violation,
-        kept: Option<&Path>,
-        time: Duration,
-    ) -> Option<MinimalScenario> {
-        let FailedRun { options, seed, place, .. } = failed;
-        let kept = kept.filter(|_| self.directory.is_none());
-        let whole = self.report(options, *seed, Keep { recording: true, ..Keep::default() }).recording;
-        let (found, account) = self.shrink(options, &violation.check, &whole, time)?;
-        let file = found.scenario.as_ref().map_or(WrittenFile::None, |scenario| {
-            let name = match kept {
-                Some(_) => format!("{}-{seed}.ron", violation.check.to_lowercase()),
-                None => place.file_name(*seed) + ".ron",
-            };
-            let folder =
-                self.directory.as_deref().or(kept).map_or_else(place::usual_directory, Path::to_owned);
-            WrittenFile::write(folder.join(name), scenario.source())
-        });
-        Some(MinimalScenario { found, account, file })
-    }
-
-    /// Shrinks a run that violates this check within this time, and describes the result.
-    fn shrink(
-        &self,
-        options: &RunOptions,
-        check: &str,
-        recording: &[Entry],
-        time: Duration,
-    ) -> Option<(Found, Account)> {
-        let stopwatch = Stopwatch::start();
-        let before = |time| match stopwatch.elapsed() < time {
-            true => ControlFlow::Continue(()),
-            false => ControlFlow::Break(()),
-        };
-        // The last tenth of the time is for finding out which faults the failure needs.
-        let search = |_| before(time / 10 * 9);
-        let mut found = scenario::find(options, || self.subject(), check, recording, u64::MAX, search)?;
-        let mut account = found.describe(self.subject(), SHOWN_LINES)?;
-        account.needs = found.needed_faults(&account, || self.subject(), || before(time));
-        found.scenario = found.scenario.map(|scenario| scenario.possible_for_core(self.subject()));
-        Some((found, account))
     }
 
     /// Runs a seed twice, and fails if the runs differ: then no failure could be repeated.
@@ -677,22 +604,29 @@ impl Harness {
         if first == second { Ok(()) } else { Err(Failure::NotRepeatable { seed, first, second }) }
     }
 
-    /// Fails if a check or a fault was idle without permission.
-    fn check_idleness(&self, summary: &Summary) -> Result<(), Failure> {
-        let busy = |names: Vec<&str>| -> Vec<String> {
-            names.into_iter().filter(|name| !self.idle.contains(*name)).map(str::to_owned).collect()
+    /// Prints the warnings of these runs. Those that do not apply to the implementation are removed.
+    fn warn(&self, summary: &mut Summary) {
+        let tested = Tested {
+            program: &self.program,
+            recorder: &self.recorder,
+            checks: &self.checks,
+            options: &|seed| self.options(seed),
         };
-        let (checks, faults) = (busy(summary.idle_checks()), busy(summary.idle_faults()));
-        if checks.is_empty() && faults.is_empty() {
-            return Ok(());
+        tested.keep_warnings(summary);
+        for warning in tested.explain(summary, directions::shrink_time().unwrap_or_default()) {
+            let headline = warning.headline(self.program.name());
+            announce(&format!("warning: {headline}\n{}\n", warning.lines().join("\n")));
         }
-        Err(Failure::Idle { checks, faults, runs: summary.runs() })
     }
 
     /// The configuration that a seed stands for.
     fn options(&self, seed: u64) -> RunOptions {
+        self.options_from(&self.supported_model(), seed)
+    }
+
+    fn options_from(&self, model: &FaultModel, seed: u64) -> RunOptions {
         let choices = &mut Choices::new(Random::new(seed));
-        let mut options = RunOptions::choose_from(&self.model, &*self.program, choices);
+        let mut options = RunOptions::choose_from(model, &*self.program, choices);
         options.tank.disk.strict = self.has_strict_disks.then(Default::default);
         options
     }

@@ -59,6 +59,7 @@ pub use wavetank_sim::{chance, program, storm, tank};
 
 mod files;
 mod report;
+mod warning;
 #[cfg(feature = "cli")]
 #[doc(hidden)]
 pub mod command;

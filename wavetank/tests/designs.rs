@@ -33,8 +33,8 @@ use wavetank_process::OperatorMistake;
 fn is_never_accused(design: Design) {
     let harness = Harness::implementation(implementation::program(Variant { design, bug: None }));
     let harness = harness.faults(implementation::faults(design)).seeds(0..45);
-    let idle = ["PreVoteQuorum", "SnapshotDurability"];
-    let summary = idle.iter().fold(harness, |harness, name| harness.allow_idle(name)).run();
+    let summary = harness.allow_idle("SnapshotDurability").run();
+    assert!(summary.warnings.is_empty(), "{:?}", summary.warnings);
     assert!(20 < summary.changes, "the members changed only {} times", summary.changes);
 }
 

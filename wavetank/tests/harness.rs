@@ -396,6 +396,22 @@ fn idle_checks_and_faults_fail_unless_they_are_allowed() {
     assert_says(&failure(&but_one), &[&format!("never exercised: {}\n", idle[0])]);
 }
 
+#[test]
+fn a_misspelt_name_in_allow_idle_gets_a_warning() {
+    let (passed, told) = this_test_with("a_test_allows_what_does_not_exist", &[]);
+    assert!(passed, "{told}");
+    assert_says(
+        &told,
+        &["warning: allow_idle(\"Recovry\") names no check and no fault: did you mean `Recovery`?"],
+    );
+    assert!(!told.contains("allow_idle(\"transfer\")"), "{told}");
+}
+
+#[test]
+fn a_test_allows_what_does_not_exist() {
+    harness(Wrong::Nothing).allow_idle("Recovry").allow_idle("transfer").run();
+}
+
 fn few() -> Amount {
     Amount::Within(400..=500)
 }

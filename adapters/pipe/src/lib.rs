@@ -16,6 +16,7 @@ mod trial;
 use std::{
     cell::RefCell,
     collections::{BTreeMap, BTreeSet, VecDeque},
+    mem,
     panic::panic_any,
     rc::Rc,
 };
@@ -56,8 +57,8 @@ pub struct Piped {
     members_change: bool,
     /// The latest snapshot.
     snapshot: Option<SnapshotMeta>,
-    /// The peers to which the latest snapshot could not be sent: it does not contain them as
-    /// members, or the program has named another snapshot.
+    /// The peers to which the latest snapshot was not sent: they [need a newer
+    /// one](Self::needs_newer_snapshot), or the program has named another snapshot.
     awaiting_snapshot: Vec<NodeId>,
     /// The snapshot that has arrived, and that the program may install.
     offered: Option<EntryId>,
@@ -216,8 +217,8 @@ impl Piped {
             messages.push((to, message));
             return Ok(());
         };
-        let latest = self.snapshot.as_ref();
-        match latest.filter(|latest| latest.last.index.0 == index && latest.configuration.contains(to)) {
+        let latest = self.snapshot.as_ref().filter(|latest| latest.last.index.0 == index);
+        match latest.filter(|_| !self.needs_newer_snapshot(to)) {
             Some(latest) => {
                 let send = SnapshotSend { to, last: latest.last, message };
                 let under_way = self.writes.back_mut().filter(|_| !early).map(|write| &mut write.snapshots);
@@ -228,14 +229,29 @@ impl Piped {
         Ok(())
     }
 
-    /// Reports a lost snapshot for each waiting peer that is a member in the latest one. The
-    /// program then sends the latest snapshot.
+    /// Whether a peer is a member in the next snapshot, and not in the latest one. Some libraries
+    /// refuse a snapshot that does not list its receiver.
+    ///
+    /// A peer whose addition is not applied gets the latest snapshot all the same. No snapshot can
+    /// list it yet, and its addition may need its acknowledgement.
+    fn needs_newer_snapshot(&self, peer: NodeId) -> bool {
+        let is_member = self.members.as_ref().is_some_and(|members| members.contains(peer));
+        let is_listed = self.snapshot.as_ref().is_some_and(|latest| latest.configuration.contains(peer));
+        is_member && !is_listed
+    }
+
+    /// Reports a lost snapshot for each waiting peer that needs no newer one. The program then sends
+    /// the latest snapshot.
     fn offer_latest_snapshot(&mut self) {
-        let Some(latest) = &self.snapshot else { return };
-        let is_known = |to: &mut NodeId| latest.configuration.contains(*to);
-        let served = self.awaiting_snapshot.extract_if(.., is_known).collect::<Vec<_>>();
-        for server in served {
-            self.report_snapshot(server, SnapshotOutcome::Failed);
+        if self.snapshot.is_none() {
+            return;
+        }
+        for peer in mem::take(&mut self.awaiting_snapshot) {
+            if self.needs_newer_snapshot(peer) {
+                self.awaiting_snapshot.push(peer);
+            } else {
+                self.report_snapshot(peer, SnapshotOutcome::Failed);
+            }
         }
     }
 

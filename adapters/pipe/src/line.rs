@@ -60,7 +60,6 @@ pub(crate) enum Question<'a> {
 pub(crate) struct Start<'a> {
     pub(crate) id: NodeId,
     pub(crate) voters: &'a [NodeId],
-    #[serde(skip_serializing_if = "<[_]>::is_empty")]
     pub(crate) learners: &'a [NodeId],
     pub(crate) seed: u64,
     pub(crate) election_ticks: u64,

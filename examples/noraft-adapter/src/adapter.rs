@@ -161,6 +161,7 @@ impl Adapter for Noraft {
             writes: Writes::BeforeNextInput,
             acknowledgement: Acknowledgement::OwnLog,
             removed_server: RemovedServer::SwitchedOff,
+            confirms_answers: true,
             deviations: rules.map(|rule| (rule.to_owned(), reason.to_owned())).into(),
             ..Semantics::default()
         }

@@ -1,22 +1,12 @@
 //! Tests `noraft` in the simulator, with everything that it supports.
 
 use noraft_adapter::Noraft;
-use wavetank::{
-    harness::Harness,
-    swarm::{Amount, FaultModel},
-};
+use wavetank::harness::Harness;
 
 #[test]
 fn noraft_keeps_its_promises() {
-    // It has neither PreVote nor CheckQuorum, and cannot hand over its leadership.
-    let model = FaultModel {
-        pre_vote: Amount::OFF,
-        check_quorum: Amount::OFF,
-        transfers: Amount::NONE,
-        ..FaultModel::default()
-    };
-    let harness = Harness::adapter::<Noraft>().faults(model).allow_idle("PreVoteQuorum");
-    let summary = harness.seeds(0..50).run();
+    let summary = Harness::adapter::<Noraft>().seeds(0..50).run();
+    assert!(summary.warnings.is_empty(), "{:?}", summary.warnings);
     assert!(50 < summary.changes, "the members changed only {} times", summary.changes);
 }
 

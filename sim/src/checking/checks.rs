@@ -102,6 +102,15 @@ impl Hash for Mentioned {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
+/// A value on which only warnings depend. A [search](crate::exhaustive) reports none, so states are the
+/// same if they differ in nothing else.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Unhashed<T>(pub(crate) T);
+
+impl<T> Hash for Unhashed<T> {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
 /// The leader of the latest term that has one.
 pub(crate) fn leader(cluster: &[ObservedServer]) -> Option<&ObservedServer> {
     let leading = cluster.iter().filter_map(|server| {
@@ -380,6 +389,8 @@ pub struct Answer<'a> {
     pub reply: &'a Bytes,
     /// The highest commit index of any server when the client sent the request for the first time.
     pub committed: LogIndex,
+    /// The highest index that any leader had applied by then. Clients may have been told of it.
+    pub(crate) applied_by_leader: LogIndex,
     /// The configurations that were in force on any server when the client first sent the request.
     pub members: &'a [Arc<Members>],
     /// Whether the server can have heard from a given other server, directly or through others,

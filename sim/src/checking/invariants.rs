@@ -4,7 +4,7 @@
 //! "dissertation" is "Consensus: Bridging Theory and Practice".
 
 use super::checks::built_in;
-pub use super::rules::{RULES, Rule, find};
+pub use super::rules::{RULES, Rule, Warnings, declaration, depends_on_design, find};
 
 /// The invariants that the simulator itself checks, without a [`Check`](crate::checks::Check).
 const OTHERS: &[(&str, &str)] = &[

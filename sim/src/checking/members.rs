@@ -57,6 +57,11 @@ impl Members {
         self.halves().all(|half| half.len() < 2 * half.iter().filter(|id| agrees(**id)).count())
     }
 
+    /// Whether this server can decide alone.
+    pub(crate) fn is_only_voter(&self, id: NodeId) -> bool {
+        self.is_quorum(|voter| voter == id)
+    }
+
     /// Whether every quorum of one configuration shares a server with every quorum of the other
     /// (§4.1, §4.3). This holds if each configuration has a set of voters such that majorities of
     /// the two sets always overlap.

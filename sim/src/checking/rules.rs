@@ -7,6 +7,12 @@
 //! [declares](wavetank_process::Semantics::deviations) it with a reason, or a test
 //! [allows](crate::implementation::deviating) it. The check still finds every other violation, and
 //! reports count how often the rule was broken.
+//!
+//! Some rules describe one design among several, so they fail a run only if the implementation
+//! [declares](declaration) that design. Without the declaration, the checks still watch the part of
+//! the rule that holds in every design. A run that breaks it passes with a [warning](Warnings).
+
+use wavetank_process::Semantics;
 
 /// A rule that a correct Raft may break on purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +30,7 @@ const fn rule(name: &'static str, check: &'static str, text: &'static str) -> Ru
 }
 
 /// Every rule.
-pub const RULES: [Rule; 17] = [
+pub const RULES: [Rule; 20] = [
     rule("vote-kept", "Monotonic", "A server keeps its vote until the term ends."),
     rule("committed-kept", "Monotonic", "A server never rewrites an entry that it knows to be committed."),
     rule("vote-durable", "Votes", "A crash does not take back a vote that was sent."),
@@ -61,6 +67,11 @@ pub const RULES: [Rule; 17] = [
     ),
     rule("committed-on-majority", "CommitDurability", "A committed entry is on the disks of a majority."),
     rule(
+        "committed-by-new-members",
+        "CommitDurability",
+        "A membership change that counts when it is appended needs a majority of the new members to commit.",
+    ),
+    rule(
         "one-change-at-a-time",
         "ConfigurationSafety",
         "Voters change only after the previous change of voters is committed.",
@@ -76,6 +87,11 @@ pub const RULES: [Rule; 17] = [
         "A server answers only after it has heard from a majority since the client asked.",
     ),
     rule(
+        "answer-recent",
+        "FreshAnswers",
+        "Even with a lease, a server answers only if it has heard from a majority within an election timeout before the client asked.",
+    ),
+    rule(
         "laggard-served",
         "CatchUp",
         "A leader sends entries or a snapshot to each lagging follower that replies.",
@@ -86,6 +102,7 @@ pub const RULES: [Rule; 17] = [
         "CatchUp",
         "A leader does not keep sending snapshots to a follower that needs none.",
     ),
+    rule("request-answered", "Liveness", "While nothing fails, a leader answers or refuses every request."),
 ];
 
 /// Finds a rule by its name.
@@ -97,4 +114,128 @@ pub fn find(name: &str) -> Result<&'static Rule, String> {
         let names = RULES.map(|rule| rule.name).join(", ");
         format!("there is no rule {name:?}; there are: {names}")
     })
+}
+
+/// A field of [`Semantics`] that demands rules.
+#[derive(Clone, Copy)]
+enum Declaration {
+    StepsDownAsEtcd,
+    ConfirmsAnswers,
+    AnswersEveryRequest,
+}
+
+impl Declaration {
+    /// The declaration that a rule needs. `None` if the rule holds for every implementation.
+    fn of(rule: &str) -> Option<Self> {
+        match rule {
+            "leadership-kept" | "deaf-leader-steps-down" | "heard-leader-followed" | "old-reply-ignored" => {
+                Some(Self::StepsDownAsEtcd)
+            }
+            "answer-current" | "answer-confirmed" | "answer-recent" => Some(Self::ConfirmsAnswers),
+            "request-answered" => Some(Self::AnswersEveryRequest),
+            _ => None,
+        }
+    }
+
+    const fn field(self) -> &'static str {
+        match self {
+            Self::StepsDownAsEtcd => "steps_down_as_etcd",
+            Self::ConfirmsAnswers => "confirms_answers",
+            Self::AnswersEveryRequest => "answers_every_request",
+        }
+    }
+
+    const fn is_made(self, semantics: &Semantics) -> bool {
+        match self {
+            Self::StepsDownAsEtcd => semantics.steps_down_as_etcd,
+            Self::ConfirmsAnswers => semantics.confirms_answers,
+            Self::AnswersEveryRequest => semantics.answers_every_request,
+        }
+    }
+}
+
+/// The field of [`Semantics`] without which breaking this rule is only a warning. `None` if the rule
+/// needs no declaration.
+pub fn declaration(rule: &str) -> Option<&'static str> {
+    Declaration::of(rule).map(Declaration::field)
+}
+
+/// Whether all rules of this check need a declaration or a design that many correct Rafts lack. Such
+/// a check may have nothing to apply, however many runs there are.
+pub fn depends_on_design(check: &str) -> bool {
+    matches!(check, "StepDown" | "FreshAnswers" | "CatchUp")
+}
+
+/// What follows if an implementation breaks a rule.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Consequence<'a> {
+    /// The run fails.
+    Failure,
+    /// The run goes on, with a warning.
+    Warning,
+    /// The run goes on, since the implementation declares this deviation.
+    Allowed(&'a str),
+}
+
+impl<'a> Consequence<'a> {
+    pub(crate) fn of(rule: &'a str, semantics: &Semantics) -> Self {
+        // The wider rule was declared before there was the narrower one.
+        let wider = (rule == "committed-by-new-members").then_some("committed-on-majority");
+        let mut deviations = [rule].into_iter().chain(wider);
+        if let Some(deviation) = deviations.find(|rule| semantics.deviations.contains_key(*rule)) {
+            return Self::Allowed(deviation);
+        }
+        let is_declared = Declaration::of(rule).is_none_or(|declaration| declaration.is_made(semantics));
+        if is_declared || semantics.enforces.contains(rule) { Self::Failure } else { Self::Warning }
+    }
+}
+
+/// The rules that a run has broken, and that the implementation neither demands nor deviates from.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Warnings {
+    /// Whether each of the [`RULES`] was broken.
+    is_broken: [bool; RULES.len()],
+}
+
+impl Warnings {
+    pub(crate) fn insert(&mut self, name: &str) {
+        if let Some(place) = RULES.iter().position(|rule| rule.name == name) {
+            self.is_broken[place] = true;
+        }
+    }
+
+    /// The names of the rules.
+    pub fn rules(self) -> impl Iterator<Item = &'static str> {
+        let broken = RULES.into_iter().zip(self.is_broken).filter(|(_, is_broken)| *is_broken);
+        broken.map(|(rule, _)| rule.name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rule_that_needs_a_declaration_is_a_warning_without_it() {
+        let rule = "answer-confirmed";
+        let undeclared = Semantics::default();
+        assert_eq!(Consequence::of(rule, &undeclared), Consequence::Warning);
+        assert_eq!(Consequence::of("vote-kept", &undeclared), Consequence::Failure);
+        let declared = Semantics { confirms_answers: true, ..Semantics::default() };
+        assert_eq!(Consequence::of(rule, &declared), Consequence::Failure);
+        let enforced = Semantics { enforces: [rule.to_owned()].into(), ..Semantics::default() };
+        assert_eq!(Consequence::of(rule, &enforced), Consequence::Failure);
+        assert_eq!(Consequence::of("answer-current", &enforced), Consequence::Warning);
+    }
+
+    #[test]
+    fn a_deviation_from_the_wider_rule_allows_the_narrower_one_and_not_the_reverse() {
+        let [wide, narrow] = ["committed-on-majority", "committed-by-new-members"];
+        let deviating = |rule: &str| Semantics {
+            deviations: [(rule.to_owned(), String::new())].into(),
+            ..Semantics::default()
+        };
+        assert_eq!(Consequence::of(narrow, &deviating(wide)), Consequence::Allowed(wide));
+        assert_eq!(Consequence::of(wide, &deviating(narrow)), Consequence::Failure);
+    }
 }

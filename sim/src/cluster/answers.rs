@@ -8,13 +8,13 @@ use std::{hash::Hash, sync::Arc};
 
 use bytes::Bytes;
 use wavetank_process::{
-    Observation, RequestId, StateHasher,
+    Observation, RequestId, Role, StateHasher,
     raft_core::{LogIndex, NodeId},
 };
 
 use super::per_server::{PerServer, position};
 use crate::{
-    checks::{self, Answer, CheckSet, Found, ObservedServer},
+    checks::{self, Answer, CheckSet, Found, ObservedServer, Unhashed},
     members::Members,
     time::{Span, Time},
 };
@@ -31,6 +31,8 @@ struct Asked {
     number: u64,
     /// The highest commit index of any server until the request was first sent.
     committed: LogIndex,
+    /// The highest index that a leader had applied by then.
+    applied_by_leader: Unhashed<LogIndex>,
     /// The configurations in force on any server when the request was first sent.
     members: Vec<Arc<Members>>,
     /// Whether a leader could answer when the request was first sent: it had committed an entry of
@@ -50,6 +52,8 @@ pub(super) struct Answers {
     sent: PerServer<Vec<(u64, Heard)>>,
     /// The highest commit index of any server so far.
     committed: LogIndex,
+    /// The highest index that any leader has applied so far.
+    applied_by_leader: Unhashed<LogIndex>,
     /// The last request of each client, by the client's position.
     asked: Vec<Option<Asked>>,
     /// The answers of the present event, each with its server.
@@ -94,13 +98,17 @@ impl Answers {
     /// Adds everything that decides how later answers are checked, except what has influenced the
     /// messages in flight.
     pub(super) fn hash_state(&self, state: &mut StateHasher) {
-        let Self { requests: _, times, heard, sent: _, committed, asked, given: _ } = self;
+        let Self { requests: _, times, heard, sent: _, committed, applied_by_leader: _, asked, given: _ } =
+            self;
         (times, &**heard, committed, asked).hash(state);
     }
 
-    /// A server has this commit index now.
-    pub(super) fn note_committed(&mut self, commit: LogIndex) {
-        self.committed = self.committed.max(commit);
+    /// A server is in this state now.
+    pub(super) fn note_state(&mut self, now: &Observation) {
+        self.committed = self.committed.max(now.commit);
+        if now.role == Role::Leader {
+            self.applied_by_leader.0 = self.applied_by_leader.0.max(now.applied);
+        }
     }
 
     /// When a client first sent this request. `None` if the client has sent a newer request, or if
@@ -140,11 +148,18 @@ impl Answers {
         });
         self.requests += 1;
         self.times.push(now);
-        let (number, committed) = (self.requests, self.committed);
         if self.asked.len() <= client {
             self.asked.resize_with(client + 1, || None);
         }
-        self.asked[client] = Some(Asked { id, bytes: bytes.clone(), number, committed, members, has_leader });
+        self.asked[client] = Some(Asked {
+            id,
+            bytes: bytes.clone(),
+            number: self.requests,
+            committed: self.committed,
+            applied_by_leader: self.applied_by_leader,
+            members,
+            has_leader,
+        });
     }
 
     /// Checks the answers that a server has given in this event, up to the first violation. A
@@ -185,6 +200,7 @@ impl Answers {
                 request: &asked.bytes,
                 reply: &reply,
                 committed: asked.committed,
+                applied_by_leader: asked.applied_by_leader.0,
                 members: &asked.members,
                 has_heard: &has_heard,
                 has_heard_lately: &has_heard_lately,

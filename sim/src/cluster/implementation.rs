@@ -22,7 +22,7 @@ use crate::{
     time::Span,
 };
 
-pub use derived::{Upgrade, deviating, upgrade};
+pub use derived::{Upgrade, deviating, enforcing, upgrade};
 
 // Names of the first release.
 #[doc(hidden)]

@@ -15,6 +15,7 @@ use crate::{
     event::Fingerprint,
     fault_injector::FaultCounters,
     implementation::{self, Implementation, UnknownImplementation},
+    invariants,
     run::{self, Keep, Report, Verdict},
 };
 
@@ -90,6 +91,11 @@ pub struct Summary {
     /// How often an implementation broke each [rule](crate::invariants) that it may break.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub allowed: BTreeMap<String, u64>,
+    /// The runs that broke each rule which [needs a declaration](crate::invariants::declaration) that
+    /// the implementation has not made. [`trial::keep_warnings`](crate::trial::keep_warnings) removes
+    /// the rules that do not apply to its design.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub warnings: BTreeMap<String, Warned>,
     /// How many changes of members took effect.
     #[serde(skip_serializing_if = "is_zero")]
     pub changes: u64,
@@ -97,6 +103,28 @@ pub struct Summary {
     pub branches: BTreeMap<String, u64>,
     /// For each run, how much happened in it.
     pub richness: Vec<Richness>,
+}
+
+/// The runs that gave the same warning.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Warned {
+    /// How many there were.
+    pub runs: u64,
+    /// The seeds of the first few.
+    pub seeds: Vec<u64>,
+}
+
+impl Warned {
+    /// How many seeds are kept: enough to find a short run among them.
+    const SEEDS: usize = 6;
+
+    fn append(&mut self, later: Self) {
+        self.runs += later.runs;
+        self.seeds.extend(later.seeds);
+        self.seeds.truncate(Self::SEEDS);
+    }
 }
 
 /// How much happened in a run.
@@ -202,7 +230,7 @@ impl Summary {
     }
 
     /// For tests: `Ok` if every run has passed, every check was exercised, and every planned fault
-    /// took effect.
+    /// took effect. Checks that [depend on the design](invariants::depends_on_design) may be idle.
     ///
     /// # Errors
     /// The verdict and the seed of the first run that did not pass, or the checks and faults that
@@ -219,7 +247,9 @@ impl Summary {
             [] => Ok(()),
             names => Err(format!("in {runs} runs {what}: {}; run more seeds", names.join(", "))),
         };
-        idle(&self.idle_checks(), "these checks had nothing to decide, for want of an auditor perhaps")?;
+        let mut checks = self.idle_checks();
+        checks.retain(|check| !invariants::depends_on_design(check));
+        idle(&checks, "these checks had nothing to decide, for want of an auditor perhaps")?;
         idle(&self.idle_faults(), "these faults were armed and made no difference")
     }
 
@@ -242,6 +272,9 @@ impl Summary {
         for (rule, count) in later.allowed {
             *self.allowed.entry(rule).or_default() += count;
         }
+        for (rule, warned) in later.warnings {
+            self.warnings.entry(rule).or_default().append(warned);
+        }
         self.changes += later.changes;
         for (branch, count) in later.branches {
             *self.branches.entry(branch).or_default() += count;
@@ -263,6 +296,7 @@ impl Summary {
             acknowledged: report.operations.completed,
             lossy_crashes: tally.lossy_crashes,
         };
+        let warning = |rule: &str| (rule.to_owned(), Warned { runs: 1, seeds: vec![seed] });
         let mut summary = Self {
             first_seed: seed,
             first_hash: hash,
@@ -271,6 +305,7 @@ impl Summary {
             faults: report.faults.into_iter().collect(),
             checks: report.checks.into_iter().collect(),
             allowed: report.allowed,
+            warnings: tally.warnings.rules().map(warning).collect(),
             changes: tally.changes,
             branches: report.branches.into_iter().map(|(branch, count)| (branch.to_owned(), count)).collect(),
             richness: vec![richness],

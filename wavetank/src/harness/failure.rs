@@ -161,13 +161,11 @@ fn idle(checks: &[String], faults: &[String], runs: u64) -> String {
 fn idle_reason(check: &str) -> Option<&'static str> {
     Some(match check {
         "ConfigurationSafety" => {
-            "no members changed. The Raft may not support that, or it has neither PreVote nor CheckQuorum: then its adapter declares \
+            "no members changed. If the Raft has neither PreVote nor CheckQuorum, its adapter declares \
              `RemovedServer::SwitchedOff` in its `semantics`"
         }
-        "PreVoteQuorum" => "no message is described as `RequestPreVote`",
-        "CatchUp" => "no message has a name that ends with `Reply`",
-        "SnapshotDurability" => "no snapshot was taken: that needs `Adapter::configuration`",
-        "StepDown" => "the adapter does not declare `steps_down_as_etcd` in its `semantics`",
+        "PreVoteQuorum" => "no server campaigned after a pre-vote",
+        "SnapshotDurability" => "no snapshot was taken",
         _ => return None,
     })
 }

@@ -47,7 +47,7 @@ impl Harness {
         crate::command::Implementations {
             programs: std::iter::once(&self.program).chain(&self.others).cloned().collect(),
             recorder: Arc::clone(&self.recorder),
-            model: self.model.clone(),
+            model: self.supported_model(),
             has_strict_disks: self.has_strict_disks,
             checks: self.checks.clone(),
             command,

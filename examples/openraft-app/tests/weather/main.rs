@@ -15,7 +15,7 @@ use wavetank_openraft::Openraft;
 /// files again whenever something becomes durable, so the runs are short.
 fn harness() -> Harness {
     let model = FaultModel { storm_events: Amount::Within(2_000..=4_000), ..FaultModel::default() };
-    Harness::server::<Openraft<App>>().faults(model).seeds(0..100).allow_idle("PreVoteQuorum")
+    Harness::server::<Openraft<App>>().faults(model).seeds(0..100)
 }
 
 /// With the bug, the test below would fail. The repository's own tests have to pass, so this one

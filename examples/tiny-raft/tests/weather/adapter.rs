@@ -42,7 +42,7 @@ impl Adapter for TinyRaft {
     const NAME: &'static str = "tiny-raft";
 
     fn semantics(_program: &str) -> Semantics {
-        Semantics { writes: Writes::BeforeNextInput, ..Semantics::default() }
+        Semantics { writes: Writes::BeforeNextInput, confirms_answers: true, ..Semantics::default() }
     }
 
     fn start(boot: &Boot, recovered: Recovered) -> Result<Self, String> {

@@ -3,28 +3,10 @@
 mod adapter;
 
 use adapter::TinyRaft;
-use wavetank::{
-    harness::Harness,
-    swarm::{Amount, FaultModel},
-};
+use wavetank::harness::Harness;
 
-/// All faults, except those that need something which a small Raft does not have.
 fn harness() -> Harness {
-    let model = FaultModel {
-        pre_vote: Amount::OFF,
-        check_quorum: Amount::OFF,
-        transfers: Amount::NONE,
-        changes: Amount::NONE,
-        storm_events: Amount::Within(2_000..=4_000),
-        ..FaultModel::default()
-    };
-    // It has no pre-votes, no snapshots and no changes of members, so the checks of those stay
-    // idle.
     Harness::adapter::<TinyRaft>()
-        .faults(model)
-        .allow_idle("ConfigurationSafety")
-        .allow_idle("PreVoteQuorum")
-        .allow_idle("SnapshotDurability")
 }
 
 /// With the bug, the test below would fail. The repository's own tests have to pass, so this one
@@ -62,7 +44,8 @@ fn the_bug_is_found_in_an_election() {
 #[cfg(feature = "fixed")]
 #[test]
 fn tiny_raft_keeps_its_promises() {
-    harness().seeds(0..200).run();
+    let summary = harness().seeds(0..200).run();
+    assert!(summary.warnings.is_empty(), "{:?}", summary.warnings);
 }
 
 #[cfg(feature = "fixed")]

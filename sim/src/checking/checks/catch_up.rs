@@ -6,7 +6,7 @@ use std::hash::{Hash, Hasher};
 use litemap::LiteMap;
 
 use wavetank_process::{
-    LocalTime, Observation, Role,
+    Description, LocalTime, Observation, Promise, Role,
     raft_core::{LogIndex, NodeId, Term},
 };
 
@@ -18,9 +18,10 @@ use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
 ///
 /// Only replies of the leader's own term show what a member holds. An older reply may be about
 /// entries that the member has replaced since. A leader that counts these entries as held would
-/// never send the new ones. So after an older reply, the leader must send nothing. This is checked
-/// only for implementations that [declare it](wavetank_process::Semantics::steps_down_as_etcd): a
-/// Raft that sends one request at a time may send the next request after any reply.
+/// never send the new ones. So after an older reply, the leader must send nothing. This is demanded
+/// only of implementations that [declare it](wavetank_process::Semantics::steps_down_as_etcd): a
+/// Raft that sends one request at a time may send the next request after any reply. Others get a
+/// warning if the older reply makes them commit.
 ///
 /// A leader may still be sending a snapshot that a member no longer needs. In correct runs, this
 /// lasts at most eight election timeouts.
@@ -34,24 +35,30 @@ pub struct CatchUp {
     /// For each leader and each member that lags: their exchange since the leader last sent
     /// anything but a heartbeat.
     silences: LiteMap<(NodeId, NodeId), Silence>,
+    /// Whether any message was a `Heartbeat`. Otherwise heartbeats look like entries, and a leader
+    /// that sends nothing else goes unnoticed.
+    knows_heartbeats: bool,
 }
 
 impl Hash for CatchUp {
     /// Leaves out `outdated`, which matters only until the event is over that brought this reply, and
-    /// silences without a heartbeat: without them, the next reply would begin one.
+    /// silences without a heartbeat: without them, the next reply would begin one. Only counters
+    /// depend on `knows_heartbeats`.
     fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { outdated: _, needless, silences } = self;
+        let Self { outdated: _, needless, silences, knows_heartbeats: _ } = self;
         needless.hash(state);
         silences.iter().filter(|(_, silence)| 0 < silence.heartbeats).for_each(|silence| silence.hash(state));
     }
 }
 
 /// A reply of an earlier term.
-#[derive(Clone, Copy, Debug, Hash)]
+#[derive(Clone, Copy, Debug)]
 struct Outdated {
     leader: NodeId,
     from: NodeId,
     term: Term,
+    /// What the reply says of its sender.
+    promise: Promise,
     /// The number of the leader's input that brought this reply.
     input: u64,
 }
@@ -97,7 +104,7 @@ impl CatchUp {
         silence.replied = true;
         let ends = silence.since.after((leader.election_timeout * MAX_TIMEOUTS).0);
         if silence.heartbeats < MAX_HEARTBEATS || leader.clock < ends {
-            return Finding::Holds;
+            return if self.knows_heartbeats { Finding::Holds } else { Finding::Trivial };
         }
         Finding::violated(format!(
             "{from} replies to its leader {} and has a log to index {held} only, not to index {last}, but is sent nothing \
@@ -108,21 +115,42 @@ impl CatchUp {
         .breaks("laggard-served")
     }
 
-    /// A server receives a reply of this term.
-    fn note_outdated(&mut self, server: &ObservedServer, from: NodeId, term: Term) {
+    /// A server receives a reply, perhaps of an earlier term.
+    fn note_outdated(&mut self, server: &ObservedServer, from: NodeId, reply: &Description) {
+        let Description { term, promise, .. } = *reply;
         let is_old = |shown: &Observation| shown.role == Role::Leader && term < shown.term;
-        // If a timer is due, the leader may send something for another reason.
-        let is_alone = server.gives_up_as_etcd && !server.is_timer_due;
-        if is_alone && server.observation.as_ref().is_some_and(is_old) {
-            self.outdated = Some(Outdated { leader: server.id, from, term, input: server.inputs + 1 });
+        // If a timer is due, the leader may act for another reason.
+        if !server.is_timer_due && server.observation.as_ref().is_some_and(is_old) {
+            let input = server.inputs + 1;
+            self.outdated = Some(Outdated { leader: server.id, from, term, promise, input });
         }
+    }
+
+    /// The reply of an earlier term that a leader is handling.
+    fn present_reply(&self, server: &ObservedServer) -> Option<Outdated> {
+        self.outdated.filter(|reply| reply.leader == server.id && reply.input == server.inputs)
+    }
+
+    /// The state of a server has changed. No design lets an older reply commit entries.
+    fn check_commit(&self, server: &ObservedServer, before: &Observation, now: &Observation) -> Finding {
+        let Some(reply) = self.present_reply(server) else { return Finding::Unconcerned };
+        let is_acknowledged = matches!(reply.promise, Promise::Holds { index } if now.commit <= index);
+        if now.commit <= before.commit || !is_acknowledged {
+            return Finding::Unconcerned;
+        }
+        Finding::violated(format!(
+            "{} commits {} because of a reply of {}, in which it led before: what {} held then may have been replaced",
+            server.id, now.commit, reply.term, reply.from
+        ))
+        .with([reply.from])
+        .at([now.commit])
+        .breaks("old-reply-ignored")
     }
 
     /// A server sends entries, or asks for a reply to them.
     fn check_append(&self, server: &ObservedServer, to: NodeId) -> Finding {
-        let is_reaction =
-            |reply: &Outdated| (reply.leader, reply.from, reply.input) == (server.id, to, server.inputs);
-        let Some(reply) = self.outdated.filter(is_reaction) else { return Finding::Unconcerned };
+        let reply = self.present_reply(server).filter(|reply| reply.from == to && server.gives_up_as_etcd);
+        let Some(reply) = reply else { return Finding::Unconcerned };
         Finding::violated(format!(
             "{} sends {to} entries because of a reply of {}, in which it led before: what {to} held then may have been replaced",
             server.id, reply.term
@@ -161,6 +189,7 @@ impl CatchUp {
 
     /// A server sends a message to another server.
     fn note_sent(&mut self, pair: (NodeId, NodeId), kind: &str) {
+        self.knows_heartbeats |= kind == "Heartbeat";
         if kind != "Heartbeat" {
             self.silences.remove(&pair);
         } else if let Some(silence) = self.silences.get_mut(&pair) {
@@ -181,14 +210,14 @@ fn lag(leader: &ObservedServer, member: NodeId, cluster: &[ObservedServer]) -> O
 impl BuiltIn for CatchUp {
     const NAME: &str = "CatchUp";
     const INVARIANT: &str = "a leader keeps sending entries or a snapshot until a lagging follower has caught up, and then stops. Only replies of its own term tell it what a follower holds (paper, §5.3).";
-    const WANTS: &[FactKind] = &[FactKind::Received, FactKind::Sent];
+    const WANTS: &[FactKind] = &[FactKind::Received, FactKind::Sent, FactKind::Changed];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         let server = &cluster[position];
         match fact {
             Fact::Received { from, message } if message.kind.ends_with("Reply") => {
                 if OF_A_TERM.contains(&message.kind) {
-                    self.note_outdated(server, *from, message.term);
+                    self.note_outdated(server, *from, message);
                 }
                 self.note_reply(server, *from, cluster)
             }
@@ -199,6 +228,9 @@ impl BuiltIn for CatchUp {
                     "SnapshotChunk" => self.check_chunk(server, *to, cluster),
                     _ => Finding::Unconcerned,
                 }
+            }
+            Fact::Observed { before, now } if !server.gives_up_as_etcd => {
+                self.check_commit(server, before, now)
             }
             _ => Finding::Unconcerned,
         }

@@ -45,12 +45,15 @@ struct Committed {
     by: NodeId,
     /// The configurations by which the entry may have been committed.
     counted_by: Vec<Arc<Members>>,
+    /// The configurations that a change in the log had replaced, although it was not committed
+    /// before. Some leaders count by them until the change is committed.
+    replaced: Vec<Arc<Members>>,
 }
 
 impl CommitDurability {
     /// Counts the disks that hold the latest committed entry.
     fn count(&self, cluster: &[ObservedServer]) -> Finding {
-        let Some(Committed { index, entry, by, counted_by }) = &self.latest else {
+        let Some(Committed { index, entry, by, counted_by, replaced }) = &self.latest else {
             return Finding::Unconcerned;
         };
         let mut holders = Vec::new();
@@ -60,9 +63,12 @@ impl CommitDurability {
                 holders.push(server.id);
             }
         }
-        if counted_by.iter().any(|members| members.is_quorum(|id| holders.contains(&id))) {
+        let is_quorum = |members: &Arc<Members>| members.is_quorum(|id| holders.contains(&id));
+        if counted_by.iter().any(is_quorum) {
             return Finding::Holds;
         }
+        let rule =
+            if replaced.iter().any(is_quorum) { "committed-by-new-members" } else { "committed-on-majority" };
         let members = counted_by.iter().map(|members| members.to_string()).collect::<Vec<_>>();
         let wrong_declaration = cluster
             .iter()
@@ -80,7 +86,7 @@ impl CommitDurability {
         ))
         .with(holders.iter().copied().chain([*by]))
         .at([*index])
-        .breaks("committed-on-majority")
+        .breaks(rule)
     }
 
     fn note_and_count(
@@ -156,9 +162,23 @@ impl CommitDurability {
             entry,
             by: server.id,
             counted_by: self.counted_by(server, counted_from, now, cluster),
+            replaced: replaced_after(known, server, now),
         });
         true
     }
+}
+
+/// The configurations that the changes after this index replace, if changes take effect when they
+/// are appended.
+fn replaced_after(committed: LogIndex, server: &ObservedServer, now: &Observation) -> Vec<Arc<Members>> {
+    let has_change =
+        server.written().is_some_and(|log| log.changes.range(committed.next()..).next().is_some());
+    if !has_change || server.semantics.configuration == InForce::WhenApplied {
+        return Vec::new();
+    }
+    let all = server.configurations_in_log(now);
+    let changes = all.iter().zip(all.iter().skip(1));
+    changes.filter(|(_, (index, _))| committed < *index).map(|((_, old), _)| Arc::clone(old)).collect()
 }
 
 impl BuiltIn for CommitDurability {

@@ -13,7 +13,21 @@ use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
 #[derive(Clone, Debug, Hash)]
 pub struct CommitTerm;
 
-fn evaluate(server: &ObservedServer, before: &Observation, now: &Observation) -> Finding {
+/// Whether a leader may be showing a commit index that it has learnt as a follower.
+///
+/// Some implementations show a commit index only once the entries are durable. A candidate asks
+/// for votes only after its writes, so by its election it shows all that it knows. Only a lone
+/// voter can lead sooner, and it can have been a follower only if there are other servers.
+fn may_have_inherited(server: &ObservedServer, cluster: &[ObservedServer]) -> bool {
+    server.members().is_only_voter(server.id) && 1 < cluster.len()
+}
+
+fn evaluate(
+    server: &ObservedServer,
+    before: &Observation,
+    now: &Observation,
+    cluster: &[ObservedServer],
+) -> Finding {
     let leads = before.role == Role::Leader && now.role == Role::Leader && before.term == now.term;
     if !leads || now.commit <= before.commit {
         return Finding::Unconcerned;
@@ -21,6 +35,9 @@ fn evaluate(server: &ObservedServer, before: &Observation, now: &Observation) ->
     let entry = |index| server.written().and_then(|log| log.entry(index));
     let Some(committed) = entry(now.commit) else { return Finding::Unconcerned };
     if committed.term != now.term {
+        if may_have_inherited(server, cluster) {
+            return Finding::Trivial;
+        }
         return Finding::violated(format!(
             "{}, the leader of {}, committed {} by counting, where an entry of {} stands: a later leader may lack it",
             server.id, now.term, now.commit, committed.term
@@ -42,7 +59,7 @@ impl BuiltIn for CommitTerm {
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         match fact {
-            Fact::Observed { before, now } => evaluate(&cluster[position], before, now),
+            Fact::Observed { before, now } => evaluate(&cluster[position], before, now, cluster),
             _ => Finding::Unconcerned,
         }
     }

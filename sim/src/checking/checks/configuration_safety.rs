@@ -10,9 +10,7 @@ use std::sync::Arc;
 
 use wavetank_process::{Observation, Role, Writes, raft_core::LogIndex};
 
-use super::{
-    BuiltIn, Configurations, Fact, FactKind, Finding, Mentioned, ObservedServer, appended::configurations,
-};
+use super::{BuiltIn, Configurations, Fact, FactKind, Finding, Mentioned, ObservedServer};
 use crate::members::{Members, Servers};
 
 /// Three invariants:
@@ -123,7 +121,7 @@ fn check_new_changes(
     let is_committed = |(index, members): &(LogIndex, Arc<Members>)| {
         *index <= commit || is_held_by_quorum(*index, members, server, cluster)
     };
-    let all = configurations(log, server.configurations.at(LogIndex(0)), now.last.index);
+    let all = server.configurations_in_log(now);
     let mut finding = Finding::Trivial;
     for (place, (index, members)) in all.iter().enumerate().skip(1) {
         if *index <= before.last.index || voters(members) == voters(&all[place - 1].1) {

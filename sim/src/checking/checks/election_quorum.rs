@@ -65,13 +65,20 @@ impl ElectionQuorum {
         let voted = |id: NodeId| Some(id) == own || heard.is_some_and(|(_, voters)| voters.contains(&id));
         let is_mute = |id: NodeId| cluster.iter().any(|server| server.id == id && server.is_mute);
         let may_have_voted = |id: NodeId| voted(id) || is_mute(id);
-        let mut configurations = leader.in_force(before, now);
-        if let Some(members) = configurations.find(|members| members.is_quorum(may_have_voted)) {
-            let alone = members.incoming.len() == 1 && !members.is_joint();
-            return if alone { Finding::Trivial } else { Finding::Holds };
+        let configurations = || leader.in_force(before, now);
+        // A lone voter has no rival, so it need not record its own vote.
+        let is_alone = configurations().any(|members| members.is_only_voter(leader.id));
+        if is_alone && now.vote.is_none_or(|candidate| candidate == leader.id) {
+            return Finding::Trivial;
+        }
+        if configurations().any(|members| members.is_quorum(voted)) {
+            return Finding::Holds;
+        }
+        if configurations().any(|members| members.is_quorum(may_have_voted)) {
+            return Finding::Trivial;
         }
         let voters = cluster.iter().map(|server| server.id).filter(|id| voted(*id)).collect::<Vec<_>>();
-        let members = leader.in_force(before, now).next().map(ToString::to_string).unwrap_or_default();
+        let members = configurations().next().map(ToString::to_string).unwrap_or_default();
         let votes = match &voters[..] {
             [] => "no votes".to_owned(),
             [voter] => format!("the vote of {voter} only"),

@@ -4,9 +4,15 @@
 //! The clients' history proves a stale read only if a client has already seen something newer. This
 //! check finds the bug even if no client has.
 
-use std::iter;
+use std::{iter, sync::Arc};
+
+use wavetank_process::{
+    InForce, Role,
+    raft_core::{LogIndex, NodeId},
+};
 
 use super::{Answer, BuiltIn, Fact, FactKind, Finding, ObservedServer};
+use crate::members::Members;
 
 /// Two rules for each answer, whether it answers a read or a write:
 ///
@@ -16,8 +22,9 @@ use super::{Answer, BuiltIn, Fact, FactKind, Finding, ObservedServer};
 ///   leader could have been elected before, and could have committed more. With leases, a majority
 ///   within the longest election timeout before the request is enough.
 ///
-/// These rules are checked only for implementations that [declare
-/// them](wavetank_process::Semantics::confirms_answers).
+/// That is demanded of implementations that [declare
+/// it](wavetank_process::Semantics::confirms_answers). Others may apply entries later, relay the
+/// answer of their leader, or have leases of their own. They get a warning if they break what is left.
 #[derive(Clone, Debug, Hash)]
 pub struct FreshAnswers;
 
@@ -36,46 +43,98 @@ impl BuiltIn for FreshAnswers {
 
     fn check_answer(&mut self, answer: &Answer<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         let server = &cluster[position];
-        if !server.semantics.confirms_answers {
-            // Other designs may read the state before they apply new entries, or have other kinds
-            // of leases.
-            return Finding::Holds;
+        match missing_index(answer, server, cluster) {
+            None => check_confirmation(answer, server, cluster),
+            Some(committed) => {
+                let client = answer.id.client;
+                Finding::violated(format!(
+                    "{} answers {client} when it has applied {}, but {committed} was committed before {client} asked",
+                    server.id, answer.now.applied
+                ))
+                .at([committed])
+                .breaks("answer-current")
+            }
         }
-        let (id, applied, committed) = (server.id, answer.now.applied, answer.committed);
-        let client = answer.id.client;
-        if applied < committed {
-            return Finding::violated(format!(
-                "{id} answers {client} when it has applied {applied}, but {committed} was committed before {client} asked"
-            ))
-            .at([committed])
-            .breaks("answer-current");
-        }
-        let (has_heard, since) = match server.has_leases {
-            false => (answer.has_heard, format!("since {client} asked")),
-            true => (
-                answer.has_heard_lately,
-                format!("within an election timeout before {client} asked, or later"),
-            ),
-        };
-        // The members may have changed since the request. A server that has restarted begins with
-        // older members, and the leader that confirms a read for another server may already have
-        // later members.
-        let is_ahead = |other: &&ObservedServer| {
-            other.observation.is_none_or(|shown| applied < shown.applied)
-                && other.members().contains(other.id)
-        };
-        let others = cluster.iter().filter(is_ahead);
-        let latest =
-            iter::once(server).chain(others).flat_map(|server| server.latest_configurations().take(LATEST));
-        if answer.members.iter().chain(latest).any(|members| members.is_quorum(has_heard)) {
-            return Finding::Holds;
-        }
-        Finding::violated(format!(
-            "{id} answers {client}, and has not heard from a majority of {} {since}: it could have been deposed before",
-            server.members()
-        ))
-        .breaks("answer-confirmed")
     }
+}
+
+/// The index that an answer has to reflect, if the server has not applied it.
+fn missing_index(
+    answer: &Answer<'_>,
+    server: &ObservedServer,
+    cluster: &[ObservedServer],
+) -> Option<LogIndex> {
+    if server.semantics.confirms_answers {
+        return (answer.now.applied < answer.committed).then_some(answer.committed);
+    }
+    // No client can know of an entry that no leader has applied, so a leader may read without it.
+    let needed = answer.applied_by_leader;
+    let may_be_source = |other: &ObservedServer| {
+        let has_applied = other.observation.is_none_or(|shown| needed <= shown.applied);
+        has_applied && (answer.has_heard)(other.id)
+    };
+    // A follower may relay the answer of another server.
+    let may_relay = || answer.now.role != Role::Leader && cluster.iter().any(may_be_source);
+    (answer.now.applied < needed && !may_relay()).then_some(needed)
+}
+
+/// Whether a server has heard from a majority recently enough to answer.
+fn check_confirmation(answer: &Answer<'_>, server: &ObservedServer, cluster: &[ObservedServer]) -> Finding {
+    if is_majority(answer.has_heard, answer, server, cluster) {
+        return Finding::Holds;
+    }
+    let has_heard_lately = is_majority(answer.has_heard_lately, answer, server, cluster);
+    if has_heard_lately && server.has_leases {
+        return Finding::Holds;
+    }
+    // Unless the implementation says that it confirms each answer, it may have a lease of its own.
+    // So an answer that no lease explains breaks a rule of its own.
+    let confirms =
+        server.semantics.confirms_answers || server.semantics.enforces.contains("answer-confirmed");
+    let rule = if confirms || has_heard_lately { "answer-confirmed" } else { "answer-recent" };
+    let client = answer.id.client;
+    let since = match has_heard_lately || (confirms && !server.has_leases) {
+        true => format!("since {client} asked"),
+        false => format!("within an election timeout before {client} asked, or later"),
+    };
+    Finding::violated(format!(
+        "{} answers {client}, and has not heard from a majority of {} {since}: it could have been deposed before",
+        server.id,
+        server.members()
+    ))
+    .breaks(rule)
+}
+
+/// Whether the servers that were heard are a quorum of any configuration by which an answer can have
+/// been confirmed.
+fn is_majority(
+    has_heard: &dyn Fn(NodeId) -> bool,
+    answer: &Answer<'_>,
+    server: &ObservedServer,
+    cluster: &[ObservedServer],
+) -> bool {
+    let is_quorum = |members: &Arc<Members>| members.is_quorum(has_heard);
+    // The members may have changed since the request. A server that has restarted begins with
+    // older members, and the leader that confirms a read for another server may already have
+    // later members.
+    let is_ahead = |other: &&ObservedServer| {
+        other.observation.is_none_or(|shown| answer.now.applied < shown.applied)
+            && other.members().contains(other.id)
+    };
+    let confirming = iter::once(server).chain(cluster.iter().filter(is_ahead));
+    let applied = confirming.flat_map(|server| server.latest_configurations().take(LATEST));
+    if answer.members.iter().chain(applied).any(is_quorum) {
+        return true;
+    }
+    // Members that count as soon as they are in a log need not be applied anywhere.
+    let has_appended_quorum = |server: &ObservedServer| {
+        let in_log = server.observation.map(|now| server.configurations_in_log(&now)).unwrap_or_default();
+        let latest = in_log.iter().rev().take(LATEST).map(|(_, members)| members);
+        latest.chain([server.shared_members()]).any(is_quorum)
+    };
+    let is_heard_leader = |other: &&ObservedServer| !other.led.is_empty() && has_heard(other.id);
+    server.semantics.configuration == InForce::WhenAppended
+        && cluster.iter().filter(is_heard_leader).any(has_appended_quorum)
 }
 
 #[cfg(test)]
@@ -113,6 +172,7 @@ mod tests {
             request: &Bytes::new(),
             reply: &Bytes::new(),
             committed: LogIndex(committed),
+            applied_by_leader: LogIndex(committed),
             members: &[Arc::new(cluster[0].members().clone())],
             has_heard: &|server: NodeId| server.number() == 1 || heard.contains(&server.number()),
             has_heard_lately: &|_| true,

@@ -50,6 +50,8 @@ pub struct ObservedServer {
     pub(crate) inputs: u64,
     /// What the server's clock showed when an operator last told the server to campaign.
     pub(crate) told_to_campaign: Option<LocalTime>,
+    /// The last term in which an operator has told the server to transfer its leadership.
+    pub(crate) told_to_transfer: Option<Term>,
     /// Whether one of the server's timers is due, so that the process handles this timer together with
     /// the message that arrives. This is set only for messages of earlier terms.
     pub(crate) is_timer_due: bool,
@@ -116,6 +118,8 @@ impl ObservedServer {
             // Only the difference between two inputs of the same event matters.
             inputs: _,
             told_to_campaign,
+            // Only warnings depend on this, and a search reports none.
+            told_to_transfer: _,
             is_timer_due: _,
             has_disk_fault,
             keeps_state: _,
@@ -162,6 +166,7 @@ impl ObservedServer {
             hears: false,
             inputs: 0,
             told_to_campaign: None,
+            told_to_transfer: None,
             is_timer_due: false,
             has_disk_fault: false,
             keeps_state: false,
@@ -218,14 +223,24 @@ impl ObservedServer {
         applied.into_iter().flatten().chain(appended.into_iter().flatten())
     }
 
+    /// The configurations that the server's log leads to, committed or not, each with the index of
+    /// its change. Empty without an auditor.
+    pub(super) fn configurations_in_log(&self, now: &Observation) -> Vec<(LogIndex, Arc<Members>)> {
+        let founding = self.configurations.at(LogIndex(0));
+        self.written().map(|log| appended::configurations(log, founding, now.last.index)).unwrap_or_default()
+    }
+
+    /// Whether the process has handed entries to its disk that are not durable yet.
+    pub(super) fn is_writing(&self) -> bool {
+        self.written().map(DurableState::last) != self.durable().map(DurableState::last)
+    }
+
     /// A hint for the message of a violation. If the other value of [`InForce`] would give a
     /// quorum, the adapter has perhaps declared the wrong value.
     pub(super) fn wrong_declaration(&self, now: &Observation, agrees: impl Fn(NodeId) -> bool) -> String {
         let (other, effect) = match self.semantics.configuration {
             InForce::WhenApplied => {
-                let founding = self.configurations.at(LogIndex(0));
-                let log = self.written().map(|log| appended::configurations(log, founding, now.last.index));
-                let latest = log.and_then(|mut log| log.pop()).map(|(_, members)| members);
+                let latest = self.configurations_in_log(now).pop().map(|(_, members)| members);
                 (latest, "as soon as it is in the log")
             }
             InForce::WhenAppended => {

@@ -78,7 +78,7 @@ impl PreVote {
         grants_name_next_term: bool,
     ) -> Finding {
         let stands = matches!(now.role, Role::Candidate | Role::Leader) && before.term < now.term;
-        if before.role != Role::PreCandidate || !stands || now.vote != Some(server.id) {
+        if before.role != Role::PreCandidate || !stands {
             return Finding::Unconcerned;
         }
         if !self.seen || self.term != now.term {

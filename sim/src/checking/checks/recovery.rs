@@ -23,7 +23,10 @@ impl BuiltIn for Recovery {
         };
         let on_disk = (disk.term, disk.vote, disk.last());
         let recovered = (now.term, now.vote, now.last);
-        if recovered != on_disk {
+        // The paper's first term is 0, and that of some Rafts is 1. They need not write it.
+        let is_first_term =
+            on_disk == (Term(0), None, EntryId::ORIGIN) && recovered == (Term(1), None, EntryId::ORIGIN);
+        if recovered != on_disk && !is_first_term {
             let told = |(term, vote, last): (Term, Option<NodeId>, EntryId), terms: Option<Vec<Term>>| {
                 let vote = vote.map_or("no vote".to_owned(), |vote| format!("vote {vote}"));
                 let terms = terms.filter(|terms| (1..=MAX_SHOWN).contains(&terms.len()));
@@ -101,6 +104,19 @@ mod tests {
             let finding = Recovery.check(&Fact::Recovered { now, log: None }, 0, &cluster);
             assert!(matches!(finding, Finding::Violated(_)), "{now:?}");
         }
+    }
+
+    #[test]
+    fn only_an_empty_disk_may_stand_for_term_1() {
+        let recovers = |term_on_disk: u64, term: u64| {
+            let mut cluster = cluster(1);
+            durable(&mut cluster[0], term_on_disk, None, &[]);
+            let now = observation(Role::Follower, term);
+            Recovery.check(&Fact::Recovered { now: &now, log: None }, 0, &cluster)
+        };
+        assert_eq!(recovers(0, 1), Finding::Trivial);
+        assert!(matches!(recovers(0, 2), Finding::Violated(_)));
+        assert!(matches!(recovers(2, 1), Finding::Violated(_)));
     }
 
     #[test]

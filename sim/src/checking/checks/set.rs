@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_process::StateHasher;
+use wavetank_process::{Semantics, StateHasher};
 
 use super::{
     Answer, Check, CheckCounters, Fact, FactKind, Finding, ObservedServer, ViolationDetails, built_in,
 };
+use crate::rules::{Consequence, Warnings};
 
 /// A violation, with the name of the check that found it.
 pub(crate) type Found = (&'static str, Box<ViolationDetails>);
@@ -18,8 +19,46 @@ pub(crate) struct CheckSet {
     wanted_by: [Vec<usize>; FactKind::ALL.len()],
     /// The positions of the checks that want the states of idle servers.
     wanted_when_idle: Vec<usize>,
+    tolerated: Tolerated,
+}
+
+/// The broken rules that have not failed the run.
+#[derive(Clone, Default)]
+struct Tolerated {
     /// How often an implementation broke each rule that it [may break](Semantics::deviations).
     allowed: BTreeMap<String, u64>,
+    warnings: Warnings,
+}
+
+impl Tolerated {
+    /// Says what follows from a broken rule, and notes the rule unless the run fails.
+    fn note<'r>(&mut self, rule: &'r str, semantics: &Semantics) -> Consequence<'r> {
+        let consequence = Consequence::of(rule, semantics);
+        match consequence {
+            Consequence::Failure => (),
+            Consequence::Warning => self.warnings.insert(rule),
+            Consequence::Allowed(deviation) => *self.allowed.entry(deviation.to_owned()).or_default() += 1,
+        }
+        consequence
+    }
+
+    /// Counts what a check has found about a server. Returns a violation that fails the run.
+    #[inline]
+    fn count(
+        &mut self,
+        finding: Finding,
+        counters: &mut CheckCounters,
+        server: &ObservedServer,
+    ) -> Option<Box<ViolationDetails>> {
+        let Finding::Violated(details) = &finding else { return counters.count(finding) };
+        let rule = details.about.rule.as_deref();
+        match rule.map_or(Consequence::Failure, |rule| self.note(rule, &server.semantics)) {
+            Consequence::Failure => counters.count(finding),
+            Consequence::Allowed(_) => counters.count(Finding::Holds),
+            // The rule may turn out not to apply to this design, so it does not count as exercised.
+            Consequence::Warning => counters.count(Finding::Trivial),
+        }
+    }
 }
 
 impl CheckSet {
@@ -31,7 +70,7 @@ impl CheckSet {
         let wanted_when_idle =
             positions(&|check| check.wants(FactKind::Unchanged) && check.wants_idle_servers());
         let checks = checks.into_iter().map(|check| (check, CheckCounters::default())).collect();
-        Self { checks, wanted_by, wanted_when_idle, allowed: BTreeMap::new() }
+        Self { checks, wanted_by, wanted_when_idle, tolerated: Tolerated::default() }
     }
 
     /// A copy, or the name of a check that cannot be copied.
@@ -44,7 +83,7 @@ impl CheckSet {
             checks,
             wanted_by: self.wanted_by.clone(),
             wanted_when_idle: self.wanted_when_idle.clone(),
-            allowed: self.allowed.clone(),
+            tolerated: self.tolerated.clone(),
         })
     }
 
@@ -82,11 +121,11 @@ impl CheckSet {
             let (check, counters) = &mut self.checks[position];
             let details = match check.check(fact, server, cluster) {
                 Finding::Violated(_) if excuses(check.name()) => continue,
-                finding => counters.count(finding),
+                finding => self.tolerated.count(finding, counters, &cluster[server]),
             };
             let Some(mut details) = details else { continue };
             details.about = details.about.servers(fact.peer()).terms(fact.terms());
-            first = first.or(unless_allowed(&**check, details, &cluster[server], &mut self.allowed));
+            first = first.or_else(|| Some(found(&**check, details)));
         }
         first
     }
@@ -100,14 +139,24 @@ impl CheckSet {
     ) -> Option<Found> {
         let mut first = None;
         for (check, counters) in &mut self.checks {
-            let Some(details) = counters.count(check.check_answer(answer, server, cluster)) else { continue };
-            first = first.or(unless_allowed(&**check, details, &cluster[server], &mut self.allowed));
+            let finding = check.check_answer(answer, server, cluster);
+            let Some(details) = self.tolerated.count(finding, counters, &cluster[server]) else { continue };
+            first = first.or_else(|| Some(found(&**check, details)));
         }
         first
     }
 
+    /// A server has broken a rule that the simulator itself checks. Returns whether the run fails.
+    pub(crate) fn breaks(&mut self, rule: &str, semantics: &Semantics) -> bool {
+        self.tolerated.note(rule, semantics) == Consequence::Failure
+    }
+
     pub(crate) fn allowed(&self) -> &BTreeMap<String, u64> {
-        &self.allowed
+        &self.tolerated.allowed
+    }
+
+    pub(crate) fn warnings(&self) -> Warnings {
+        self.tolerated.warnings
     }
 
     pub(crate) fn counters(&self) -> BTreeMap<String, CheckCounters> {
@@ -115,22 +164,11 @@ impl CheckSet {
     }
 }
 
-/// The violation that a check has found, unless the server declares that it [breaks this
-/// rule](Semantics::deviations) on purpose. Such a violation is only counted.
-fn unless_allowed(
-    check: &dyn Check,
-    mut details: Box<ViolationDetails>,
-    server: &ObservedServer,
-    allowed: &mut BTreeMap<String, u64>,
-) -> Option<Found> {
-    let rule = details.about.rule.as_ref();
-    if let Some(rule) = rule.filter(|rule| server.semantics.deviations.contains_key(*rule)) {
-        *allowed.entry(rule.clone()).or_default() += 1;
-        return None;
-    }
+/// A violation, with the name and the invariant of its check.
+fn found(check: &dyn Check, mut details: Box<ViolationDetails>) -> Found {
     let name = check.name();
     // Reports know the invariants of built-in checks only.
     let own = check.invariant().filter(|_| built_in().iter().all(|other| other.name() != name));
     details.message.extend(own.map(|invariant| format!("\ninvariant: {invariant}")));
-    Some((name, details))
+    (name, details)
 }

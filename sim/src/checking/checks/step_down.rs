@@ -16,12 +16,11 @@ use wavetank_process::{
     raft_core::{NodeId, Term},
 };
 
-use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
+use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, Unhashed};
 use crate::{members::Members, time::Span};
 
 /// Three rules for implementations that [declare
-/// them](wavetank_process::Semantics::steps_down_as_etcd). Other implementations have different
-/// rules.
+/// them](wavetank_process::Semantics::steps_down_as_etcd):
 ///
 /// - A leader that is still a voter becomes a follower in its own term only if it has not heard
 ///   from a quorum for an election timeout, or if its own disk lags behind. A server that has just
@@ -30,6 +29,9 @@ use crate::{members::Members, time::Span};
 ///   sends no more heartbeats.
 /// - A follower that has heard from its leader within half an election timeout does not campaign,
 ///   unless that leader or an operator has told it to.
+///
+/// Other implementations may have shorter timeouts, and other messages to transfer a leadership. They
+/// get a warning only if they have heard [just now](JUST_NOW), and nothing else can be the reason.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct StepDown {
     /// What each leader has heard, by the leader's position.
@@ -48,6 +50,8 @@ struct Follower {
     heard: [LocalTime; 2],
     /// What the follower's clock showed when a leader last told the follower to take over.
     told: LocalTime,
+    /// What its clock showed at the last message that was neither entries nor a heartbeat.
+    other_message: Unhashed<LocalTime>,
 }
 
 /// What a leader has heard.
@@ -58,14 +62,23 @@ struct Leader {
     heard: LiteMap<NodeId, [LocalTime; 2]>,
     /// What the leader's clock showed when its leadership began, or when its members last changed.
     since: LocalTime,
-    /// What the leader's clock showed when it last sent a heartbeat, and (below) when it began to
-    /// send heartbeats without a pause.
-    last_heartbeat: LocalTime,
-    awake_since: LocalTime,
+    heartbeats: Heartbeats,
+    /// The same for an implementation that only gets warnings.
+    watched_heartbeats: Unhashed<Heartbeats>,
     /// The last members that the leader knew, and (below) what its clock showed when new members
     /// were added.
     members: Option<Arc<Members>>,
     added: LiteMap<NodeId, LocalTime>,
+    /// What the leader's clock showed at the last message of any kind from each server.
+    contact: Unhashed<LiteMap<NodeId, LocalTime>>,
+}
+
+/// When a leader has sent heartbeats, by its own clock.
+#[derive(Clone, Copy, Debug, Default, Hash)]
+struct Heartbeats {
+    last: LocalTime,
+    /// When the leader began to send them without a pause.
+    awake_since: LocalTime,
 }
 
 /// The most election timeouts for which a leader may go on without a quorum. It checks its quorum
@@ -77,11 +90,26 @@ const SILENT_TIMEOUTS: u64 = 5;
 /// and may have checked slightly later the last time.
 const MARGIN: u64 = 5;
 
+/// In an implementation with unknown timeouts, a message counts for one `JUST_NOW`-th of an election
+/// timeout.
+const JUST_NOW: u64 = 5;
+
 /// The messages that only a follower sends to its leader.
 const REPLIES: [&str; 2] = ["AppendEntriesReply", "HeartbeatReply"];
 
 /// The messages that only a leader sends to its followers.
 const OF_LEADERS: [&str; 2] = ["AppendEntries", "Heartbeat"];
+
+/// What a server's clock showed this long ago.
+fn ago(server: &ObservedServer, span: Span) -> LocalTime {
+    LocalTime(server.clock.0.saturating_sub(span.0))
+}
+
+/// Whether a process handles a message only when its write is durable, which may be long after the
+/// checks have seen the message arrive.
+fn hears_late(server: &ObservedServer) -> bool {
+    server.semantics.writes == Writes::BeforeNextInput
+}
 
 impl Follower {
     /// A message of the leader of this term arrives.
@@ -96,14 +124,24 @@ impl Follower {
     /// A follower campaigns. Its timer may have expired before it handled the message of this
     /// event.
     fn check_campaign(&self, server: &ObservedServer, before: &Observation, now: &Observation) -> Finding {
-        let since = LocalTime(server.clock.0.saturating_sub(server.election_timeout.0 / 2));
-        let is_told = since < self.told || server.told_to_campaign.is_some_and(|told| since < told);
-        // With `Writes::BeforeNextInput`, a process handles a message only when its write is
-        // durable.
-        let hears_late = server.semantics.writes == Writes::BeforeNextInput;
-        if !server.gives_up_as_etcd || hears_late || is_told {
+        let lately = ago(server, server.election_timeout / 2);
+        let is_told = lately < self.told || server.told_to_campaign.is_some_and(|told| lately < told);
+        let has_had_leader = self.term != Term(0);
+        if hears_late(server) || is_told || !has_had_leader {
             return Finding::Unconcerned;
         }
+        let since = if server.gives_up_as_etcd {
+            lately
+        } else {
+            // Any other message may be the order to take over. A server may also take over by
+            // itself when it is left alone, or when its leader is removed.
+            let members = server.members();
+            let is_leader_removed = before.leader.is_some_and(|leader| !members.votes(leader));
+            if lately < self.other_message.0 || members.is_only_voter(server.id) || is_leader_removed {
+                return Finding::Unconcerned;
+            }
+            ago(server, server.election_timeout / JUST_NOW)
+        };
         let is_recent = |at: &LocalTime| since < *at && *at < server.clock;
         if self.term != before.term || !self.heard.iter().any(is_recent) {
             return Finding::Holds;
@@ -153,26 +191,30 @@ impl Leader {
 
     /// A leader sends a heartbeat.
     fn check_heartbeat(&mut self, server: &ObservedServer) -> Finding {
-        if !server.checks_quorum || !server.gives_up_as_etcd {
+        if !server.checks_quorum {
             return Finding::Unconcerned;
         }
         let Span(timeout) = server.election_timeout;
-        if self.last_heartbeat.after(timeout) < server.clock {
-            self.awake_since = server.clock;
+        let Heartbeats { last, awake_since } =
+            if server.gives_up_as_etcd { &mut self.heartbeats } else { &mut self.watched_heartbeats.0 };
+        if last.after(timeout) < server.clock {
+            *awake_since = server.clock;
         }
-        self.last_heartbeat = server.clock;
+        *last = server.clock;
+        let awake_since = *awake_since;
         let members = server.members();
         let Some(now) = server.observation.filter(|shown| shown.role == Role::Leader) else {
             return Finding::Unconcerned;
         };
-        let Span(patience) = server.election_timeout * SILENT_TIMEOUTS;
-        let since = LocalTime(server.clock.0.saturating_sub(patience));
-        if since <= self.since.max(self.awake_since) || !members.votes(server.id) {
+        let since = ago(server, server.election_timeout * SILENT_TIMEOUTS);
+        if since <= self.since.max(awake_since) || !members.votes(server.id) {
             return Finding::Unconcerned;
         }
         let next = LocalTime(server.clock.0 + 1);
-        if members.is_quorum(|id| id == server.id || self.has_heard(id, since, next)) {
-            return Finding::Holds;
+        let has_contact = |id: NodeId| self.contact.0.get(&id).is_some_and(|at| since < *at);
+        if members.is_quorum(|id| id == server.id || self.has_heard(id, since, next) || has_contact(id)) {
+            // An implementation that does not declare CheckQuorum may have none.
+            return if server.gives_up_as_etcd { Finding::Holds } else { Finding::Trivial };
         }
         Finding::violated(format!(
             "{} still leads {}, although it has not heard from a majority of {members} for {SILENT_TIMEOUTS} election timeouts",
@@ -190,22 +232,33 @@ impl StepDown {
         before: &Observation,
         now: &Observation,
     ) -> Finding {
-        if now.role == Role::Leader && now.term == before.term {
-            return Finding::Holds;
-        }
-        let gives_up = now.role == Role::Follower && now.term == before.term;
+        let leader = &self.leaders[position];
         let configurations = || server.in_force(before, now);
-        if !server.gives_up_as_etcd || !gives_up || !configurations().all(|members| members.votes(server.id))
-        {
+        let is_voter = configurations().all(|members| members.votes(server.id));
+        let stays_in_term = now.term == before.term && matches!(now.role, Role::Leader | Role::Follower);
+        if !stays_in_term || !is_voter {
             return Finding::Unconcerned;
         }
-        let Span(timeout) = server.election_timeout;
-        let since = LocalTime(server.clock.0.saturating_sub(timeout - timeout / MARGIN));
+        let timeout = server.election_timeout;
+        let since = if server.gives_up_as_etcd {
+            ago(server, Span(timeout.0 - timeout.0 / MARGIN))
+        } else {
+            // Some leaders step down as soon as they transfer, or because of new members.
+            let is_transferring = server.told_to_transfer == Some(now.term);
+            let has_new_members = ago(server, timeout * 2) < leader.since;
+            if hears_late(server) || server.is_writing() || is_transferring || has_new_members {
+                return Finding::Unconcerned;
+            }
+            ago(server, timeout / JUST_NOW)
+        };
         // A reply that arrives in this event is too late.
-        let heard = |id: NodeId| id == server.id || self.leaders[position].has_heard(id, since, server.clock);
+        let heard = |id: NodeId| id == server.id || leader.has_heard(id, since, server.clock);
         // Its disk may hang. Only the process knows which answers it still waits for.
         let may_hang = before.applied < before.commit;
         if may_hang || !configurations().all(|members| members.is_quorum(heard)) {
+            return Finding::Trivial;
+        }
+        if now.role == Role::Leader {
             return Finding::Holds;
         }
         let members = configurations().next().map(ToString::to_string).unwrap_or_default();
@@ -229,6 +282,14 @@ impl BuiltIn for StepDown {
             self.followers.resize_with(position + 1, Follower::default);
         }
         let leader = &mut self.leaders[position];
+        if let Fact::Received { from, message } = fact
+            && !server.gives_up_as_etcd
+        {
+            leader.contact.0.insert(*from, server.clock);
+            if !OF_LEADERS.contains(&message.kind) {
+                self.followers[position].other_message.0 = server.clock;
+            }
+        }
         match fact {
             Fact::Received { from, message } if REPLIES.contains(&message.kind) => {
                 if server.observation.is_some_and(|shown| shown.term == message.term) {
@@ -248,6 +309,10 @@ impl BuiltIn for StepDown {
                 Finding::Unconcerned
             }
             Fact::Sent { message, .. } if message.kind == "Heartbeat" => leader.check_heartbeat(server),
+            // Most Rafts send `AppendEntries` without entries instead.
+            Fact::Sent { message, .. } if message.kind == "AppendEntries" && !server.gives_up_as_etcd => {
+                leader.check_heartbeat(server)
+            }
             Fact::Observed { before, now } => {
                 let finding = match before.role {
                     Role::Leader => self.evaluate(position, server, before, now),
@@ -298,9 +363,9 @@ mod tests {
     #[test]
     fn a_leader_that_hears_from_a_quorum_leads_on() {
         assert!(matches!(gives_up(50, 3), Finding::Violated(_)));
-        assert_eq!(gives_up(10, 3), Finding::Holds, "too long ago");
-        assert_eq!(gives_up(100, 3), Finding::Holds, "too late");
-        assert_eq!(gives_up(50, 2), Finding::Holds, "of another term");
+        assert_eq!(gives_up(10, 3), Finding::Trivial, "too long ago");
+        assert_eq!(gives_up(100, 3), Finding::Trivial, "too late");
+        assert_eq!(gives_up(50, 2), Finding::Trivial, "of another term");
     }
 
     #[test]
@@ -316,7 +381,7 @@ mod tests {
             let now = Observation { role: Role::Follower, ..leads };
             check.check(&Fact::Observed { before: &leads, now: &now }, 0, &cluster)
         };
-        assert_eq!(gives_up(1), Finding::Holds);
+        assert_eq!(gives_up(1), Finding::Trivial);
         assert!(matches!(gives_up(2), Finding::Violated(_)));
     }
 

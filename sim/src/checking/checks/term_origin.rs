@@ -23,7 +23,9 @@ pub struct TermOrigin {
 
 impl TermOrigin {
     fn enter(&mut self, id: NodeId, now: &Observation) -> Finding {
-        if now.vote == Some(id) && matches!(now.role, Role::Candidate | Role::Leader) {
+        // The vote is no sign of a campaign: a candidate may write its term first and its vote
+        // afterwards, and a lone voter may record none.
+        if matches!(now.role, Role::Candidate | Role::Leader) {
             self.contested.insert(now.term);
             return Finding::Trivial;
         }
@@ -37,8 +39,7 @@ impl TermOrigin {
 
 /// Whether a server can have begun this term by its own vote alone, and does not show the term yet.
 fn wins_alone(server: &ObservedServer, term: Term) -> bool {
-    server.observation.is_some_and(|shown| shown.term < term)
-        && server.members().is_quorum(|voter| voter == server.id)
+    server.observation.is_some_and(|shown| shown.term < term) && server.members().is_only_voter(server.id)
 }
 
 impl BuiltIn for TermOrigin {
@@ -93,6 +94,18 @@ mod tests {
                 .breaks("term-by-election")
         );
         assert!(matches!(enters(&mut check, 1, 6, Some(3)), Finding::Violated(_)), "n3 did not");
+    }
+
+    #[test]
+    fn a_campaign_may_begin_before_the_candidate_records_its_vote() {
+        let enters_as = |role| {
+            let before = observation(Role::Follower, 3);
+            let fact = Fact::Observed { before: &before, now: &observation(role, 4) };
+            TermOrigin::default().check(&fact, 0, &cluster(3))
+        };
+        assert_eq!(enters_as(Role::Candidate), Finding::Trivial);
+        assert_eq!(enters_as(Role::Leader), Finding::Trivial);
+        assert!(matches!(enters_as(Role::PreCandidate), Finding::Violated(_)));
     }
 
     #[test]

@@ -1,5 +1,5 @@
 //! Implementations that are made of others: of two versions, for clusters that are upgraded while they
-//! work, or of one that is allowed to break a [rule](crate::invariants).
+//! work, or of one that is allowed to break a [rule](crate::invariants), or must keep it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -29,6 +29,21 @@ struct Derived {
     upgrade: Upgrade,
     /// The rules that may be broken, each with the reason.
     deviations: BTreeMap<String, String>,
+    /// The rules whose warnings fail a run.
+    enforces: BTreeSet<String>,
+}
+
+impl Derived {
+    /// An implementation that does not differ from this one.
+    fn of(program: Arc<dyn Implementation>) -> Self {
+        Self {
+            name: program.name().to_owned(),
+            versions: vec![program],
+            upgrade: Upgrade::OneWay,
+            deviations: BTreeMap::new(),
+            enforces: BTreeSet::new(),
+        }
+    }
 }
 
 /// The same implementation, allowed to break this [rule](crate::invariants). Reports show the
@@ -43,8 +58,18 @@ pub fn deviating(
 ) -> Result<Arc<dyn Implementation>, String> {
     invariants::find(rule)?;
     let deviations = BTreeMap::from([(rule.to_owned(), reason.to_owned())]);
-    let (name, versions) = (program.name().to_owned(), vec![program]);
-    Ok(Arc::new(Derived { name, versions, upgrade: Upgrade::OneWay, deviations }))
+    Ok(Arc::new(Derived { deviations, ..Derived::of(program) }))
+}
+
+/// The same implementation, whose runs fail instead of giving a warning about this
+/// [rule](crate::invariants).
+///
+/// # Errors
+/// When there is no such rule.
+pub fn enforcing(program: Arc<dyn Implementation>, rule: &str) -> Result<Arc<dyn Implementation>, String> {
+    invariants::find(rule)?;
+    let enforces = BTreeSet::from([rule.to_owned()]);
+    Ok(Arc::new(Derived { enforces, ..Derived::of(program) }))
 }
 
 /// An implementation that is upgraded while the cluster works. All servers begin with the old
@@ -61,7 +86,7 @@ pub fn upgrade(
     let name = format!("{} upgraded to {}", old.name(), new.name());
     let versions = vec![old, new];
     assert!(versions.iter().all(|program| program.version(1).is_none()), "an upgrade has two versions");
-    Arc::new(Derived { name, versions, upgrade, deviations: BTreeMap::new() })
+    Arc::new(Derived { name, versions, upgrade, deviations: BTreeMap::new(), enforces: BTreeSet::new() })
 }
 
 /// Servers call the version that they run. These methods are for all other callers: the old version
@@ -118,6 +143,7 @@ impl Implementation for Derived {
     fn semantics(&self) -> Semantics {
         let mut semantics = self.versions[0].semantics();
         semantics.deviations.extend(self.deviations.clone());
+        semantics.enforces.extend(self.enforces.clone());
         semantics
     }
 
@@ -148,8 +174,10 @@ impl Implementation for Derived {
 
     fn version(&self, version: u64) -> Option<Arc<dyn Implementation>> {
         let [only] = &*self.versions else { return self.versions.get(version as usize - 1).cloned() };
-        let program = only.version(version)?;
-        let (name, deviations) = (program.name().to_owned(), self.deviations.clone());
-        Some(Arc::new(Self { name, versions: vec![program], upgrade: self.upgrade, deviations }))
+        Some(Arc::new(Self {
+            deviations: self.deviations.clone(),
+            enforces: self.enforces.clone(),
+            ..Self::of(only.version(version)?)
+        }))
     }
 }

@@ -60,6 +60,9 @@ impl SimulatedServer {
         if input == Input::Control(Control::Campaign) {
             observed.told_to_campaign = Some(now);
         }
+        if let Input::Control(Control::Transfer(_)) = input {
+            observed.told_to_transfer = observed.observation.map(|shown| shown.term);
+        }
         let (since, inputs) = self.inputs_at_clock;
         self.inputs_at_clock = if since == now { (now, inputs + 1) } else { (now, 1) };
         world.fingerprint.absorb(digest(self.id, now, &input));

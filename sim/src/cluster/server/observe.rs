@@ -57,7 +57,7 @@ impl SimulatedServer {
             }
         }
         if !world.is_bystander(self.id) {
-            world.answers.note_committed(now.commit);
+            world.answers.note_state(&now);
         }
         let lease = world.options.longest_election_timeout();
         while let World { answers, checks, observed, .. } = world

@@ -7,7 +7,8 @@ use crate::{
     explore::{Outcome, Richness, Summary},
     fault_injector::FaultCounters,
     implementation::{Audit, Implementation},
-    report,
+    invariants, report,
+    warning::{Tested, Warning},
 };
 
 use super::{
@@ -43,6 +44,7 @@ pub(super) fn print_json(found: &Exploration<'_>, groups: &[Group], output: &mut
         .with("checks", &summary.checks)
         // How often the implementation broke each rule that it may break.
         .with("allowed", &summary.allowed)
+        .with("warnings", warnings(found))
         .with("changes", summary.changes)
         .with("branches", &summary.branches)
         .with("reads_its_own_disks", reads_its_own_disks(found));
@@ -51,6 +53,25 @@ pub(super) fn print_json(found: &Exploration<'_>, groups: &[Group], output: &mut
 
 fn programs(found: &Exploration<'_>) -> Vec<Arc<dyn Implementation>> {
     implementations::known().find(&[found.implementation.to_owned()]).unwrap_or_default()
+}
+
+/// The warnings that apply to the implementation, each with its steps.
+fn warnings(found: &Exploration<'_>) -> Vec<Warning> {
+    let known = implementations::known();
+    let Some(program) = &programs(found).pop() else { return Vec::new() };
+    let options = &|seed| known.options(&**program, seed);
+    let tested = Tested { program, recorder: &known.recorder, checks: &known.checks, options };
+    let mut summary = found.summary.clone();
+    tested.keep_warnings(&mut summary);
+    tested.explain(&summary, Duration::from_secs(10))
+}
+
+fn print_warnings(found: &Exploration<'_>, output: &mut Output) {
+    for warning in warnings(found) {
+        output.styled(OPEN, "warning", format_args!(": {}", warning.headline(found.implementation)));
+        warning.lines().iter().for_each(|line| output.line(line));
+        output.line("");
+    }
 }
 
 fn reads_its_own_disks(found: &Exploration<'_>) -> bool {
@@ -68,6 +89,7 @@ pub(super) fn print(found: &Exploration<'_>, groups: &[Group], output: &mut Outp
         print_checks(found.summary, output);
         print_median(found.summary, output);
     }
+    print_warnings(found, output);
     groups::print(found.implementation, groups, output);
     print_inconclusive(found, output);
     print_idle(found, output);
@@ -158,7 +180,7 @@ fn lacks(summary: &Summary, name: &str) -> bool {
         "PreVoteQuorum" => checks[name].evaluations == 0,
         "ConfigurationSafety" => *changes == 0,
         "SnapshotDurability" => !branches.contains_key("snapshot_taken"),
-        _ => false,
+        _ => invariants::depends_on_design(name),
     }
 }
 

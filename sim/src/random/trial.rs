@@ -1,0 +1,270 @@
+//! Finds out which features an implementation has, by trying each in a small cluster without faults.
+//!
+//! Many correct Rafts lack a feature, and a user should not have to say what can be seen:
+//!
+//! - A Raft without membership changes takes a spare server for a voter. Its runs must have none.
+//! - A fault or a check that needs a missing feature is idle, however many runs there are.
+//! - Some [warnings](crate::invariants::Warnings) are wrong for a Raft that has leases, or that has no
+//!   CheckQuorum.
+//!
+//! A trial has no checks, and never accuses. If the cluster does not work, the result is unknown, and
+//! the runs that follow show why.
+
+use std::fmt;
+
+use wavetank_process::{
+    Control, RaftOptions, Role,
+    raft_core::{ConfChange, MemberChange, NodeId, Transition},
+};
+
+use super::{explore::Summary, run::RECOVERY_LIMIT, watchdog::WatchedRun};
+use crate::{
+    action::{Action, Effect},
+    choices::{Choices, Random},
+    client::ClientOptions,
+    cluster::{Cluster, ClusterOptions, Keep, Subject, position},
+    disk::DiskOptions,
+    time::Span,
+};
+
+/// A part of Raft that a correct implementation may lack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Feature {
+    /// A leader accepts some membership change (dissertation, §4).
+    MembershipChanges,
+    /// A leader accepts the order to transfer its leadership (§3.10).
+    LeadershipTransfers,
+    /// A server asks for pre-votes before it campaigns (§9.6).
+    PreVotes,
+    /// A server takes a snapshot (§5).
+    Snapshots,
+    /// A leader answers a read without asking other servers (§6.4.1).
+    Leases,
+    /// A leader that hears from no quorum steps down (§6.2).
+    CheckQuorum,
+}
+
+impl Feature {
+    /// The feature without which the fault or the check of this name is always idle.
+    pub fn needed_by(name: &str) -> Option<Self> {
+        match name {
+            "change" | "ConfigurationSafety" => Some(Self::MembershipChanges),
+            "transfer" => Some(Self::LeadershipTransfers),
+            "PreVoteQuorum" => Some(Self::PreVotes),
+            "SnapshotDurability" => Some(Self::Snapshots),
+            _ => None,
+        }
+    }
+
+    /// Whether an implementation has this feature. `None` if its cluster did not get far enough to
+    /// tell. `like` are the options of one of its runs, whose timeouts and disks suit it.
+    pub fn is_in(self, subject: Subject<'_>, like: &ClusterOptions) -> Option<bool> {
+        let mut trial = Trial::begin(subject, like)?;
+        let is_there = match self {
+            Self::MembershipChanges => trial.accepts_any(trial.changes())?,
+            Self::LeadershipTransfers => trial.accepts_any(vec![Control::Transfer(trial.follower()?)])?,
+            Self::PreVotes => trial.has_sent("RequestPreVote"),
+            Self::Snapshots => trial.accepts_any(vec![Control::Snapshot])?,
+            Self::Leases => trial.reads_alone()?,
+            Self::CheckQuorum => trial.steps_down_alone(),
+        };
+        trial.cluster.violation().is_none().then_some(is_there)
+    }
+}
+
+impl fmt::Display for Feature {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::MembershipChanges => "membership changes",
+            Self::LeadershipTransfers => "leadership transfers",
+            Self::PreVotes => "pre-votes",
+            Self::Snapshots => "snapshots",
+            Self::Leases => "leases",
+            Self::CheckQuorum => "CheckQuorum",
+        })
+    }
+}
+
+/// Removes the warnings about rules that may not apply to the design of an implementation. `has` says
+/// whether it has a feature, and is called only if that matters.
+pub fn keep_warnings(summary: &mut Summary, has: impl Fn(Feature) -> Option<bool>) {
+    summary.warnings.retain(|rule, _| match rule.as_str() {
+        "answer-confirmed" => has(Feature::Leases) == Some(false),
+        "deaf-leader-steps-down" => has(Feature::CheckQuorum) == Some(true),
+        _ => true,
+    });
+    // In a Raft without leases, both warnings are about the same bug.
+    if summary.warnings.contains_key("answer-confirmed") {
+        summary.warnings.remove("answer-recent");
+    }
+}
+
+/// The seed of every trial.
+const SEED: u64 = 0;
+
+/// The most events of a trial. A correct cluster needs a few thousand at most.
+const MAX_EVENTS: u64 = 20_000;
+
+/// How often a leader gets an order before it counts as refused. It may be busy for a moment.
+const ATTEMPTS: u64 = 3;
+
+/// For how many election timeouts a leader may go on alone, and still count as one with CheckQuorum.
+/// This is one less than [`StepDown`](crate::checks::StepDown) allows.
+const SILENT_TIMEOUTS: u64 = 4;
+
+/// A cluster whose leader has served a client.
+struct Trial {
+    cluster: Cluster,
+    leader: NodeId,
+    watched: WatchedRun,
+}
+
+impl Trial {
+    /// `None` if no leader serves a client in time.
+    fn begin(Subject { programs, recorder, .. }: Subject<'_>, like: &ClusterOptions) -> Option<Self> {
+        let RaftOptions { election_timeout_ticks, heartbeat_ticks, .. } = like.raft;
+        let options = ClusterOptions {
+            voters: like.voters.max(3),
+            raft: RaftOptions { election_timeout_ticks, heartbeat_ticks, ..RaftOptions::default() },
+            tick: like.tick,
+            disk: DiskOptions { strict: like.disk.strict, ..DiskOptions::default() },
+            ..ClusterOptions::default()
+        };
+        let watched = WatchedRun::new(SEED);
+        let keep = Keep { messages: true, ..Keep::default() };
+        let choices = Choices::new(Random::new(SEED));
+        let cluster = Cluster::of(recorder, options, &[], programs, Vec::new(), choices, keep);
+        let mut trial = Self { leader: cluster.servers()[0].id, cluster, watched };
+        let patience = trial.cluster.options().longest_election_timeout() * RECOVERY_LIMIT;
+        trial.pass(patience, |cluster| cluster.leader().is_some());
+        trial.leader = trial.cluster.servers()[trial.cluster.leader()?].id;
+        // Some leaders accept no order before they have committed an entry of their term.
+        trial.is_answered(0, patience).then_some(trial)
+    }
+
+    /// Lets time pass until a goal is reached. Returns whether it is.
+    fn pass(&mut self, most: Span, goal: impl Fn(&Cluster) -> bool) -> bool {
+        let until = self.cluster.now() + most;
+        self.cluster.run_until(until, |cluster| {
+            self.watched.reached(cluster.events());
+            goal(cluster) || MAX_EVENTS < cluster.events()
+        });
+        goal(&self.cluster)
+    }
+
+    fn election_timeout(&self) -> Span {
+        self.cluster.servers()[position(self.leader)].election_timeout
+    }
+
+    /// Whether the leader answers one operation in time, which is a read in this many of 100 cases.
+    fn is_answered(&mut self, read_percent: u64, within: Span) -> bool {
+        let client = ClientOptions {
+            operations: 1,
+            read_percent,
+            cas_percent: 0,
+            append_percent: 0,
+            think_min: Span::ZERO,
+            think_mean: Span::ZERO,
+            only: Some(self.leader),
+            ..ClientOptions::default()
+        };
+        let place = self.cluster.clients();
+        self.cluster.apply(Action::AddClient(client)).is_ok()
+            && self.pass(within, |cluster| 0 < cluster.client(place).counts().acknowledged)
+    }
+
+    fn follower(&self) -> Option<NodeId> {
+        self.cluster.ids().find(|id| *id != self.leader)
+    }
+
+    /// One change of each kind. Some implementations accept only joint changes, or only learners.
+    fn changes(&self) -> Vec<Control> {
+        let stranger = NodeId::new(self.cluster.options().servers() + 1);
+        let steps = [
+            self.follower().map(MemberChange::Remove),
+            stranger.map(MemberChange::AddLearner),
+            stranger.map(MemberChange::AddVoter),
+        ];
+        let mut changes = Vec::new();
+        for transition in [Transition::Automatic, Transition::JointImplicit, Transition::JointExplicit] {
+            for step in steps.into_iter().flatten() {
+                let change = ConfChange { transition, changes: vec![step], ..ConfChange::default() };
+                changes.push(Control::Change(change));
+            }
+        }
+        changes
+    }
+
+    /// Whether the leader accepts one of these orders. `None` if it has stopped leading.
+    fn accepts_any(&mut self, orders: Vec<Control>) -> Option<bool> {
+        for _ in 0..ATTEMPTS {
+            self.pass(self.election_timeout() / 2, |_| false);
+            if !leads(&self.cluster, self.leader) {
+                return None;
+            }
+            for control in orders.iter().cloned() {
+                if self.cluster.apply(Action::Order { server: self.leader, control }).ok()? == Effect::Done {
+                    return Some(true);
+                }
+            }
+        }
+        Some(false)
+    }
+
+    fn has_sent(&self, kind: &str) -> bool {
+        self.cluster.messages().iter().any(|message| message.payload.kind() == kind)
+    }
+
+    /// Whether the leader answers a read just after it was cut off. `None` if it answers none before.
+    fn reads_alone(&mut self) -> Option<bool> {
+        // In some designs only a read begins a lease.
+        if !self.is_answered(100, self.election_timeout() * RECOVERY_LIMIT) {
+            return None;
+        }
+        self.cut_off_leader();
+        Some(self.is_answered(100, self.election_timeout() / 2))
+    }
+
+    fn steps_down_alone(&mut self) -> bool {
+        self.cut_off_leader();
+        let leader = self.leader;
+        self.pass(self.election_timeout() * SILENT_TIMEOUTS, |cluster| !leads(cluster, leader))
+    }
+
+    /// Lets no more messages of other servers reach the leader.
+    fn cut_off_leader(&mut self) {
+        for from in self.cluster.ids() {
+            // The leader has no link to itself.
+            _ = self.cluster.apply(Action::Cut { from, to: self.leader });
+        }
+    }
+}
+
+fn leads(cluster: &Cluster, server: NodeId) -> bool {
+    cluster.servers()[position(server)].observation.is_some_and(|shown| shown.role == Role::Leader)
+}
+
+#[cfg(test)]
+mod tests {
+    use wavetank_raft_core::RaftCore;
+
+    use super::*;
+    use crate::implementation;
+
+    #[test]
+    fn the_core_has_every_feature_but_leases_unless_it_is_told_to_use_them() {
+        let core = [implementation::replica::<RaftCore>()];
+        let has = |feature: Feature| feature.is_in(Subject::new(&core), &ClusterOptions::default());
+        for feature in [
+            Feature::MembershipChanges,
+            Feature::LeadershipTransfers,
+            Feature::PreVotes,
+            Feature::Snapshots,
+            Feature::CheckQuorum,
+        ] {
+            assert_eq!(has(feature), Some(true), "{feature}");
+        }
+        assert_eq!(has(Feature::Leases), Some(false));
+    }
+}

@@ -1,0 +1,119 @@
+//! From a failing seed to its [`Failure`]: the run is repeated with its trace, shrunk, and written to
+//! files.
+
+use std::{ops::ControlFlow, path::Path, time::Duration};
+
+use super::{
+    FailedRun, Failure, Harness, MinimalScenario, Origin, Place, SHOWN_LINES, WrittenFile, directions, place,
+};
+use crate::{
+    checks::Violation,
+    explore::{self, Summary},
+    run::{Entry, Keep, Report},
+    scenario::{self, Account, Found},
+    stopwatch::Stopwatch,
+    swarm::RunOptions,
+};
+
+impl Harness {
+    /// Runs the seed of a failed or inconclusive run again, to get its trace.
+    pub(super) fn tell(
+        &self,
+        outcome: &explore::Outcome,
+        summary: &Summary,
+        place: Place,
+        kept: Option<&Path>,
+    ) -> Failure {
+        let seed = outcome.seed;
+        let options = self.options(seed);
+        let report = self.report(&options, seed, Keep { trace: true, ..Keep::default() });
+        if report.hash != outcome.hash {
+            return Failure::NotRepeatable { seed, first: outcome.hash, second: report.hash };
+        }
+        let origin = Origin::Explored {
+            kinds: summary.kinds(),
+            first: summary.first_failures(),
+            runs: summary.looked_at(),
+        };
+        self.failure(options, seed, report, origin, place, kept)
+    }
+
+    /// The failure for a run with its trace. The run is shrunk, and written to files.
+    pub(super) fn failure(
+        &self,
+        options: RunOptions,
+        seed: u64,
+        report: Report,
+        origin: Origin,
+        place: Place,
+        kept: Option<&Path>,
+    ) -> Failure {
+        // A caller of `run_one`, such as proptest, shrinks its configurations itself.
+        let time = if origin == Origin::Given { None } else { directions::shrink_time().ok() };
+        let time = time.unwrap_or_default();
+        let mut failed = FailedRun {
+            program: self.program.name().to_owned(),
+            seed,
+            options,
+            report,
+            origin,
+            place,
+            short: None,
+            trace_file: WrittenFile::None,
+            page_file: WrittenFile::None,
+        };
+        if let Some(violation) = failed.violation().filter(|_| !time.is_zero()) {
+            let seconds = time.as_secs();
+            let (name, check) = (self.program.name(), &violation.check);
+            eprintln!("seed {seed} of {name} violates {check}; shrinking it, for {seconds} seconds at most");
+            failed.short = self.shorten(&failed, violation, kept, time);
+        }
+        Failure::Run(Box::new(failed.written_to(self.directory.as_deref())))
+    }
+
+    /// Shrinks a failing run within this time, and writes the result to a file as a scenario.
+    fn shorten(
+        &self,
+        failed: &FailedRun,
+        violation: &Violation,
+        kept: Option<&Path>,
+        time: Duration,
+    ) -> Option<MinimalScenario> {
+        let FailedRun { options, seed, place, .. } = failed;
+        let kept = kept.filter(|_| self.directory.is_none());
+        let whole = self.report(options, *seed, Keep { recording: true, ..Keep::default() }).recording;
+        let (found, account) = self.shrink(options, &violation.check, &whole, time)?;
+        let file = found.scenario.as_ref().map_or(WrittenFile::None, |scenario| {
+            let name = match kept {
+                Some(_) => format!("{}-{seed}.ron", violation.check.to_lowercase()),
+                None => place.file_name(*seed) + ".ron",
+            };
+            let folder =
+                self.directory.as_deref().or(kept).map_or_else(place::usual_directory, Path::to_owned);
+            WrittenFile::write(folder.join(name), scenario.source())
+        });
+        Some(MinimalScenario { found, account, file })
+    }
+
+    /// Shrinks a run that violates this check within this time, and describes the result.
+    pub(super) fn shrink(
+        &self,
+        options: &RunOptions,
+        check: &str,
+        recording: &[Entry],
+        time: Duration,
+    ) -> Option<(Found, Account)> {
+        let stopwatch = Stopwatch::start();
+        let before = |time| match stopwatch.elapsed() < time {
+            true => ControlFlow::Continue(()),
+            false => ControlFlow::Break(()),
+        };
+        // The last tenth of the time is for finding out which faults the failure needs.
+        let search = |_| before(time / 10 * 9);
+        let mut found = scenario::find(options, || self.subject(), check, recording, u64::MAX, search)?;
+        let mut account = found.describe(self.subject(), SHOWN_LINES)?;
+        account.needs = found.needed_faults(&account, || self.subject(), || before(time));
+        found.scenario = found.scenario.map(|scenario| scenario.possible_for_core(self.subject()));
+        Some((found, account))
+    }
+}
