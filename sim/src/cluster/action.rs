@@ -12,7 +12,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use wavetank_process::{
     ClientId, Control, LastingFault, OperatorMistake,
-    raft_core::{LogIndex, NodeId},
+    raft_core::{LogIndex, NodeId, Term},
 };
 
 use crate::{
@@ -319,6 +319,9 @@ pub enum Demand {
         /// The number of elections.
         elections: u64,
     },
+    /// The leader of this term has answered or refused the requests that the last clients have sent
+    /// once, or it is deposed.
+    Replies(Term),
 }
 
 impl Action {

@@ -101,7 +101,7 @@ impl Cluster {
                 self.world.network.heal(from.into(), to.into());
             }
             Action::MendAll => possible(self.world.network.heal_all(), Impossible::AllWhole)?,
-            Action::SetNetwork(ref options) => self.world.network.set_options(options.clone()),
+            Action::SetNetwork(ref options) => self.set_network(options.clone()),
             Action::Drop(message) => self.drop_message(message)?,
             Action::Duplicate(message) => self.duplicate(message)?,
             Action::Hold(message) => self.hold(message)?,

@@ -11,6 +11,7 @@ use super::{Cluster, Status};
 use crate::{
     action::{Action, Demand},
     checks::{self, About, ObservedServer},
+    client::Client,
     members::listed,
 };
 
@@ -69,6 +70,11 @@ impl Cluster {
                     .then(|| tell(format_args!("{server} does not lead, to whom a leader was to hand over")))
             }
             Demand::Leader => self.no_leader(tell),
+            Demand::Replies(term) => {
+                let leader = checks::leader(self.servers())?.observation?;
+                let once = self.clients.iter().rev().take_while(|port| port.client.only().is_some());
+                once.filter(|_| leader.term == term).find_map(|port| unreplied(&port.client, tell))
+            }
             Demand::Rest { elections } => {
                 let leaders = self.world.tally.elections;
                 (elections < leaders).then(|| {
@@ -84,6 +90,12 @@ impl Cluster {
     pub(super) fn check_demand(&mut self, demand: Demand) {
         self.record(|| Action::Claim(demand));
         if let Some(missing) = self.missing(demand) {
+            let rule = matches!(demand, Demand::Replies(_)).then_some("request-answered");
+            if let Some((rule, leader)) = rule.zip(checks::leader(&self.world.observed))
+                && !self.world.checks.breaks(rule, &leader.semantics)
+            {
+                return;
+            }
             let members = self.world.latest_members();
             let excused = self.servers().iter().filter(|server| members.contains(server.id));
             let excuses =
@@ -98,7 +110,7 @@ impl Cluster {
             let behind = self.behind(true).filter(|_| is_about_logs);
             let leader = behind.and(checks::leader(self.servers()));
             let about = About::default().servers(behind.into_iter().chain(leader).map(|server| server.id));
-            self.world.violate("Liveness", message, about);
+            self.world.violate("Liveness", message, About { rule: rule.map(str::to_owned), ..about });
         }
     }
 
@@ -181,12 +193,8 @@ impl Cluster {
                     "{server} refused a request of {client} only after an election timeout"
                 )));
             }
-            if !client.is_done() || 0 < client.counts().abandoned {
-                let server = client.only()?;
-                return Some(tell(format_args!(
-                    "{server} has neither answered nor refused a request that {} sent once",
-                    client.id()
-                )));
+            if let Some(missing) = unreplied(client, tell) {
+                return Some(missing);
             }
         }
         let client = ports.map(|port| &port.client).find(|client| client.only().is_none())?;
@@ -240,4 +248,16 @@ impl Cluster {
             members.contains(server.id) && !is_excused && !server.observation.is_some_and(agrees)
         })
     }
+}
+
+/// What is missing for a client that asks one server, and does not retry.
+fn unreplied<T>(client: &Client, tell: Tell<'_, T>) -> Option<T> {
+    let server = client.only()?;
+    let is_unanswered = !client.is_done() || 0 < client.counts().abandoned;
+    is_unanswered.then(|| {
+        tell(format_args!(
+            "{server} has neither answered nor refused a request that {} sent once",
+            client.id()
+        ))
+    })
 }

@@ -9,7 +9,7 @@ use super::{
 use crate::{
     action::{Action, Applied, Effect, Impossible, possible},
     event::{Loss, What},
-    network::{Delivery, Endpoint, InFlight, MessageId},
+    network::{Delivery, Endpoint, InFlight, MessageId, NetworkOptions},
     shared::Shared,
     time::Span,
 };
@@ -169,6 +169,24 @@ impl Cluster {
         let mut sent = network.on_link(from.into(), to.into()).filter(|message| message.id.event <= event);
         let message = if network.is_ordered() { sent.next() } else { sent.last() };
         message.map(|message| message.id)
+    }
+
+    /// Changes how the network behaves. On an ordered link, a message that the old options have slowed
+    /// would hold up all later ones. So there, the messages in flight get new latencies too.
+    pub(super) fn set_network(&mut self, options: NetworkOptions) {
+        self.world.network.set_options(options);
+        if self.world.network.is_ordered() && !self.world.is_listed {
+            self.choose_new_latencies();
+        }
+    }
+
+    /// Chooses anew when the messages in flight arrive.
+    pub(super) fn choose_new_latencies(&mut self) {
+        let world = &mut self.world;
+        world.queue.forget_arrivals();
+        for (message, due) in world.network.choose_new_latencies(world.now, &mut world.choices) {
+            world.schedule(due, Scheduled::Arrival(message));
+        }
     }
 
     fn in_flight(&self, id: MessageId) -> Result<&InFlight<Packet>, Impossible> {

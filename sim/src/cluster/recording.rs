@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use wavetank_process::raft_core::NodeId;
 
-use super::{Cluster, ClusterOptions, Entry, Keep, queue::Scheduled};
+use super::{Cluster, ClusterOptions, Entry, Keep};
 use crate::{
     action::{Action, Applied, Effect, Impossible},
     checks::Check,
@@ -118,11 +118,7 @@ impl Cluster {
     /// flight arrive.
     pub(crate) fn reseed(&mut self, seed: u64) {
         self.world.choices.set_source(Random::new(seed));
-        self.world.queue.forget_arrivals();
-        for (message, due) in self.world.network.choose_new_latencies(self.world.now, &mut self.world.choices)
-        {
-            self.world.schedule(due, Scheduled::Arrival(message));
-        }
+        self.choose_new_latencies();
     }
 
     /// Carries out an entry of a recording. [`Action::Skew`] only moves the server's clock forward.

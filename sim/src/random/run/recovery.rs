@@ -26,7 +26,7 @@ use crate::{
 type Step = fn(&mut Run) -> Option<Stage>;
 
 /// The recovery phase. Each step begins when the one before it is complete.
-const STEPS: [Step; 19] = [
+const STEPS: [Step; 20] = [
     // Elect a leader, and answer every client.
     Run::answer_clients,
     // Leave a joint configuration, and replace a member that is permanently lost.
@@ -36,6 +36,8 @@ const STEPS: [Step; 19] = [
     Run::serve_new_clients,
     // This finds clusters that depose working leaders again and again, but serve clients in between.
     Run::keep_leader,
+    // This finds leaders that drop requests, which retries would hide.
+    Run::ask_leader_once,
     // Add a server; or remove one if all are members. After a removal, all others lose power, and
     // only a bare quorum restarts and has to elect a leader. This finds servers that forget the
     // removal, and then wait for the vote of the removed server.
@@ -70,6 +72,9 @@ const SUCCESSION: u64 = 10;
 /// How many elections are allowed while a leader should keep leading. A message that was in flight
 /// for long may depose one leader, and another such message its successor.
 const REST_ELECTIONS: u64 = 2;
+
+/// How many clients ask the leader once, at about the same time.
+const SINGLE_REQUESTS: u64 = 3;
 
 /// How far the recovery phase has come.
 #[derive(Debug)]
@@ -165,6 +170,13 @@ impl Run {
                 self.stage = Stage::Demand { demand, until };
             }
             Demand::Settlement if self.keeps_lost_member() => self.begin_next_step(),
+            // This may be only a warning, and then the run goes on.
+            Demand::Replies(_) => {
+                _ = self.cluster.apply(Action::Claim(demand));
+                if self.cluster.violation().is_none() {
+                    self.begin_next_step();
+                }
+            }
             _ => self.check_demand(demand),
         }
     }
@@ -243,6 +255,37 @@ impl Run {
         }
         let demand = Demand::Rest { elections: self.cluster.tally().elections + REST_ELECTIONS };
         Some(Stage::Rest { demand: Some(demand), until: self.after(REST) })
+    }
+
+    /// Adds clients that each send one read to the leader, and do not retry. An implementation that
+    /// [answers every request](wavetank_process::Semantics::answers_every_request) has had such clients
+    /// at every server already.
+    fn ask_leader_once(&mut self) -> Option<Stage> {
+        let leader = &self.cluster.servers()[self.cluster.leader()?];
+        let now = leader.observation?;
+        // A new leader may drop requests until it has committed an entry of its term.
+        let is_established = now.last.term == now.term && now.applied == now.last.index;
+        let is_all_well = self.cluster.mistaken_server().is_none() && self.cluster.lost_quorum().is_none();
+        if leader.semantics.answers_every_request || !is_established || !is_all_well {
+            return None;
+        }
+        let client = ClientOptions {
+            operations: 1,
+            attempts: 1,
+            read_percent: 100,
+            cas_percent: 0,
+            append_percent: 0,
+            think_min: Span::ZERO,
+            think_mean: Span::from_millis(1),
+            timeout: self.options.tank.longest_election_timeout() * REST,
+            only: Some(leader.id),
+            ..self.patient_client(self.after(REST))
+        };
+        for _ in 0..SINGLE_REQUESTS {
+            // A violation may have ended the run in the meantime.
+            _ = self.cluster.apply(Action::AddClient(client.clone()));
+        }
+        Some(Stage::Demand { demand: Demand::Replies(now.term), until: self.after(REST) })
     }
 
     /// Asks for a change of members without effect, if this run has changes of members. Such a

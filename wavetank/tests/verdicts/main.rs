@@ -1,0 +1,6 @@
+//! Right verdicts on a Raft of another design than the built-in one: correct variants are not accused,
+//! and bugs in rules that need a declaration give warnings.
+
+mod program;
+mod correct;
+mod warnings;

@@ -1,0 +1,59 @@
+//! Variants of `raft.js`, a correct Raft of the dissertation's design.
+
+use std::{env, fs, path::Path, process::Command, sync::Arc};
+
+use wavetank::{
+    checks::Violation,
+    implementation::{self, Implementation},
+    run::{Subject, Verdict},
+    scenario,
+};
+
+/// A text of the program, and what replaces it.
+pub(crate) type Edit = (&'static str, &'static str);
+
+/// The Raft with these edits and these further fields of its semantics. `None` without Node.js.
+pub(crate) fn raft(name: &str, edits: &[Edit], semantics: &str) -> Option<Arc<dyn Implementation>> {
+    command(name, edits, semantics).map(|command| implementation::piped(&command))
+}
+
+/// The command line of such a Raft.
+pub(crate) fn command(name: &str, edits: &[Edit], semantics: &str) -> Option<String> {
+    if !Command::new("node").arg("--version").output().is_ok_and(|output| output.status.success()) {
+        assert!(env::var_os("WAVETANK_REQUIRE_PROGRAMS").is_none(), "node is missing");
+        eprintln!("not tested: there is no node");
+        return None;
+    }
+    let declared = "configuration: 'when_appended'";
+    let mut source = include_str!("raft.js").replace(declared, &format!("{declared}, {semantics}"));
+    for (old, new) in edits {
+        assert_eq!(source.matches(old).count(), 1, "{old}");
+        source = source.replace(old, new);
+    }
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("verdicts");
+    fs::create_dir_all(&folder).expect("there is room");
+    let file = folder.join(format!("{name}.js"));
+    fs::write(&file, source).expect("there is room");
+    Some(format!("node {}", file.display()))
+}
+
+/// Plays steps in a cluster with these settings, and returns the violation.
+pub(crate) fn violation(program: &Arc<dyn Implementation>, cluster: &str, steps: &str) -> Option<Violation> {
+    let text =
+        format!(r#"Scenario(story: "A test.", cluster: ({cluster}), breaks: Panic, script: [{steps}])"#);
+    let scenario = scenario::parse("test.ron", &text).unwrap_or_else(|mistake| panic!("{mistake}"));
+    let outcome = scenario::play(&scenario, Subject::new(&[Arc::clone(program)]));
+    match outcome.verdict.unwrap_or_else(|mistake| panic!("{mistake}")) {
+        Verdict::Pass => None,
+        Verdict::Fail(violation) => Some(violation),
+        inconclusive => panic!("{inconclusive}"),
+    }
+}
+
+/// Plays steps that must pass.
+#[track_caller]
+pub(crate) fn assert_passes(program: &Arc<dyn Implementation>, cluster: &str, steps: &str) {
+    if let Some(violation) = violation(program, cluster, steps) {
+        panic!("{violation}");
+    }
+}
