@@ -15,8 +15,8 @@ use crate::{
     part_search::{Narrowed, PartSearch, Round},
     partition::{self, Part, bare},
     proof,
-    reason::{Reason, reason},
-    search::{Allowance, NEVER_STOPPED, Reductions, Searched, Spending, Step},
+    reason::reason,
+    search::{Allowance, NEVER_STOPPED, Reductions, Searched, Spending, Step, Stuck},
     specification::{HistoryOf, Specification},
     story,
     verdict::{Budget, Confirmation, Cost, Precision, Report, UnknownReason, Verdict, Violation},
@@ -34,7 +34,8 @@ pub fn check<S: Specification>(spec: &S, history: &HistoryOf<S>, budget: Budget)
 
 /// Checks a history until `stop` is set, for example by a thread that sleeps until a time limit.
 /// The result is that of [`check`] if it is known by then. Otherwise the verdict is
-/// [`Unknown`](Verdict::Unknown), and names the nodes searched so far as the budget.
+/// [`Unknown`](Verdict::Unknown), and names the nodes searched so far as the budget. A violation
+/// that is being explained at that time may have a larger core, and may not be confirmed.
 ///
 /// # Panics
 /// As [`check`].
@@ -137,8 +138,8 @@ struct Check<'p, 'h, S: Specification> {
 /// A part of the history, and what is known about it.
 struct Judged<'p, 'h, S: Specification> {
     part: &'p Part<'h, S>,
-    /// The search, created when it is needed.
-    search: Option<PartSearch<'p, 'h, S>>,
+    /// The search, created when it is needed. Most parts need none.
+    search: Option<Box<PartSearch<'p, 'h, S>>>,
     status: Status,
 }
 
@@ -155,6 +156,8 @@ enum Status {
     /// A fast path found a bad event, and operations that prove it. If there may be an earlier one,
     /// `earlier` is the number of nodes that may still be searched for it.
     Refuted { event: u32, core: Vec<u32>, earlier: Option<u64> },
+    /// A fast path found the first bad event, operations that prove it, and the reason.
+    Proved { event: u32, core: Vec<u32>, proof: fast::Proof },
 }
 
 impl<'p, 'h, S: Specification> Judged<'p, 'h, S> {
@@ -166,7 +169,8 @@ impl<'p, 'h, S: Specification> Judged<'p, 'h, S> {
         last: u32,
         allowance: Allowance<'_>,
     ) -> Spending {
-        let search = self.search.get_or_insert_with(|| PartSearch::new(spec, self.part, reductions));
+        let search =
+            self.search.get_or_insert_with(|| Box::new(PartSearch::new(spec, self.part, reductions)));
         if let Status::Refuted { event, core: _, earlier } = &mut self.status
             && let Some(nodes) = *earlier
         {
@@ -203,7 +207,9 @@ impl<'p, 'h, S: Specification> Judged<'p, 'h, S> {
         match &self.status {
             Status::Open | Status::Spent { .. } | Status::Explained(_) => None,
             Status::Violated(narrowed) => self.search.as_ref().map(|search| search.bounds(narrowed)),
-            Status::Refuted { event, earlier: None, .. } => Some((*event, *event)),
+            Status::Refuted { event, earlier: None, .. } | Status::Proved { event, .. } => {
+                Some((*event, *event))
+            }
             Status::Refuted { event, earlier: Some(_), .. } => Some((1, *event)),
         }
     }
@@ -212,7 +218,7 @@ impl<'p, 'h, S: Specification> Judged<'p, 'h, S> {
     fn is_open(&self, earliest: Option<u32>) -> bool {
         match &self.status {
             Status::Open | Status::Spent { .. } => true,
-            Status::Explained(_) => false,
+            Status::Explained(_) | Status::Proved { .. } => false,
             Status::Refuted { earlier, .. } => earlier.is_some_and(|nodes| 0 < nodes),
             Status::Violated(_) => {
                 let (low, high) = self.bounds().expect("a violation has bounds");
@@ -239,6 +245,7 @@ impl<'p, 'h, S: Specification> Check<'p, 'h, S> {
                 fast::Decision::Refuted { event, core, is_first } => {
                     Status::Refuted { event, core, earlier: (!is_first).then_some(EARLIER_EVENT_NODES) }
                 }
+                fast::Decision::Proved { event, core, proof } => Status::Proved { event, core, proof },
                 fast::Decision::NotApplicable => Status::Open,
             };
             Judged { part, search: None, status }
@@ -323,7 +330,9 @@ impl<'p, 'h, S: Specification> Check<'p, 'h, S> {
                 Some(UnknownReason::Bytes { budget: self.budget.bytes })
             }
             Status::Spent { reason, .. } => Some(reason),
-            Status::Explained(_) | Status::Violated(_) | Status::Refuted { .. } => None,
+            Status::Explained(_) | Status::Violated(_) | Status::Refuted { .. } | Status::Proved { .. } => {
+                None
+            }
         })?;
         Some(Verdict::Unknown { reason, undecided_keys: self.undecided_keys(None) })
     }
@@ -343,35 +352,74 @@ impl<'p, 'h, S: Specification> Check<'p, 'h, S> {
     }
 
     /// Describes a violation; `None` if the second search finds an order after all.
-    fn violation(&mut self, part: usize, event: u32) -> Option<Violation> {
+    fn violation(&mut self, place: usize, event: u32) -> Option<Violation> {
         let mut undecided_keys = self.undecided_keys(Some(event));
-        let Judged { part, search, status } = &mut self.parts[part];
-        let part = *part;
-        let second =
-            SecondSearch { spec: self.spec, history: self.history, part, event, bytes: self.budget.bytes };
-        let all = second.explain(|_| true);
-        if all == Tried::OneExplains {
-            return None;
-        }
+        let part = self.parts[place].part;
         let keys = show_keys(self.spec, part);
-        let (mut core, stuck, is_first) = match mem::replace(status, Status::Open) {
-            Status::Refuted { core, earlier, .. } => (core, None, earlier.is_none()),
+        let (explanation, is_first) = match mem::replace(&mut self.parts[place].status, Status::Open) {
+            Status::Proved { core, proof, event: _ } => (self.tell_proof(part, event, core, &proof)?, true),
+            Status::Refuted { core, earlier, event: _ } => {
+                (self.explain(place, event, core, None)?, earlier.is_none())
+            }
             Status::Violated(narrowed) => {
-                let is_first = narrowed.is_exact();
-                (ended(part, event), Some(narrowed.stuck), is_first)
+                (self.explain(place, event, ended(part, event), Some(&narrowed.stuck))?, narrowed.is_exact())
             }
             status => panic!("there is no violation in {status:?}"),
         };
         if !is_first && !undecided_keys.contains(&keys[0]) {
             undecided_keys.extend_from_slice(&keys);
         }
+        let precision =
+            if undecided_keys.is_empty() { Precision::Exact } else { Precision::AtMost { undecided_keys } };
+        let Explanation { core, confirmation, story } = explanation;
+        let core = core.iter().map(|&position| part.operations[position as usize].id).collect();
+        let first_bad = EventNumber(u64::from(event));
+        Some(Violation { keys, first_bad, precision, core, confirmation, story })
+    }
+
+    /// Puts the proof of a fast path into words, unless the second search contradicts it.
+    fn tell_proof(
+        &self,
+        part: &Part<'_, S>,
+        event: u32,
+        core: Vec<u32>,
+        proof: &fast::Proof,
+    ) -> Option<Explanation> {
+        let confirmation = match proof.tried {
+            Tried::OneExplains => return None,
+            Tried::NoneExplains => Confirmation::Core,
+            Tried::Spent => Confirmation::Nothing,
+        };
+        let story = story::tell(self.spec, part, event, &[], &core, confirmation, &proof.reason);
+        Some(Explanation { core, confirmation, story })
+    }
+
+    /// Confirms a violation, reduces its core, and looks for a reason. `stuck` is how far the search
+    /// got, if it was the search that found the violation.
+    fn explain(
+        &mut self,
+        place: usize,
+        event: u32,
+        mut core: Vec<u32>,
+        stuck: Option<&Stuck>,
+    ) -> Option<Explanation> {
+        let Self { spec, history, stop, reductions, .. } = *self;
+        let Judged { part, search, status: _ } = &mut self.parts[place];
+        let part = *part;
+        let bytes = self.budget.bytes.min(EXPLANATION_BYTES);
+        let second = SecondSearch { spec, history, part, event, bytes, stop };
+        let all = second.explain(|_| true);
+        if all == Tried::OneExplains {
+            return None;
+        }
         let mut states = Vec::new();
         if part.operations.len() <= MAX_OPERATIONS_TO_REDUCE {
-            let search = search.get_or_insert_with(|| PartSearch::new(self.spec, part, self.reductions));
+            let search = search.get_or_insert_with(|| Box::new(PartSearch::new(spec, part, reductions)));
+            let bytes = self.budget.bytes.min(search.bytes() + EXPLANATION_BYTES);
             if stuck.is_none() {
-                core = confirm(search, event, core, self.budget, &second)?;
+                core = confirm(search, event, core, bytes, &second)?;
             }
-            core = core_operations::reduce(search, event, core, self.budget.bytes);
+            core = core_operations::reduce(search, event, core, bytes, stop);
             // The search may have stopped at an earlier event because of its look-ahead. Then its
             // states are not those at this event.
             let stuck = stuck.filter(|stuck| stuck.event == event);
@@ -379,17 +427,21 @@ impl<'p, 'h, S: Specification> Check<'p, 'h, S> {
         }
         let confirmation = second.confirm(all, &mut core)?;
         // The operations that the first sentence names are also part of the core.
-        let Reason { sentence, operations } = reason(self.spec, part, event, &core, confirmation);
-        core.extend(operations);
+        let reason = reason(spec, part, event, &core, confirmation);
+        core.extend(&reason.operations);
         core.sort_unstable();
         core.dedup();
-        let story = story::tell(self.spec, part, event, &states, &core, confirmation, &sentence);
-        let precision =
-            if undecided_keys.is_empty() { Precision::Exact } else { Precision::AtMost { undecided_keys } };
-        let core = core.iter().map(|&position| part.operations[position as usize].id).collect();
-        let first_bad = EventNumber(u64::from(event));
-        Some(Violation { keys, first_bad, precision, core, confirmation, story })
+        let story = story::tell(spec, part, event, &states, &core, confirmation, &reason);
+        Some(Explanation { core, confirmation, story })
     }
+}
+
+/// The parts of a [`Violation`] that say why it is one.
+struct Explanation {
+    /// Positions in the part.
+    core: Vec<u32>,
+    confirmation: Confirmation,
+    story: String,
 }
 
 /// A second, independent search for an order up to the violation. A violation is not reported on
@@ -400,14 +452,16 @@ struct SecondSearch<'a, 'h, S: Specification> {
     part: &'a Part<'h, S>,
     event: u32,
     bytes: u64,
+    stop: &'a AtomicBool,
 }
 
 impl<S: Specification> SecondSearch<'_, '_, S> {
     /// Tries to explain the operations. The outcomes of those that are not `kept` count as unknown.
     fn explain(&self, kept: impl Fn(OperationId) -> bool) -> Tried {
-        let operations = self.part.operations.iter().map(|operation| operation.id);
+        let ids = self.part.operations.iter().map(|operation| operation.id);
+        let operations = ids.filter_map(|id| self.history.operation(id));
         let last = EventNumber(u64::from(self.event));
-        oracle::explain(self.spec, self.history, operations, last, kept, self.bytes)
+        oracle::explain(self.spec, operations, last, &kept, self.bytes, self.stop)
     }
 
     fn ids(&self, core: &[u32]) -> BTreeSet<OperationId> {
@@ -417,7 +471,7 @@ impl<S: Specification> SecondSearch<'_, '_, S> {
     /// Whether the operations at these positions prove the violation.
     fn prove(&self, core: &[u32]) -> Tried {
         let ids = self.ids(core);
-        proof::explain(self.spec, self.part, self.event, |id| ids.contains(&id))
+        proof::explain(self.spec, self.part, self.event, |id| ids.contains(&id), self.bytes, self.stop)
     }
 
     /// How much of the violation is confirmed. `all` is the result for all operations. A core that
@@ -453,10 +507,10 @@ fn confirm<S: Specification>(
     search: &mut PartSearch<'_, '_, S>,
     event: u32,
     core: Vec<u32>,
-    budget: Budget,
+    bytes: u64,
     second: &SecondSearch<'_, '_, S>,
 ) -> Option<Vec<u32>> {
-    let allowance = Allowance::new(CONFIRMATION_NODES, budget.bytes);
+    let allowance = Allowance { nodes: CONFIRMATION_NODES, bytes, stop: second.stop };
     let is_kept = |position: u32| core.binary_search(&position).is_ok();
     let (outcome, _) = search.search(event, allowance, is_kept);
     let proves = match outcome {
@@ -473,6 +527,10 @@ fn confirm<S: Specification>(
 
 /// The most nodes for confirming a refutation.
 const CONFIRMATION_NODES: u64 = 20_000;
+
+/// The most bytes for each search that confirms or explains a violation. The verdict is known by
+/// then, and is not worth the whole budget again.
+const EXPLANATION_BYTES: u64 = 48 << 20;
 
 /// If a part has more operations, its core is not reduced.
 const MAX_OPERATIONS_TO_REDUCE: usize = 20_000;

@@ -5,6 +5,8 @@
 //! the relaxed operations are not needed. (It would be wrong to *delete* operations: without a
 //! write, a correct read of its value looks like a violation.)
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use crate::{
     part_search::PartSearch,
     search::{Allowance, Searched},
@@ -30,17 +32,20 @@ pub(crate) fn reduce<S: Specification>(
     last: u32,
     mut core: Vec<u32>,
     bytes: u64,
+    stop: &AtomicBool,
 ) -> Vec<u32> {
     let mut steps = ALL_STEPS;
     let operations = search.part.operations.len() as u64;
     let mut proves = |kept: &[u32]| {
         let steps_of_node = 1 + operations - kept.len() as u64;
-        let allowance = Allowance::new(steps.min(ATTEMPT_STEPS) / steps_of_node, bytes);
+        let allowance = Allowance { nodes: steps.min(ATTEMPT_STEPS) / steps_of_node, bytes, stop };
         let (outcome, spending) = search.search(last, allowance, |name| kept.binary_search(&name).is_ok());
         steps = steps.saturating_sub(spending.nodes * steps_of_node + operations * STEPS_OF_SETTING_OUT);
+        // States are kept for the next attempt, so memory that is used up stays so.
+        let is_over = steps == 0 || bytes < search.bytes() || stop.load(Ordering::Relaxed);
         match outcome {
             Searched::Stuck(_) => Attempt::Proves,
-            Searched::Order(_) | Searched::Spent(_) if steps == 0 => Attempt::Last,
+            Searched::Order(_) | Searched::Spent(_) if is_over => Attempt::Last,
             Searched::Order(_) | Searched::Spent(_) => Attempt::Fails,
         }
     };

@@ -3,16 +3,19 @@
 //! [view](crate::specification::View), the search decides.
 //!
 //! The verifier replays every order that is found here. A refutation names operations that prove
-//! it, and the search then confirms it with these.
+//! it, and a search then confirms it with these.
 
 mod registers;
 mod unique_writes;
-mod lists;
+mod collections;
 mod stale;
+pub(crate) mod sequence;
 
 use crate::{
+    oracle::Tried,
     partition::{Part, PartOperation},
     problem::NEVER,
+    reason::Reason,
     search::Step,
     specification::Specification,
 };
@@ -27,9 +30,21 @@ pub(crate) enum Decision {
     /// No order explains the history up to this event, and these operations prove it. There may be
     /// an earlier event, unless this `is_first`.
     Refuted { event: u32, core: Vec<u32>, is_first: bool },
+    /// This is the first event up to which no order explains the history, and it is known why.
+    Proved { event: u32, core: Vec<u32>, proof: Proof },
     /// The search has to decide.
     NotApplicable,
 }
+
+/// What is wrong with a history, and whether a second search found an order for the core.
+#[derive(Debug)]
+pub(crate) struct Proof {
+    pub(crate) reason: Reason,
+    pub(crate) tried: Tried,
+}
+
+/// Shorter sequences are left to the search, which also tells the state before a violation.
+const MIN_SEQUENCE: usize = 200;
 
 /// The result for a history that ends with a given event.
 #[derive(Debug)]
@@ -42,17 +57,15 @@ enum Judgement {
 
 /// Decides a part, if one of the fast paths can.
 pub(crate) fn decide<S: Specification>(spec: &S, part: &Part<'_, S>) -> Decision {
-    if part.keys.len() != 1 {
-        return Decision::NotApplicable;
-    }
-    let register = Register::read(spec, part);
-    if let Some(history) = unique_writes::History::of(&register) {
+    let register = (part.keys.len() == 1).then(|| Register::read(spec, part));
+    if let Some(history) = register.as_ref().and_then(unique_writes::History::of) {
         return conclude(part, |last| history.judge(last));
     }
-    if let Some(history) = lists::History::read(spec, part) {
-        return conclude(part, |last| history.judge(last));
-    }
-    stale::find(&register).unwrap_or(Decision::NotApplicable)
+    let is_long = MIN_SEQUENCE <= part.operations.len();
+    collections::decide(spec, part)
+        .or_else(|| stale::find(register.as_ref()?))
+        .or_else(|| is_long.then(|| sequence::decide(spec, part))?)
+        .unwrap_or(Decision::NotApplicable)
 }
 
 fn conclude<S: Specification>(part: &Part<'_, S>, judge: impl Fn(u32) -> Judgement) -> Decision {
@@ -98,13 +111,13 @@ fn first_refuted<S: Specification>(
             Judgement::Refuted(earlier) => {
                 (high, core) = (probe, earlier);
                 probe = proved(&core).min(high.saturating_sub(stride)).max(low);
-                stride *= 2;
             }
             Judgement::Explained(_) => {
                 low = probe + 1;
-                probe = low.midpoint(high);
+                probe = low.midpoint(high).min(probe + stride);
             }
         }
+        stride = ends.len().min(2 * stride);
     }
     (ends[high], core)
 }

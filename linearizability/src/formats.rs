@@ -99,6 +99,8 @@ pub struct Recording<I, O> {
     pub unexplained_cas: u64,
     /// How many reads returned `nil`.
     pub nil_reads: u64,
+    /// Whether some numbers in values have quotes, and others have none.
+    pub mixes_quotes: bool,
     /// The names of those clients whose processes have names instead of numbers.
     pub names: BTreeMap<ClientId, String>,
     /// How long before an earlier event in the file an event happened, at most, in nanoseconds. 0
@@ -126,15 +128,36 @@ impl<I, O> Recording<I, O> {
             contents,
             unexplained_cas: 0,
             nil_reads: 0,
+            mixes_quotes: false,
             names: BTreeMap::new(),
         })
     }
 
     /// The same recording with other inputs.
     fn map<J>(self, input: impl Fn(I) -> J) -> Recording<J, O> {
-        let Self { history, initial, contents, unexplained_cas, nil_reads, names, disorder_ns, order } = self;
+        let Self {
+            history,
+            initial,
+            contents,
+            unexplained_cas,
+            nil_reads,
+            mixes_quotes,
+            names,
+            disorder_ns,
+            order,
+        } = self;
         let history = history.map(input);
-        Recording { history, initial, contents, unexplained_cas, nil_reads, names, disorder_ns, order }
+        Recording {
+            history,
+            initial,
+            contents,
+            unexplained_cas,
+            nil_reads,
+            mixes_quotes,
+            names,
+            disorder_ns,
+            order,
+        }
     }
 }
 

@@ -46,6 +46,7 @@ pub fn test<S: Specification>(
     for state in world.states.values() {
         for input in inputs {
             world.test_effect(state, input)?;
+            world.test_in_place(state, input)?;
             world.test_overwrite(state, input)?;
             for answer in world.answers.values() {
                 world.test_answer(state, input, answer)?;
@@ -132,6 +133,17 @@ impl<'s, S: Specification> World<'s, S> {
         let stays = self.spec.apply(state, input).into_iter().all(|(_, next)| next == *state);
         let fine = stays || self.spec.effect(input) != Effect::Read;
         wrong_unless(fine, "effect", || format!("{input:?} is a read and changes {state:?}"))
+    }
+
+    fn test_in_place(&self, state: &S::State, input: &S::Input) -> Result<(), WrongHint> {
+        let mut next = state.clone();
+        let fine = match self.spec.apply_in_place(&mut next, input) {
+            Some(output) => self.spec.apply(state, input).into_vec() == [(output, next)],
+            None => next == *state,
+        };
+        wrong_unless(fine, "apply_in_place", || {
+            format!("{input:?} does something else to {state:?} in place")
+        })
     }
 
     fn test_overwrite(&self, state: &S::State, input: &S::Input) -> Result<(), WrongHint> {

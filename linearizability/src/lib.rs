@@ -64,12 +64,14 @@
 //! # How it works
 //!
 //! The problem is NP-complete even for one register (Gibbons and Korach 1997), but real histories
-//! are much easier. First, a history is divided by key. If every value is written only once, or a
-//! list only grows, the reads determine the order, and sorting is enough. Otherwise a depth-first
-//! search tries orders. It places operations *just in time*, only when an answer forces them, and
-//! enters no configuration twice. The module `search` lists further reductions, and proves that
-//! none changes a verdict. Several keys are searched in turn, with growing limits, so that a hard
-//! key does not hide an easy violation in another.
+//! are much easier. First, a history is divided by key. If every value is written only once to a
+//! register, a list, a text or a queue, or if a set only grows, the answers determine the order, and
+//! sorting is enough. Otherwise a depth-first search tries orders.
+//!
+//! The search places operations *just in time*, only when an answer forces them, and enters no
+//! configuration twice. The module `search` lists further reductions, and proves that none changes a
+//! verdict. Several keys are searched in turn, with growing limits, so that a hard key does not hide
+//! an easy violation in another.
 //!
 //! # In which order to read
 //!
@@ -80,7 +82,8 @@
 //!    explain) and `search`.
 //! 3. A whole history: `partition` (by key), `witness` (the verifier), `fast` (without a search),
 //!    `part_search` (one key, up to the first bad event), `core_operations` and `story` (the
-//!    explanation). [`check`](check()) combines them, and [`key_value`] compiles this for maps.
+//!    explanation). [`check`](check()) combines them, [`key_value`] compiles this for maps, and
+//!    `of_strings` for sets and queues.
 //! 4. [`hints`] tests specifications, and [`online`] checks a history event by event.
 //!
 //! # Limits
@@ -97,6 +100,7 @@ pub mod specification;
 pub mod specifications;
 pub mod verdict;
 mod hash;
+mod collection;
 pub mod oracle;
 #[cfg(feature = "formats")]
 pub mod formats;
@@ -114,6 +118,8 @@ mod reason;
 mod story;
 mod check;
 pub mod key_value;
+#[cfg(feature = "formats")]
+pub mod of_strings;
 pub mod hints;
 pub mod online;
 #[cfg(feature = "html")]

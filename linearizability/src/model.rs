@@ -137,6 +137,11 @@ impl<S: Specification> Model<S> {
         self.values.state(spec, state)
     }
 
+    /// The bytes that states and results use.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.values.bytes() + self.known.bytes()
+    }
+
     pub(crate) fn state_of(&self, number: StateId) -> &S::State {
         self.values.states.value(number)
     }
@@ -166,6 +171,10 @@ impl<S: Specification> Values<S> {
             Effect::Overwrite if overwritten < self.keys => Effect::Update,
             effect => effect,
         }
+    }
+
+    fn bytes(&self) -> u64 {
+        self.classes.bytes() + self.states.bytes() + self.state_bytes
     }
 
     fn state(&mut self, spec: &S, state: S::State) -> StateId {
@@ -221,7 +230,7 @@ impl<S: Specification> Rules for Specified<'_, S> {
     }
 
     fn bytes(&self) -> u64 {
-        self.values.classes.bytes() + self.values.states.bytes() + self.values.state_bytes
+        self.values.bytes()
     }
 }
 

@@ -25,7 +25,7 @@ use crate::{
     partition::bare,
     problem::{Call, NEVER, Problem},
     reason::no_order,
-    search::{self, Allowance, Reductions, Searched, Step},
+    search::{self, Allowance, NEVER_STOPPED, Reductions, Searched, Step},
     specification::{Effect as Impact, HistoryOf, Keys, Specification},
     story::UNCONFIRMED,
     verdict::{Budget, Confirmation, Precision, Report, UnknownReason, Verdict, Violation},
@@ -249,7 +249,9 @@ impl<S: Specification> Online<S> {
             Verdict::Unknown { .. } => no_order(event) + "\n",
         };
         let operations = self.parts[part].operations.iter().map(|operation| operation.id);
-        let tried = oracle::explain(&self.spec, history, operations, event, |_| true, self.budget.bytes);
+        let operations = operations.filter_map(|id| history.operation(id));
+        let tried =
+            oracle::explain(&self.spec, operations, event, &|_| true, self.budget.bytes, &NEVER_STOPPED);
         match tried {
             Tried::OneExplains => State::Unknown(contradiction),
             Tried::NoneExplains => without_core(Confirmation::Violation, story),

@@ -12,7 +12,11 @@
 //! - Of equal unanswered operations, the one that was invoked first takes effect first, because
 //!   they could change places.
 
-use std::{cmp::Reverse, collections::BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::BTreeSet,
+    sync::atomic::{AtomicBool, Ordering},
+};
 
 use crate::{
     hash::Interner,
@@ -26,9 +30,10 @@ pub fn first_violation<S: Specification>(spec: &S, history: &HistoryOf<S>) -> Op
     let ends = |event: &&Event| matches!(event.kind, EventKind::Complete | EventKind::Fail);
     let mut candidates = history.events().iter().filter(ends).map(|event| event.number);
     let operations: Vec<_> = history.operations().iter().collect();
-    let unlimited = Limits { steps: u64::MAX, attempts: u64::MAX, bytes: u64::MAX };
+    let unlimited =
+        Limits { steps: u64::MAX, attempts: u64::MAX, bytes: u64::MAX, stop: &AtomicBool::new(false) };
     candidates.find(|&last| {
-        Orders::new(spec, &operations, last, |_| true).try_all(unlimited) == Tried::NoneExplains
+        Orders::new(spec, &operations, last, &|_| true).try_all(unlimited) == Tried::NoneExplains
     })
 }
 
@@ -38,23 +43,28 @@ const CONFIRMATION_STEPS: u64 = 30_000;
 /// The most attempts at a step. Among thousands of operations, most may be impossible or change
 /// nothing.
 const CONFIRMATION_ATTEMPTS: u64 = 100 * CONFIRMATION_STEPS;
+/// An attempt copies a state. It counts once more for each time that the state has this many bytes.
+const BYTES_OF_ATTEMPT: u64 = 128;
+/// The bytes of a call in a set of calls, with the copies that are kept of the set.
+const BYTES_OF_CALL: u64 = 32;
+
+/// The number of attempts that it counts as to apply an operation to this state.
+pub(crate) fn attempts_for<S: Specification>(spec: &S, state: &S::State) -> u64 {
+    1 + spec.state_bytes(state) / BYTES_OF_ATTEMPT
+}
 
 /// Whether some operations of a history can be explained up to an event. The outcomes of operations
 /// that are not `kept` count as unknown.
-pub(crate) fn explain<S: Specification>(
+pub(crate) fn explain<'a, S: Specification<Input: 'a, Output: 'a>>(
     spec: &S,
-    history: &HistoryOf<S>,
-    operations: impl Iterator<Item = OperationId>,
+    operations: impl Iterator<Item = &'a Operation<S::Input, S::Output>>,
     last: EventNumber,
-    kept: impl Fn(OperationId) -> bool,
+    kept: &dyn Fn(OperationId) -> bool,
     bytes: u64,
+    stop: &AtomicBool,
 ) -> Tried {
-    let operations: Vec<_> = operations.filter_map(|id| history.operation(id)).collect();
-    Orders::new(spec, &operations, last, kept).try_all(Limits {
-        steps: CONFIRMATION_STEPS,
-        attempts: CONFIRMATION_ATTEMPTS,
-        bytes,
-    })
+    let limits = Limits { steps: CONFIRMATION_STEPS, attempts: CONFIRMATION_ATTEMPTS, bytes, stop };
+    Orders::new(spec, &operations.collect::<Vec<_>>(), last, kept).try_all(limits)
 }
 
 /// The result of trying orders.
@@ -68,13 +78,14 @@ pub(crate) enum Tried {
 
 /// The limits for trying orders.
 #[derive(Clone, Copy)]
-struct Limits {
+struct Limits<'a> {
     /// Steps: each adds an operation to an order.
     steps: u64,
     /// Attempts: each applies an operation to see whether it can come next.
     attempts: u64,
-    /// The bytes of all states.
+    /// The bytes of all states and sets of calls.
     bytes: u64,
+    stop: &'a AtomicBool,
 }
 
 /// All orders of the operations up to an event.
@@ -116,7 +127,7 @@ impl<'a, S: Specification> Orders<'a, S> {
         spec: &'a S,
         operations: &[&'a Operation<S::Input, S::Output>],
         last: EventNumber,
-        kept: impl Fn(OperationId) -> bool,
+        kept: &dyn Fn(OperationId) -> bool,
     ) -> Self {
         let (store_of, stores) = stores(spec, operations);
         let call = |(operation, store): (&&'a Operation<_, _>, usize)| {
@@ -146,7 +157,7 @@ impl<'a, S: Specification> Orders<'a, S> {
     }
 
     /// Tries the orders until one explains every answer.
-    fn try_all(&self, mut limits: Limits) -> Tried {
+    fn try_all(&self, mut limits: Limits<'_>) -> Tried {
         let mut states = Interner::default();
         let stores = self.stores.iter().map(|state| states.intern(state.clone())).collect();
         let nothing = Beginning { explained: 0, ahead: BTreeSet::new(), stores };
@@ -157,12 +168,13 @@ impl<'a, S: Specification> Orders<'a, S> {
                 return Tried::OneExplains;
             }
             for place in self.next(&beginning, &unanswered) {
-                if limits.attempts == 0 {
-                    return Tried::Spent;
-                }
-                limits.attempts -= 1;
                 let call = &self.calls[place];
                 let state = states.value(beginning.stores[call.store]).clone();
+                let attempts = attempts_for(self.spec, &state);
+                if limits.attempts < attempts || limits.stop.load(Ordering::Relaxed) {
+                    return Tried::Spent;
+                }
+                limits.attempts -= attempts;
                 for (output, next) in self.spec.apply(&state, call.input) {
                     let is_possible = match call.answer {
                         Some((_, told)) => self.spec.agrees(&output, told),
@@ -171,7 +183,8 @@ impl<'a, S: Specification> Orders<'a, S> {
                     if !is_possible {
                         continue;
                     }
-                    let bytes = self.spec.state_bytes(&next);
+                    let calls = (beginning.ahead.len() + unanswered.len()) as u64;
+                    let bytes = self.spec.state_bytes(&next) + calls * BYTES_OF_CALL;
                     if limits.steps == 0 || limits.bytes < bytes {
                         return Tried::Spent;
                     }

@@ -96,6 +96,9 @@ impl<'p, 'h, S: Specification> PartSearch<'p, 'h, S> {
         kept: impl Fn(u32) -> bool,
     ) -> (Searched, Spending) {
         let calls = self.calls(last, kept);
+        if allowance.bytes < Problem::bytes_in_progress(&calls) {
+            return (Searched::Spent(UnknownReason::Bytes { budget: allowance.bytes }), Spending::default());
+        }
         let (mut rules, known) = self.model.split(self.spec);
         let problem = Problem::new(&rules, known, self.root, calls);
         search::search(&mut rules, known, &problem, self.reductions, allowance)
@@ -163,6 +166,11 @@ impl<'p, 'h, S: Specification> PartSearch<'p, 'h, S> {
     /// one there certainly is no order.
     pub(crate) fn bounds(&self, violation: &Narrowed) -> (u32, u32) {
         (self.ends[violation.low], self.ends[violation.high])
+    }
+
+    /// The bytes that are kept from one search to the next.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.model.bytes()
     }
 
     pub(crate) fn state(&self, state: StateId) -> &S::State {

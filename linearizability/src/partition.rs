@@ -57,6 +57,14 @@ impl<'h, S: Specification> PartOperation<'h, S> {
         Self { id: *id, client: *client, input, invoked: bare(invoked.0), end }
     }
 
+    /// The answer, if there is one.
+    pub(crate) fn output(&self) -> Option<&'h S::Output> {
+        match self.end {
+            End::Answered { event: _, output } => Some(output),
+            End::Failed { .. } | End::Never => None,
+        }
+    }
+
     /// The event of the answer, if it is not later than `last`.
     pub(crate) fn returned(&self, last: u32) -> Option<u32> {
         match self.end {

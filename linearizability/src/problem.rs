@@ -73,6 +73,17 @@ pub(crate) struct Problem {
 }
 
 impl Problem {
+    /// The bytes that the lists of calls in progress would take. They grow with the square of the
+    /// calls that overlap, so this is asked before they are built.
+    pub(crate) fn bytes_in_progress(calls: &[Call]) -> u64 {
+        let answered: Vec<_> = calls.iter().filter(|call| call.returned != NEVER).collect();
+        let begun = |call: &&Call| answered.partition_point(|other| other.invoked < call.returned) as u64;
+        let count = answered.len() as u64;
+        // Before the first answer no call has ended, before the second one has, and so on.
+        let ended = count * count.saturating_sub(1) / 2;
+        (answered.iter().map(begun).sum::<u64>() - ended) * size_of::<u32>() as u64
+    }
+
     /// Builds a problem from an initial state and calls, which are sorted by invocation. Unanswered
     /// calls that cannot change any state are left out, because no order needs them. So are
     /// unanswered ones that add something which no other call can notice.

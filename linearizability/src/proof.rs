@@ -13,12 +13,15 @@
 //!
 //! This module shares no code with the search.
 
-use std::collections::BTreeSet;
+use std::{
+    collections::BTreeSet,
+    sync::atomic::{AtomicBool, Ordering},
+};
 
 use crate::{
     hash::Interner,
     history::OperationId,
-    oracle::Tried,
+    oracle::{Tried, attempts_for},
     partition::{End, Part},
     specification::{Effect, Specification},
 };
@@ -60,6 +63,7 @@ struct Proof<'h, S: Specification> {
     steps: u64,
     configurations: u64,
     bytes: u64,
+    stop: &'h AtomicBool,
 }
 
 /// The positions of the kept operations that are placed before their turn, and the state. `None`
@@ -77,6 +81,8 @@ pub(crate) fn explain<S: Specification>(
     part: &Part<'_, S>,
     last: u32,
     kept: impl Fn(OperationId) -> bool,
+    bytes: u64,
+    stop: &AtomicBool,
 ) -> Tried {
     let mut others = Interner::default();
     let mut proof = Proof {
@@ -90,7 +96,8 @@ pub(crate) fn explain<S: Specification>(
         learned: BTreeSet::new(),
         steps: MAX_STEPS,
         configurations: MAX_CONFIGURATIONS,
-        bytes: MAX_BYTES,
+        bytes: bytes.min(MAX_BYTES),
+        stop,
     };
     for operation in part.operations.iter().take_while(|operation| operation.invoked <= last) {
         match operation.end {
@@ -130,7 +137,10 @@ impl<'h, S: Specification> Proof<'h, S> {
     }
 
     fn apply(&mut self, state: &S::State, input: &S::Input) -> Result<Applied<S>, Spent> {
-        self.steps = self.steps.checked_sub(1).ok_or(Spent)?;
+        if self.stop.load(Ordering::Relaxed) {
+            return Err(Spent);
+        }
+        self.steps = self.steps.checked_sub(attempts_for(self.spec, state)).ok_or(Spent)?;
         Ok(self.spec.apply(state, input).into_vec())
     }
 
@@ -319,7 +329,7 @@ mod tests {
             }
             let spec = KeyValue::default();
             let parts = partition::divide(&spec, &history);
-            explain(&spec, &parts[0], 6, |id| id != OperationId(2))
+            explain(&spec, &parts[0], 6, |id| id != OperationId(2), MAX_BYTES, &AtomicBool::new(false))
         };
         assert_eq!(tried(pairs("2", "4")), Tried::OneExplains);
         assert_eq!(tried(pairs("5", "4")), Tried::NoneExplains);

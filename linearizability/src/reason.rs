@@ -18,7 +18,8 @@ const MAX_OPERATIONS: usize = 16;
 /// The most characters of a value or an operation in a sentence.
 const MAX_CHARACTERS: usize = 80;
 
-/// A sentence, and the positions of the operations that it names.
+/// A sentence, and the positions of the operations that it names, sorted.
+#[derive(Debug)]
 pub(crate) struct Reason {
     pub(crate) sentence: String,
     pub(crate) operations: Vec<u32>,
@@ -160,6 +161,6 @@ fn may_write<S: Specification>(spec: &S, operation: &PartOperation<'_, S>, last:
 }
 
 /// Shortens a text for use in a sentence.
-fn shorten(text: &str) -> String {
+pub(crate) fn shorten(text: &str) -> String {
     printable::shorten(text, MAX_CHARACTERS)
 }

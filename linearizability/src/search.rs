@@ -169,9 +169,6 @@ const FIRST_CALL_TURN: u32 = 2;
 /// The turn of a node with nothing left to try.
 const EXHAUSTED: u32 = u32::MAX;
 
-/// The number of nodes between two checks of the memory and of `stop`.
-const NODES_BETWEEN_LOOKS: usize = 256;
-
 /// How many comparisons take as long as everything else that is done for a node.
 const COMPARISONS_IN_A_NODE: u64 = 1_000;
 
@@ -252,13 +249,12 @@ impl<'p> Search<'p> {
             if allowance.nodes <= self.spent() {
                 return Searched::Spent(UnknownReason::Nodes { budget: allowance.nodes });
             }
-            if self.nodes.len().is_multiple_of(NODES_BETWEEN_LOOKS) {
-                if allowance.bytes < self.bytes() {
-                    return Searched::Spent(UnknownReason::Bytes { budget: allowance.bytes });
-                }
-                if allowance.stop.load(Ordering::Relaxed) {
-                    return Searched::Spent(UnknownReason::Nodes { budget: self.spent() });
-                }
+            // A single node can add many large states.
+            if allowance.bytes < self.bytes() {
+                return Searched::Spent(UnknownReason::Bytes { budget: allowance.bytes });
+            }
+            if allowance.stop.load(Ordering::Relaxed) {
+                return Searched::Spent(UnknownReason::Nodes { budget: self.spent() });
             }
             self.admit(node);
             next = self.next_node();

@@ -7,7 +7,11 @@
 
 use std::{fmt::Debug, hash::Hash, vec};
 
-use crate::{history::History, printable::words};
+use crate::{
+    collection::{Collection, Observed},
+    history::History,
+    printable::words,
+};
 
 /// A history whose operations have the inputs and outputs of a specification.
 pub(crate) type HistoryOf<S> = History<<S as Specification>::Input, <S as Specification>::Output>;
@@ -40,6 +44,13 @@ pub trait Specification: Sync {
     /// answer with less detail may agree with several.
     fn agrees(&self, foretold: &Self::Output, observed: &Self::Output) -> bool {
         foretold == observed
+    }
+
+    /// Hint: does what [`apply`](Self::apply) does, without a copy of the state, and returns the only
+    /// possible answer. This matters for states that grow with the history. `None`, with the state
+    /// unchanged, is always safe.
+    fn apply_in_place(&self, _state: &mut Self::State, _input: &Self::Input) -> Option<Self::Output> {
+        None
     }
 
     /// Hint: how an operation changes the state.
@@ -85,6 +96,16 @@ pub trait Specification: Sync {
         None
     }
 
+    /// Hint of the specifications in this crate: the operations of one part of a history as those on
+    /// a set, a queue or a list.
+    #[doc(hidden)]
+    fn collection<'a>(
+        &self,
+        _operations: &[Observed<'a, Self::Input, Self::Output>],
+    ) -> Option<Collection<'a>> {
+        None
+    }
+
     /// The size of a state in bytes, for the memory budget.
     fn state_bytes(&self, _state: &Self::State) -> u64 {
         size_of::<Self::State>() as u64
@@ -114,6 +135,12 @@ pub trait Specification: Sync {
     fn show_state(&self, state: &Self::State) -> String {
         words(state)
     }
+}
+
+/// The bytes of an element that are not in the element itself. It is unknown what a type owns, so
+/// this is the smallest allocation.
+pub(crate) const fn owned_bytes<T>() -> usize {
+    if std::mem::needs_drop::<T>() { 32 } else { 0 }
 }
 
 /// The keys of an operation.

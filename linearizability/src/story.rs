@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use crate::{
     partition::{End, Part, PartOperation},
     printable::{printable, shorten},
+    reason::Reason,
     specification::Specification,
     verdict::Confirmation,
 };
@@ -30,10 +31,10 @@ pub(crate) fn tell<S: Specification>(
     states: &[&S::State],
     core: &[u32],
     confirmation: Confirmation,
-    reason: &str,
+    reason: &Reason,
 ) -> String {
     let mut story = String::new();
-    write_line(&mut story, reason);
+    write_line(&mut story, &reason.sentence);
     let in_question = part.operations.iter().find(|operation| operation.ended() == Some(last));
     if let Some(operation) = in_question {
         let held = match states {
@@ -54,11 +55,17 @@ pub(crate) fn tell<S: Specification>(
             }
         },
     );
+    // Of a long core: what the reason names, and the last of the others.
+    let is_named = |position: &u32| reason.operations.binary_search(position).is_ok();
+    let mut shown = core.to_vec();
+    shown.sort_by_key(is_named);
     let hidden = core.len().saturating_sub(MAX_OPERATIONS);
+    shown.drain(..hidden);
+    shown.sort_unstable();
     if 0 < hidden {
         write_line(&mut story, &format!("  ({hidden} earlier operations)"));
     }
-    for &position in &core[hidden..] {
+    for position in shown {
         write_line(&mut story, &format!("  {}", describe(spec, &part.operations[position as usize], last)));
     }
     story

@@ -7,6 +7,7 @@ mod hints;
 mod by_hand;
 mod confirmation;
 mod fuzz;
+mod collections;
 mod reasons;
 mod exhaustive;
 mod larger;

@@ -105,6 +105,11 @@ impl<'s, S: Specification> Store<'s, S> {
             states.push(self.spec.initial(&self.keys[group]));
         }
         let agrees = |output: &S::Output| answer.is_none_or(|answer| self.spec.agrees(output, answer));
+        if let [state] = states.as_mut_slice()
+            && let Some(output) = self.spec.apply_in_place(state, &operation.input)
+        {
+            return agrees(&output);
+        }
         let outcomes = states.iter().flat_map(|state| self.spec.apply(state, &operation.input));
         self.next.clear();
         for (output, state) in outcomes {

@@ -21,7 +21,7 @@
 //! | `:get`, `:put`, `:append` | texts | a string; a missing key reads as the empty text, unless some `:get` returns `nil` |
 //! | `:acquire`, `:release` | locks | |
 //! | `:add`, `:remove`, `:contains`, `:read` | sets | an element; for `:read` all elements |
-//! | `:enqueue`, `:dequeue` | queues | an element |
+//! | `:enqueue`, `:dequeue`, `:drain` | queues | an element; for `:drain` all that it took |
 //!
 //! The key is the event's `:key`. Without one, the first part of a value with two parts is the key,
 //! as in `:read [k nil]` and `:cas [k [1 2]]`. Otherwise there is only one register, set or other
@@ -33,11 +33,16 @@
 //! - A [`Reading`] changes the meaning of `:fail` and `nil`.
 //! - The actions of the nemesis become [notes](History::note): `:stop` ends `:start`, and
 //!   `:stop-partition` ends `:start-partition`.
-//! - Lines of other loggers are [left out](Contents). Event numbers count only the clients' events.
+//! - In a log, events come from `jepsen.util` and `jepsen.print`; if these have none, from the loggers
+//!   that do. Lines of other loggers, and those that continue them, are [left out](Contents).
+//! - Event numbers count only the clients' events. A `:drain` counts as a dequeue for each element,
+//!   and one that finds nothing.
 //! - If an event happened more than 110 ms before one further up, all are sorted by time.
 
 mod event;
+mod loggers;
 mod scan;
+mod drains;
 mod recorder;
 mod registers;
 mod objects;
@@ -73,6 +78,8 @@ pub struct Reading {
     /// `:ok :read nil` means that the value is unknown, as in Knossos. Otherwise it means that
     /// there was no value.
     pub nil_is_unknown: bool,
+    /// `"4"` and `4` are the same value. Some clients do not convert what they read.
+    pub ignores_quotes: bool,
 }
 
 /// Reads a history of registers or texts.
@@ -90,7 +97,7 @@ pub fn read(text: &str) -> Result<Recorded, ReadError> {
 /// # Errors
 /// As [`read`].
 pub fn read_as(text: &str, reading: Reading) -> Result<Recording<Command, Reply>, ReadError> {
-    recorder::read(text, registers::Registers::new(reading))
+    recorder::read(text, reading, registers::Registers::new(reading))
 }
 
 /// Reads a history of locks.
@@ -98,7 +105,7 @@ pub fn read_as(text: &str, reading: Reading) -> Result<Recording<Command, Reply>
 /// # Errors
 /// As [`read`].
 pub fn read_locks(text: &str) -> Result<Recording<mutex::Input<String>, mutex::Output>, ReadError> {
-    recorder::read(text, objects::Locks)
+    recorder::read(text, Reading::default(), objects::Locks)
 }
 
 /// Reads a history of a set.
@@ -123,7 +130,18 @@ pub type OfSet = (String, set::Input<String>);
 /// # Errors
 /// As [`read`].
 pub fn read_sets(text: &str) -> Result<Recording<OfSet, set::Output<String>>, ReadError> {
-    recorder::read(text, objects::Sets)
+    read_sets_as(text, Reading::default())
+}
+
+/// Reads a history of sets with these options.
+///
+/// # Errors
+/// As [`read`].
+pub fn read_sets_as(
+    text: &str,
+    reading: Reading,
+) -> Result<Recording<OfSet, set::Output<String>>, ReadError> {
+    recorder::read(text, reading, objects::Sets)
 }
 
 /// Reads a history of queues.
@@ -133,7 +151,40 @@ pub fn read_sets(text: &str) -> Result<Recording<OfSet, set::Output<String>>, Re
 pub fn read_queues(
     text: &str,
 ) -> Result<Recording<queue::Input<String, String>, queue::Output<String>>, ReadError> {
-    recorder::read(text, objects::Queues)
+    read_queues_as(text, Reading::default())
+}
+
+/// Reads a history of queues with these options.
+///
+/// # Errors
+/// As [`read`].
+pub fn read_queues_as(
+    text: &str,
+    reading: Reading,
+) -> Result<Recording<queue::Input<String, String>, queue::Output<String>>, ReadError> {
+    recorder::read(text, reading, objects::Queues)
+}
+
+/// The text of a log that is not all UTF-8. Java writes messages in the code page of its computer.
+///
+/// # Errors
+/// When such bytes are in the key or the value of an operation, because different values might then
+/// count as equal. Also at the first event that cannot be read.
+pub fn decode(bytes: &[u8]) -> Result<String, ReadError> {
+    let text = String::from_utf8_lossy(bytes)
+        .trim_start_matches('\u{feff}')
+        .replace("\r\n", "\n")
+        .replace('\r', "\n");
+    let is_damaged = |value: &super::edn::Value<'_>| value.to_string().contains(char::REPLACEMENT_CHARACTER);
+    scan::scan(&text, &mut Contents::default(), &mut |event| {
+        // The value of a failure may be a message.
+        let counts = event.process != event::Process::Nemesis && matches!(&*event.kind, "invoke" | "ok");
+        if counts && event.key.iter().chain([&event.value]).any(is_damaged) {
+            return Err(ReadProblem::expected("keys and values in UTF-8"));
+        }
+        Ok(())
+    })?;
+    Ok(text)
 }
 
 /// The error for leases, which Jepsen's format cannot express.
@@ -429,9 +480,9 @@ mod tests {
             assert_eq!((recording.unexplained_cas, recording.nil_reads), (1, 1));
             recording.history.counts()
         };
-        let strict = taken(Reading { failed_cas_compared: true, nil_is_unknown: false });
+        let strict = taken(Reading { failed_cas_compared: true, ..Reading::default() });
         assert_eq!((strict.completed, strict.failed), (2, 0));
-        let unknown = taken(Reading { failed_cas_compared: false, nil_is_unknown: true });
+        let unknown = taken(Reading { nil_is_unknown: true, ..Reading::default() });
         assert_eq!((unknown.abandoned, unknown.failed), (1, 1));
     }
 

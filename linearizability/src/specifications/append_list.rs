@@ -65,6 +65,16 @@ where
         }
     }
 
+    fn apply_in_place(&self, list: &mut Vec<T>, input: &Input<K, T>) -> Option<Output<T>> {
+        Some(match input {
+            Input::Append(_, element) => {
+                list.push(element.clone());
+                Output::Appended
+            }
+            Input::Read(_) => Output::Elements(list.clone()),
+        })
+    }
+
     fn effect(&self, input: &Input<K, T>) -> Effect {
         match input {
             Input::Append(..) => Effect::Extend,

@@ -1,8 +1,13 @@
 //! A map from keys to texts, with compare-and-set, append, and operations on several keys at once.
 
+mod pieces;
+
 use std::{collections::BTreeMap, fmt};
 
-use crate::specification::{Effect, Keys, Outcomes, Specification, View};
+use crate::{
+    collection::{Collection, Observed},
+    specification::{Effect, Keys, Outcomes, Specification, View},
+};
 
 /// An operation on the map.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -242,6 +247,20 @@ impl Specification for KeyValue {
             }
             Command::Delete { key } => Outcomes::one(Reply::Written, state.with(key, None)),
         }
+    }
+
+    fn apply_in_place(&self, state: &mut State, input: &Command) -> Option<Reply> {
+        if let (State::One(Some(text)), Command::Append { key: _, value }) = (&mut *state, input) {
+            text.push_str(value);
+            return Some(Reply::Appended);
+        }
+        let (reply, next) = self.apply(state, input).into_iter().next()?;
+        *state = next;
+        Some(reply)
+    }
+
+    fn collection<'a>(&self, operations: &[Observed<'a, Command, Reply>]) -> Option<Collection<'a>> {
+        pieces::list(self.initial.as_deref(), operations)
     }
 
     fn agrees(&self, foretold: &Reply, observed: &Reply) -> bool {

@@ -2,7 +2,12 @@
 
 use std::{collections::VecDeque, fmt::Debug, hash::Hash, marker::PhantomData};
 
-use crate::specification::{Keys, Outcomes, Specification};
+use crate::{
+    collection::{Action, Collection, Observed, Shape},
+    hash::Interner,
+    printable::words,
+    specification::{Keys, Outcomes, Specification, owned_bytes},
+};
 
 /// An operation on a queue.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -72,14 +77,29 @@ where
 
     fn apply(&self, queue: &VecDeque<T>, input: &Input<K, T>) -> Outcomes<Output<T>, VecDeque<T>> {
         let mut next = queue.clone();
-        let output = match input {
-            Input::Enqueue(_, element) => {
-                next.push_back(element.clone());
-                Output::Enqueued
-            }
-            Input::Dequeue(_) => next.pop_front().map_or(Output::Empty, Output::Dequeued),
-        };
-        Outcomes::one(output, next)
+        Outcomes::one(change(&mut next, input), next)
+    }
+
+    fn apply_in_place(&self, queue: &mut VecDeque<T>, input: &Input<K, T>) -> Option<Output<T>> {
+        Some(change(queue, input))
+    }
+
+    fn collection<'a>(&self, operations: &[Observed<'a, Input<K, T>, Output<T>>]) -> Option<Collection<'a>> {
+        let mut elements = Interner::default();
+        let mut actions = Vec::with_capacity(operations.len());
+        for operation in operations {
+            actions.push(match *operation {
+                (Input::Enqueue(_, element), None | Some(Output::Enqueued)) => {
+                    Action::Add(elements.intern(element))
+                }
+                (Input::Dequeue(_), Some(Output::Dequeued(element))) => {
+                    Action::Take(Some(elements.intern(element)))
+                }
+                (Input::Dequeue(_), None | Some(Output::Empty)) => Action::Take(None),
+                _ => return None,
+            });
+        }
+        Some(Collection::new(Shape::Queue, actions, elements, words))
     }
 
     fn is_pure(&self, _input: &Input<K, T>, output: &Output<T>) -> bool {
@@ -87,6 +107,18 @@ where
     }
 
     fn state_bytes(&self, queue: &VecDeque<T>) -> u64 {
-        (size_of::<VecDeque<T>>() + queue.capacity() * size_of::<T>()) as u64
+        (size_of::<VecDeque<T>>() + queue.capacity() * size_of::<T>() + queue.len() * owned_bytes::<T>())
+            as u64
+    }
+}
+
+/// Applies an operation to a queue.
+fn change<K, T: Clone>(queue: &mut VecDeque<T>, input: &Input<K, T>) -> Output<T> {
+    match input {
+        Input::Enqueue(_, element) => {
+            queue.push_back(element.clone());
+            Output::Enqueued
+        }
+        Input::Dequeue(_) => queue.pop_front().map_or(Output::Empty, Output::Dequeued),
     }
 }

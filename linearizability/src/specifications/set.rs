@@ -4,9 +4,11 @@
 use std::{collections::BTreeSet, fmt::Debug, hash::Hash, marker::PhantomData};
 
 use crate::{
+    collection::{Action, Collection, Observed, Shape},
+    hash::Interner,
     history::History,
     printable::words,
-    specification::{Effect, Keys, Outcomes, Specification},
+    specification::{Effect, Keys, Outcomes, Specification, owned_bytes},
 };
 
 /// An operation on the set.
@@ -101,20 +103,15 @@ impl<T: Clone + Ord + Hash + Debug + Send + Sync> Specification for Set<T> {
 
     fn apply(&self, set: &BTreeSet<T>, input: &Input<T>) -> Outcomes<Output<T>, BTreeSet<T>> {
         let mut next = set.clone();
-        let output = match input {
-            Input::Add(element) => {
-                next.insert(element.clone());
-                Output::Done
-            }
-            Input::Remove(element) => {
-                next.remove(element);
-                Output::Done
-            }
-            Input::Contains(element) if set.contains(element) => Output::Present,
-            Input::Contains(_) => Output::Absent,
-            Input::Elements => Output::Elements(set.clone()),
-        };
-        Outcomes::one(output, next)
+        Outcomes::one(change(&mut next, input), next)
+    }
+
+    fn apply_in_place(&self, set: &mut BTreeSet<T>, input: &Input<T>) -> Option<Output<T>> {
+        Some(change(set, input))
+    }
+
+    fn collection<'a>(&self, operations: &[Observed<'a, Input<T>, Output<T>>]) -> Option<Collection<'a>> {
+        growing(operations.iter().copied())
     }
 
     fn effect(&self, input: &Input<T>) -> Effect {
@@ -134,8 +131,47 @@ impl<T: Clone + Ord + Hash + Debug + Send + Sync> Specification for Set<T> {
     }
 
     fn state_bytes(&self, set: &BTreeSet<T>) -> u64 {
-        (size_of::<BTreeSet<T>>() + 2 * set.len() * size_of::<T>()) as u64
+        // The nodes of the tree are about half full.
+        (size_of::<BTreeSet<T>>() + set.len() * (2 * size_of::<T>() + owned_bytes::<T>())) as u64
     }
+}
+
+/// Applies an operation to a set.
+fn change<T: Clone + Ord>(set: &mut BTreeSet<T>, input: &Input<T>) -> Output<T> {
+    match input {
+        Input::Add(element) => {
+            set.insert(element.clone());
+            Output::Done
+        }
+        Input::Remove(element) => {
+            set.remove(element);
+            Output::Done
+        }
+        Input::Contains(element) if set.contains(element) => Output::Present,
+        Input::Contains(_) => Output::Absent,
+        Input::Elements => Output::Elements(set.clone()),
+    }
+}
+
+/// The operations in numbers, if none of them removes an element.
+fn growing<'a, T: Ord + Hash + Debug + 'a>(
+    operations: impl Iterator<Item = Observed<'a, Input<T>, Output<T>>>,
+) -> Option<Collection<'a>> {
+    let mut elements = Interner::default();
+    let mut actions = Vec::new();
+    for operation in operations {
+        actions.push(match operation {
+            (Input::Add(element), None | Some(Output::Done)) => Action::Add(elements.intern(element)),
+            (Input::Contains(element), Some(Output::Present)) => Action::Present(elements.intern(element)),
+            (Input::Contains(element), Some(Output::Absent)) => Action::Absent(elements.intern(element)),
+            (Input::Elements, Some(Output::Elements(all))) => {
+                Action::Read(all.iter().map(|element| elements.intern(element)).collect())
+            }
+            (Input::Contains(_) | Input::Elements, None) => Action::Nothing,
+            _ => return None,
+        });
+    }
+    Some(Collection::new(Shape::Set, actions, elements, words))
 }
 
 /// Several sets that are initially empty. Each input has the key of its set.
@@ -181,6 +217,17 @@ where
 
     fn apply(&self, set: &BTreeSet<T>, (_, input): &(K, Input<T>)) -> Outcomes<Output<T>, BTreeSet<T>> {
         self.set.apply(set, input)
+    }
+
+    fn apply_in_place(&self, set: &mut BTreeSet<T>, (_, input): &(K, Input<T>)) -> Option<Output<T>> {
+        self.set.apply_in_place(set, input)
+    }
+
+    fn collection<'a>(
+        &self,
+        operations: &[Observed<'a, (K, Input<T>), Output<T>>],
+    ) -> Option<Collection<'a>> {
+        growing(operations.iter().map(|&((_, input), output)| (input, output)))
     }
 
     fn effect(&self, (_, input): &(K, Input<T>)) -> Effect {

@@ -90,12 +90,13 @@ fn a_stale_read_among_many_repeated_values_is_confirmed() {
     assert_eq!((found.confirmation, found.core.len()), (Confirmation::Core, 12_002));
 }
 
-/// Nine appends, answered or not, and a read of a value that was never appended.
+/// Nine appends, answered or not, and a read of a value that was never appended. Two append the
+/// same, so a search is needed.
 fn lost_in_orders(are_answered: bool) -> Violation {
     let mut history = History::default();
     let key = || "x".to_owned();
     for client in 0..9 {
-        let append = Command::Append { key: key(), value: client.to_string() };
+        let append = Command::Append { key: key(), value: (client % 8).to_string() };
         let id = history.invoke(ClientId(client), append, 0).unwrap();
         if are_answered {
             history.complete(id, Reply::Appended, 0).unwrap();

@@ -32,7 +32,7 @@ use crate::{
     part_search::{PartSearch, Round},
     partition::{self, Part},
     problem::NEVER,
-    search::{Allowance, Reductions},
+    search::{Allowance, NEVER_STOPPED, Reductions},
     specification::{Effect, Keys, Specification},
     specifications::{append_list, key_value, lock, queue, register, set},
     verdict::Budget,
@@ -171,8 +171,14 @@ impl<S: Specification + Clone> Histories<S> {
             history.complete(id, answer.clone(), 0).unwrap();
             // Without this answer there was an order.
             let last = EventNumber(history.events().len() as u64);
-            let ids = (1..=asked.len() as u64).map(OperationId);
-            let tried = oracle::explain(&self.spec, &history, ids, last, |_| true, u64::MAX);
+            let tried = oracle::explain(
+                &self.spec,
+                history.operations().iter(),
+                last,
+                &|_| true,
+                u64::MAX,
+                &NEVER_STOPPED,
+            );
             self.all.fetch_add(1, Relaxed);
             match tried {
                 Tried::OneExplains => {
@@ -228,10 +234,17 @@ impl<S: Specification + Clone> Histories<S> {
         };
         let first_bad = EventNumber(u64::from(event));
         if reductions == Reductions::ALL {
-            let core = core_operations::reduce(&mut search, event, ended(part, event), u64::MAX);
+            let core =
+                core_operations::reduce(&mut search, event, ended(part, event), u64::MAX, &NEVER_STOPPED);
             let is_core = |id| core.iter().any(|&position| part.operations[position as usize].id == id);
-            let ids = part.operations.iter().map(|operation| operation.id);
-            let tried = oracle::explain(&self.spec, history, ids, first_bad, is_core, u64::MAX);
+            let tried = oracle::explain(
+                &self.spec,
+                history.operations().iter(),
+                first_bad,
+                &is_core,
+                u64::MAX,
+                &NEVER_STOPPED,
+            );
             assert_eq!(tried, Tried::NoneExplains, "{core:?} do not prove it: {history:#?}");
         }
         Some(first_bad)

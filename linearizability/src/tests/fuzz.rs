@@ -21,6 +21,7 @@ use crate::{
     online::{Online, Progress},
     oracle,
     search::{NEVER_STOPPED, Reductions},
+    specification::Specification,
     specifications::{append_list, etcd, key_value, lock, mutex, queue, set},
     testing::{Random, Shape, Workload, random_history},
     verdict::{Budget, Precision, Verdict, Violation},
@@ -33,7 +34,7 @@ pub(super) fn histories() -> u64 {
 }
 
 /// The first bad event, if there is one, by a check with these options.
-fn first_bad<W: Workload>(
+pub(super) fn first_bad<W: Specification>(
     workload: &W,
     history: &History<W::Input, W::Output>,
     options: Options,
@@ -73,7 +74,7 @@ fn first_bad_online<W: Workload + Clone>(
 }
 
 /// Whether the operations of a core prove a violation when the outcomes of all others are unknown.
-fn core_proves<W: Workload>(
+fn core_proves<W: Specification>(
     workload: &W,
     history: &History<W::Input, W::Output>,
     violation: &Violation,

@@ -81,7 +81,7 @@ fn a_read_that_cannot_be_right_is_told_in_one_sentence() {
     assert_eq!(violation.core, [2, 4, 5].map(OperationId));
     // The value after an append is not computed.
     assert_eq!(
-        reason(&[("append", "2", true)], get(), found("1")),
+        reason(&[("put", "3", true), ("append", "2", true)], get(), found("1")),
         "client 9 asked `get x` and was told `1`, which no order of the operations on x explains."
     );
 }

@@ -45,6 +45,15 @@ impl Process {
             Err(_) => Err(ReadProblem::expected("a process: a number or a name")),
         }
     }
+
+    /// A further client of this process, with a name that no file can have.
+    pub(super) fn helper(&self, number: usize) -> Self {
+        Self::Name(match self {
+            Self::Number(process) => format!("part {number} of process {process}"),
+            Self::Name(name) => format!("part {number} of {name}"),
+            Self::Nemesis => unreachable!("the nemesis is no client"),
+        })
+    }
 }
 
 impl<'a> Event<'a> {
@@ -99,6 +108,33 @@ impl<'a> Event<'a> {
     /// The name of the key, if the event has one.
     pub(super) fn key(&self) -> Result<Option<String>, ReadProblem> {
         self.key_and_value().0.map(name_of_key).transpose()
+    }
+}
+
+/// How the numbers in the values of a history are written.
+#[derive(Default)]
+pub(super) struct Spelling {
+    pub(super) with_quotes: bool,
+    pub(super) without_quotes: bool,
+}
+
+impl Spelling {
+    /// Notes how the numbers in a value are written, and takes away their quotes if asked to.
+    pub(super) fn look_at(&mut self, value: &mut Value<'_>, ignores_quotes: bool) {
+        match value {
+            Value::Word(word) => self.without_quotes = self.without_quotes || number(word).is_some(),
+            // "007" and "7" stay different.
+            Value::Text(text) if number(text).as_ref() == Some(text) => {
+                self.with_quotes = true;
+                if ignores_quotes {
+                    *value = Value::Word(std::mem::take(text).into());
+                }
+            }
+            Value::Vector(values) | Value::Group(values) => {
+                values.iter_mut().for_each(|value| self.look_at(value, ignores_quotes));
+            }
+            Value::Text(_) | Value::Keyword(_) | Value::Map(_) => (),
+        }
     }
 }
 

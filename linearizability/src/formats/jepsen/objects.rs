@@ -16,7 +16,7 @@ use crate::specifications::{mutex, queue, set};
 pub(super) struct Locks;
 /// `:add`, `:remove`, `:contains` and `:read`.
 pub(super) struct Sets;
-/// `:enqueue` and `:dequeue`.
+/// `:enqueue`, `:dequeue` and `:drain`.
 pub(super) struct Queues;
 
 /// The name of the set in histories without keys.
@@ -137,12 +137,14 @@ impl Meaning for Queues {
     type Input = queue::Input<String, String>;
     type Output = queue::Output<String>;
 
+    const HAS_DRAINS: bool = true;
+
     fn input(&mut self, event: &Event<'_>) -> Result<Self::Input, ReadProblem> {
         let key = named(event, "queue")?;
         match &*event.function {
             "enqueue" => Ok(queue::Input::Enqueue(key, element(event.key_and_value().1)?)),
             "dequeue" => Ok(queue::Input::Dequeue(key)),
-            _ => Err(ReadProblem::expected("`:enqueue V` or `:dequeue nil`, as of a queue")),
+            _ => Err(ReadProblem::expected("`:enqueue V`, `:dequeue nil` or `:drain nil`, as of a queue")),
         }
     }
 

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     super::{Contents, ReadError, ReadProblem, Recording, edn::NIL},
-    event::{Event, Process},
+    Reading,
+    drains::Drains,
+    event::{Event, Process, Spelling},
     scan::scan,
 };
 use crate::history::{ClientId, History};
@@ -13,6 +15,9 @@ use crate::history::{ClientId, History};
 pub(super) trait Meaning {
     type Input;
     type Output;
+
+    /// Whether a `:drain` stands for dequeues.
+    const HAS_DRAINS: bool = false;
 
     /// The operation that an event invokes.
     fn input(&mut self, event: &Event<'_>) -> Result<Self::Input, ReadProblem>;
@@ -38,7 +43,11 @@ pub(super) trait Meaning {
 }
 
 /// Reads a history.
-pub(super) fn read<M: Meaning>(text: &str, meaning: M) -> Result<Recording<M::Input, M::Output>, ReadError> {
+pub(super) fn read<M: Meaning>(
+    text: &str,
+    reading: Reading,
+    meaning: M,
+) -> Result<Recording<M::Input, M::Output>, ReadError> {
     let mut contents = Contents::of(text);
     let mut recorder = Recorder {
         meaning,
@@ -46,10 +55,25 @@ pub(super) fn read<M: Meaning>(text: &str, meaning: M) -> Result<Recording<M::In
         faults: BTreeMap::new(),
         clients: Clients::default(),
     };
-    scan(text, &mut contents, &mut |event| recorder.record(&event))?;
+    let mut spelling = Spelling::default();
+    let mut record = |mut event: Event<'_>| {
+        // Texts are always strings.
+        let is_text = matches!(&*event.function, "get" | "put" | "append");
+        if event.process != Process::Nemesis && !is_text {
+            spelling.look_at(&mut event.value, reading.ignores_quotes);
+        }
+        recorder.record(&event)
+    };
+    if M::HAS_DRAINS && text.contains("drain") {
+        let mut drains = Drains::of(text)?;
+        scan(text, &mut contents, &mut |event| drains.expand(event, &mut record))?;
+    } else {
+        scan(text, &mut contents, &mut record)?;
+    }
     let Recorder { meaning, history, faults: _, clients } = recorder;
     let mut recording = Recording::new(history, contents)?.put_in_order()?;
     recording.names = clients.names();
+    recording.mixes_quotes = spelling.with_quotes && spelling.without_quotes;
     meaning.finish(&mut recording);
     Ok(recording)
 }

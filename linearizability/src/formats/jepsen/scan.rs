@@ -10,10 +10,11 @@ use super::{
         words::{KINDS, event_in},
     },
     event::{Event, Process},
+    loggers::Loggers,
 };
 
 /// A function that is called with every event of a text.
-type Record<'r, 'a> = dyn FnMut(Event<'a>) -> Result<(), ReadProblem> + 'r;
+pub(super) type Record<'r, 'a> = dyn FnMut(Event<'a>) -> Result<(), ReadProblem> + 'r;
 
 /// Calls a function for every event of a text.
 pub(super) fn scan<'a>(
@@ -127,13 +128,16 @@ impl<'a> Scanner<'a, '_> {
 
     /// Reads a log line by line. Only maps may span several lines.
     fn scan_lines(mut self) -> Result<(), ReadError> {
+        let mut loggers = Loggers::of(self.text);
         while !self.rest.is_empty() {
             let end = self.rest.find('\n').map_or(self.rest.len(), |end| end + 1);
             let line = &self.rest[..end];
             let event = event_in(line);
             let event_begin = event.map_or(end, |event| end - event.len());
             if line.chars().all(|character| character.is_whitespace() || "[](),".contains(character)) {
-                // Comments between maps.
+                // What stands between maps.
+            } else if !loggers.admit(line) {
+                self.contents.leave_out(NO_EVENT, self.line);
             } else if line.trim_start().starts_with([';', '#']) && !line.trim_start().starts_with("#jepsen") {
                 self.contents.leave_out(COMMENT, self.line);
             } else if let Some(begin) = map_in(self.rest, end).filter(|begin| *begin < event_begin) {
@@ -240,6 +244,8 @@ fn take_event<'a>(rest: &mut &'a str) -> Result<Event<'a>, ReadProblem> {
     };
     let value = if may_lack_value && (rest.trim().is_empty() || begins_event(rest)) {
         NIL
+    } else if process == Process::Nemesis {
+        take_remark(rest)
     } else {
         edn::take(rest)?.ok_or_else(missing)?
     };
@@ -252,6 +258,15 @@ fn take_event<'a>(rest: &mut &'a str) -> Result<Event<'a>, ReadProblem> {
         }
     }
     Ok(Event { has_error, ..Event::new(process, &kind, &function, value) })
+}
+
+/// Reads the value of an action of the nemesis. It is only shown, so it need not be valid EDN.
+fn take_remark<'a>(rest: &mut &'a str) -> Value<'a> {
+    let remark = rest.trim();
+    edn::take(rest).ok().flatten().unwrap_or_else(|| {
+        *rest = "";
+        if remark.is_empty() { NIL } else { Value::Word(remark.into()) }
+    })
 }
 
 /// Whether an event begins here.

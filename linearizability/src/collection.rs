@@ -1,0 +1,73 @@
+//! The operations on a set, a queue or a list, with numbers for the elements. A specification
+//! translates its operations into this form. So the algorithms in `fast::collections` compare only
+//! numbers, and are compiled once.
+
+use std::{fmt, hash::Hash};
+
+use crate::hash::Interner;
+
+/// An input, and its output if there is one.
+pub(crate) type Observed<'a, I, O> = (&'a I, Option<&'a O>);
+
+/// The number of an element.
+pub(crate) type Element = u32;
+
+/// The kind of a collection. Each is initially empty.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Shape {
+    /// A set from which nothing is removed.
+    Set,
+    /// A list to which elements are appended, or a text.
+    List,
+    Queue,
+}
+
+/// What an operation does, and what it found.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Action {
+    Add(Element),
+    /// A question to a set, which had the element.
+    Present(Element),
+    /// A question to a set, which did not have the element.
+    Absent(Element),
+    /// A read of all elements.
+    Read(Vec<Element>),
+    /// A dequeue. It has no element if the queue was empty, or if there was no answer.
+    Take(Option<Element>),
+    /// A read without an answer.
+    Nothing,
+}
+
+/// The operations on one collection. Only this crate can create one.
+pub struct Collection<'a> {
+    pub(crate) shape: Shape,
+    /// One action for each operation.
+    pub(crate) actions: Vec<Action>,
+    /// The number of elements.
+    pub(crate) elements: usize,
+    /// An element in words.
+    pub(crate) show: Box<dyn Fn(Element) -> String + 'a>,
+}
+
+impl<'a> Collection<'a> {
+    /// A collection of the elements that were given numbers.
+    pub(crate) fn new<T: Eq + Hash + ?Sized>(
+        shape: Shape,
+        actions: Vec<Action>,
+        elements: Interner<&'a T>,
+        show: impl Fn(&T) -> String + 'a,
+    ) -> Self {
+        Self {
+            shape,
+            actions,
+            elements: elements.values().len(),
+            show: Box::new(move |element| show(elements.value(element))),
+        }
+    }
+}
+
+impl fmt::Debug for Collection<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?} of {} elements", self.shape, self.elements)
+    }
+}

@@ -1,0 +1,204 @@
+//! Checks sets, queues and lists whose elements can be told apart, and says what is wrong with them.
+
+mod growing;
+mod queues;
+mod fault;
+mod projection;
+
+use super::{Decision, Judgement, Proof, conclude};
+use crate::{
+    collection::{Action, Collection, Element, Shape},
+    hash::Interner,
+    partition::{End, Part, PartOperation},
+    problem::NEVER,
+    reason::{Reason, shorten},
+    specification::{Effect, Specification, View},
+};
+use fault::{Fault, Names};
+
+/// Decides a part, if it is about such a collection.
+pub(super) fn decide<S: Specification>(spec: &S, part: &Part<'_, S>) -> Option<Decision> {
+    let observed: Vec<_> =
+        part.operations.iter().map(|operation| (operation.input, operation.output())).collect();
+    let Collection { shape, actions, elements, show } =
+        spec.collection(&observed).or_else(|| list_of_views(spec, part))?;
+    let operations = part.operations.iter().zip(actions).map(Operation::new).collect();
+    let history = History { shape, operations, elements };
+    if shape != Shape::Set && !history.adds_each_once() {
+        return None;
+    }
+    let judge = |last| match history.until(last).judge() {
+        Ok(order) => Judgement::Explained(order),
+        Err(fault) => Judgement::Refuted(fault.operations()),
+    };
+    let event = match conclude(part, judge) {
+        Decision::Refuted { event, .. } => event,
+        decision => return Some(decision),
+    };
+    let prefix = history.until(event);
+    let fault = prefix.judge().expect_err("the history is refuted up to this event");
+    let names = Names {
+        collection: match part.keys.as_slice() {
+            [key] if shape != Shape::Set => shorten(&spec.show_key(key)),
+            // The keys of a set may be its elements.
+            _ => "the set".to_owned(),
+        },
+        client: &|position| part.operations[position as usize].client,
+        element: &*show,
+    };
+    let reason = Reason { sentence: fault.sentence(&prefix, &names), operations: fault.operations() };
+    let (core, tried) = projection::confirm(&prefix, &fault);
+    Some(Decision::Proved { event, core, proof: Proof { reason, tried } })
+}
+
+/// The list that the [views](Specification::view) of a part describe, if they do.
+fn list_of_views<'a, S: Specification>(spec: &'a S, part: &'a Part<'_, S>) -> Option<Collection<'a>> {
+    let [key] = part.keys.as_slice() else { return None };
+    if spec.initial_value(key).is_some() {
+        return None;
+    }
+    let mut elements = Interner::default();
+    let mut actions = Vec::new();
+    for operation in &part.operations {
+        let output = operation.output();
+        actions.push(match spec.view(operation.input, output) {
+            View::Append(element) => Action::Add(elements.intern(element)),
+            View::ReadList(list) => {
+                Action::Read(list.iter().map(|element| elements.intern(element)).collect())
+            }
+            View::Opaque if output.is_none() && spec.effect(operation.input) == Effect::Read => {
+                Action::Nothing
+            }
+            View::Opaque | View::Write(_) | View::Read(_) | View::Swap { .. } => return None,
+        });
+    }
+    Some(Collection::new(Shape::List, actions, elements, |element| spec.show_value(element)))
+}
+
+#[derive(Debug)]
+struct Operation {
+    invoked: u32,
+    /// The event of the answer, or [`NEVER`].
+    returned: u32,
+    /// The event at which the operation was known to have failed, or [`NEVER`].
+    failed: u32,
+    action: Action,
+}
+
+impl Operation {
+    fn new<S: Specification>((operation, action): (&PartOperation<'_, S>, Action)) -> Self {
+        let (returned, failed) = match operation.end {
+            End::Answered { event, output: _ } => (event, NEVER),
+            End::Failed { event } => (NEVER, event),
+            End::Never => (NEVER, NEVER),
+        };
+        Self { invoked: operation.invoked, returned, failed, action }
+    }
+}
+
+/// The operations on one collection.
+#[derive(Debug)]
+struct History {
+    shape: Shape,
+    /// The operations, sorted by invocation.
+    operations: Vec<Operation>,
+    /// The number of elements.
+    elements: usize,
+}
+
+impl History {
+    /// Whether an element is added again only after the previous attempt has failed.
+    fn adds_each_once(&self) -> bool {
+        let mut free_after = vec![0; self.elements];
+        for operation in &self.operations {
+            let Action::Add(element) = operation.action else { continue };
+            if operation.invoked < free_after[element as usize] {
+                return false;
+            }
+            free_after[element as usize] = operation.failed;
+        }
+        true
+    }
+
+    fn until(&self, last: u32) -> Prefix<'_> {
+        // What never happens is not part of the whole history either.
+        Prefix { history: self, last: last.min(NEVER - 1) }
+    }
+}
+
+/// A history, as far as it was known at the event `last`. Operations are named by their positions.
+#[derive(Clone, Copy, Debug)]
+struct Prefix<'a> {
+    history: &'a History,
+    last: u32,
+}
+
+impl<'a> Prefix<'a> {
+    /// An order that explains everything, or the reason why there is none.
+    fn judge(&self) -> Result<Vec<u32>, Fault> {
+        let mut schedule = match self.history.shape {
+            Shape::Set | Shape::List => growing::schedule(self)?,
+            Shape::Queue => queues::schedule(self)?,
+        };
+        // The sort is stable.
+        schedule.sort_by_key(|&(moment, _)| moment);
+        let mut order: Vec<_> = schedule.into_iter().map(|(_, position)| position).collect();
+        // No answer depends on what comes after the last one.
+        while order.pop_if(|position| self.returned(*position) == NEVER).is_some() {}
+        Ok(order)
+    }
+
+    /// The operations that were invoked.
+    fn begun(&self) -> impl Iterator<Item = (u32, &'a Operation)> + use<'a> {
+        let last = self.last;
+        (0..).zip(&self.history.operations).take_while(move |(_, operation)| operation.invoked <= last)
+    }
+
+    /// The actions of the operations that were answered.
+    fn answered(&self) -> impl Iterator<Item = (u32, &'a Action)> + use<'a> {
+        let last = self.last;
+        let answered = self.begun().filter(move |(_, operation)| operation.returned <= last);
+        answered.map(|(position, operation)| (position, &operation.action))
+    }
+
+    fn operation(&self, position: u32) -> &'a Operation {
+        &self.history.operations[position as usize]
+    }
+
+    fn invoked(&self, position: u32) -> u32 {
+        self.operation(position).invoked
+    }
+
+    /// The event of the answer, or [`NEVER`].
+    fn returned(&self, position: u32) -> u32 {
+        let returned = self.operation(position).returned;
+        if returned <= self.last { returned } else { NEVER }
+    }
+
+    fn has_failed(&self, position: u32) -> bool {
+        self.operation(position).failed <= self.last
+    }
+
+    /// For each element: the first operation that may have added it.
+    fn adds(&self) -> Vec<Option<u32>> {
+        let mut adds = vec![None; self.history.elements];
+        for (position, operation) in self.begun() {
+            if let Action::Add(element) = operation.action
+                && !self.has_failed(position)
+            {
+                adds[element as usize].get_or_insert(position);
+            }
+        }
+        adds
+    }
+
+    /// The first of the [`adds`](Self::adds) of an element that the operation `by` found.
+    fn origin(&self, adds: &[Option<u32>], element: Element, by: u32) -> Result<u32, Fault> {
+        let add = adds[element as usize].filter(|&add| self.invoked(add) < self.returned(by));
+        add.ok_or(Fault::NeverAdded { by, element })
+    }
+}
+
+/// Operations, each after the moment at which it takes effect. A moment is the time between the
+/// event with its number and the next one. Operations of the same moment keep their order.
+type Schedule = Vec<(u32, u32)>;

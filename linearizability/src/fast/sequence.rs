@@ -1,0 +1,43 @@
+//! Checks parts in which no two operations overlap. There is only one order, so a single state is
+//! changed in place. The search would keep a copy of it for each operation.
+
+use super::{Decision, with_events};
+use crate::{
+    check::ended,
+    partition::{End, Part},
+    specification::{Effect, Specification},
+};
+
+/// Decides a part, if nothing overlaps and the specification can
+/// [apply operations in place](Specification::apply_in_place).
+pub(crate) fn decide<S: Specification>(spec: &S, part: &Part<'_, S>) -> Option<Decision> {
+    let mut state = spec.initial(&part.keys);
+    let mut order = Vec::new();
+    let mut previous_end = 0;
+    // Operations without an end are left out, so this is not the only order if one of them writes.
+    let mut has_choice = false;
+    for (position, operation) in (0..).zip(&part.operations) {
+        if operation.invoked < previous_end {
+            return None;
+        }
+        match operation.end {
+            End::Never => has_choice |= spec.effect(operation.input) != Effect::Read,
+            End::Failed { event } => previous_end = event,
+            End::Answered { event, output } => {
+                previous_end = event;
+                order.push(position);
+                if spec.agrees(&spec.apply_in_place(&mut state, operation.input)?, output) {
+                    continue;
+                }
+                let next = part.operations.get(position as usize + 1);
+                let is_certain = !has_choice && next.is_none_or(|next| event < next.invoked);
+                return is_certain.then(|| Decision::Refuted {
+                    event,
+                    core: ended(part, event),
+                    is_first: true,
+                });
+            }
+        }
+    }
+    Some(Decision::Explained(with_events(part, &order)))
+}

@@ -1,0 +1,146 @@
+//! Turns a `:drain`, which takes all elements of a queue, into dequeues: one for each element, and
+//! one that finds the queue empty.
+//!
+//! If nothing else happens during a drain, its dequeues follow one another. Otherwise it is unknown
+//! when each of them took effect. Then each lasts as long as the drain, with a client of its own.
+
+use std::{collections::BTreeMap, vec};
+
+use super::{
+    super::{
+        Contents, ReadError, ReadProblem,
+        edn::{NIL, Value},
+    },
+    event::{Event, Process},
+    scan::{Record, scan},
+};
+
+/// What is known of a drain when it has ended.
+#[derive(Clone, Copy)]
+struct Drain {
+    dequeues: usize,
+    /// Whether no event of a client came between its two events.
+    is_alone: bool,
+}
+
+/// The drains of a text.
+pub(super) struct Drains {
+    /// Those that are still to be invoked. `None` if it is unknown what one took.
+    coming: vec::IntoIter<Option<Drain>>,
+    open: BTreeMap<Process, Drain>,
+}
+
+fn is_drain(event: &Event<'_>) -> bool {
+    event.function == "drain" && event.process != Process::Nemesis
+}
+
+impl Drains {
+    /// Reads ahead, because the number of dequeues has to be known when a drain is invoked.
+    pub(super) fn of(text: &str) -> Result<Self, ReadError> {
+        let mut drains = Vec::new();
+        let mut open = BTreeMap::new();
+        let mut events = 0_u64;
+        let mut look = |event: Event<'_>| {
+            events += u64::from(event.process != Process::Nemesis);
+            if is_drain(&event) && event.kind == "invoke" {
+                open.insert(event.process, (drains.len(), events));
+                drains.push(None);
+            } else if is_drain(&event)
+                && let Some((place, invoked)) = open.remove(&event.process)
+                && event.kind != "info"
+            {
+                let dequeues = taken(&event)?.len() + 1;
+                drains[place] = Some(Drain { dequeues, is_alone: invoked + 1 == events });
+            }
+            Ok(())
+        };
+        scan(text, &mut Contents::default(), &mut look)?;
+        Ok(Self { coming: drains.into_iter(), open: BTreeMap::new() })
+    }
+
+    /// Records an event, or the events of the dequeues that it stands for.
+    pub(super) fn expand<'a>(
+        &mut self,
+        event: Event<'a>,
+        record: &mut Record<'_, 'a>,
+    ) -> Result<(), ReadProblem> {
+        if !is_drain(&event) {
+            return record(event);
+        }
+        let dequeue = |drain: Drain, number: usize, kind: &str, value: &Value<'a>| {
+            let process = if drain.is_alone || number == 0 {
+                event.process.clone()
+            } else {
+                event.process.helper(number)
+            };
+            Event {
+                key: event.key.clone(),
+                time_ns: event.time_ns,
+                ..Event::new(process, kind, "dequeue", value.clone())
+            }
+        };
+        if event.kind == "invoke" {
+            let unknown =
+                "a `:drain` that ends with `:ok` or `:fail`: this one may have taken any number of elements";
+            let drain = self.coming.next().flatten().ok_or_else(|| ReadProblem::expected(unknown))?;
+            self.open.insert(event.process.clone(), drain);
+            let begun = if drain.is_alone { 1 } else { drain.dequeues };
+            return (0..begun).try_for_each(|number| record(dequeue(drain, number, "invoke", &NIL)));
+        }
+        // The recorder refuses the end of what was not invoked.
+        let Some(drain) = self.open.remove(&event.process) else { return record(event) };
+        for (number, value) in taken(&event)?.iter().chain([&NIL]).enumerate() {
+            if drain.is_alone && 0 < number {
+                record(dequeue(drain, number, "invoke", &NIL))?;
+            }
+            record(dequeue(drain, number, &event.kind, value))?;
+        }
+        Ok(())
+    }
+}
+
+/// The elements that the end of a drain names.
+fn taken<'e, 'a>(event: &'e Event<'a>) -> Result<&'e [Value<'a>], ReadProblem> {
+    match &event.value {
+        _ if event.kind != "ok" => Ok(&[]),
+        Value::Vector(elements) | Value::Group(elements) => Ok(elements),
+        _ => Err(ReadProblem::expected("the elements that were drained, as in `[1 2]`")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Budget, Verdict, check, formats::jepsen::read_queues, specifications::queue::Queues};
+
+    /// The verdict or the refusal, after 1, 2 and 3 were enqueued.
+    fn verdict(drains: &str) -> String {
+        let enqueues: String =
+            (1..=3).map(|value| format!("0 :invoke :enqueue {value}\n0 :ok :enqueue {value}\n")).collect();
+        match read_queues(&(enqueues + drains))
+            .map(|read| check(&Queues::default(), &read.history, Budget::default()))
+        {
+            Ok(report) if matches!(report.verdict, Verdict::Linearizable { .. }) => "linearizable".to_owned(),
+            Ok(report) => report.verdict.to_string(),
+            Err(error) => error.to_string(),
+        }
+    }
+
+    #[test]
+    fn a_drain_takes_all_elements() {
+        for (drains, expected) in [
+            ("0 :invoke :drain nil\n0 :ok :drain [1 2 3]\n", "linearizable"),
+            ("0 :invoke :drain nil\n0 :fail :drain nil\n", "linearizable"),
+            ("0 :invoke :drain nil\n0 :ok :drain [1 2]\n", "found queue empty while `3` was in it"),
+            ("0 :invoke :drain nil\n0 :ok :drain [2 1 3]\n", "`2` from queue while `1` was ahead"),
+            (
+                "0 :invoke :drain nil\n1 :invoke :drain nil\n1 :ok :drain [2]\n0 :ok :drain [1 3]\n",
+                "linearizable",
+            ),
+            ("0 :invoke :drain nil\n1 :invoke :drain nil\n1 :ok :drain []\n0 :ok :drain [1 3]\n", "`2`"),
+            ("0 :invoke :drain nil\n0 :info :drain nil\n", "line 7: expected a `:drain` that ends"),
+            ("0 :ok :drain [1]\n", "line 7: expected the end of an operation"),
+        ] {
+            assert!(verdict(drains).contains(expected), "{drains}{}", verdict(drains));
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Reads a text that only grows as the list of the pieces that were appended.
+//!
+//! This is possible if each text that was read can be cut into these pieces in one way at most. With
+//! the pieces `1,` and `12,` that is always so; with `1`, `2` and `12` it is not.
+
+use std::collections::BTreeSet;
+
+use super::{Command, Reply};
+use crate::{
+    collection::{Action, Collection, Element, Observed, Shape},
+    hash::Interner,
+};
+
+/// The operations on a key as a list, if they are all appends and reads.
+pub(super) fn list<'a>(
+    initial: Option<&str>,
+    operations: &[Observed<'a, Command, Reply>],
+) -> Option<Collection<'a>> {
+    let mut pieces = Pieces::default();
+    let mut actions = Vec::with_capacity(operations.len());
+    // What each read found after the initial text, with the position of the read.
+    let mut texts = Vec::new();
+    for operation in operations {
+        actions.push(match (*operation, initial) {
+            ((Command::Append { key: _, value }, None | Some(Reply::Appended)), _) if !value.is_empty() => {
+                pieces.lengths.insert(value.len());
+                Action::Add(pieces.numbers.intern(value))
+            }
+            ((Command::Get { .. }, None), _) => Action::Nothing,
+            ((Command::Get { .. }, Some(Reply::Value(None))), None) => Action::Read(Vec::new()),
+            // A missing key is not the empty text, but both would be the empty list.
+            ((Command::Get { .. }, Some(Reply::Value(Some(text)))), _)
+                if initial.is_some() || !text.is_empty() =>
+            {
+                texts.push((actions.len(), text.strip_prefix(initial.unwrap_or_default())?));
+                Action::Nothing
+            }
+            _ => return None,
+        });
+    }
+    pieces.appended = pieces.numbers.values().len();
+    if pieces.appended == 0 {
+        return None;
+    }
+    // In a correct history, all texts are beginnings of the longest one.
+    let longest = texts.iter().map(|&(_, text)| text).max_by_key(|text| text.len()).unwrap_or_default();
+    let whole = pieces.cut(longest)?;
+    for (position, text) in texts {
+        let count = whole.partition_point(|&(_, end)| end <= text.len());
+        let ends_with_piece = whole[..count].last().map_or(0, |&(_, end)| end) == text.len();
+        let elements = |cut: &[(Element, usize)]| cut.iter().map(|&(element, _)| element).collect();
+        let is_beginning = ends_with_piece && longest.starts_with(text);
+        let found = if is_beginning { elements(&whole[..count]) } else { elements(&pieces.cut(text)?) };
+        actions[position] = Action::Read(found);
+    }
+    Some(Collection::new(Shape::List, actions, pieces.numbers, str::to_owned))
+}
+
+#[derive(Default)]
+struct Pieces<'a> {
+    numbers: Interner<&'a str>,
+    /// The pieces with numbers below this one were appended. The others were only read.
+    appended: usize,
+    /// The lengths of the appended pieces.
+    lengths: BTreeSet<usize>,
+}
+
+/// How the beginning of a text is cut.
+#[derive(Clone, Copy)]
+enum Cut {
+    Impossible,
+    /// In one way, which ends with this piece.
+    Once(Element),
+    Ambiguous,
+}
+
+impl<'a> Pieces<'a> {
+    /// The pieces of a text, each with its end. `None` if there are several ways to cut it. If there
+    /// is none, the result is the rest that begins with no piece, as an element that nobody appended.
+    fn cut(&mut self, text: &'a str) -> Option<Vec<(Element, usize)>> {
+        let mut cuts = vec![Cut::Impossible; text.len() + 1];
+        let mut furthest = 0;
+        for begin in 0..text.len() {
+            if 0 < begin && matches!(cuts[begin], Cut::Impossible) {
+                continue;
+            }
+            furthest = begin;
+            for length in &self.lengths {
+                let end = begin + length;
+                let piece = text.get(begin..end).and_then(|piece| self.numbers.find(&piece));
+                let Some(piece) = piece.filter(|&piece| (piece as usize) < self.appended) else { continue };
+                cuts[end] = match (cuts[begin], cuts[end]) {
+                    (Cut::Impossible | Cut::Once(_), Cut::Impossible) => Cut::Once(piece),
+                    _ => Cut::Ambiguous,
+                };
+            }
+        }
+        let mut pieces = Vec::new();
+        let mut end = text.len();
+        while 0 < end {
+            match cuts[end] {
+                Cut::Impossible => return Some(vec![(self.numbers.intern(&text[furthest..]), end)]),
+                Cut::Ambiguous => return None,
+                Cut::Once(piece) => {
+                    pieces.push((piece, end));
+                    end -= self.numbers.value(piece).len();
+                }
+            }
+        }
+        pieces.reverse();
+        Some(pieces)
+    }
+}
