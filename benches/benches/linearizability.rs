@@ -1,8 +1,9 @@
-//! Measures the linearizability checker on three kinds of histories:
+//! Measures the linearizability checker on four kinds of histories:
 //!
 //! - recorded ones, if `LINEARIZABILITY_DIR` names a directory with `verdicts.json`
 //! - generated ones with a single key that all clients use
 //! - generated ones with a million operations, which never write a value twice
+//! - generated files of a set, a queue and a text; here the times include the reading
 //!
 //! A table shows the searched nodes, which are the same on every machine, and the best time of a few
 //! runs. The times include the proof of each verdict: an order of the operations that was replayed,
@@ -10,17 +11,23 @@
 
 #[expect(clippy::disallowed_types, reason = "a benchmark measures real time")]
 use std::time::Instant;
-use std::{collections::BTreeMap, env, fs, path::Path, time::Duration};
+use std::{collections::BTreeMap, env, fs, path::Path, sync::atomic::AtomicBool, time::Duration};
 
 use linearizability::{
     Budget, History, Report, Verdict, check,
     formats::jepsen::{self, Reading, Recording},
+    key_value, of_strings,
     specifications::{
         key_value::{Command, KeyValue, Reply},
+        queue::Queues,
         register,
+        set::Sets,
     },
 };
-use wavetank_benches::histories::{Registers, Shape, Values, generate};
+use wavetank_benches::{
+    collections::{self, Collection},
+    histories::{Registers, Shape, Values, generate},
+};
 
 /// Histories, each with the map that it starts from.
 type Histories = Vec<(KeyValue, History<Command, Reply>)>;
@@ -74,6 +81,41 @@ fn main() {
         let Report { verdict, cost, .. } = judge(&history);
         assert!(!matches!(verdict, Verdict::Unknown { .. }), "{name} is not decided: {verdict}");
         row(&name, history.operations().len(), cost.nodes, cost.peak_bytes, best_time(|| judge(&history)));
+    }
+    for collection in [Collection::Set, Collection::Queue, Collection::Text] {
+        for operations in [100_000, 1_000_000] {
+            for (ending, loses_one) in [("sound", false), ("one lost", true)] {
+                let text = collections::generate(collection, operations, loses_one);
+                let mut report = None;
+                let memory = allocation_counter::measure(|| report = Some(read_and_check(collection, &text)));
+                let Report { verdict, cost, .. } = report.expect("it was checked");
+                assert!(!matches!(verdict, Verdict::Unknown { .. }), "{verdict}");
+                assert_eq!(matches!(verdict, Verdict::Violation(_)), loses_one, "{verdict}");
+                let time = best_time(|| read_and_check(collection, &text));
+                let bytes = memory.bytes_max + text.len() as u64;
+                row(&format!("{collection:?}, {ending}"), operations, cost.nodes, bytes, time);
+            }
+        }
+    }
+}
+
+/// Does what `wavetank check` does with a file.
+fn read_and_check(collection: Collection, text: &str) -> Report {
+    let budget = Budget::default();
+    let stop = AtomicBool::new(false);
+    match collection {
+        Collection::Set => {
+            let history = jepsen::read_sets(text).expect("a history").history;
+            of_strings::check_sets(&Sets::of(&history), &history, budget, &stop)
+        }
+        Collection::Queue => {
+            let history = jepsen::read_queues(text).expect("a history").history;
+            of_strings::check_queues(&Queues::default(), &history, budget, &stop)
+        }
+        Collection::Text => {
+            let recorded = jepsen::read(text).expect("a history");
+            key_value::judge(&KeyValue::starting_with(recorded.initial), &recorded.history, budget)
+        }
     }
 }
 

@@ -8,6 +8,7 @@
 //! [`histories`] generates histories for the benchmarks of the linearizability checker.
 
 pub mod histories;
+pub mod collections;
 
 mod core_replica;
 mod peer_replica;

@@ -155,9 +155,7 @@ enum Status {
     Violated(Narrowed),
     /// A fast path found a bad event, and operations that prove it. If there may be an earlier one,
     /// `earlier` is the number of nodes that may still be searched for it.
-    Refuted { event: u32, core: Vec<u32>, earlier: Option<u64> },
-    /// A fast path found the first bad event, operations that prove it, and the reason.
-    Proved { event: u32, core: Vec<u32>, proof: fast::Proof },
+    Refuted { event: u32, core: Vec<u32>, earlier: Option<u64>, proof: Option<fast::Proof> },
 }
 
 impl<'p, 'h, S: Specification> Judged<'p, 'h, S> {
@@ -171,7 +169,7 @@ impl<'p, 'h, S: Specification> Judged<'p, 'h, S> {
     ) -> Spending {
         let search =
             self.search.get_or_insert_with(|| Box::new(PartSearch::new(spec, self.part, reductions)));
-        if let Status::Refuted { event, core: _, earlier } = &mut self.status
+        if let Status::Refuted { event, earlier, .. } = &mut self.status
             && let Some(nodes) = *earlier
         {
             let allowance = Allowance { nodes: allowance.nodes.min(nodes), ..allowance };
@@ -207,9 +205,7 @@ impl<'p, 'h, S: Specification> Judged<'p, 'h, S> {
         match &self.status {
             Status::Open | Status::Spent { .. } | Status::Explained(_) => None,
             Status::Violated(narrowed) => self.search.as_ref().map(|search| search.bounds(narrowed)),
-            Status::Refuted { event, earlier: None, .. } | Status::Proved { event, .. } => {
-                Some((*event, *event))
-            }
+            Status::Refuted { event, earlier: None, .. } => Some((*event, *event)),
             Status::Refuted { event, earlier: Some(_), .. } => Some((1, *event)),
         }
     }
@@ -218,7 +214,7 @@ impl<'p, 'h, S: Specification> Judged<'p, 'h, S> {
     fn is_open(&self, earliest: Option<u32>) -> bool {
         match &self.status {
             Status::Open | Status::Spent { .. } => true,
-            Status::Explained(_) | Status::Proved { .. } => false,
+            Status::Explained(_) => false,
             Status::Refuted { earlier, .. } => earlier.is_some_and(|nodes| 0 < nodes),
             Status::Violated(_) => {
                 let (low, high) = self.bounds().expect("a violation has bounds");
@@ -242,10 +238,12 @@ impl<'p, 'h, S: Specification> Check<'p, 'h, S> {
                 if options.fast_paths { fast::decide(spec, part) } else { fast::Decision::NotApplicable };
             let status = match decision {
                 fast::Decision::Explained(steps) => Status::Explained(steps),
-                fast::Decision::Refuted { event, core, is_first } => {
-                    Status::Refuted { event, core, earlier: (!is_first).then_some(EARLIER_EVENT_NODES) }
-                }
-                fast::Decision::Proved { event, core, proof } => Status::Proved { event, core, proof },
+                fast::Decision::Refuted { event, core, is_first, proof } => Status::Refuted {
+                    event,
+                    core,
+                    earlier: (!is_first).then_some(EARLIER_EVENT_NODES),
+                    proof,
+                },
                 fast::Decision::NotApplicable => Status::Open,
             };
             Judged { part, search: None, status }
@@ -330,9 +328,7 @@ impl<'p, 'h, S: Specification> Check<'p, 'h, S> {
                 Some(UnknownReason::Bytes { budget: self.budget.bytes })
             }
             Status::Spent { reason, .. } => Some(reason),
-            Status::Explained(_) | Status::Violated(_) | Status::Refuted { .. } | Status::Proved { .. } => {
-                None
-            }
+            Status::Explained(_) | Status::Violated(_) | Status::Refuted { .. } => None,
         })?;
         Some(Verdict::Unknown { reason, undecided_keys: self.undecided_keys(None) })
     }
@@ -357,8 +353,10 @@ impl<'p, 'h, S: Specification> Check<'p, 'h, S> {
         let part = self.parts[place].part;
         let keys = show_keys(self.spec, part);
         let (explanation, is_first) = match mem::replace(&mut self.parts[place].status, Status::Open) {
-            Status::Proved { core, proof, event: _ } => (self.tell_proof(part, event, core, &proof)?, true),
-            Status::Refuted { core, earlier, event: _ } => {
+            Status::Refuted { core, earlier, proof: Some(proof), event: _ } => {
+                (self.tell_proof(part, event, core, &proof)?, earlier.is_none())
+            }
+            Status::Refuted { core, earlier, proof: None, event: _ } => {
                 (self.explain(place, event, core, None)?, earlier.is_none())
             }
             Status::Violated(narrowed) => {

@@ -34,7 +34,7 @@ pub(crate) enum Action {
     Read(Vec<Element>),
     /// A dequeue. It has no element if the queue was empty, or if there was no answer.
     Take(Option<Element>),
-    /// A read without an answer.
+    /// A read without an answer, or an operation that is left out.
     Nothing,
 }
 
@@ -43,6 +43,9 @@ pub struct Collection<'a> {
     pub(crate) shape: Shape,
     /// One action for each operation.
     pub(crate) actions: Vec<Action>,
+    /// Whether the operations on some elements are left out. A fault of the others is still a
+    /// violation, but an order of the others explains nothing.
+    pub(crate) is_partial: bool,
     /// The number of elements.
     pub(crate) elements: usize,
     /// An element in words.
@@ -60,6 +63,7 @@ impl<'a> Collection<'a> {
         Self {
             shape,
             actions,
+            is_partial: false,
             elements: elements.values().len(),
             show: Box::new(move |element| show(elements.value(element))),
         }

@@ -29,9 +29,7 @@ pub(crate) enum Decision {
     Explained(Vec<Step>),
     /// No order explains the history up to this event, and these operations prove it. There may be
     /// an earlier event, unless this `is_first`.
-    Refuted { event: u32, core: Vec<u32>, is_first: bool },
-    /// This is the first event up to which no order explains the history, and it is known why.
-    Proved { event: u32, core: Vec<u32>, proof: Proof },
+    Refuted { event: u32, core: Vec<u32>, is_first: bool, proof: Option<Proof> },
     /// The search has to decide.
     NotApplicable,
 }
@@ -61,11 +59,18 @@ pub(crate) fn decide<S: Specification>(spec: &S, part: &Part<'_, S>) -> Decision
     if let Some(history) = register.as_ref().and_then(unique_writes::History::of) {
         return conclude(part, |last| history.judge(last));
     }
-    let is_long = MIN_SEQUENCE <= part.operations.len();
-    collections::decide(spec, part)
-        .or_else(|| stale::find(register.as_ref()?))
-        .or_else(|| is_long.then(|| sequence::decide(spec, part))?)
-        .unwrap_or(Decision::NotApplicable)
+    let as_sequence = || (MIN_SEQUENCE <= part.operations.len()).then(|| sequence::decide(spec, part))?;
+    match collections::decide(spec, part) {
+        // Only some elements were checked. If nothing overlaps, it is known whether others fail earlier.
+        Some(Decision::Refuted { event, core, is_first: false, proof }) => match as_sequence() {
+            Some(earlier @ Decision::Refuted { event: first, .. }) if first < event => earlier,
+            sequence => Decision::Refuted { event, core, is_first: sequence.is_some(), proof },
+        },
+        Some(decision) => decision,
+        None => {
+            register.as_ref().and_then(stale::find).or_else(as_sequence).unwrap_or(Decision::NotApplicable)
+        }
+    }
 }
 
 fn conclude<S: Specification>(part: &Part<'_, S>, judge: impl Fn(u32) -> Judgement) -> Decision {
@@ -73,7 +78,7 @@ fn conclude<S: Specification>(part: &Part<'_, S>, judge: impl Fn(u32) -> Judgeme
         Judgement::Explained(order) => Decision::Explained(with_events(part, &order)),
         Judgement::Refuted(core) => {
             let (event, core) = first_refuted(part, core, judge);
-            Decision::Refuted { event, core, is_first: true }
+            Decision::Refuted { event, core, is_first: true, proof: None }
         }
     }
 }

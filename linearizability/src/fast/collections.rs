@@ -20,7 +20,7 @@ use fault::{Fault, Names};
 pub(super) fn decide<S: Specification>(spec: &S, part: &Part<'_, S>) -> Option<Decision> {
     let observed: Vec<_> =
         part.operations.iter().map(|operation| (operation.input, operation.output())).collect();
-    let Collection { shape, actions, elements, show } =
+    let Collection { shape, actions, is_partial, elements, show } =
         spec.collection(&observed).or_else(|| list_of_views(spec, part))?;
     let operations = part.operations.iter().zip(actions).map(Operation::new).collect();
     let history = History { shape, operations, elements };
@@ -33,7 +33,7 @@ pub(super) fn decide<S: Specification>(spec: &S, part: &Part<'_, S>) -> Option<D
     };
     let event = match conclude(part, judge) {
         Decision::Refuted { event, .. } => event,
-        decision => return Some(decision),
+        decision => return (!is_partial).then_some(decision),
     };
     let prefix = history.until(event);
     let fault = prefix.judge().expect_err("the history is refuted up to this event");
@@ -48,7 +48,7 @@ pub(super) fn decide<S: Specification>(spec: &S, part: &Part<'_, S>) -> Option<D
     };
     let reason = Reason { sentence: fault.sentence(&prefix, &names), operations: fault.operations() };
     let (core, tried) = projection::confirm(&prefix, &fault);
-    Some(Decision::Proved { event, core, proof: Proof { reason, tried } })
+    Some(Decision::Refuted { event, core, is_first: !is_partial, proof: Some(Proof { reason, tried }) })
 }
 
 /// The list that the [views](Specification::view) of a part describe, if they do.

@@ -35,6 +35,7 @@ pub(crate) fn decide<S: Specification>(spec: &S, part: &Part<'_, S>) -> Option<D
                     event,
                     core: ended(part, event),
                     is_first: true,
+                    proof: None,
                 });
             }
         }

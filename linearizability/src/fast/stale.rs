@@ -164,7 +164,7 @@ impl Holds {
             earliest = proof.filter(is_earlier).or(earliest);
         }
         let (event, p, q) = earliest?;
-        Some(Decision::Refuted { event, core: self.core(p, q), is_first: false })
+        Some(Decision::Refuted { event, core: self.core(p, q), is_first: false, proof: None })
     }
 
     /// The event at which everything about a held value is certain. Operations that never ended do

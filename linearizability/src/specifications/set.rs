@@ -153,25 +153,40 @@ fn change<T: Clone + Ord>(set: &mut BTreeSet<T>, input: &Input<T>) -> Output<T> 
     }
 }
 
-/// The operations in numbers, if none of them removes an element.
+/// The operations in numbers, without the elements that some operation removes.
 fn growing<'a, T: Ord + Hash + Debug + 'a>(
-    operations: impl Iterator<Item = Observed<'a, Input<T>, Output<T>>>,
+    operations: impl Iterator<Item = Observed<'a, Input<T>, Output<T>>> + Clone,
 ) -> Option<Collection<'a>> {
+    let mut removed = BTreeSet::new();
+    for (input, _) in operations.clone() {
+        if let Input::Remove(element) = input {
+            removed.insert(element);
+        }
+    }
     let mut elements = Interner::default();
     let mut actions = Vec::new();
     for operation in operations {
         actions.push(match operation {
+            (Input::Add(element) | Input::Remove(element) | Input::Contains(element), _)
+                if removed.contains(element) =>
+            {
+                Action::Nothing
+            }
             (Input::Add(element), None | Some(Output::Done)) => Action::Add(elements.intern(element)),
             (Input::Contains(element), Some(Output::Present)) => Action::Present(elements.intern(element)),
             (Input::Contains(element), Some(Output::Absent)) => Action::Absent(elements.intern(element)),
             (Input::Elements, Some(Output::Elements(all))) => {
-                Action::Read(all.iter().map(|element| elements.intern(element)).collect())
+                let kept = all.iter().filter(|element| !removed.contains(element));
+                Action::Read(kept.map(|element| elements.intern(element)).collect())
             }
             (Input::Contains(_) | Input::Elements, None) => Action::Nothing,
             _ => return None,
         });
     }
-    Some(Collection::new(Shape::Set, actions, elements, words))
+    Some(Collection {
+        is_partial: !removed.is_empty(),
+        ..Collection::new(Shape::Set, actions, elements, words)
+    })
 }
 
 /// Several sets that are initially empty. Each input has the key of its set.

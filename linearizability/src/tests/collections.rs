@@ -15,7 +15,7 @@ use crate::{
         set::{self, Set},
     },
     testing::Random,
-    verdict::{Budget, Confirmation, Verdict, Violation},
+    verdict::{Budget, Confirmation, Precision, Verdict, Violation},
 };
 
 /// A history that is nearly correct, so that its faults are hard to see. One store answers the
@@ -172,6 +172,19 @@ fn a_set_names_what_it_lost() {
          Also missing: `900`."
     );
     assert_eq!(found.core, [41, LENGTH + 1].map(OperationId));
+}
+
+#[test]
+fn a_set_tells_what_it_lost_from_what_was_removed() {
+    let adds = (0..LENGTH).map(|element| (set::Input::Add(element), set::Output::Done));
+    let read = (set::Input::Elements, set::Output::Elements((2..LENGTH).collect()));
+    let history = in_turn(adds.chain([(set::Input::Remove(0), set::Output::Done), read]));
+    let found = violation(&Set::default(), &history);
+    assert_eq!(
+        found.reason(),
+        "client 1 did not find `1` in the set, although the add of `1` had been acknowledged at event 4."
+    );
+    assert_eq!(found.precision, Precision::Exact);
 }
 
 #[test]

@@ -19,7 +19,7 @@ use crate::{
             jepsen::{self, Recording},
             json_lines,
         },
-        key_value,
+        key_value, of_strings,
         printable::printable,
         specifications::{etcd::Etcd, key_value::KeyValue, lock, mutex, queue, set},
     },
@@ -41,8 +41,9 @@ use super::{
     render::Object,
 };
 use checked::CheckedHistory;
-use otherwise::{Otherwise, Taken, unwritten};
+use otherwise::{Otherwise, Taken, read_before_written};
 
+mod text;
 mod otherwise;
 mod checked;
 
@@ -82,6 +83,9 @@ pub(super) struct Arguments {
     /// In Jepsen's histories, `:ok :read nil` means "not known", as in Knossos. By default it means "no value"
     #[arg(long)]
     nil_unknown: bool,
+    /// In Jepsen's histories, "4" and 4 are the same value. By default a string and a number differ
+    #[arg(long)]
+    ignore_quotes: bool,
     /// Sort the events by time. By default, they count in the order of the file; only if a history of Jepsen has more than 110 ms of
     /// disorder, it is sorted
     #[arg(long)]
@@ -131,9 +135,6 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
     }
     Ok(exit)
 }
-
-/// The most bytes of a history: about two million operations.
-const MAX_HISTORY_BYTES: u64 = 1 << 29;
 
 /// What the operations of a history are about.
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -215,7 +216,7 @@ fn files_of(path: &Path) -> Result<Vec<PathBuf>, Mistake> {
 fn check_file(arguments: &Arguments, path: &Path, output: &mut Output) -> Result<Exit, Mistake> {
     let files = files_of(path)?;
     files::assert_kept(&files, &[&arguments.html])?;
-    let texts = files.iter().map(|file| files::read_text(file, MAX_HISTORY_BYTES));
+    let texts = files.iter().map(|file| text::read(file));
     let texts = texts.collect::<Result<Vec<_>, _>>()?;
     let text = &texts[0];
     if text.trim().is_empty() {
@@ -249,13 +250,22 @@ fn check_file(arguments: &Arguments, path: &Path, output: &mut Output) -> Result
         }
         Subject::Set if is_of_jepsen => {
             let sets = |_: &Taken, recording: &Recording<_, _>| set::Sets::of(&recording.history);
-            task.judge(|_| jepsen::read_sets(text), sets, check_until, |_| None, output)
+            let read = |taken: &Taken| jepsen::read_sets_as(text, taken.reading);
+            task.judge(read, sets, of_strings::check_sets, |_| None, output)
         }
         Subject::Set => {
-            task.check_objects(jepsen::read_set, set::Input::can_have, set::Set::default(), output)
+            let read = |_: &Taken| of_strings::read_set(text);
+            task.judge(read, |_, _| set::Set::default(), of_strings::check_set, |_| None, output)
         }
         Subject::Queues => {
-            task.check_objects(jepsen::read_queues, queue::Input::can_have, queue::Queues::default(), output)
+            let read = |taken: &Taken| {
+                if is_of_jepsen {
+                    jepsen::read_queues_as(text, taken.reading)
+                } else {
+                    of_strings::read_queues(text)
+                }
+            };
+            task.judge(read, |_, _| queue::Queues::default(), of_strings::check_queues, |_| None, output)
         }
     }
 }
@@ -287,9 +297,9 @@ impl Task<'_> {
             Format::JsonLines | Format::Etcd => key_value::read_all(&self.texts[0]),
         };
         let specification = |taken: &Taken, recording: &Recording<_, _>| {
-            KeyValue::starting_with(taken.initial.as_deref().or(recording.initial))
+            KeyValue::starting_with(taken.initial().or(recording.initial))
         };
-        self.judge(read, specification, key_value::judge_until, unwritten, output)
+        self.judge(read, specification, key_value::judge_until, read_before_written, output)
     }
 
     fn check_objects<S: Specification + Clone>(
@@ -311,14 +321,14 @@ impl Task<'_> {
         self.judge(read, |_, _| specification.clone(), check_until, |_| None, output)
     }
 
-    /// Reads a history, decides whether it is linearizable, and prints the verdict. `unwritten`
+    /// Reads a history, decides whether it is linearizable, and prints the verdict. `initial`
     /// guesses the initial value of the keys.
     fn judge<S: Specification>(
         &self,
         read: impl Fn(&Taken) -> Result<RecordingOf<S>, ReadError>,
         specification: impl Fn(&Taken, &RecordingOf<S>) -> S,
         judge: impl Fn(&S, &History<S::Input, S::Output>, Budget, &AtomicBool) -> Report,
-        unwritten: impl Fn(&History<S::Input, S::Output>) -> Option<String>,
+        initial: impl Fn(&History<S::Input, S::Output>) -> Option<String>,
         output: &mut Output,
     ) -> Result<Exit, Mistake> {
         let read = |taken: &Taken| if taken.by_time { read(taken)?.by_time() } else { read(taken) };
@@ -333,7 +343,7 @@ impl Task<'_> {
         };
         let (report, otherwise) = self.within_time(|| {
             let report = judge(&specification, &recording, nodes);
-            let otherwise = Otherwise::find(&taken, &recording, &report.verdict, &unwritten, |taken| {
+            let otherwise = Otherwise::find(&taken, &recording, &report.verdict, &initial, |taken| {
                 let recording = read(taken).ok()?;
                 Some(judge(&specification_of(taken, &recording), &recording, nodes.min(MAX_NODES)).verdict)
             });

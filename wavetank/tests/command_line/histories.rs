@@ -76,6 +76,54 @@ fn a_verdict_that_rests_on_how_a_file_is_read_says_so() {
 }
 
 #[test]
+fn a_value_that_is_read_before_it_is_written_may_be_the_initial_one() {
+    let failed = "1 :invoke :cas [2 5]\n1 :fail :cas [2 5]\n";
+    let text = "2 :invoke :read nil\n2 :ok :read 5\n1 :invoke :write 5\n1 :ok :write 5\n";
+    let later = file("written-later.txt", &[failed, text].concat());
+    wavetank(&["check", &later]).exited(1).says("it is linearizable: --initial 5");
+    // A value that does not help is not named.
+    let overwritten = file("overwritten.txt", &["1 :invoke :write 2\n1 :ok :write 2\n", text].concat());
+    assert_eq!(wavetank(&["check", &overwritten, "--json"]).exited(1).last_json()["otherwise"], Value::Null);
+}
+
+#[test]
+fn a_number_that_comes_back_in_quotes_gets_a_hint() {
+    for (name, write, read, found) in [
+        ("quoted-register.txt", "write", "read", "\"8\""),
+        ("quoted-set.txt", "add", "read", "#{\"8\"}"),
+        ("quoted-queue.txt", "enqueue", "dequeue", "\"8\""),
+    ] {
+        let text =
+            format!("1 :invoke :{write} 8\n1 :ok :{write} 8\n2 :invoke :{read} nil\n2 :ok :{read} {found}\n");
+        let quoted = file(name, &text);
+        wavetank(&["check", &quoted]).exited(1).says("it is linearizable: --ignore-quotes");
+        wavetank(&["check", &quoted, "--ignore-quotes"]).exited(0);
+    }
+}
+
+#[test]
+fn a_log_is_read_whatever_else_it_says() {
+    let log = |found: &[u8]| {
+        let lines: [&[u8]; 7] = [
+            b"INFO  jepsen.util - 3\t:invoke\t:add\t8\nINFO  jepsen.util - 3\t:ok\t:add\t8\n",
+            b"INFO  jepsen.util - 3\t:invoke\t:read\tnil\nINFO  jepsen.util - 3\t:ok\t:read\t#{",
+            found,
+            b"}\nWARN  jepsen.checker - Error while checking history:\n",
+            b"java.lang.Exception: bad op {:process nil, :type :ok}\n",
+            b"INFO  knossos.search - [:WGL 12 :cache :full]\n",
+            b"Analysis invalid! (\xa5\xce\xd2\xe6)\n",
+        ];
+        fs::write(path("noisy.log"), lines.concat()).unwrap();
+        wavetank(&["check", &path("noisy.log")])
+    };
+    log(b"8").exited(0).says("2 operations");
+    log(b"")
+        .exited(1)
+        .says("did not find `8` in the set, although the add of `8` had been acknowledged at event 2");
+    log(b"\"\xd2\"").exited(2).complains("line 4: expected keys and values in UTF-8");
+}
+
+#[test]
 fn a_check_is_told_what_a_history_is_about_and_how_long_to_search() {
     let read = file("read.txt", "3 :invoke :read nil\n3 :ok :read []\n");
     wavetank(&["check", &read]).exited(2).complains("a value that is a number or a string");
@@ -119,9 +167,9 @@ fn a_broken_history_is_refused_with_its_line_and_the_others_are_judged() {
 
 #[test]
 fn a_check_that_may_not_search_proves_nothing() {
-    // Appends leave it open which came first: without a search nobody knows.
-    let open =
-        file("open.jsonl", &history("\"1\"").replace("\"put\"", "\"append\"").replace("written", "appended"));
+    // The same text is appended twice: without a search nobody knows which append was read.
+    let open = "0 :invoke :append \"a\"\n1 :invoke :append \"a\"\n2 :invoke :get nil\n2 :ok :get \"a\"\n";
+    let open = file("open.txt", open);
     let told = wavetank(&["check", &open, "--budget", "1"]).exited(3);
     told.says("unknown  ").says("--budget 10");
     let told = wavetank(&["check", &open, "--budget", "1", "--json"]).exited(3).last_json();

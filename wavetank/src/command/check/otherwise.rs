@@ -1,11 +1,8 @@
 //! Looks for another verdict when a history is read with other options. Files do not give the
-//! initial values of keys, and Jepsen's files do not define what a failed comparison and a `nil`
-//! mean.
+//! initial values of keys, and Jepsen's files do not define what a failed comparison, a `nil`
+//! and a number in quotes mean.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-};
+use std::{collections::BTreeMap, fmt};
 
 use crate::linearizability::{
     Ending, History, Verdict,
@@ -49,7 +46,7 @@ impl fmt::Display for Otherwise {
 #[derive(Clone, Debug)]
 pub(super) struct Taken {
     pub(super) reading: Reading,
-    pub(super) initial: Option<String>,
+    initial: Option<String>,
     pub(super) by_time: bool,
     /// The options for this reading, beside those that were given.
     options: Vec<String>,
@@ -59,9 +56,20 @@ pub(super) struct Taken {
 impl Taken {
     /// The reading that was asked for.
     pub(super) fn of(arguments: &Arguments) -> Self {
-        let Arguments { strict_cas, nil_unknown, ref initial, by_time, .. } = *arguments;
-        let reading = Reading { failed_cas_compared: strict_cas, nil_is_unknown: nil_unknown };
+        let Arguments { strict_cas, nil_unknown, ignore_quotes, ref initial, by_time, .. } = *arguments;
+        let reading = Reading {
+            failed_cas_compared: strict_cas,
+            nil_is_unknown: nil_unknown,
+            ignores_quotes: ignore_quotes,
+        };
         Self { reading, initial: initial.clone(), by_time, options: Vec::new(), supposing: Vec::new() }
+    }
+
+    /// The initial value of every key, spelt as this reading spells the values of the file.
+    pub(super) fn initial(&self) -> Option<&str> {
+        let initial = self.initial.as_deref()?;
+        let bare = initial.trim_matches('"');
+        Some(if self.reading.ignores_quotes && bare.parse::<f64>().is_ok() { bare } else { initial })
     }
 
     fn with(&self, option: &[&str], supposing: &str, change: impl Fn(&mut Self)) -> Self {
@@ -80,7 +88,7 @@ impl Otherwise {
         taken: &Taken,
         recording: &Recording<I, O>,
         verdict: &Verdict,
-        unwritten: impl Fn(&History<I, O>) -> Option<String>,
+        guess_initial: impl Fn(&History<I, O>) -> Option<String>,
         judge: impl Fn(&Taken) -> Option<Verdict>,
     ) -> Option<Self> {
         let Taken { reading, initial, .. } = taken;
@@ -98,7 +106,15 @@ impl Otherwise {
                 None
             }
             Verdict::Violation(violation) => {
-                if let Some(value) = unwritten(&recording.history).filter(|_| initial.is_none()) {
+                if recording.mixes_quotes && !reading.ignores_quotes {
+                    let supposing = "a number in quotes is the same value as that number";
+                    add(&|way| {
+                        way.with(&["--ignore-quotes"], supposing, |way| way.reading.ignores_quotes = true)
+                    });
+                }
+                if initial.is_none()
+                    && let Some(value) = guess_initial(&recording.history)
+                {
                     let supposing = format!("every key holds `{value}` in the beginning");
                     add(&|way| {
                         way.with(&["--initial", &value], &supposing, |way| way.initial = Some(value.clone()))
@@ -145,30 +161,42 @@ impl Otherwise {
     }
 }
 
-/// The initial value that keys seem to have: the first value that was read from a key although no
-/// operation writes it. `None` if there is none, or if the keys disagree.
-pub(super) fn unwritten(history: &History<Command, Reply>) -> Option<String> {
-    let operations = history.operations();
-    let written: BTreeSet<_> = operations
-        .iter()
-        .flat_map(|operation| match &operation.input {
-            Command::Put { key, value } | Command::Cas { key, value, .. } => vec![(key, value)],
-            Command::PutAll { values } => values.iter().collect(),
-            _ => Vec::new(),
-        })
-        .collect();
-    let mut first = BTreeMap::new();
-    for operation in operations {
-        let Ending::Completed { output, .. } = &operation.ending else { continue };
-        if let (Command::Get { key }, Reply::Value(Some(value)))
-        | (Command::Cas { key, .. }, Reply::CasResult { ok: _, actual: Some(value) }) =
-            (&operation.input, output)
-            && !written.contains(&(key, value))
-        {
-            first.entry(key).or_insert(value);
+/// The initial value that keys seem to have: the first value that was read from a key before any
+/// write of it began. No other initial value would explain that read.
+pub(super) fn read_before_written(history: &History<Command, Reply>) -> Option<String> {
+    // The first invocation that may have written a value to a key. `None` stands for all values,
+    // because an append may lead to any.
+    let mut first_writes = BTreeMap::new();
+    let mut reads = Vec::new();
+    for operation in history.operations() {
+        let mut write = |key, value| _ = first_writes.entry((key, value)).or_insert(operation.invoked);
+        let answer = match &operation.ending {
+            Ending::Failed { .. } => continue,
+            Ending::Completed { event, output, .. } => Some((*event, output)),
+            Ending::Open | Ending::Abandoned { .. } => None,
+        };
+        match (&operation.input, answer) {
+            (Command::Cas { .. }, Some((_, Reply::CasFailed | Reply::CasResult { ok: false, .. }))) => (),
+            (Command::Put { key, value } | Command::Cas { key, value, .. }, _) => write(key, Some(value)),
+            (Command::PutAll { values }, _) => values.iter().for_each(|(key, value)| write(key, Some(value))),
+            (Command::Append { key, .. }, _) => write(key, None),
+            (Command::Get { .. } | Command::GetAll { .. } | Command::Delete { .. }, _) => (),
+        }
+        match (&operation.input, answer) {
+            (Command::Get { key }, Some((event, Reply::Value(Some(value)))))
+            | (Command::Cas { key, .. }, Some((event, Reply::CasResult { ok: _, actual: Some(value) }))) => {
+                reads.push((event, key, value));
+            }
+            (_, Some((event, Reply::Values(values)))) => {
+                reads.extend(values.iter().map(|(key, value)| (event, key, value)));
+            }
+            _ => (),
         }
     }
-    let mut values = first.into_values();
-    let value = values.next()?;
-    values.all(|other| other == value).then(|| value.clone())
+    let is_unwritten = |&(answered, key, value): &(_, _, _)| {
+        let mut writes = [Some(value), None].into_iter().filter_map(|value| first_writes.get(&(key, value)));
+        writes.all(|&invoked| answered < invoked)
+    };
+    let (_, _, value) = reads.into_iter().filter(is_unwritten).min()?;
+    Some(value.clone())
 }
