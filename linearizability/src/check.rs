@@ -17,6 +17,7 @@ use crate::{
     proof,
     reason::reason,
     search::{Allowance, NEVER_STOPPED, Reductions, Searched, Spending, Step, Stuck},
+    sort,
     specification::{HistoryOf, Specification},
     story,
     verdict::{Budget, Confirmation, Cost, Precision, Report, UnknownReason, Verdict, Violation},
@@ -343,7 +344,7 @@ impl<'p, 'h, S: Specification> Check<'p, 'h, S> {
                 all.extend(steps.iter().map(|step| (step.event, part.operations[step.name as usize].id)));
             }
         }
-        all.sort_by_key(|&(event, _)| event);
+        sort::by_number(&mut all, |&(event, _)| event.into());
         all.into_iter().map(|(_, id)| id).collect()
     }
 

@@ -100,6 +100,7 @@ pub mod specification;
 pub mod specifications;
 pub mod verdict;
 mod hash;
+mod sort;
 mod collection;
 pub mod oracle;
 #[cfg(feature = "formats")]

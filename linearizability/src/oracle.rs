@@ -13,7 +13,6 @@
 //!   they could change places.
 
 use std::{
-    cmp::Reverse,
     collections::BTreeSet,
     sync::atomic::{AtomicBool, Ordering},
 };
@@ -21,6 +20,7 @@ use std::{
 use crate::{
     hash::Interner,
     history::{Ending, Event, EventKind, EventNumber, Operation, OperationId},
+    sort,
     specification::{HistoryOf, Keys, Specification},
 };
 
@@ -141,7 +141,7 @@ impl<'a, S: Specification> Orders<'a, S> {
             (*invoked <= last).then_some(Call { input, invoked: *invoked, answer, store })
         };
         let mut calls: Vec<_> = operations.iter().zip(store_of).filter_map(call).collect();
-        calls.sort_by_key(|call| call.answer.map_or(u64::MAX, |(event, _)| event.0));
+        sort::by_number(&mut calls, |call| call.answer.map_or(u64::MAX, |(event, _)| event.0));
         let answered = calls.partition_point(|call| call.answer.is_some());
         let mut earliest: Vec<_> = calls[..answered].iter().map(|call| call.invoked).collect();
         for place in (1..answered).rev() {
@@ -217,7 +217,8 @@ impl<'a, S: Specification> Orders<'a, S> {
         let mut next: Vec<_> = (*explained..answered).filter(|place| !ahead.contains(place)).collect();
         next.extend(first);
         next.retain(is_invoked);
-        next.sort_unstable_by_key(|&place| Reverse(place));
+        next.sort_unstable();
+        next.reverse();
         next
     }
 }

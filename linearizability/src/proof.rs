@@ -23,6 +23,7 @@ use crate::{
     history::OperationId,
     oracle::{Tried, attempts_for},
     partition::{End, Part},
+    sort,
     specification::{Effect, Specification},
 };
 
@@ -112,7 +113,7 @@ pub(crate) fn explain<S: Specification>(
             End::Answered { .. } | End::Failed { .. } | End::Never => _ = others.intern(operation.input),
         }
     }
-    proof.kept.sort_unstable_by_key(|kept| kept.returned);
+    sort::by_number(&mut proof.kept, |kept| kept.returned.into());
     proof.configurations += CONFIGURATIONS_OF_KEPT * proof.kept.len() as u64;
     proof.earliest = proof.kept.iter().map(|kept| kept.invoked).collect();
     for place in (1..proof.kept.len()).rev() {

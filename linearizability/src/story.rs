@@ -7,6 +7,7 @@ use crate::{
     partition::{End, Part, PartOperation},
     printable::{printable, shorten},
     reason::Reason,
+    sort,
     specification::Specification,
     verdict::Confirmation,
 };
@@ -58,7 +59,7 @@ pub(crate) fn tell<S: Specification>(
     // Of a long core: what the reason names, and the last of the others.
     let is_named = |position: &u32| reason.operations.binary_search(position).is_ok();
     let mut shown = core.to_vec();
-    shown.sort_by_key(is_named);
+    sort::by_number(&mut shown, |position| is_named(position).into());
     let hidden = core.len().saturating_sub(MAX_OPERATIONS);
     shown.drain(..hidden);
     shown.sort_unstable();

@@ -12,6 +12,7 @@ use crate::{
     partition::{End, Part, PartOperation},
     problem::NEVER,
     reason::{Reason, shorten},
+    sort,
     specification::{Effect, Specification, View},
 };
 use fault::{Fault, Names};
@@ -140,8 +141,7 @@ impl<'a> Prefix<'a> {
             Shape::Set | Shape::List => growing::schedule(self)?,
             Shape::Queue => queues::schedule(self)?,
         };
-        // The sort is stable.
-        schedule.sort_by_key(|&(moment, _)| moment);
+        sort::by_number(&mut schedule, |&(moment, _)| moment.into());
         let mut order: Vec<_> = schedule.into_iter().map(|(_, position)| position).collect();
         // No answer depends on what comes after the last one.
         while order.pop_if(|position| self.returned(*position) == NEVER).is_some() {}

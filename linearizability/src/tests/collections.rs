@@ -19,8 +19,8 @@ use crate::{
 };
 
 /// A history that is nearly correct, so that its faults are hard to see. One store answers the
-/// inputs in turn. But it may forget or repeat an operation, and an operation may be recorded at a
-/// time when it did not take effect.
+/// inputs in turn. But it may forget or repeat an operation, or fall back to an earlier state, and an
+/// operation may be recorded at a time when it did not take effect.
 fn nearly_correct<S: Specification>(
     spec: &S,
     key: S::Key,
@@ -28,11 +28,16 @@ fn nearly_correct<S: Specification>(
     random: &mut Random,
 ) -> HistoryOf<S> {
     let mut state = spec.initial(&[key]);
-    let reach = *random.pick(&[4, 15, 30, 50]);
+    let reach = *random.pick(&[4, 15, 30, 60]);
     let mistakes = *random.pick(&[4, 12, 40]);
+    let mut states = Vec::new();
     let mut events = Vec::new();
     let mut endings = Vec::new();
     for (place, input) in inputs.iter().enumerate() {
+        states.push(state.clone());
+        if random.one_in(mistakes) {
+            state = random.pick(&states).clone();
+        }
         let (output, next) = spec.apply(&state, input).into_vec().remove(0);
         let has_effect = !random.one_in(8);
         let is_honest = !random.one_in(mistakes);
@@ -227,6 +232,61 @@ fn a_text_names_what_is_wrong_with_it() {
     );
     assert_eq!(reason(|text| text + "<7"), "client 1 found `<7` twice in x, but it was appended once.");
     assert_eq!(reason(|text| text + "?"), "client 1 found `?` in x, but nobody had appended `?`.");
+}
+
+/// The time of an invocation, its input, and the time of the answer with the output.
+type Timed<I, O> = (u64, I, Option<(u64, O)>);
+
+/// A history in which each operation has a client of its own.
+fn at_times<I: Clone, O: Clone>(operations: &[Timed<I, O>]) -> History<I, O> {
+    let mut history = History::default();
+    let mut ids = vec![OperationId(0); operations.len()];
+    for time in 0..100 {
+        for (client, (invoked, input, answer)) in operations.iter().enumerate() {
+            if *invoked == time {
+                ids[client] = history.invoke(ClientId(client as u64), input.clone(), 0).unwrap();
+            }
+            if let Some((_, output)) = answer.as_ref().filter(|(answered, _)| *answered == time) {
+                history.complete(ids[client], output.clone(), 0).unwrap();
+            }
+        }
+    }
+    history
+}
+
+#[test]
+fn reads_of_a_set_must_fit_one_order_of_the_adds() {
+    let read = |element| (1, set::Input::Elements, Some((9, set::Output::Elements([element].into()))));
+    let forked = at_times(&[(2, set::Input::Add(1), None), (2, set::Input::Add(2), None), read(1), read(2)]);
+    assert_eq!(
+        violation(&Set::default(), &forked).reason(),
+        "client 2 found `1` without `2` in the set, and client 3 `2` without `1`."
+    );
+    let first = (2, set::Input::Add(1), Some((3, set::Output::Done)));
+    let overtaken = at_times(&[first, (4, set::Input::Add(2), None), read(2)]);
+    assert_eq!(
+        violation(&Set::default(), &overtaken).reason(),
+        "client 2 found `2` without `1` in the set, although the add of `1` had been acknowledged at event 3, \
+         before `2` was added."
+    );
+}
+
+#[test]
+fn a_dequeue_without_an_answer_takes_what_was_acknowledged_first() {
+    let enqueue = |element, invoked, answered| {
+        (invoked, queue::Input::Enqueue("q", element), Some((answered, queue::Output::Enqueued)))
+    };
+    let dequeue = |invoked, answer| (invoked, queue::Input::Dequeue("q"), answer);
+    let mut operations = vec![
+        enqueue(1, 1, 20),
+        enqueue(2, 2, 3),
+        dequeue(4, None),
+        dequeue(5, Some((6, queue::Output::Empty))),
+    ];
+    check(&Queues::default(), &at_times(&operations), Budget::default()).assert_linearizable();
+    // It takes only one element.
+    operations.push(dequeue(21, Some((22, queue::Output::Empty))));
+    assert!(violation(&Queues::default(), &at_times(&operations)).reason().contains("one of `1`, `2`"));
 }
 
 #[test]

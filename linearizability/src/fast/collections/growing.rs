@@ -10,6 +10,7 @@ use super::{Fault, Prefix, Schedule};
 use crate::{
     collection::{Action, Element, Shape},
     problem::NEVER,
+    sort,
 };
 
 /// A read of all elements that was answered.
@@ -79,7 +80,7 @@ impl<'a> Arrivals<'a> {
                 *before = answer.min(*before);
             }
         }
-        reads.sort_by_key(|read| read.elements.len());
+        sort::by_number(&mut reads, |read| read.elements.len() as u64);
         Ok(Self { prefix, reads, adds, after, before })
     }
 
@@ -113,7 +114,9 @@ impl<'a> Arrivals<'a> {
             let has = self.members(read.elements);
             let mut others: Vec<_> =
                 self.elements().filter(|&element| !has[element as usize]).filter(is_due).collect();
-            others.sort_by_key(|&element| self.before[element as usize]);
+            sort::by_number(&mut others, |&element| {
+                self.before[element as usize].map_or(0, |before| before.event.into())
+            });
             let element = others.remove(0);
             let shown_by = self.shown_before(element, invoked).expect("it is due");
             return Err(Fault::Lost { by: read.position, element, shown_by, others });

@@ -14,6 +14,7 @@ use super::{Fault, Prefix, Schedule};
 use crate::{
     collection::{Action, Element},
     problem::NEVER,
+    sort,
 };
 
 /// The events between which something happens. Either may be [`NEVER`].
@@ -56,7 +57,7 @@ pub(super) fn schedule(prefix: &Prefix<'_>) -> Result<Schedule, Fault> {
     // Each element leaves before the first empty moment that allows it. This keeps the order valid.
     let empties_before =
         |passage: &Passage| empties.partition_point(|&(moment, _)| moment < passage.leaves.begin);
-    order.sort_by_cached_key(|passage| empties_before(passage));
+    sort::by_number(&mut order, |passage| empties_before(passage) as u64);
     let mut schedule = Vec::new();
     let mut empties = empties.iter().copied().peekable();
     let mut entered = 0;
@@ -98,12 +99,12 @@ fn passages(prefix: &Prefix<'_>) -> Result<Vec<Passage>, Fault> {
             missing.push((add, element));
         }
     }
-    missing.sort_by_key(|&(add, _)| prefix.returned(add));
+    sort::by_number(&mut missing, |&(add, _)| prefix.returned(add).into());
     let mut unanswered = unanswered_takes(prefix);
     for (add, element) in missing {
         passages.push(Passage::new(prefix, element, add, unanswered.next()));
     }
-    passages.sort_by_key(|passage| passage.enters.end);
+    sort::by_number(&mut passages, |passage| passage.enters.end.into());
     Ok(passages)
 }
 
