@@ -2,9 +2,10 @@
 //! does not crash the simulator.
 
 use std::{
+    any::Any,
     cell::{Cell, RefCell},
     fmt::Display,
-    panic::{self, AssertUnwindSafe, PanicHookInfo},
+    panic::{self, AssertUnwindSafe, Location},
     sync::Once,
 };
 
@@ -32,11 +33,8 @@ impl Panic {
             None => format!("{who} runs {words}"),
         }
     }
-}
 
-impl From<&PanicHookInfo<'_>> for Panic {
-    fn from(info: &PanicHookInfo<'_>) -> Self {
-        let payload = info.payload();
+    fn new(payload: &dyn Any, location: Option<&Location<'_>>) -> Self {
         if let Some(ProgramMistake(words)) = payload.downcast_ref() {
             return Self { words: words.clone(), place: None };
         }
@@ -44,7 +42,7 @@ impl From<&PanicHookInfo<'_>> for Panic {
         let words = words.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
         Self {
             words: words.unwrap_or("a panic without a word").to_owned(),
-            place: Some(info.location().map_or_else(|| "an unknown place".to_owned(), ToString::to_string)),
+            place: Some(location.map_or_else(|| "an unknown place".to_owned(), ToString::to_string)),
         }
     }
 }
@@ -56,7 +54,7 @@ fn install_hook() {
         let previous = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
             if CATCHING.get() {
-                CAUGHT.set(Some(info.into()));
+                CAUGHT.set(Some(Panic::new(info.payload(), info.location())));
             } else {
                 previous(info);
             }
@@ -70,12 +68,13 @@ pub(crate) fn catch<T>(act: impl FnOnce() -> T) -> Result<T, Panic> {
     let before = CATCHING.replace(true);
     let result = panic::catch_unwind(AssertUnwindSafe(act));
     CATCHING.set(before);
-    result.map_err(|_| CAUGHT.take().expect("the hook has seen it"))
+    // The process may have replaced the hook.
+    result.map_err(|payload| CAUGHT.take().unwrap_or_else(|| Panic::new(&*payload, None)))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::panic::panic_any;
+    use std::panic::{panic_any, resume_unwind};
 
     use super::ProgramMistake;
 
@@ -88,5 +87,11 @@ mod tests {
         let panic = super::catch(|| panic_any(mistake)).unwrap_err();
         assert_eq!(panic.told_of("n1"), "n1 runs ./raft: it has ended");
         assert_eq!(super::catch(|| 3), Ok(3));
+    }
+
+    #[test]
+    fn a_panic_that_the_hook_has_not_seen_keeps_its_words() {
+        let panic = super::catch(|| resume_unwind(Box::new("no room"))).unwrap_err();
+        assert_eq!(panic.told_of("n1"), "no room (n1 panicked at an unknown place)");
     }
 }
