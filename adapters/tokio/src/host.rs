@@ -7,28 +7,27 @@
 #![expect(unsafe_code, reason = "the files of a simulated server are lent to its thread")]
 
 use std::{
-    any::Any,
     cell::{Cell, RefCell},
     future::poll_fn,
-    panic::{self, AssertUnwindSafe, PanicHookInfo},
+    panic::{self, AssertUnwindSafe},
     rc::Rc,
-    sync::{
-        Once,
-        mpsc::{self, Receiver, Sender},
-    },
+    sync::mpsc::{self, Receiver, Sender},
     task::{Poll, Waker},
     thread::{self, JoinHandle},
     time::Duration,
 };
 
-use tokio::runtime::{Builder, Runtime};
+use tokio::{
+    runtime::{Builder, Runtime},
+    task::LocalSet,
+};
 use wavetank_process::{
     LocalTime, ProgramMistake,
     fs::simulated::{self, disk::Files},
     logging::{self, Line},
 };
 
-use crate::system;
+use crate::{order, panics, system};
 
 /// The files of a simulated server, while its thread uses them.
 struct Lent(Option<Rc<RefCell<Files>>>);
@@ -57,7 +56,7 @@ struct Work {
     action: Option<Box<dyn FnOnce() + Send>>,
 }
 
-/// What has happened meanwhile: whether a task has panicked, and what was logged.
+/// What has happened meanwhile: what a task has done wrong, and what was logged.
 type Done = (Result<(), String>, Vec<Line>);
 
 /// The thread of one incarnation of a server.
@@ -77,16 +76,17 @@ impl Host {
     }
 
     /// Sets the server's clock, does something in its runtime, and runs its tasks until all of them
-    /// wait.
+    /// wait. Tasks that `action` starts with `spawn_local` run [before all others](order).
     ///
     /// # Panics
-    /// When a task panics. The simulator reports this with the place of the first panic.
+    /// When a task panics or tries to start a thread. The simulator reports this, with the place of
+    /// the first panic.
     pub(crate) fn run(&self, now: LocalTime, action: impl FnOnce() + Send + 'static) {
         self.send(now, Some(Box::new(action)));
         let (ended, lines) = self.done.recv().expect("the thread catches panics");
         lines.into_iter().for_each(|line| logging::write(line.level, &line.target, line.message));
-        if let Err(panicked) = ended {
-            panic::panic_any(ProgramMistake(panicked));
+        if let Err(mistake) = ended {
+            panic::panic_any(ProgramMistake(mistake));
         }
     }
 
@@ -106,38 +106,66 @@ impl Drop for Host {
 
 /// Does what the simulator wants done, until it ends the server.
 fn serve(seed: u64, mut now: LocalTime, work: Receiver<Work>, done: &Sender<Done>) {
-    note_panics();
+    panics::watch(end_work);
     system::simulate(seed);
     system::set_clock(now.0);
-    let runtime = runtime(seed);
+    let (runtime, answering) = runtime(seed);
     for Work { now: time, files, logs, action } in work {
-        let Some(action) = action else { return files.enter(|| drop(runtime)) };
+        let Some(action) = action else { return files.enter(|| shut_down(runtime, answering)) };
         let passed = Duration::from_nanos(time.0.saturating_sub(now.0));
         now = now.max(time);
         system::set_clock(now.0);
         let run = || {
-            runtime.block_on(async {
+            answering.block_on(&runtime, async {
                 tokio::time::advance(passed).await;
                 action();
                 all_wait().await;
             });
         };
-        // Where the panic was, the hook has noted.
-        let run = || _ = panic::catch_unwind(AssertUnwindSafe(run));
+        let run = || {
+            if let Err(payload) = panic::catch_unwind(AssertUnwindSafe(run)) {
+                panics::note(&*payload, "a place that only the Raft's own panic hook has seen");
+            }
+        };
         let ((), lines) = files.enter(|| if logs { logging::collect(run) } else { (run(), Vec::new()) });
-        _ = done.send((PANICKED.take().map_or(Ok(()), Err), lines));
+        _ = done.send((mistake().map_or(Ok(()), Err), lines));
     }
 }
 
-/// A runtime whose clock stands still. Only [`Host::run`] lets time pass.
-fn runtime(seed: u64) -> Runtime {
+/// What a task has done wrong since the last work.
+fn mistake() -> Option<String> {
+    const NO_THREADS: &str = "it cannot start threads, so use neither `spawn_blocking` nor `tokio::fs`";
+    match (panics::take(), system::wants_thread()) {
+        (Some(panic), true) => Some(format!("{panic}; {NO_THREADS}")),
+        // The task got an error, and goes on without the thread.
+        (None, true) => Some(format!("a task that tried to start a thread; {NO_THREADS}")),
+        (panic, false) => panic,
+    }
+}
+
+/// A runtime whose clock stands still, and the set of the tasks that answer. Only [`Host::run`] lets
+/// time pass.
+#[cfg_attr(not(tokio_unstable), expect(unused_mut, unused_variables, reason = "they are for the flag"))]
+fn runtime(seed: u64) -> (Runtime, LocalSet) {
     let mut builder = Builder::new_current_thread();
+    let mut answering = LocalSet::new();
     #[cfg(tokio_unstable)]
-    builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&seed.to_le_bytes()));
-    #[cfg(not(tokio_unstable))]
-    let _ = seed;
+    {
+        use tokio::runtime::{RngSeed, UnhandledPanic};
+        builder.rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()));
+        // A Raft may take our panic hook, keep it, and never call it.
+        builder.unhandled_panic(UnhandledPanic::ShutdownRuntime);
+        answering.unhandled_panic(UnhandledPanic::ShutdownRuntime);
+    }
+    order::arrange(&mut builder);
     builder.enable_time().start_paused(true).on_thread_park(end_work);
-    builder.build().expect("a runtime without IO needs nothing from the system")
+    (builder.build().expect("a runtime without IO needs nothing from the system"), answering)
+}
+
+/// Drops all tasks. Their destructors may use the runtime.
+fn shut_down(runtime: Runtime, answering: LocalSet) {
+    let _entered = runtime.enter();
+    drop(answering);
 }
 
 /// Waits until all tasks wait, or one of them has panicked: the others may then never wait.
@@ -145,7 +173,7 @@ fn runtime(seed: u64) -> Runtime {
 /// When all tasks wait, tokio is about to park the thread, and would move its clock to the next timer.
 /// It does not if the future in `block_on` is woken at that moment.
 async fn all_wait() {
-    ALL_WAIT.set(PANICKED.with_borrow(Option::is_some));
+    ALL_WAIT.set(panics::is_noted());
     poll_fn(|context| {
         if ALL_WAIT.get() {
             return Poll::Ready(());
@@ -164,47 +192,14 @@ fn end_work() {
 }
 
 thread_local! {
-    /// Whether this is the thread of a server.
-    static IS_SERVER: Cell<bool> = const { Cell::new(false) };
-    /// The first panic on this thread since the last work. tokio catches the panics of tasks, so the
-    /// others would go on without the one that has ended.
-    static PANICKED: RefCell<Option<String>> = const { RefCell::new(None) };
     /// Whether the present work is done.
     static ALL_WAIT: Cell<bool> = const { Cell::new(false) };
     /// Wakes [`all_wait`].
     static WAKER: Cell<Option<Waker>> = const { Cell::new(None) };
 }
 
-/// From now on, panics on this thread are noted instead of printed.
-fn note_panics() {
-    static HOOK: Once = Once::new();
-    HOOK.call_once(|| {
-        let previous = panic::take_hook();
-        panic::set_hook(Box::new(move |info| {
-            if IS_SERVER.get() {
-                PANICKED.with_borrow_mut(|first| _ = first.get_or_insert_with(|| describe(info)));
-                end_work();
-            } else {
-                previous(info);
-            }
-        }));
-    });
-    IS_SERVER.set(true);
-}
-
-fn describe(info: &PanicHookInfo<'_>) -> String {
-    let payload: &dyn Any = info.payload();
-    let text = payload.downcast_ref::<&str>().copied();
-    let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str)).unwrap_or("no message");
-    let place = info.location().map_or_else(|| "an unknown place".to_owned(), ToString::to_string);
-    let why = match system::wants_thread() {
-        true => "; it cannot start threads, so use neither `spawn_blocking` nor `tokio::fs`",
-        false => "",
-    };
-    format!("a task that panicked at {place}: {text}{why}")
-}
-
-#[cfg(test)]
+// Elsewhere, a server has the real clock, real random numbers and real threads.
+#[cfg(all(test, target_os = "linux", target_env = "gnu"))]
 #[expect(clippy::disallowed_types, reason = "servers on tokio may use them")]
 mod tests {
     use std::{
@@ -256,14 +251,23 @@ mod tests {
         assert_ne!(order(1), order(2));
     }
 
+    /// What is reported of a task that does this.
+    fn reported(action: fn()) -> String {
+        let host = Host::start(1, LocalTime(0));
+        let run = || host.run(LocalTime(0), move || drop(tokio::spawn(async move { action() })));
+        let panic = panic::catch_unwind(AssertUnwindSafe(run)).unwrap_err();
+        panic.downcast::<ProgramMistake>().unwrap().0
+    }
+
+    #[test]
+    fn a_thread_that_cannot_start_is_reported() {
+        let told = reported(|| drop(thread::Builder::new().spawn(|| ())));
+        assert!(told.starts_with("a task that tried to start a thread"), "{told}");
+    }
+
+    /// One test for all panics, because all threads share the hook.
     #[test]
     fn panics_of_tasks_are_reported_with_their_place() {
-        let reported = |action: fn()| {
-            let host = Host::start(1, LocalTime(0));
-            let run = || host.run(LocalTime(0), move || drop(tokio::spawn(async move { action() })));
-            let panic = panic::catch_unwind(AssertUnwindSafe(run)).unwrap_err();
-            panic.downcast::<ProgramMistake>().unwrap().0
-        };
         let told = reported(|| panic!("no room"));
         assert!(told.contains("host.rs:") && told.ends_with("no room"), "{told}");
         // The other task notices nothing, and never waits.
@@ -277,6 +281,26 @@ mod tests {
         });
         assert!(told.ends_with("while another task runs"), "{told}");
         let told = reported(|| drop(tokio::task::spawn_blocking(|| ())));
-        assert!(told.contains("it cannot start threads"), "{told}");
+        assert!(told.contains("panicked") && told.contains("it cannot start threads"), "{told}");
+        let told = reported(|| {
+            panic::set_hook(Box::new(|_| ()));
+            panic!("with its own hook")
+        });
+        assert!(told.contains("host.rs:") && told.ends_with("with its own hook"), "{told}");
+        let told = reported(|| {
+            drop(panic::take_hook());
+            panic::set_hook(Box::new(|_| ()));
+            panic!("after it took ours")
+        });
+        assert!(told.contains("host.rs:") && told.ends_with("after it took ours"), "{told}");
+        if cfg!(tokio_unstable) {
+            static KEPT: Mutex<Option<panics::AnyHook>> = Mutex::new(None);
+            let told = reported(|| {
+                *KEPT.lock().unwrap() = Some(panic::take_hook());
+                panic!("while it keeps ours")
+            });
+            panic::set_hook(KEPT.lock().unwrap().take().unwrap());
+            assert!(told.contains("only the Raft's own panic hook has seen"), "{told}");
+        }
     }
 }

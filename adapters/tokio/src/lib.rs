@@ -6,9 +6,12 @@
 //!
 //! - its clock stands still, and the simulator lets time pass: see `host.rs`;
 //! - libraries get the server's time and random numbers from the system: see `system.rs`;
+//! - tasks that send messages run before those that write files: see `order.rs`;
 //! - [calls](Network::call) travel as messages of the simulator.
 
 mod system;
+mod panics;
+mod order;
 mod host;
 mod network;
 mod saved;

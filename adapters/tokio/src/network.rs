@@ -77,7 +77,8 @@ pub struct Answer {
 
 impl Answer {
     /// Answers with `response`, whose sender is in this term. Its promise is a vote, or which entries
-    /// of the leader the sender has: see [`Promise`].
+    /// of the leader the sender has: see [`Promise`]. A promise with an earlier term than that of the
+    /// call counts for the term of the call.
     ///
     /// # Panics
     /// When `response` has no form in JSON.
@@ -208,6 +209,9 @@ impl<C> Network<C> {
             Promise::Holds { index } => (None, Some(index.0)),
             Promise::None => (None, None),
         };
+        // A promise is made in the term of the call. Some Rafts answer with the term that they had
+        // before the call: a correct caller only looks whether it is a later one.
+        let term = if promise == Promise::None { term } else { term.max(call.term) };
         let kind = format!("{}Reply", call.kind);
         self.send(to.number(), &Message { call: call.call, is_answer: true, kind, term, vote, holds, body });
     }

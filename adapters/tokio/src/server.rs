@@ -113,7 +113,7 @@ impl<A: Application> Running<A> {
                 _ => (),
             }
         };
-        self.host.run(context.now(), || drop(tokio::spawn(task)));
+        self.host.run(context.now(), || drop(tokio::task::spawn_local(task)));
     }
 }
 

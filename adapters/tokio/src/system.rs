@@ -74,7 +74,9 @@ mod linux {
     fn real(found: &AtomicPtr<c_void>, name: &CStr) -> *mut c_void {
         if found.load(Ordering::Relaxed).is_null() {
             // SAFETY: the name ends with a zero.
-            found.store(unsafe { libc::dlsym(libc::RTLD_NEXT, name.as_ptr()) }, Ordering::Relaxed);
+            let function = unsafe { libc::dlsym(libc::RTLD_NEXT, name.as_ptr()) };
+            assert!(!function.is_null(), "{name:?} is not found: link the C library dynamically");
+            found.store(function, Ordering::Relaxed);
         }
         found.load(Ordering::Relaxed)
     }
