@@ -27,23 +27,25 @@ pub use operation::{FileOperation, Operation};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Guarantees {
-    /// Nothing, so a store that passes is safe on every file system.
+    /// Nothing. Even so, a file holds only zeros and bytes that were written to it. A real file system
+    /// may show the old data of other files, as ext4 does with `data=writeback`.
     #[default]
     AsDocumented,
     /// ext4 as it is usually mounted, since Linux 5.6.
     ///
     /// - Names survive up to some moment. Its documentation does not promise, but it is so, that a
-    ///   sync also writes all names if it writes the file's own metadata: `fsync` does after each
-    ///   change, `fdatasync` if the file has grown or got new space.
+    ///   sync also writes all names if it writes the file's own metadata: `fsync` does after a
+    ///   change, `fdatasync` if the file has grown or got new space. One case is not tested: a second
+    ///   overwrite within a tick of Linux's coarse clock changes no metadata, so its `fsync` writes
+    ///   no names.
     /// - A file can have its new length, while new pages read as zeros: the journal gets the length
     ///   [before the data is written][length]. Until Linux 5.6 it waited for the data of new pages,
-    ///   which the option [`dioread_nolock`][default] ends. A new page is there whole or not at all.
+    ///   which the option `dioread_nolock` ends (Linux, commit 244adf6426ee). A new page is there
+    ///   whole or not at all.
     /// - A file that replaces another one by a rename has its length (`auto_da_alloc`). Its data is
-    ///   probably there, which is [not a guarantee][rename].
+    ///   probably there, which is not a guarantee (Linux, commit 0e20270454e4).
     ///
     /// [length]: https://lore.kernel.org/linux-ext4/20230324092907.1341457-1-cccheng@synology.com/
-    /// [default]: https://git.zx2c4.com/linux-dev/commit/?id=244adf6426ee31a83f397b700d964cff12a247d3
-    /// [rename]: https://review.tizen.org/git/?a=commit&h=0e20270454e45ff54c9f8546159924038e31bfa0&p=platform%2Fadaptation%2Frenesas_rcar%2Frenesas_kernel.git
     Ext4,
 }
 

@@ -2,6 +2,11 @@
 //!
 //! A change of names is durable once a folder that it concerns is synced. Before that it may be
 //! lost, and with it all later changes that need it.
+//!
+//! The exception is a rename between folders under [`Guarantees::AsDocumented`]. fsync(2) promises a
+//! name only after a sync of the folder that holds it. So a sync of the old folder makes only the
+//! removal durable, and the file may be lost. A sync of the new folder makes the whole rename
+//! durable. That is more than fsync(2) promises, but a rename never leaves both names here.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -67,7 +72,7 @@ pub enum Rename {
 }
 
 /// A change of names, and what they stand for from now on. What a rename does to two names survives
-/// whole or not at all.
+/// whole or not at all, unless it is [split](Change::split_if_it_leaves).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Change {
     names: Vec<(Entry, Option<u64>)>,
@@ -92,6 +97,16 @@ impl Change {
         match self.names[..] {
             [(_, made)] => made,
             _ => None,
+        }
+    }
+
+    /// Splits a rename out of this folder into the removal of the old name, and the new name.
+    fn split_if_it_leaves(self, folder: u64) -> Vec<Self> {
+        match &self.names[..] {
+            [((from, _), None), ((to, _), Some(_))] if *from == folder && *to != folder => {
+                self.names.into_iter().map(|name| Self { names: vec![name], removed: None }).collect()
+            }
+            _ => vec![self],
         }
     }
 
@@ -261,6 +276,10 @@ impl Tree {
         if !has_journal && !self.is_folder(node) {
             return;
         }
+        if guarantees == Some(Guarantees::AsDocumented) {
+            let changes = mem::take(&mut self.unsynced).into_iter();
+            self.unsynced = changes.flat_map(|change| change.split_if_it_leaves(node)).collect();
+        }
         let is_new = |change: &Change| {
             let mut names = change.names.iter();
             names.any(|(_, named)| *named == Some(node)) && (!is_data_only || change.names.len() == 1)
@@ -373,6 +392,31 @@ mod tests {
         assert_eq!(outcomes(&tree, Guarantees::Ext4), expected.into());
         tree.sync(TOP, Some(Guarantees::AsDocumented), false, false);
         assert_eq!(outcomes(&tree, Guarantees::AsDocumented), ["a b", "a b b/c"].map(str::to_owned).into());
+    }
+
+    #[test]
+    fn a_moved_file_needs_a_sync_of_its_new_folder() {
+        let after_syncs = |guarantees, synced: &[&str]| {
+            let mut tree = Tree::default();
+            let old = create(&mut tree, TOP, "old", true);
+            let new = create(&mut tree, TOP, "new", true);
+            create(&mut tree, old, "file", false);
+            tree.sync(TOP, Some(guarantees), false, false);
+            tree.sync(old, Some(guarantees), false, false);
+            let rename = Naming::Rename((old, "file".into()), (new, "file".into()), Rename::Replace);
+            tree.apply(&rename).expect("it is there");
+            for name in synced {
+                let folder = tree.find(TOP, name.as_ref()).expect("it is there");
+                tree.sync(folder, Some(guarantees), false, false);
+            }
+            Vec::from_iter(outcomes(&tree, guarantees))
+        };
+        let moved = "new new/file old";
+        assert_eq!(after_syncs(Guarantees::AsDocumented, &[]), [moved, "new old old/file"]);
+        assert_eq!(after_syncs(Guarantees::AsDocumented, &["old"]), [moved, "new old"]);
+        assert_eq!(after_syncs(Guarantees::AsDocumented, &["new"]), [moved]);
+        assert_eq!(after_syncs(Guarantees::AsDocumented, &["old", "new"]), [moved]);
+        assert_eq!(after_syncs(Guarantees::Ext4, &["old"]), [moved]);
     }
 
     #[test]
