@@ -8,7 +8,18 @@ use std::{
 };
 
 use super::metadata::Metadata;
-use crate::disk::{Edit, Entry, FileOperation, Image as _, Naming, Operation, TOP, Tree};
+use crate::disk::{Edit, Entry, FileOperation, Image as _, TOP, Tree};
+// Names of the second release. The variants and methods are those of the present types.
+#[doc(hidden)]
+pub use crate::disk::{Naming, Operation, Tree as Names};
+
+// Of the second release. Files have plain numbers.
+#[doc(hidden)]
+pub type FileId = u64;
+
+// Of the second release: a path from the root.
+#[doc(hidden)]
+pub type Name = String;
 
 /// The files of a simulated server as its process sees them. Each operation has taken effect at
 /// once.

@@ -3,6 +3,9 @@
 
 #![expect(unused_imports, reason = "that they exist is all that counts")]
 
+#[path = "interface/fields.rs"]
+mod fields;
+
 // Names of the first release.
 use wavetank::{
     chance, command,
@@ -33,6 +36,17 @@ use wavetank::scenario::{
     Change, ClientName, ClientOperation, Condition, EndpointName, Kind, Messages, RoleName, ScenarioCluster,
     Server, Step, TransitionName,
 };
+
+/// A program of the second release takes the operation out of an output.
+#[test]
+fn operations_on_files_keep_their_old_names() {
+    use wavetank_process::fs::simulated::disk::{FileId, Name, Names, Naming, Operation};
+    let _ = |output| match output {
+        Output::File(Operation::Name(naming)) => Some::<Naming>(naming),
+        _ => None,
+    };
+    let _ = (Names::default(), FileId::default(), Name::new());
+}
 
 // Methods of the first release.
 #[test]

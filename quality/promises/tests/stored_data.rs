@@ -25,7 +25,7 @@ fn for_each_release(open: impl Fn(&Path)) {
         open(folder.path());
         count += 1;
     }
-    assert!(2 <= count, "only {count} releases have data");
+    assert!(3 <= count, "only {count} releases have data");
 }
 
 /// Runs the command in a folder. It has to end with one of these exit codes.
