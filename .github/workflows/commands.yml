@@ -5,10 +5,12 @@ permissions: { contents: write }
 jobs:
   build:
     strategy:
+      # A failure on one system leaves the commands of the others.
+      fail-fast: false
       matrix:
         include:
-          - { runner: ubuntu-22.04, system: linux-x86_64 }
-          - { runner: ubuntu-22.04-arm, system: linux-aarch64 }
+          - { runner: ubuntu-24.04, system: linux-x86_64 }
+          - { runner: ubuntu-24.04-arm, system: linux-aarch64 }
           - { runner: macos-latest, system: macos-aarch64 }
     runs-on: ${{ matrix.runner }}
     env:

@@ -4,8 +4,8 @@
 //! The files come from the directories in `ETCD_RAFT_DIR`, a list in the format of `PATH`. Each
 //! directory is laid out like the repository etcd-io/raft, so a clone of it will do. Every `.txt`
 //! file there is one test, named after the file. Without the variable, these tests do not run, and
-//! the output says so. That is a failure if `CI` is `true`. A variable that names no such directory
-//! is always a failure.
+//! the output says so. That is a failure if `WAVETANK_REQUIRE_DATA` is set. A variable that names
+//! no such directory is always a failure.
 //!
 //! Next to this file there are some scripts of our own in the same language, for what etcd's
 //! scripts do not cover. They always run.

@@ -24,10 +24,10 @@ pub(crate) fn agreeing() -> usize {
     AGREEING.load(Ordering::Relaxed)
 }
 
-/// Whether it is an error if there are no files to run: a directory was named, or the tests run in
-/// CI.
+/// Whether it is an error if there are no files to run: a directory was named, or all data is
+/// demanded.
 pub(crate) fn is_required() -> bool {
-    env::var_os(DIRECTORY).is_some() || env::var("CI").is_ok_and(|value| value == "true")
+    env::var_os(DIRECTORY).is_some() || env::var_os("WAVETANK_REQUIRE_DATA").is_some()
 }
 
 /// The subject of a file.

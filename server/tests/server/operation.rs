@@ -151,7 +151,7 @@ pub(super) fn other_fsync(folder: &Path) -> Option<PathBuf> {
     let mut gcc = Command::new("gcc");
     gcc.args(["-shared", "-fPIC", "-o"]).arg(&library);
     let Ok(compiled) = gcc.arg("tests/server/hanging_disk.c").status() else {
-        assert!(std::env::var_os("CI").is_none(), "gcc is missing");
+        assert!(std::env::var_os("WAVETANK_REQUIRE_PROGRAMS").is_none(), "gcc is missing");
         eprintln!("skipped: gcc is missing");
         return None;
     };

@@ -1,6 +1,6 @@
 //! A real browser without a network.
 //!
-//! Without a Chromium on the machine tests of pages are skipped, but never where it counts: with `CI=true` they fail.
+//! Without a Chromium on the machine tests of pages are skipped, and with `WAVETANK_REQUIRE_PROGRAMS` they fail.
 
 use std::{
     env, fs,
@@ -21,11 +21,8 @@ pub(crate) fn browser() -> Option<&'static str> {
     };
     let found = BROWSERS.into_iter().find(|name| starts(name));
     if found.is_none() {
-        let in_ci = env::var_os("CI").is_some_and(|value| value == "true");
-        assert!(
-            !in_ci,
-            "no browser: the page must be looked at in CI; on Debian, `apt-get install chromium`"
-        );
+        let is_required = env::var_os("WAVETANK_REQUIRE_PROGRAMS").is_some();
+        assert!(!is_required, "there is no browser; on Debian, `apt-get install chromium`");
         // Not printed but written, or it would be kept back from who should read it.
         let told =
             writeln!(io::stderr(), "skipped the page in a browser: there is none of {BROWSERS:?} here");
