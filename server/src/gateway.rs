@@ -64,6 +64,15 @@ pub(crate) enum Failure {
     Unknown(&'static str),
 }
 
+/// Why a member cannot read its own store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NoData {
+    /// It still reads its disk.
+    Recovering,
+    /// It has applied no entry: it is not added yet, or has not heard of a leader.
+    NothingApplied,
+}
+
 /// The messages between the gateways of members. Their processes have messages of their own. New
 /// kinds are added last. An earlier version drops them with a warning.
 #[derive(Debug, Serialize, Deserialize)]
@@ -224,11 +233,21 @@ impl Gateway {
         answer
     }
 
-    /// Reads what this member has applied. Other members may have applied more. `None` while this
-    /// member recovers.
-    pub(crate) async fn read_here(&self, request: Request) -> Option<Reply> {
-        let query = move |member: &Member| member.machine().map(|store| store.query(&request.encode()));
-        decode(&self.look(query).await??).ok()
+    /// Reads what this member has applied. Other members may have applied more.
+    ///
+    /// # Errors
+    /// While this member has nothing to read from.
+    pub(crate) async fn read_here(&self, request: Request) -> Result<Reply, NoData> {
+        let query = move |member: &Member| {
+            let applied = member.observe()?.applied;
+            Some((applied, member.machine()?.query(&request.encode())))
+        };
+        let (applied, reply) = self.look(query).await.flatten().ok_or(NoData::Recovering)?;
+        // An empty store would say of every key that it does not exist.
+        if applied == LogIndex(0) {
+            return Err(NoData::NothingApplied);
+        }
+        decode(&reply).map_err(|_| NoData::Recovering)
     }
 
     /// A copy of the store that contains every write acknowledged before this call.

@@ -22,7 +22,7 @@ use http_body_util::LengthLimitError;
 use serde_json::json;
 use tokio::time::timeout;
 
-use crate::gateway::{Failure, Gateway};
+use crate::gateway::{Failure, Gateway, NoData};
 
 /// How long a request waits for a leader and its answer.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
@@ -63,6 +63,19 @@ impl From<Failure> for Problem {
                 next: "read the key; with a header Idempotency-Key the same request can be sent again safely",
             },
         }
+    }
+}
+
+impl From<NoData> for Problem {
+    fn from(reason: NoData) -> Self {
+        let (error, next) = match reason {
+            NoData::Recovering => ("this member is still recovering", "try again, here or at another member"),
+            NoData::NothingApplied => (
+                "this member has no data yet",
+                "ask another member; if this one is new, POST /members adds it",
+            ),
+        };
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, error, next)
     }
 }
 

@@ -241,11 +241,23 @@ fn a_member_joins_and_goes_and_is_known_by_its_address() {
     cluster.http.push(free_address());
     cluster.listen.push(free_address());
     cluster.start_member(3, "here");
+    let newcomer = cluster.http[3];
+    let stale = "/kv/there?stale=true";
+    wait("the others answer for it", || {
+        try_ask(newcomer, "GET", "/kv/there", "", b"").is_some_and(|answer| answer.0 == 200)
+    });
+    assert_eq!(ask(newcomer, "GET", "/health", "", "").0, 503);
+    for path in [stale, "/kv?stale=true"] {
+        let answer = ask(newcomer, "GET", path, "", "");
+        assert!(answer.0 == 503 && answer.2.contains("has no data yet"), "{path}: {}", answer.2);
+    }
     let body = format!("{{\"id\": 4, \"address\": \"{}\"}}", cluster.listen[3]);
     let joined = ask(cluster.http[0], "POST", "/members", "", &body);
     assert_eq!((joined.0, joined.json()["members"].as_array().map(Vec::len)), (200, Some(4)), "{}", joined.2);
     cluster.serves();
     assert_eq!(ask(cluster.http[3], "GET", "/kv/there", "", "").2, "yes");
+    wait("it is healthy", || ask(newcomer, "GET", "/health", "", "").0 == 200);
+    wait("its own copy has the key", || ask(newcomer, "GET", stale, "", "").2 == "yes");
     let left = ask(cluster.http[1], "DELETE", "/members/4", "", "");
     assert_eq!((left.0, left.json()["members"].as_array().map(Vec::len)), (200, Some(3)), "{}", left.2);
 }

@@ -58,12 +58,7 @@ async fn query(gateway: &Gateway, request: Request, stale: bool) -> Result<Reply
     if !stale {
         return Ok(gateway.ask(&request, TIMEOUT).await?);
     }
-    gateway.read_here(request).await.ok_or_else(recovering)
-}
-
-fn recovering() -> Problem {
-    let (error, next) = ("this member is still recovering", "try again, here or at another member");
-    Problem::new(StatusCode::SERVICE_UNAVAILABLE, error, next)
+    Ok(gateway.read_here(request).await?)
 }
 
 fn missing(key: &str) -> Problem {

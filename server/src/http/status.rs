@@ -48,7 +48,8 @@ pub(super) async fn status(State(gateway): State<Arc<Gateway>>) -> Result<Respon
     .into_response())
 }
 
-/// Whether this member can serve clients: it makes a read of the latest state, and its disk answers.
+/// Whether this member can serve clients: it makes a read of the latest state, has data of its own,
+/// and its disk answers.
 pub(super) async fn health(State(gateway): State<Arc<Gateway>>) -> Result<Response, Problem> {
     let request = Request::Command(Command::Get { key: String::new() });
     let answer = gateway.ask(&request, HEALTHY).await;
@@ -61,6 +62,8 @@ pub(super) async fn health(State(gateway): State<Arc<Gateway>>) -> Result<Respon
         ));
     }
     answer?;
+    // A server that is not added yet gets answers from the others, but cannot serve stale reads.
+    gateway.read_here(request).await?;
     Ok(Json(json!({ "healthy": true })).into_response())
 }
 
