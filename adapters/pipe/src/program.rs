@@ -1,124 +1,128 @@
 //! Runs the program. All servers that one thread simulates share one process of the program, since
 //! starting a process takes longer than a run.
 
+mod words;
+mod group;
+mod errors;
+mod pipes;
+
 use std::{
-    cell::RefCell,
+    cell::{Cell, RefCell},
     collections::BTreeMap,
-    io::{BufRead as _, BufReader, ErrorKind, Read as _, Write as _},
-    os::unix::process::CommandExt as _,
-    process::{Child, ChildStdin, ChildStdout, Command, Stdio},
+    env,
     rc::Rc,
-    sync::{
-        Arc, Mutex, MutexGuard, PoisonError, Weak,
-        atomic::{AtomicBool, AtomicU64, Ordering},
-    },
-    thread,
+    sync::{LazyLock, OnceLock},
     time::Duration,
 };
 
 use raft_core::NodeId;
 
 use crate::line::{Answer, Question, Start, shortened};
+use errors::Crash;
+use group::Group;
+pub use group::is_any_running;
+use pipes::{Broken, MAX_LINE_MIB, Pipes, Wait};
+pub use words::plain_words;
 
 /// How many seconds a program may take to answer.
-const ANSWER_TIMEOUT: u64 = 10;
+static ANSWER_SECONDS: LazyLock<u64> = LazyLock::new(|| {
+    let set = env::var("WAVETANK_ANSWER_SECONDS").ok().and_then(|seconds| seconds.parse().ok());
+    set.filter(|seconds| 0 < *seconds).unwrap_or(10)
+});
 
-/// What a program did that gives no answer any more.
-const ENDED: &str = "it has ended instead of answering";
+/// How long a program that has failed may take to write its last words.
+const LAST_WORDS: Duration = Duration::from_millis(50);
 
-/// How many bytes of the program's standard error are shown.
-const SHOWN_ERRORS: usize = 2_000;
+/// How long a program may take to end when its input has ended, for example to write a profile.
+const ORDERLY_END: Duration = Duration::from_millis(500);
 
 /// How many characters of a line are shown.
 const SHOWN_LINE: usize = 600;
+
+/// In the report of a crash, the place in the program's source follows these words.
+pub const CRASHED_AT: &str = "it crashed at: ";
+
+/// Says whether the run on this thread is to end at once.
+static IS_ABANDONED: OnceLock<fn() -> bool> = OnceLock::new();
+
+thread_local! {
+    static RUNNING: RefCell<BTreeMap<String, Rc<RefCell<Program>>>> = RefCell::default();
+    static HANGS: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Makes runs stop waiting for an answer as soon as this function returns `true` on their thread.
+/// Only the first call has an effect.
+pub fn stop_waiting_when(is_abandoned: fn() -> bool) {
+    IS_ABANDONED.get_or_init(|| is_abandoned);
+}
+
+/// How many programs were killed on this thread because they did not answer.
+pub fn hangs() -> u64 {
+    HANGS.get()
+}
+
+/// Ends the programs of this thread. The next run starts new processes.
+pub fn end_programs() {
+    drop(RUNNING.take());
+}
 
 /// A running program.
 #[derive(Debug)]
 pub(crate) struct Program {
     name: String,
-    watched: Arc<Watched>,
-    input: ChildStdin,
-    output: BufReader<ChildStdout>,
-    /// The end of the program's standard error.
-    errors: Arc<Mutex<String>>,
+    group: Group,
+    pipes: Pipes,
     servers: u64,
     question: Vec<u8>,
-    answer: String,
+    answer: Vec<u8>,
+    /// Whether runs use this process. They may be abandoned; the trial of a program never is.
+    is_for_runs: bool,
+    has_ever_answered: bool,
+    was_silent: bool,
     /// Whether the program has failed. The next run then starts another process.
     is_lost: bool,
-}
-
-/// What is needed to kill the program when it does not answer.
-#[derive(Debug)]
-struct Watched {
-    child: Mutex<Child>,
-    /// The number of questions and answers so far. It is odd while an answer is due.
-    turns: AtomicU64,
-    was_killed: AtomicBool,
-}
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-thread_local! {
-    static RUNNING: RefCell<BTreeMap<String, Rc<RefCell<Program>>>> = RefCell::default();
 }
 
 impl Program {
     /// The process with this command line. It is started if it does not run yet.
     ///
     /// # Errors
-    /// When there is no shell to start it.
+    /// When it cannot be started.
     pub(crate) fn called(name: &str) -> Result<Rc<RefCell<Self>>, String> {
         let running = RUNNING.with_borrow(|running| running.get(name).cloned());
         if let Some(program) = running.filter(|program| !program.borrow().is_lost) {
             return Ok(program);
         }
-        let started = Self::start(name).map_err(|error| format!("{name} cannot be started: {error}"))?;
+        let mut started = Self::start(name)?;
+        started.is_for_runs = true;
         let started = Rc::new(RefCell::new(started));
         RUNNING.with_borrow_mut(|running| running.insert(name.to_owned(), Rc::clone(&started)));
         Ok(started)
     }
 
     /// Starts a process of this program that only the caller uses.
-    pub(crate) fn start(name: &str) -> std::io::Result<Self> {
-        let mut child = Command::new("sh")
-            .args(["-c", &format!("exec {name}")])
-            .process_group(0)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()?;
-        let (input, output, errors) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
-        let (Some(input), Some(output), Some(mut error)) = (input, output, errors) else {
-            unreachable!("they were asked for");
+    ///
+    /// # Errors
+    /// When it cannot be started.
+    pub(crate) fn start(name: &str) -> Result<Self, String> {
+        let unstarted = |error: std::io::Error| {
+            // The error number is of no use to most users.
+            let error = error.to_string();
+            let reason = error.split(" (os error ").next().unwrap_or_default();
+            format!("{name} cannot be started: {}", reason.to_lowercase())
         };
-        let (turns, was_killed) = (AtomicU64::new(0), AtomicBool::new(false));
-        let watched = Arc::new(Watched { child: Mutex::new(child), turns, was_killed });
-        let weak = Arc::downgrade(&watched);
-        thread::spawn(move || watch(&weak));
-        let errors = Arc::new(Mutex::new(String::new()));
-        let written = Arc::clone(&errors);
-        thread::spawn(move || {
-            let mut bytes = [0; 1 << 12];
-            while let Ok(count @ 1..) = error.read(&mut bytes) {
-                let mut written = locked(&written);
-                written.push_str(&String::from_utf8_lossy(&bytes[..count]));
-                let surplus = written.len().saturating_sub(SHOWN_ERRORS);
-                let from = (surplus..=written.len()).find(|place| written.is_char_boundary(*place));
-                written.drain(..from.unwrap_or(0));
-            }
-        });
+        let mut group = Group::start(name).map_err(unstarted)?;
+        let pipes = Pipes::of(&mut group.program).map_err(unstarted)?;
         Ok(Self {
             name: name.to_owned(),
-            watched,
-            input,
-            output: BufReader::new(output),
-            errors,
+            group,
+            pipes,
             servers: 0,
             question: Vec::new(),
-            answer: String::new(),
+            answer: Vec::new(),
+            is_for_runs: false,
+            has_ever_answered: false,
+            was_silent: false,
             is_lost: false,
         })
     }
@@ -134,33 +138,37 @@ impl Program {
     /// When no answer comes, or when the program answered the previous question with several lines.
     /// The error says what is known of the reason.
     pub(crate) fn ask(&mut self, server: u64, question: &Question<'_>) -> Result<&str, String> {
-        if !self.output.buffer().is_empty() {
-            self.answer = String::from_utf8_lossy(self.output.buffer()).into_owned();
+        if !self.pipes.unread.is_empty() {
+            self.answer = std::mem::take(&mut self.pipes.unread);
             return Err(self.end_with_report("it has written more than one line in answer to one"));
         }
-        self.watched.turns.fetch_add(1, Ordering::Relaxed);
-        let sent = self.send(server, question);
         self.answer.clear();
-        let answered = sent.and_then(|()| self.output.read_line(&mut self.answer));
-        self.watched.turns.fetch_add(1, Ordering::Relaxed);
-        match answered {
-            Ok(1..) => Ok(&self.answer),
-            Ok(0) if self.was_silent() => Err(self.end_with_report(&format!(
-                "it has not answered for {ANSWER_TIMEOUT} seconds, and was killed"
-            ))),
-            Ok(0) => Err(self.end_with_report(ENDED)),
-            Err(error) if error.kind() == ErrorKind::BrokenPipe => Err(self.end_with_report(ENDED)),
-            Err(error) if error.kind() == ErrorKind::InvalidData => {
-                self.answer = "bytes that are no text in UTF-8".to_owned();
-                Err(self.end_with_report("this is no answer"))
-            }
-            Err(error) => Err(self.end_with_report(&error.to_string())),
+        self.pipes.errors.begin_anew();
+        let wait = &mut self.wait();
+        let sent = self.send(server, question, wait);
+        if let Err(broken) = sent.and_then(|()| self.pipes.read_line(&mut self.answer, wait)) {
+            return Err(self.end_because_of(&broken));
+        }
+        self.has_ever_answered = true;
+        if str::from_utf8(&self.answer).is_err() {
+            self.answer = b"bytes that are no text in UTF-8".to_vec();
+            return Err(self.end_with_report("this is no answer"));
+        }
+        Ok(str::from_utf8(&self.answer).expect("it is text"))
+    }
+
+    /// How long to wait for one answer.
+    fn wait(&self) -> Wait {
+        let wait = Wait::at_most(Duration::from_secs(*ANSWER_SECONDS));
+        match IS_ABANDONED.get() {
+            Some(&is_abandoned) if self.is_for_runs => Wait { is_abandoned, ..wait },
+            _ => wait,
         }
     }
 
     /// Whether the program was killed because it did not answer.
     pub(crate) fn was_silent(&self) -> bool {
-        self.watched.was_killed.load(Ordering::Relaxed)
+        self.was_silent
     }
 
     /// Whether the program has said anything in answer to the last question.
@@ -168,65 +176,117 @@ impl Program {
         !self.answer.is_empty()
     }
 
-    /// The end of the program's standard error.
+    /// The beginning and the end of what the program has last written to its standard error.
     pub(crate) fn last_errors(&self) -> String {
-        locked(&self.errors).trim().to_owned()
+        self.pipes.errors.text()
     }
 
     /// Tells the program that a server has stopped.
     pub(crate) fn stop_server(&mut self, server: u64) {
-        if !self.is_lost && self.send(server, &Question::Stop(true)).is_err() {
-            self.is_lost = true;
+        if !self.is_lost && self.send(server, &Question::Stop(true), &mut self.wait()).is_err() {
+            self.end();
         }
     }
 
     /// Ends the program, since its answers are useless.
     pub(crate) fn end(&mut self) {
-        if !self.is_lost {
-            self.is_lost = true;
-            let mut child = locked(&self.watched.child);
-            kill(&child);
-            _ = child.wait();
+        self.is_lost = true;
+        _ = self.group.kill();
+    }
+
+    fn send(&mut self, server: u64, question: &Question<'_>, wait: &mut Wait) -> Result<(), Broken> {
+        self.question.clear();
+        question.write(server, &mut self.question).map_err(|error| Broken::Other(error.into()))?;
+        self.pipes.write(&self.question, wait)
+    }
+
+    /// Ends a program that has given no answer, and returns the report.
+    fn end_because_of(&mut self, broken: &Broken) -> String {
+        // What has come may be the beginning of an answer.
+        self.answer = std::mem::take(&mut self.pipes.unread);
+        self.answer.truncate(4 * SHOWN_LINE);
+        match broken {
+            Broken::Closed => self.report_exit(),
+            Broken::Silent => self.report_silence(),
+            Broken::Abandoned => self.end_with_report("its run was ended early"),
+            Broken::Endless => self.end_with_report(&format!("its answer is longer than {MAX_LINE_MIB} MiB")),
+            Broken::Other(error) => self.end_with_report(&error.to_string()),
         }
     }
 
-    fn send(&mut self, server: u64, question: &Question<'_>) -> std::io::Result<()> {
-        self.question.clear();
-        question.write(server, &mut self.question)?;
-        self.input.write_all(&self.question)
+    fn report_exit(&mut self) -> String {
+        let mut what = format!("it has ended instead of answering{}", self.last_status());
+        if let Some(Crash { error, place }) = self.pipes.errors.crash() {
+            what += &format!(": {error}");
+            if let Some(place) = place {
+                what += &format!("\n  {CRASHED_AT}{place}");
+            }
+        }
+        self.report(&what)
+    }
+
+    fn report_silence(&mut self) -> String {
+        self.was_silent = true;
+        HANGS.set(HANGS.get() + 1);
+        let seconds = *ANSWER_SECONDS;
+        let unit = if seconds == 1 { "second" } else { "seconds" };
+        let advice = if self.has_answered() {
+            "\n  does it end each answer with a line break?"
+        } else if !self.has_ever_answered {
+            "\n  does it flush its standard output after each answer? In Python: print(answer, flush=True)\
+             \n  if it only starts slowly, WAVETANK_ANSWER_SECONDS sets another limit"
+        } else {
+            ""
+        };
+        self.end();
+        self.report(&format!("it has not answered for {seconds} {unit}, and was killed{advice}"))
     }
 
     /// Ends the program. Returns what the program did wrong, in answer to which question, and what
     /// it wrote to its standard error.
     pub(crate) fn end_with_report(&mut self, what: &str) -> String {
+        let status = self.last_status();
+        let status = if self.has_answered() { "" } else { &status };
+        self.report(&format!("{what}{status}"))
+    }
+
+    /// Ends the program, and returns its exit status in brackets.
+    fn last_status(&mut self) -> String {
         self.is_lost = true;
-        let is_misread = !self.answer.is_empty() && !self.answer.trim_start().starts_with('{');
         // The program may be about to end by itself, and its last output may still be on the way.
-        thread::sleep(Duration::from_millis(50));
-        let mut child = locked(&self.watched.child);
-        kill(&child);
-        let ended = child.wait();
-        drop(child);
-        let ended = match ended {
-            Ok(status) if self.answer.is_empty() => format!(" ({status})"),
-            _ if self.answer.trim().is_empty() => "\n  it answered with an empty line".to_owned(),
-            _ => format!("\n  it answered: {}", shortened(self.answer.trim_end(), SHOWN_LINE)),
-        };
-        let advice = match is_misread {
-            true => {
-                "\n  standard output is for answers alone: whatever else it has to say belongs to standard error"
-            }
-            false => "",
-        };
-        let errors = match self.last_errors() {
-            errors if errors.is_empty() => errors,
-            errors => format!("\n  its standard error ends with:\n{errors}"),
-        };
-        format!(
-            "{}: {what}{ended}\n  it was told: {}{advice}{errors}",
-            self.name,
-            shortened(String::from_utf8_lossy(&self.question).trim_end(), SHOWN_LINE)
-        )
+        self.pipes.read_last_errors(LAST_WORDS);
+        let status = self.group.kill();
+        self.pipes.read_last_errors(LAST_WORDS);
+        status.map(|status| format!(" ({status})")).unwrap_or_default()
+    }
+
+    fn report(&self, what: &str) -> String {
+        let shown = |line: &[u8]| shortened(String::from_utf8_lossy(line).trim_end(), SHOWN_LINE);
+        let mut report = format!("{}: {what}", self.name);
+        let answer = shown(&self.answer);
+        if !answer.is_empty() {
+            report += &format!("\n  it answered: {answer}");
+        } else if self.has_answered() {
+            report += "\n  it answered with an empty line";
+        }
+        report += &format!("\n  it was told: {}", shown(&self.question));
+        if self.has_answered() && !answer.trim_start().starts_with('{') {
+            report += "\n  standard output is for answers alone: whatever else it has to say belongs to standard error";
+        }
+        let errors = self.last_errors();
+        if !errors.is_empty() {
+            report += &format!("\n  its standard error:\n{errors}");
+        }
+        report
+    }
+}
+
+impl Drop for Program {
+    fn drop(&mut self) {
+        if !self.is_lost {
+            self.pipes.close_input();
+            self.pipes.read_last_errors(ORDERLY_END);
+        }
     }
 }
 
@@ -239,36 +299,10 @@ pub(crate) fn answers_stop(name: &str, id: &NodeId) -> bool {
         return false;
     }
     program.stop_server(server);
-    // The program ends when its input ends. If it stays silent for too long, it is killed.
-    program.watched.turns.fetch_add(1, Ordering::Relaxed);
-    drop(program.input);
-    program.answer.clear();
-    let answers = program.output.read_line(&mut program.answer).is_ok_and(|count| 0 < count);
-    let mut child = locked(&program.watched.child);
-    kill(&child);
-    _ = child.wait();
-    answers && Answer::read(&program.answer).is_ok()
-}
-
-/// Kills a program and all processes that it has started, which may hold its standard output open.
-fn kill(child: &Child) {
-    let group = format!("-{}", child.id());
-    let _ended = Command::new("kill").args(["-9", "--", &group]).stderr(Stdio::null()).status();
-}
-
-/// Kills a program that does not answer.
-fn watch(watched: &Weak<Watched>) {
-    let (mut before, mut silent) = (0, 0);
-    while let Some(watched) = watched.upgrade() {
-        let now = watched.turns.load(Ordering::Relaxed);
-        silent = if now == before && now % 2 == 1 { silent + 1 } else { 0 };
-        before = now;
-        if ANSWER_TIMEOUT <= silent {
-            watched.was_killed.store(true, Ordering::Relaxed);
-            kill(&locked(&watched.child));
-            return;
-        }
-        drop(watched);
-        thread::sleep(Duration::from_secs(1));
-    }
+    // The program ends when its input ends.
+    program.pipes.close_input();
+    let (mut line, mut wait) = (Vec::new(), program.wait());
+    let answers = program.pipes.read_line(&mut line, &mut wait).is_ok();
+    program.end();
+    answers && Answer::read(&String::from_utf8_lossy(&line)).is_ok()
 }

@@ -1,0 +1,148 @@
+//! What a program writes to its standard error.
+//!
+//! Python names an error at the end of its report; node, Go and Java name it at the beginning. So
+//! both ends are kept of what the program has written since the last question.
+
+use crate::line::shortened;
+
+/// How many bytes are kept of the beginning, and of the end. The error is looked for in all of them.
+const KEPT: usize = 1 << 16;
+
+/// How many bytes are shown of the beginning, and of the end.
+const SHOWN: usize = 1_500;
+
+/// How many characters are shown of the line that names an error.
+const SHOWN_ERROR: usize = 200;
+
+/// The beginning and the end of a program's standard error.
+#[derive(Debug, Default)]
+pub(super) struct Errors {
+    /// The end of what came before the last question.
+    earlier: Vec<u8>,
+    beginning: Vec<u8>,
+    /// How many bytes were dropped between the beginning and the end.
+    left_out: usize,
+    end: Vec<u8>,
+}
+
+/// What tells one crash from another.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Crash {
+    /// The line that names the error.
+    pub(super) error: String,
+    /// The innermost frame of the stack.
+    pub(super) place: Option<String>,
+}
+
+impl Errors {
+    pub(super) fn add(&mut self, bytes: &[u8]) {
+        let room = KEPT - self.beginning.len();
+        let (first, rest) = bytes.split_at(room.min(bytes.len()));
+        self.beginning.extend(first);
+        self.end.extend(rest);
+        self.left_out += keep_end(&mut self.end, KEPT);
+    }
+
+    /// A new question is asked.
+    pub(super) fn begin_anew(&mut self) {
+        self.earlier.append(&mut self.beginning);
+        self.earlier.append(&mut self.end);
+        keep_end(&mut self.earlier, SHOWN);
+        self.left_out = 0;
+    }
+
+    /// The text that is shown. Earlier lines come first, if there is room for them.
+    pub(super) fn text(&self) -> String {
+        let mut kept = [&self.beginning[..], &self.end].concat();
+        if kept.len() <= SHOWN {
+            kept.splice(..0, self.earlier.iter().copied());
+        } else if 2 * SHOWN < kept.len() {
+            let middle = SHOWN..kept.len() - SHOWN;
+            let gap = format!("\n({} bytes are left out here)\n", self.left_out + middle.len());
+            kept.splice(middle, gap.into_bytes());
+        }
+        String::from_utf8_lossy(&kept).trim().to_owned()
+    }
+
+    /// Why the program has ended, as far as its last words show it.
+    pub(super) fn crash(&self) -> Option<Crash> {
+        let kept = [&self.beginning[..], &self.end].concat();
+        let text = String::from_utf8_lossy(&kept);
+        let lines = text.lines().filter(|line| !line.trim().is_empty()).collect::<Vec<_>>();
+        let named = lines.iter().rposition(|line| names_an_error(line));
+        let (before, after) = lines.split_at(named.or(lines.len().checked_sub(1))?);
+        let python_frame = before.iter().rfind(|line| line.starts_with("  File \""));
+        let place = python_frame.or_else(|| after.iter().find(|line| is_frame(line)));
+        Some(Crash {
+            error: shortened(after[0].trim(), SHOWN_ERROR),
+            place: place.map(|line| line.trim().trim_start_matches("at ").to_owned()),
+        })
+    }
+}
+
+/// Drops all but the last bytes, and returns how many were dropped.
+fn keep_end(bytes: &mut Vec<u8>, kept: usize) -> usize {
+    let surplus = bytes.len().saturating_sub(kept);
+    bytes.drain(..surplus);
+    surplus
+}
+
+/// Whether this is the line in which one of the usual runtimes names an error.
+fn names_an_error(line: &str) -> bool {
+    let name = line.split([':', ' ']).next().unwrap_or_default();
+    let is_exception = name.ends_with("Error") || name.ends_with("Exception");
+    let is_panic = line.starts_with("panic: ") || line.starts_with("fatal error: ");
+    is_exception || is_panic || line.contains(" panicked at ") || line.contains(": Assertion ")
+}
+
+/// Whether this is a frame of a stack: an indented line with a place such as `raft.go:12`.
+fn is_frame(line: &str) -> bool {
+    let has_number = line.split(':').skip(1).any(|part| part.starts_with(|it: char| it.is_ascii_digit()));
+    // Go's stacks begin within its runtime.
+    line.starts_with([' ', '\t']) && has_number && !line.contains("/runtime/")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_ends_of_the_last_words_are_kept() {
+        let mut errors = Errors::default();
+        errors.add("a log\n".repeat(5_000).as_bytes());
+        errors.begin_anew();
+        let last_words = format!("first\n{}last\n", "a frame\n".repeat(50_000));
+        last_words.as_bytes().chunks(700).for_each(|bytes| errors.add(bytes));
+        let text = errors.text();
+        assert!(text.starts_with("first\n") && text.ends_with("\nlast"), "{text}");
+        assert!(text.contains("(397011 bytes are left out here)") && text.len() < 3 * SHOWN, "{text}");
+        errors.begin_anew();
+        errors.add(b"brief\n");
+        assert!(errors.text().ends_with("last\nbrief"));
+    }
+
+    #[test]
+    fn the_error_and_its_place_are_found_in_the_reports_of_usual_runtimes() {
+        let python = "Traceback (most recent call last):\n  File \"r.py\", line 9, in <module>\n    f()\n  \
+                      File \"r.py\", line 4, in f\n    raise KeyError(3)\nKeyError: 3\n";
+        let node = "r.js:4\n  throw new TypeError('x');\n  ^\n\nTypeError: x\n    at f (r.js:4:9)\n    \
+                    at g (r.js:8:1)\n\nNode.js v18.19.0\n";
+        let go = "panic: no entry\n\ngoroutine 1 [running]:\nmain.f()\n\t./r.go:4 +0x27\nmain.main()\n\t./r.go:8\n";
+        let rust = "thread 'main' panicked at r.rs:4:5:\nno entry\nnote: run with `RUST_BACKTRACE=1`\n";
+        for (report, error, place) in [
+            (python, "KeyError: 3", Some("File \"r.py\", line 4, in f")),
+            (node, "TypeError: x", Some("f (r.js:4:9)")),
+            (go, "panic: no entry", Some("./r.go:4 +0x27")),
+            (rust, "thread 'main' panicked at r.rs:4:5:", None),
+            ("a log\nI have had enough\n", "I have had enough", None),
+        ] {
+            let mut errors = Errors::default();
+            errors.add(report.as_bytes());
+            assert_eq!(
+                errors.crash(),
+                Some(Crash { error: error.to_owned(), place: place.map(str::to_owned) })
+            );
+        }
+        assert_eq!(Errors::default().crash(), None);
+    }
+}

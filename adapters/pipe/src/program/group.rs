@@ -1,0 +1,105 @@
+//! Starts a program in a process group of its own, and ends all processes of that group.
+//!
+//! Invariant: no group outlives this process, however it ends. No code of ours runs after `kill -9`.
+//! So each group has a guard: a shell that reads a pipe whose other end only this process holds.
+//! When the system closes that end, the guard kills its group.
+
+use std::{
+    io,
+    os::unix::process::CommandExt as _,
+    process::{Child, Command, ExitStatus, Stdio},
+    sync::atomic::{AtomicUsize, Ordering},
+};
+
+use rustix::{
+    io::Errno,
+    process::{Pid, Signal, kill_process_group},
+};
+
+use super::words::plain_words;
+
+/// The shell. It is not looked up, since `PATH` may lack it.
+const SHELL: &str = "/bin/sh";
+
+/// What the guard does. Both commands are built into every shell.
+const GUARD: &str = "read -r line; kill -s KILL 0";
+
+/// How many groups there are.
+static GROUPS: AtomicUsize = AtomicUsize::new(0);
+
+/// Whether any thread has a process of a program.
+pub fn is_any_running() -> bool {
+    0 < GROUPS.load(Ordering::Relaxed)
+}
+
+/// A program, and all processes that it has started. They are killed when this is dropped.
+#[derive(Debug)]
+pub(super) struct Group {
+    /// The process of the program. Its three standard streams are pipes.
+    pub(super) program: Child,
+    /// The leader of the group. Until it is reaped, no other group can get its number.
+    guard: Option<Child>,
+}
+
+impl Group {
+    /// Starts the program with this command line.
+    pub(super) fn start(line: &str) -> io::Result<Self> {
+        let mut guard = Command::new(SHELL)
+            .args(["-c", GUARD])
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()?;
+        match spawn(line, Pid::from_child(&guard)) {
+            Ok(program) => {
+                GROUPS.fetch_add(1, Ordering::Relaxed);
+                Ok(Self { program, guard: Some(guard) })
+            }
+            Err(error) => {
+                // This closes the guard's input, so it ends.
+                _ = guard.wait();
+                Err(error)
+            }
+        }
+    }
+
+    /// Kills all processes of the group, and returns how the program has ended.
+    pub(super) fn kill(&mut self) -> io::Result<ExitStatus> {
+        if let Some(mut guard) = self.guard.take() {
+            _ = kill_process_group(Pid::from_child(&guard), Signal::KILL);
+            // The program may have left the group.
+            _ = self.program.kill();
+            _ = guard.wait();
+            GROUPS.fetch_sub(1, Ordering::Relaxed);
+        }
+        self.program.wait()
+    }
+}
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        _ = self.kill();
+    }
+}
+
+/// Starts a program in this group, through a shell only if its command line needs one.
+fn spawn(line: &str, group: Pid) -> io::Result<Child> {
+    let spawn = |program: &str, arguments: &[String]| {
+        Command::new(program)
+            .args(arguments)
+            .process_group(group.as_raw_nonzero().get())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+    };
+    let Some(words) = plain_words(line) else {
+        return spawn(SHELL, &["-c".to_owned(), format!("exec {line}")]);
+    };
+    match spawn(&words[0], &words[1..]) {
+        // By convention, an executable text without `#!` is a shell script.
+        Err(error) if Errno::from_io_error(&error) == Some(Errno::NOEXEC) => spawn(SHELL, &words),
+        started => started,
+    }
+}

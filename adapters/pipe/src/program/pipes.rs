@@ -1,0 +1,173 @@
+//! The standard streams of a program. No wait for them is without a limit, and no line is.
+
+use std::{
+    io::{self, ErrorKind, Read as _, Write as _},
+    process::{Child, ChildStderr, ChildStdin, ChildStdout},
+    time::{Duration, Instant},
+};
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+
+use super::errors::Errors;
+
+/// The most mebibytes of a line.
+pub(super) const MAX_LINE_MIB: usize = 64;
+
+/// A wait is made of rounds of at most this length.
+const ROUND: Duration = Duration::from_millis(50);
+
+/// The most bytes that are read at once: what a pipe usually holds.
+const CHUNK: usize = 1 << 16;
+
+/// Why a line could not be written or read.
+#[derive(Debug)]
+pub(super) enum Broken {
+    /// The program has closed its end, as it does when it exits.
+    Closed,
+    /// The program has taken too long.
+    Silent,
+    /// The answer is not wanted any more.
+    Abandoned,
+    /// The line is too long.
+    Endless,
+    Other(io::Error),
+}
+
+/// How long to wait for a program.
+#[derive(Debug)]
+pub(super) struct Wait {
+    pub(super) left: Duration,
+    pub(super) is_abandoned: fn() -> bool,
+}
+
+impl Wait {
+    pub(super) fn at_most(left: Duration) -> Self {
+        Self { left, is_abandoned: || false }
+    }
+}
+
+/// Our ends of the standard streams of a program.
+#[derive(Debug)]
+pub(super) struct Pipes {
+    input: Option<ChildStdin>,
+    output: ChildStdout,
+    /// `None` once the program has closed it.
+    error: Option<ChildStderr>,
+    chunk: Vec<u8>,
+    /// What was read from standard output, and is part of no line yet.
+    pub(super) unread: Vec<u8>,
+    pub(super) errors: Errors,
+}
+
+impl Pipes {
+    /// Takes the pipes of a process.
+    pub(super) fn of(child: &mut Child) -> io::Result<Self> {
+        let input = child.stdin.take().expect("it was asked for");
+        // A program that does not read must not block us.
+        rustix::io::ioctl_fionbio(&input, true)?;
+        Ok(Self {
+            input: Some(input),
+            output: child.stdout.take().expect("it was asked for"),
+            error: child.stderr.take(),
+            chunk: vec![0; CHUNK],
+            unread: Vec::new(),
+            errors: Errors::default(),
+        })
+    }
+
+    pub(super) fn write(&mut self, mut bytes: &[u8], wait: &mut Wait) -> Result<(), Broken> {
+        while !bytes.is_empty() {
+            match self.input.as_mut().ok_or(Broken::Closed)?.write(bytes) {
+                Ok(count) => bytes = &bytes[count..],
+                Err(error) if error.kind() == ErrorKind::WouldBlock => self.wait_for(PollFlags::OUT, wait)?,
+                Err(error) if error.kind() == ErrorKind::BrokenPipe => return Err(Broken::Closed),
+                Err(error) => return Err(Broken::Other(error)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Replaces `line` by the next line of standard output. The last one needs no line break.
+    pub(super) fn read_line(&mut self, line: &mut Vec<u8>, wait: &mut Wait) -> Result<(), Broken> {
+        let mut searched = 0;
+        let length = loop {
+            if let Some(place) = memchr::memchr(b'\n', &self.unread[searched..]) {
+                break searched + place + 1;
+            }
+            searched = self.unread.len();
+            if MAX_LINE_MIB << 20 < searched {
+                return Err(Broken::Endless);
+            }
+            self.wait_for(PollFlags::IN, wait)?;
+            match self.output.read(&mut self.chunk).map_err(Broken::Other)? {
+                0 if searched == 0 => return Err(Broken::Closed),
+                0 => break searched,
+                count => self.unread.extend_from_slice(&self.chunk[..count]),
+            }
+        };
+        line.clear();
+        line.extend_from_slice(&self.unread[..length]);
+        self.unread.drain(..length);
+        Ok(())
+    }
+
+    /// Closes standard input. A program then ends by itself.
+    pub(super) fn close_input(&mut self) {
+        self.input = None;
+    }
+
+    /// Reads standard error until the program closes it, for this time at most.
+    pub(super) fn read_last_errors(&mut self, time: Duration) {
+        let began = Instant::now();
+        while self.error.is_some() && began.elapsed() < time {
+            _ = self.round(PollFlags::empty());
+        }
+    }
+
+    /// Waits until standard output can be read (`IN`), or standard input be written (`OUT`).
+    fn wait_for(&mut self, wanted: PollFlags, wait: &mut Wait) -> Result<(), Broken> {
+        loop {
+            if wait.left.is_zero() {
+                return Err(Broken::Silent);
+            }
+            let began = Instant::now();
+            let is_ready = self.round(wanted).map_err(Broken::Other)?;
+            // The time for which this process was stopped, as in a debugger, does not count.
+            wait.left = wait.left.saturating_sub(began.elapsed().min(2 * ROUND));
+            if is_ready {
+                return Ok(());
+            }
+            if (wait.is_abandoned)() {
+                return Err(Broken::Abandoned);
+            }
+        }
+    }
+
+    /// Waits for one round, and returns whether the wanted pipe is ready. Standard error is read
+    /// meanwhile, because the program would block if that pipe were full.
+    fn round(&mut self, wanted: PollFlags) -> io::Result<bool> {
+        let awaited = match wanted {
+            PollFlags::IN => Some(PollFd::new(&self.output, wanted)),
+            PollFlags::OUT => self.input.as_ref().map(|input| PollFd::new(input, wanted)),
+            _ => None,
+        };
+        let is_awaited = awaited.is_some();
+        let error = self.error.as_ref().map(|error| PollFd::new(error, PollFlags::IN));
+        let mut pipes = awaited.into_iter().chain(error).collect::<Vec<_>>();
+        let timeout = Timespec::try_from(ROUND).expect("a round is short");
+        match poll(&mut pipes, Some(&timeout)) {
+            Ok(_) | Err(rustix::io::Errno::INTR) => (),
+            Err(error) => return Err(error.into()),
+        }
+        let has_news = |pipe: &PollFd<'_>| !pipe.revents().is_empty();
+        let is_ready = is_awaited && pipes.first().is_some_and(has_news);
+        let has_errors = pipes.last().is_some_and(has_news);
+        if let Some(error) = self.error.as_mut().filter(|_| has_errors) {
+            match error.read(&mut self.chunk) {
+                Ok(count @ 1..) => self.errors.add(&self.chunk[..count]),
+                Ok(0) | Err(_) => self.error = None,
+            }
+        }
+        Ok(is_ready)
+    }
+}
