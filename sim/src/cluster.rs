@@ -25,6 +25,7 @@ pub mod action;
 pub mod event;
 pub mod story;
 pub mod debugger;
+pub mod cutoff;
 mod panics;
 mod self_audit;
 mod per_server;

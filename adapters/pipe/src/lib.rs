@@ -25,6 +25,9 @@ use bytes::Bytes;
 use line::{Answer, Applied, Extra, Logged, Message, Question, Start};
 use log::Log;
 use program::Program;
+// For the simulator and its command.
+#[doc(hidden)]
+pub use program::{CRASHED_AT, end_programs, hangs, is_any_running, plain_words, stop_waiting_when};
 use raft_core::{
     ConfChange, Configuration, EntryId, HardState, LogIndex, LogSlice, MemberChange, NodeId, Payload,
     SnapshotMeta, SnapshotOutcome, Term,

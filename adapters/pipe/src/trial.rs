@@ -73,7 +73,7 @@ const TERM: u64 = 7;
 
 fn ask(command: &str) -> Result<Option<Abilities>, Problem> {
     // A separate process: in the one that runs use, superfluous answers would disturb them.
-    let Ok(mut program) = Program::start(command) else { return Ok(None) };
+    let mut program = Program::start(command).map_err(|words| Problem { words, has_started: false })?;
     let id = NodeId::new(1).expect("not zero");
     let mut start = |term| {
         let server = program.new_server();
@@ -84,7 +84,7 @@ fn ask(command: &str) -> Result<Option<Abilities>, Problem> {
                 Ok(shown)
             }
             // To wait for it once more would take as long again.
-            Err(reason) if program.was_silent() => Err(Problem { words: reason, has_started: true }),
+            Err(reason) if program.was_silent() => Err(Problem { words: reason, has_started: term != 0 }),
             Err(reason) if term == 0 && !program.has_answered() => {
                 let words = match program.last_errors() {
                     errors if errors.is_empty() => reason,

@@ -16,7 +16,7 @@ use crate::{
     action::{DiskRequestId, Impossible, possible},
     checks::{About, Fact},
     choices::{Choices, Site},
-    cluster::{Parcel, queue::Scheduled, world::World},
+    cluster::{Parcel, cutoff, queue::Scheduled, world::World},
     event::What,
     network::Endpoint,
     story::SENT,
@@ -73,6 +73,9 @@ impl SimulatedServer {
                 Time(now.0)
             );
             return self.violate(world, "Livelock", message);
+        }
+        if cutoff::has_come() {
+            return self.violate(world, cutoff::CHECK, "the run was ended early".to_owned());
         }
         let Some(process) = &mut self.process else { return };
         let mut outputs = mem::take(&mut world.outputs);
