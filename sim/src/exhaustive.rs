@@ -57,7 +57,7 @@ use wavetank_process::{StateHasher, raft_core::NodeId};
 pub use crate::cluster::Unrecognised;
 use crate::{
     checks::Violation,
-    cluster::{Cluster, Entry, Keep, State},
+    cluster::{Cluster, Entry, Keep, State, cutoff::Cutoff},
     run::{Subject, Verdict},
 };
 use position::Turn;
@@ -259,7 +259,7 @@ pub fn continue_search(
     mut go_on: impl FnMut(&Searched) -> ControlFlow<String>,
 ) -> Result<Searched, Unrecognised> {
     let (make, scope) = (&make as Make<'_>, &scope.complete());
-    let begin = Worker::new(make, scope).begin();
+    let begin = Cutoff::NEVER.enter(|| Worker::new(make, scope).begin());
     let batch = if begin.can_be_copied() { BATCH } else { BATCH_WITHOUT_COPIES };
     let names = begin.cluster.checks().collect::<Vec<_>>();
     let first = begin.state(&mut StateHasher::default())?;
@@ -283,7 +283,7 @@ pub fn continue_search(
             }
             let Range { start, end } = searched.level;
             let next = end.min(start + batch as u32);
-            let Some(parts) = workers.visit(&tree, start..next) else {
+            let Some((parts, next)) = workers.visit(&tree, start..next) else {
                 return Ending::Unfinished("a thread has panicked".to_owned());
             };
             let mut tree = tree.write().unwrap_or_else(PoisonError::into_inner);
@@ -294,13 +294,16 @@ pub fn continue_search(
                 }
                 if let Some((before, turn)) = part.violation {
                     searched.depth = tree.way_to(before).count() as u64 + 1;
-                    return Worker::new(make, scope).replay(&tree, before, turn);
+                    return Cutoff::NEVER.enter(|| Worker::new(make, scope).replay(&tree, before, turn));
                 }
             }
             drop(tree);
             searched.level.start = next;
             if let ControlFlow::Break(reason) = go_on(&searched) {
                 return Ending::Unfinished(reason);
+            }
+            if Cutoff::current().is_due() {
+                return Ending::Unfinished("it was ended early".to_owned());
             }
             searched.found.clear();
         }

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     action::Action,
-    cluster::{Cluster, Keep, State, Unrecognised},
+    cluster::{Cluster, Keep, State, Unrecognised, cutoff::Cutoff},
     run::{self, Verdict},
 };
 
@@ -100,17 +100,20 @@ impl<'s> Worker<'s> {
         Position::new((self.make)(Keep::default()), self.scope)
     }
 
-    /// Tries everything that can happen next in these states.
-    pub(super) fn visit(&mut self, tree: &Tree, states: Range<u32>) -> Part {
+    /// Tries everything that can happen next in these states. `None` if that is cut off.
+    pub(super) fn visit(&mut self, tree: &Tree, states: Range<u32>, cutoff: &Cutoff) -> Option<Part> {
         let kinds = vec![0; self.scope.options.len() + 2];
         let mut part = Part { kinds, ..Part::default() };
         for state in states {
-            self.go_on_from(tree, state, &mut part);
+            if cutoff.is_due() {
+                return None;
+            }
+            self.go_on_from(tree, state, &mut part, cutoff)?;
             if part.violation.is_some() {
                 break;
             }
         }
-        part
+        Some(part)
     }
 
     /// Forgets the kept states before this one, which were visited or are not new.
@@ -144,7 +147,7 @@ impl<'s> Worker<'s> {
     }
 
     /// Tries everything that can happen next in one state.
-    fn go_on_from(&mut self, tree: &Tree, state: u32, part: &mut Part) {
+    fn go_on_from(&mut self, tree: &Tree, state: u32, part: &mut Part, cutoff: &Cutoff) -> Option<()> {
         let position = self.reach(tree, state);
         let before = if self.scope.recovers { position.state(&mut self.hasher).ok() } else { None };
         let all = position.next(self.scope, &mut self.hasher);
@@ -160,6 +163,9 @@ impl<'s> Worker<'s> {
             for what in iter::once(None).chain(interruptions.iter().copied().map(Some)) {
                 // The disk has given some answers before an interruption.
                 for answers in 0..if what.is_some() { u8::MAX } else { 1 } {
+                    if cutoff.is_due() {
+                        return None;
+                    }
                     let is_last = places.is_empty() && !keeps_position;
                     let next = Some(&all[place]);
                     let copy = position.as_ref().filter(|_| !is_last).and_then(|now| now.fork_for(next));
@@ -169,7 +175,7 @@ impl<'s> Worker<'s> {
                     let Some(after) = self.take(turn, &all, now, part) else { break };
                     if after.cluster.violation().is_some() {
                         part.violation = Some((state, Some(turn)));
-                        return;
+                        return Some(());
                     }
                     let reached = part.recognised(after.state(&mut self.hasher));
                     is_final &=
@@ -186,12 +192,13 @@ impl<'s> Worker<'s> {
         }
         if let Some(position) = position.filter(|_| self.scope.recovers && is_final) {
             part.kinds[self.scope.options.len() + 1] += 1;
-            match recover(position.cluster) {
+            match cutoff.apply(|| recover(position.cluster))? {
                 Verdict::Pass => (),
                 Verdict::Fail(_) => part.violation = Some((state, None)),
                 Verdict::Inconclusive(reason) => _ = part.doubt.get_or_insert(reason),
             }
         }
+        Some(())
     }
 
     /// Takes a turn. `None` if it is impossible.

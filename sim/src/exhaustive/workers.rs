@@ -16,6 +16,7 @@ use super::{
     tree::Tree,
     worker::{Make, Part, Worker},
 };
+use crate::cluster::cutoff::Cutoff;
 
 /// How many states are visited in one go. They were found one after the other.
 const TASK: usize = 1 << 6;
@@ -25,6 +26,7 @@ struct Work {
     tasks: Vec<Task>,
     /// Kept states that were found from earlier states are of no use any more.
     first: u32,
+    cutoff: Cutoff,
 }
 
 struct Task {
@@ -35,7 +37,7 @@ struct Task {
 }
 
 /// What a thread has found, by the place of each task.
-type Parts = Vec<(usize, Part)>;
+type Parts = Vec<(usize, Option<Part>)>;
 
 /// The threads of a search.
 pub(super) struct Workers {
@@ -71,8 +73,9 @@ impl Workers {
     }
 
     /// Visits these states. The parts come in the order of the states, whatever the number of
-    /// threads. `None` if a thread has panicked.
-    pub(super) fn visit(&mut self, tree: &RwLock<Tree>, states: Range<u32>) -> Option<Vec<Part>> {
+    /// threads. Also returns the state after the last part, which is not the end if the current cutoff
+    /// is due. `None` if a thread has panicked.
+    pub(super) fn visit(&mut self, tree: &RwLock<Tree>, states: Range<u32>) -> Option<(Vec<Part>, u32)> {
         let work = {
             let tree = tree.read().unwrap_or_else(PoisonError::into_inner);
             let parent = |state| tree.way_to(state).next().map_or(0, |(parent, _)| parent);
@@ -82,7 +85,7 @@ impl Workers {
                 is_taken: AtomicBool::new(false),
             };
             let tasks = states.clone().step_by(TASK).map(task).collect();
-            Arc::new(Work { tasks, first: parent(states.start) })
+            Arc::new(Work { tasks, first: parent(states.start), cutoff: Cutoff::current() })
         };
         self.threads.iter().for_each(|(orders, _)| _ = orders.send(Arc::clone(&work)));
         let mut all = Vec::new();
@@ -92,7 +95,9 @@ impl Workers {
         all.sort_by_key(|(task, ..)| *task);
         let first = |task: usize| work.tasks[task].states.start;
         self.visitors.extend(all.iter().map(|(task, number, _)| (first(*task), *number)));
-        Some(all.into_iter().map(|(.., part)| part).collect())
+        let whole = all.into_iter().map_while(|(.., part)| part).collect::<Vec<_>>();
+        let next = work.tasks.get(whole.len()).map_or(states.end, |task| task.states.start);
+        Some((whole, next))
     }
 
     fn visitor_of(&self, state: u32) -> usize {
@@ -108,6 +113,6 @@ impl Work {
         let own = tasks().filter(|(_, task)| task.finder == thread);
         let others = tasks().rev().filter(|(_, task)| task.finder != thread);
         let free = own.chain(others).filter(|(_, task)| !task.is_taken.swap(true, Ordering::Relaxed));
-        free.map(|(place, task)| (place, worker.visit(tree, task.states.clone()))).collect()
+        free.map(|(place, task)| (place, worker.visit(tree, task.states.clone(), &self.cutoff))).collect()
     }
 }

@@ -25,7 +25,7 @@ use serde::Serialize;
 use crate::{
     action::Action,
     checks::Violation,
-    cluster::Cluster,
+    cluster::{Cluster, cutoff::Cutoff},
     event::Event,
     run::{self, Entry, Keep, Run, Subject, Verdict},
     swarm::RunOptions,
@@ -133,7 +133,8 @@ impl Explained {
 }
 
 /// Finds the events that made a failure likely, in at most `budget` runs. `progress` gets the
-/// state after each point. `None` if the run does not fail.
+/// state after each point. The [current cutoff](Cutoff::current) ends the search within a point.
+/// `None` if the run does not fail, or is cut off itself.
 pub fn explain<'a>(
     options: &RunOptions,
     subject: impl Fn() -> Subject<'a> + Sync,
@@ -141,7 +142,7 @@ pub fn explain<'a>(
     budget: u64,
     mut progress: impl FnMut(&Explained) -> ControlFlow<()>,
 ) -> Option<Explained> {
-    let failing = Failing::find(options, subject, origin)?;
+    let failing = Cutoff::current().apply(|| Failing::find(options, subject, origin))??;
     let mut explained = Explained {
         violation: failing.violation.clone(),
         points: failing.places.last().copied().into_iter().collect(),
@@ -152,8 +153,8 @@ pub fn explain<'a>(
     let mut first_places = (0..PARTS.min(last)).map(|part| part * last / PARTS.min(last));
     while explained.runs + RUNS <= budget
         && let Some(place) = first_places.next().or_else(|| explained.next_place())
+        && let Some(point) = failing.try_place(place)
     {
-        let point = failing.try_place(place);
         let position = explained.points.partition_point(|other| other.place < place);
         explained.points.insert(position, point);
         explained.runs += RUNS;
@@ -220,11 +221,13 @@ impl<'a, 'r, S: Fn() -> Subject<'a> + Sync> Failing<'r, S> {
         Some(Self { options, subject, origin, violation, trace: report.trace, places })
     }
 
-    /// Tries runs that continue from one of the places.
-    fn try_place(&self, place: usize) -> Point {
+    /// Tries runs that continue from one of the places. `None` if they are cut off.
+    fn try_place(&self, place: usize) -> Option<Point> {
         let point = self.places[place];
-        let failed = (0..RUNS).into_par_iter().filter(|seed| self.fails_again(point.kept, *seed)).count();
-        Point { runs: RUNS, failed: failed as u64, ..point }
+        let cutoff = Cutoff::current();
+        let fails = |seed| cutoff.apply(|| u64::from(self.fails_again(point.kept, seed)));
+        let failed = (0..RUNS).into_par_iter().map(fails).sum::<Option<u64>>()?;
+        Some(Point { runs: RUNS, failed, ..point })
     }
 
     /// Whether the run fails in the same way if its first part is kept and the rest is chosen from

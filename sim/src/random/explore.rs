@@ -12,6 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use crate::{
     checks::CheckCounters,
+    cluster::cutoff::Cutoff,
     event::Fingerprint,
     fault_injector::FaultCounters,
     implementation::{self, Implementation, UnknownImplementation},
@@ -361,7 +362,8 @@ pub fn explore_implementation(
 }
 
 /// Runs these seeds with the function `run`, which must always return the same report for a seed. If
-/// `run` returns `None`, the exploration ends before that seed.
+/// `run` returns `None`, or the [current cutoff](Cutoff::current) ends it, the exploration ends before
+/// that seed.
 pub fn explore_runs<R: Into<Option<Report>>>(
     run: impl Fn(u64) -> R + Sync,
     seeds: impl RangeBounds<u64>,
@@ -371,11 +373,13 @@ pub fn explore_runs<R: Into<Option<Report>>>(
     let batch = 8 * rayon::current_num_threads() as u64;
     let Some((mut next, last)) = first_and_last(&seeds) else { return summary };
     summary.first_seed = next;
+    let cutoff = Cutoff::current();
+    let run = |seed| cutoff.apply(|| run(seed).into()).flatten();
     loop {
         let until = next.saturating_add(batch - 1).min(last);
         // Collected in the order of the seeds, so that the result does not depend on which run
         // ended first.
-        let reports = (next..=until).into_par_iter().map(|seed| run(seed).into()).collect::<Vec<_>>();
+        let reports = (next..=until).into_par_iter().map(run).collect::<Vec<_>>();
         let is_whole = reports.iter().all(Option::is_some);
         for (seed, report) in (next..=until).zip(reports.into_iter().map_while(|report| report)) {
             summary.add(seed, report);

@@ -31,7 +31,7 @@ pub use sought::{Shrunk, violates};
 
 use crate::{
     action::Action,
-    cluster::MAX_EVENT,
+    cluster::{MAX_EVENT, cutoff},
     run::{self, Entry, Subject},
     script::{EndpointName, ScenarioCluster, Script, Server, Step},
     swarm::RunOptions,
@@ -49,7 +49,8 @@ pub struct Reduced {
 }
 
 /// Reduces a run that violates this check, in about `budget` runs at most. `go_on` may end the search with
-/// the best result so far. `None` if the recording does not violate that check.
+/// the best result so far, and so may the [current cutoff](cutoff::Cutoff::current), also in the middle of
+/// a run. `None` if the recording does not violate that check, or was cut off.
 pub fn reduce<'a>(
     options: &RunOptions,
     subject: &(dyn Fn() -> Subject<'a> + Sync),
@@ -115,7 +116,13 @@ fn reduce_with(sought: &Sought<'_, '_>, done: &[Entry], effort: &mut Effort<'_>)
         [script, &by_hand].map(|script| sought.inputs(script).filter(|list| list.done.len() <= done.len()))
     });
     let list = lists.flatten().min_by_key(|list| list.done.len());
-    let list = list.or_else(|| beginnings(done, check).find_map(|it| sought.list_fails(options, &it)))?;
+    let list = list.or_else(|| beginnings(done, check).find_map(|it| sought.list_fails(options, &it)));
+    effort.is_over |= cutoff::has_come();
+    let list = match list {
+        // There was no time to turn the script into a list.
+        None if script.is_some() && cutoff::has_come() => Shrunk::of(options, done.to_vec()),
+        list => list?,
+    };
     let shrunk = if script.is_some() { list } else { effort.leave_out(list, sought, None) };
     Some(Reduced { script, shrunk: Shrunk { runs: effort.runs, ..shrunk }, ended_early: effort.is_over })
 }

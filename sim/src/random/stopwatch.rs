@@ -5,7 +5,12 @@
 
 #![expect(clippy::disallowed_types, reason = "how long work takes is measured on the wall clock")]
 
-use std::time::{Duration, Instant};
+use std::{
+    sync::OnceLock,
+    time::{Duration, Instant},
+};
+
+use crate::cluster::cutoff::Cutoff;
 
 /// Measures how long something takes.
 #[derive(Debug)]
@@ -22,5 +27,20 @@ impl Stopwatch {
     /// How long this stopwatch has been running.
     pub fn elapsed(&self) -> Duration {
         self.started.elapsed()
+    }
+}
+
+impl Cutoff {
+    /// A cutoff that is due when this time has passed, from now on.
+    pub fn after(time: Duration) -> Self {
+        let stopwatch = Stopwatch::start();
+        Self::when(move || time <= stopwatch.elapsed())
+    }
+
+    /// A cutoff that is due this long after it has first seen that this one is due.
+    #[must_use]
+    pub fn delayed(&self, time: Duration) -> Self {
+        let (first, since) = (self.clone(), OnceLock::new());
+        Self::when(move || first.is_due() && time <= since.get_or_init(Stopwatch::start).elapsed())
     }
 }

@@ -72,6 +72,8 @@ pub struct Player {
     last_crashed: Option<usize>,
     /// The position of the server that refused the last request for a change, and its reason.
     refusal: Option<(usize, String)>,
+    /// Whether a server has refused what the last step asked for.
+    was_refused: bool,
     /// Injected disk faults: the position of the server, the fault, and the number of the step.
     ordered: Vec<(usize, DiskFault, usize)>,
     /// State machines that were told to be busy: the position of the server, and the number of the step.
@@ -120,6 +122,7 @@ impl Player {
             number: 0,
             last_crashed: None,
             refusal: None,
+            was_refused: false,
             ordered: Vec::new(),
             busy: Vec::new(),
             together: false,
@@ -161,6 +164,7 @@ impl Player {
     /// # Errors
     /// When the step cannot be taken, or its expectation does not hold.
     pub fn take(&mut self, step: &Step) -> Played {
+        self.was_refused = false;
         let played = self.step(step);
         self.settle_moment();
         // Choices are for one step.
@@ -169,6 +173,11 @@ impl Player {
         }
         self.number += 1;
         played
+    }
+
+    /// Whether a server has refused what the last step asked for.
+    pub fn was_refused(&self) -> bool {
+        self.was_refused
     }
 
     /// Plays a recording, up to a violation. Returns how many of its entries could not be carried out.
@@ -309,6 +318,7 @@ impl Player {
         let effect = self.apply(action).map_err(|impossible| self.scene().cannot(&impossible))?;
         if let (Some(server), Effect::Refused(reason)) = (ordered, effect) {
             self.refusal = Some((position(server), reason.clone()));
+            self.was_refused = true;
             return Err(Failure::Step(format!("{server} refuses: {reason}")));
         }
         Ok(())

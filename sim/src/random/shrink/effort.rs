@@ -5,7 +5,10 @@ use std::ops::ControlFlow;
 use rayon::prelude::*;
 
 use super::sought::{Shrunk, Sought};
-use crate::script::Script;
+use crate::{
+    cluster::cutoff::{self, Cutoff},
+    script::Script,
+};
 
 /// How many candidates are tried in parallel.
 pub const ABREAST: usize = 4;
@@ -16,8 +19,9 @@ pub fn first<C: Sync, R: Send>(
     candidates: &[C],
     attempt: impl Fn(&C) -> Option<R> + Sync,
 ) -> Option<(usize, R)> {
+    let cutoff = Cutoff::current();
     let tried = candidates.par_iter().enumerate();
-    tried.find_map_first(|(which, candidate)| Some((which, attempt(candidate)?)))
+    tried.find_map_first(|(which, candidate)| Some((which, cutoff.apply(|| attempt(candidate))??)))
 }
 
 /// How far a search has come.
@@ -54,7 +58,8 @@ impl<'e> Effort<'e> {
         attempt: impl Fn(&C) -> Option<R> + Sync,
     ) -> ControlFlow<(), Option<(usize, R)>> {
         let progress = Progress { runs: self.runs, ..so_far };
-        self.is_over = self.is_over || self.budget <= self.runs || (self.go_on)(progress).is_break();
+        self.is_over |= self.budget <= self.runs || cutoff::has_come();
+        self.is_over = self.is_over || (self.go_on)(progress).is_break();
         if self.is_over {
             return ControlFlow::Break(());
         }
@@ -89,6 +94,6 @@ impl<'e> Effort<'e> {
                 ControlFlow::Continue(None) => from += ABREAST * size,
             }
         }
-        Shrunk { runs: self.runs, is_minimal: !self.is_over, ..list }
+        Shrunk { runs: self.runs, is_minimal: !self.is_over && !cutoff::has_come(), ..list }
     }
 }

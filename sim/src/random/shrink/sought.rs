@@ -2,7 +2,10 @@
 
 use crate::{
     action::Action,
-    cluster::ClusterOptions,
+    cluster::{
+        ClusterOptions,
+        cutoff::{self, Cutoff},
+    },
     run::{self, Entry, Keep, Report, Subject, Verdict},
     script::{Player, Script, Step, transcript},
     swarm::RunOptions,
@@ -64,13 +67,14 @@ pub(super) struct Sought<'s, 'a> {
 impl Sought<'_, '_> {
     /// Whether a run with this verdict violates the check.
     pub(super) fn is_met(&self, verdict: &Verdict) -> bool {
-        is_violated(self.check, verdict)
+        is_violated(self.check, verdict) && !cutoff::has_come()
     }
 
     /// The script that goes as a recording did, if it violates the check.
     pub(super) fn script(&self, options: &RunOptions, done: &[Entry]) -> Option<Script> {
         let equal_clocks = options.tank.needs_equal_clocks(self.check);
-        self.fails(&transcript(&options.tank, done, (self.subject)().brief(), equal_clocks))
+        let write = || transcript(&options.tank, done, (self.subject)().brief(), equal_clocks);
+        self.fails(&Cutoff::current().apply(write)?)
     }
 
     /// Whether a script violates the check, and all of its steps are taken.
@@ -105,7 +109,8 @@ impl Sought<'_, '_> {
         }
         let is_stuck = |player: Player| self.is_met(&conclude(player, self.recovery_limit).verdict);
         let is_met = match player.cluster().violation() {
-            Some(violation) => violation.check == self.check,
+            // A program that is cut off seems to crash.
+            Some(violation) => violation.check == self.check && !cutoff::has_come(),
             None => player.recovery().is_some() && is_stuck(player),
         };
         // A step that could not be taken may still have had an effect.
