@@ -3,9 +3,11 @@
 //! A subcommand returns an outcome, or the mistake that prevented one. `main` turns either into an
 //! exit code.
 //!
-//! Invariant: the command touches its surroundings in four places only.
+//! Invariant: the command touches its surroundings in five places only.
 //!
-//! - `files/io.rs` reads and writes files, with a limit, and whole or not at all.
+//! - `files/io.rs` reads and writes files, with a limit, and whole or not at all. `files.rs`
+//!   decides which files may be replaced.
+//! - `programs.rs` decides which programs a file may start.
 //! - `output.rs` writes to terminals, and escapes what a terminal would obey. Results go to
 //!   standard output, everything else to standard error.
 //! - `interrupt.rs` receives signals.
@@ -22,11 +24,14 @@ mod mistake;
 mod output;
 mod render;
 mod implementations;
+mod programs;
+mod usage;
 mod duration;
-mod input;
 mod files;
+mod input;
 mod progress;
 mod interrupt;
+mod hangs;
 mod memory;
 mod determinism;
 mod target;
@@ -46,10 +51,7 @@ mod completions;
 
 use std::{ffi::OsString, process::ExitCode};
 
-use clap::{
-    Parser, Subcommand,
-    error::{ContextKind, ContextValue},
-};
+use clap::{Parser, Subcommand, value_parser};
 
 use exit::Exit;
 pub(crate) use implementations::Implementations;
@@ -62,6 +64,7 @@ use render::Object;
 #[command(
     name = "wavetank",
     version,
+    mut_subcommands = usage::with_both_spellings,
     after_help = concat!(
         "Begin with:\n",
         "  wavetank exam ./my-raft              which famous mistakes does it make?\n",
@@ -81,7 +84,13 @@ use render::Object;
 struct Arguments {
     #[command(subcommand)]
     subcommand: Subcommands,
+    /// How many threads to use [default: one for each core]
+    #[arg(long, global = true, display_order = 100, value_name = "N", value_parser = value_parser!(u64).range(1..=MAX_THREADS))]
+    threads: Option<u64>,
 }
+
+/// The most threads that can be requested.
+const MAX_THREADS: u64 = 1_024;
 
 #[derive(Debug, Subcommand)]
 enum Subcommands {
@@ -111,25 +120,11 @@ enum Subcommands {
     Completions(completions::Arguments),
 }
 
-/// If an argument has more possible values than this, a mistake names only the one that was probably meant.
-const MANY_VALUES: usize = 12;
-
-impl Arguments {
-    fn read(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Result<Self, clap::Error> {
-        Self::try_parse_from(words).map_err(|mut error| {
-            let values = error.get(ContextKind::ValidValue);
-            if matches!(values, Some(ContextValue::Strings(values)) if MANY_VALUES < values.len()) {
-                error.remove(ContextKind::ValidValue);
-            }
-            error
-        })
-    }
-}
-
 /// The whole command, for the built-in implementations.
 pub fn main() -> ExitCode {
-    let json = std::env::args_os().any(|argument| argument == "--json");
-    let arguments = Arguments::read(std::env::args_os()).unwrap_or_else(|error| {
+    let words = std::env::args_os().collect::<Vec<_>>();
+    let json = words.iter().any(|word| word == "--json");
+    let arguments = usage::read(&words).unwrap_or_else(|error| {
         if error.use_stderr() && json {
             let mut output = Output::stdout();
             output.json(&usage_mistake(&error));
@@ -137,7 +132,15 @@ pub fn main() -> ExitCode {
         }
         error.exit()
     });
-    answer(&arguments, json)
+    let exit = answer(&arguments, json);
+    if wavetank_pipe::is_any_running() {
+        // The threads of the pool never end, so their programs would be killed without notice.
+        rayon::in_place_scope(|threads| {
+            threads.spawn_broadcast(|_, _| wavetank_pipe::end_programs());
+            wavetank_pipe::end_programs();
+        });
+    }
+    exit
 }
 
 /// The whole command, for an implementation of your own.
@@ -150,8 +153,10 @@ pub(crate) fn main_for(implementations: Implementations) -> ExitCode {
 /// Runs the command with these arguments. Returns whether it succeeded.
 pub(crate) fn run_words(implementations: Implementations, words: &str) -> bool {
     implementations::set(implementations);
-    let json = words.split_whitespace().any(|word| word == "--json");
-    match Arguments::read(std::iter::once("wavetank").chain(words.split_whitespace())) {
+    let words = std::iter::once("wavetank").chain(words.split_whitespace());
+    let words = words.map(OsString::from).collect::<Vec<_>>();
+    let json = words.iter().any(|word| word == "--json");
+    match usage::read(&words) {
         Ok(arguments) => answer(&arguments, json) == ExitCode::SUCCESS,
         Err(error) => error.print().is_ok() && !error.use_stderr(),
     }
@@ -170,9 +175,9 @@ fn usage_mistake(error: &clap::Error) -> Object {
 }
 
 /// Runs a subcommand. With `json`, it writes its results as JSON.
-fn answer(Arguments { subcommand }: &Arguments, json: bool) -> ExitCode {
+fn answer(Arguments { subcommand, threads }: &Arguments, json: bool) -> ExitCode {
     let mut output = Output::stdout();
-    let result = do_as_asked(subcommand, json, &mut output);
+    let result = limit_threads(*threads).and_then(|()| do_as_asked(subcommand, json, &mut output));
     let exit = result.unwrap_or_else(|mistake| {
         if json {
             output.json(&mistake_line(&mistake.in_a_line()));
@@ -180,6 +185,15 @@ fn answer(Arguments { subcommand }: &Arguments, json: bool) -> ExitCode {
         output.mistake(&mistake)
     });
     u8::from(output.finish(exit)).into()
+}
+
+/// Sets the number of threads, if it was given.
+fn limit_threads(threads: Option<u64>) -> Result<(), Mistake> {
+    let Some(threads) = threads.and_then(|threads| usize::try_from(threads).ok()) else { return Ok(()) };
+    let started = rayon::ThreadPoolBuilder::new().num_threads(threads).build_global();
+    started.map_err(|error| {
+        Mistake::with_advice(format!("cannot start the threads: {error}"), "choose fewer --threads")
+    })
 }
 
 fn do_as_asked(subcommand: &Subcommands, json: bool, output: &mut Output) -> Result<Exit, Mistake> {

@@ -7,8 +7,9 @@ mod operations;
 
 use std::{
     env, fs,
+    io::{BufRead as _, BufReader},
     path::{Path, PathBuf},
-    process::Command,
+    process::{Command, Stdio},
 };
 
 use rayon::prelude::*;
@@ -215,16 +216,26 @@ fn shrinking_shows_what_it_has_and_says_if_it_ends_early() {
         wavetank.args(["shrink", &long, "--save", &short, "--implementation", program]).args(more);
         let output = wavetank.output().expect("the command is there");
         assert_eq!(output.status.code(), Some(1), "{output:?}");
-        [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned())
+        String::from_utf8_lossy(&output.stdout).into_owned()
     };
     let fast = python("votes_twice", &votes_twice);
     for (runs, said) in [("1", r#""ended_early":true"#), ("100000", r#""ended_early":false"#)] {
-        let [json, _] = shrink(&fast, &["--json", "--runs", runs]);
+        let json = shrink(&fast, &["--json", "--runs", runs]);
         assert!(json.contains(said) && json.contains("votes_twice_short.ron"), "{json}");
     }
-    let [report, progress] = shrink(&python("votes_twice_slowly", &slow), &["--time", "6s"]);
-    assert!(report.contains("the search ended early"), "{report}");
-    assert!(progress.contains("the fewest steps so far") && progress.contains("  campaign(n"), "{progress}");
+    let mut slowly = Command::new(env!("CARGO_BIN_EXE_wavetank"));
+    slowly.args(["shrink", &long, "--save", &short, &python("votes_twice_slowly", &slow)]);
+    let mut slowly =
+        slowly.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command is there");
+    let mut progress = BufReader::new(slowly.stderr.take().expect("a pipe")).lines().map_while(Result::ok);
+    let is_shown = progress.any(|line| line.starts_with("the fewest steps so far"))
+        && progress.any(|line| line.starts_with("  campaign(n"));
+    assert!(runs("sh", &["-c", &format!("kill -s INT {}", slowly.id())]));
+    let report = slowly.wait_with_output().expect("it ends");
+    assert!(
+        is_shown && String::from_utf8_lossy(&report.stdout).contains("the search ended early"),
+        "{report:?}"
+    );
 }
 
 #[test]
@@ -406,17 +417,17 @@ fn a_program_that_does_not_answer_as_it_should_is_told_so() {
 #[test]
 fn a_program_that_is_not_there_is_a_wrong_argument_and_no_failed_run() {
     for (program, reason) in [
-        ("./nothing-here --fast", "exec: ./nothing-here"),
-        ("sh ./nothing-here.sh", "./nothing-here.sh"),
-        ("./Cargo.toml", "ermission denied"),
+        ("./nothing-here --fast", "cannot be started: no such file"),
+        ("sh ./nothing-here.sh", "cannot be started. It says:\n"),
+        ("./Cargo.toml", "cannot be started: permission denied"),
         // It is there, and finds that something else is missing.
-        ("sh -c 'echo no module named tides >&2; exit 3' ./raft", "no module named tides"),
+        ("sh -c 'echo no module named tides >&2; exit 3' ./raft", "It says:\nno module named tides"),
     ] {
         let mut wavetank = Command::new(env!("CARGO_BIN_EXE_wavetank"));
         let output = wavetank.args(["explore", "--implementation", program]).output().unwrap();
         let error = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(output.status.code(), Some(2), "{error}");
-        assert!(error.contains("cannot be started. It says:\n") && error.contains(reason), "{error}");
+        assert!(error.contains(reason), "{error}");
     }
 }
 

@@ -1,9 +1,17 @@
 //! The `wavetank` command as its users see it: what it prints, and how it exits.
 
+#[path = "command_line/examined.rs"]
+mod examined;
 #[path = "command_line/histories.rs"]
 mod histories;
 #[path = "command_line/kept.rs"]
 mod kept;
+#[path = "command_line/limits.rs"]
+mod limits;
+#[path = "command_line/programs.rs"]
+mod programs;
+#[path = "command_line/sandbox.rs"]
+mod sandbox;
 #[path = "command_line/searched.rs"]
 mod searched;
 #[path = "command_line/shells.rs"]
@@ -12,6 +20,8 @@ mod shells;
 mod surroundings;
 #[path = "command_line/told.rs"]
 mod told;
+#[path = "command_line/written.rs"]
+mod written;
 
 use std::{
     fs,
@@ -39,12 +49,7 @@ fn command(arguments: &[&str]) -> Command {
 }
 
 fn wavetank(arguments: &[&str]) -> Told {
-    let output = command(arguments).output().expect("the command starts");
-    Told {
-        code: output.status.code(),
-        stdout: String::from_utf8(output.stdout).expect("text on standard output"),
-        stderr: String::from_utf8(output.stderr).expect("text on standard error"),
-    }
+    sandbox::told(&mut command(arguments))
 }
 
 impl Told {
@@ -384,8 +389,6 @@ fn what_clients_saw_can_be_written_down_and_judged() {
     assert_eq!(run["operations"]["completed"], answers);
 }
 
-/// A process that may write no more than a kilobyte to a file is ended by Unix when it does.
-#[cfg(unix)]
 #[test]
 fn runs_and_scenarios_are_drawn_as_pages() {
     let page = path("run.html");
@@ -400,34 +403,6 @@ fn runs_and_scenarios_are_drawn_as_pages() {
     wavetank(&["replay", "5", "--html", "nowhere/run.html"])
         .exited(2)
         .complains("cannot write nowhere/run.html");
-}
-
-#[test]
-fn a_file_is_replaced_whole_or_not_at_all() {
-    let saved = path("whole.ron");
-    wavetank(&["replay", "1", "--save", &saved]).exited(0);
-    let before = fs::read_to_string(&saved).unwrap();
-    let line =
-        format!("ulimit -c 0; ulimit -f 1; exec {} replay 2 --save {saved}", env!("CARGO_BIN_EXE_wavetank"));
-    let status = Command::new("sh").args(["-c", &line]).stdout(Stdio::null()).status().unwrap();
-    assert!(!status.success());
-    assert_eq!(fs::read_to_string(&saved).unwrap(), before);
-}
-
-#[test]
-fn no_file_takes_the_place_of_what_it_is_made_from() {
-    let (saved, history) = (path("own.ron"), path("own.jsonl"));
-    wavetank(&["replay", "1", "--save", &saved, "--history", &history]).exited(0);
-    let before = [&saved, &history].map(|path| fs::read(path).unwrap());
-    let refused = "would take the place of what it is made from";
-    let told = wavetank(&["replay", &saved, "--save", &saved]).exited(2);
-    told.complains(refused);
-    assert_eq!(told.stdout, "", "it was refused after the work");
-    wavetank(&["check", &history, "--html", &history]).exited(2).complains(refused);
-    let (other, scenario) = (file("other.ron", PASSES), file("own_scenario.ron", PASSES));
-    wavetank(&["run", &other, &scenario, "--html", &scenario]).exited(2).complains(refused);
-    assert_eq!(fs::read_to_string(&scenario).unwrap(), PASSES);
-    assert_eq!([&saved, &history].map(|path| fs::read(path).unwrap()), before);
 }
 
 #[test]
@@ -623,40 +598,6 @@ fn a_passing_scenario_says_what_it_was_to_break() {
     wavetank(&["run", &scenario]).exited(0).says("passed  broke_votes: raft-core does not break Votes\n");
 }
 
-/// The next day, nobody remembers in which program a scenario was found.
-#[test]
-fn a_scenario_is_played_on_the_implementation_that_it_names() {
-    for (name, names) in [
-        ("of_a_file.ron", PASSES.replace("cluster:", "implementation: \"./not-there\", cluster:")),
-        ("of_an_earlier_version.ron", format!("// Found in ./not-there, which it breaks.\n{PASSES}")),
-    ] {
-        let scenario = file(name, &names);
-        wavetank(&["run", &scenario])
-            .exited(2)
-            .complains("./not-there cannot be started")
-            .complains("--implementation");
-        wavetank(&["run", &scenario, "--implementation", "raft-core"]).exited(0);
-    }
-    // Scenarios that were found in several implementations named all of them.
-    let several = format!("// Found in raft-core, ./not-there, which it breaks.\n{PASSES}");
-    wavetank(&["run", &file("of_several.ron", &several)]).exited(0);
-    let unknown = file("of_another.ron", &PASSES.replace("cluster:", "implementation: \"tides\", cluster:"));
-    wavetank(&["replay", &unknown])
-        .exited(2)
-        .complains("tides")
-        .complains("name another one with --implementation");
-}
-
-/// Some commands take a program as an argument, others with a flag.
-#[test]
-fn advice_on_a_program_suits_every_command() {
-    for command in [&["exam"][..], &["explore", "--implementation"]] {
-        wavetank(&[command, &["python3 Cargo.toml"]].concat())
-            .exited(2)
-            .complains("a program is named with a `/`: 'python3 ./Cargo.toml'\n");
-    }
-}
-
 #[test]
 fn colours_are_for_terminals() {
     let scenario = file("colour.ron", PASSES);
@@ -695,10 +636,10 @@ fn shells_are_told_what_can_be_completed() {
 fn two_runs_are_the_same_up_to_where_they_differ() {
     let scenario = "../scenarios/a_commit_index_may_be_forgotten.ron";
     #[cfg(feature = "raft-rs")]
-    {
-        let told = wavetank(&["diff", scenario, "--with", "raft-rs"]).exited(1);
-        told.says("\n\nraft-core\n  ").says("\n\nraft-rs\n  ").says("  (raft-rs)");
-    }
+    wavetank(&["diff", scenario, "--with", "raft-rs"])
+        .exited(1)
+        .says("\n\nraft-core\n  ")
+        .says("  (raft-rs)");
     wavetank(&["diff", scenario, scenario]).exited(0).says("no difference");
     wavetank(&["diff", scenario, "--with", "raft-core"])
         .exited(2)
@@ -715,4 +656,24 @@ fn two_runs_are_the_same_up_to_where_they_differ() {
     fs::remove_file(before).expect("it is there");
 
     wavetank(&["diff", "3"]).exited(2).complains("<OTHER>");
+}
+
+#[test]
+fn the_caret_of_a_mistake_is_not_in_the_story_or_a_comment() {
+    for (story, rest, wrong) in [
+        ("Twelve voters.", "cluster: (voters: 12), script: [recover]", "voters"),
+        ("The script is short.", "script: [campaign(n1)]", "script"),
+        ("What n7 does.", "script: [put(key: \"n7\", value: \"1\",\n to: n7), recover]", "n7"),
+        ("A tick: none.", "cluster: (tick: \"0s\"), script: [recover]", "tick:"),
+        ("Found in tides.", "implementation: \"tides\", script: [recover]", "tides"),
+    ] {
+        let text = format!("// {story}\nScenario(story: {story:?},\n{rest})");
+        let lines = wavetank(&["run", &file("caret.ron", &text), "--json"]).exited(2).json();
+        let mistake = &lines[0]["mistake"];
+        assert_eq!(
+            (&mistake["text"], &mistake["line"]),
+            (&wrong.into(), &text.lines().count().into()),
+            "{text}"
+        );
+    }
 }

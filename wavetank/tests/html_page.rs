@@ -6,6 +6,8 @@
 mod browser;
 #[path = "html_page/runs.rs"]
 mod runs;
+#[path = "html_page/table.rs"]
+mod table;
 #[path = "broken/twist.rs"]
 mod twist;
 

@@ -2,11 +2,32 @@
 
 use std::process::{Command, Stdio};
 
-use crate::{checks::Violation, cluster::debugger::BREAK, run::Report};
+use crate::{
+    checks::Violation,
+    cluster::debugger::BREAK,
+    run::{Report, Verdict},
+};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::mistake::Mistake;
+
+/// The name of the check that fails if a run is not the same every time.
+pub(super) const CHECK: &str = "Determinism";
+
+/// Why runs differ, and what to do.
+pub(super) const CAUSES: &str = "\
+The Raft draws random numbers without the `seed` that it is given, reads a clock, or depends on the
+order of a hash map. No failure can be repeated or shrunk until everything follows from its input.";
+
+/// The violation of a run that was another one the second time. `verdict` is that of the first time.
+pub(super) fn unrepeatable(title: &str, verdict: &Verdict) -> Violation {
+    let mut message = format!("{title} is not the same run twice\n{CAUSES}");
+    if let Verdict::Fail(Violation { check, message: found, .. }) = verdict {
+        message += &format!("\nOnce it violated {check}: {}", found.lines().next().unwrap_or_default());
+    }
+    Violation::new(CHECK, 0, message)
+}
 
 /// The parts of a run that are compared.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -70,7 +91,7 @@ pub(super) fn difference(here: &Record, there: &Record, place: &str) -> Option<V
              a state differs that no trace shows",
             here.hash, there.hash
         );
-        return Some(Violation::new("Determinism", event.min(other), message));
+        return Some(Violation::new(CHECK, event.min(other), message));
     };
     let told = |record: &Record| match record.trace.get(line) {
         Some(line) => (event(line), line.clone()),
@@ -81,7 +102,7 @@ pub(super) fn difference(here: &Record, there: &Record, place: &str) -> Option<V
     let line = line + 1;
     let message =
         format!("line {line} of the trace is different {place}:\n  once: {first}\n  then: {second}");
-    Some(Violation::new("Determinism", event, message))
+    Some(Violation::new(CHECK, event, message))
 }
 
 /// The event number of a line.

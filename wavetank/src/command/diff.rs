@@ -1,6 +1,7 @@
 //! `wavetank diff`: shows where two runs begin to differ.
 
 mod committed;
+mod settings;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -79,19 +80,17 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     let is_one = second.is_none();
     let (second, with) = (second.as_ref().unwrap_or(first), with.as_deref().or(implementation.as_deref()));
     files::assert_kept(&[first, second], &[html])?;
-    let runs = [Run::find(first, implementation.as_deref())?, Run::find(second, with)?];
+    let (runs, settings) = match is_one {
+        true => Run::on_two(first, [implementation.as_deref(), with])?,
+        false => ([Run::find(first, implementation.as_deref())?, Run::find(second, with)?], Vec::new()),
+    };
     if is_one && runs[0].implementation == runs[1].implementation {
         return Err(Mistake::with_advice(
             format!("both runs are the same one, of {}", runs[0].implementation),
             "name the implementation that goes wrong with --implementation, and the other one with --with",
         ));
     }
-    let is_scripted = runs.iter().all(|run| run.lines.iter().any(is_step));
-    let mut parts = runs.each_ref().map(|run| run.parts(is_scripted));
-    if !runs.iter().all(Run::shows_logs) {
-        // If one implementation does not show its log, what is committed cannot be compared.
-        parts.iter_mut().flatten().for_each(|part| drop(part.known.remove(COMMITTED)));
-    }
+    let (parts, is_scripted) = comparable(runs.each_ref());
     let difference = Difference::between(&parts, is_scripted);
     // If both are the same run on two implementations, these are their names.
     let names = runs.each_ref().map(|run| if first == second { &*run.implementation } else { &*run.text });
@@ -103,6 +102,7 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     let drawn = html.as_ref().zip(difference.as_ref()).map(|(path, difference)| draw(path, difference));
     if *json {
         let line = Object::default().with("same", difference.is_none()).with("runs", names);
+        let line = line.with_any("settings", Some(&settings).filter(|settings| !settings.is_empty()));
         output.json(&match &difference {
             None => line,
             Some(Difference { before, then, events, said }) => {
@@ -110,10 +110,34 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
             }
         });
     } else {
+        for setting in &settings {
+            output.line(format_args!("both run with `{setting}`, since one of them behaves so in any case"));
+        }
         print(names, is_scripted, difference.as_ref(), output);
     }
     let exit = if difference.is_none() { Exit::Passed } else { Exit::Violation };
     Ok(output.written(exit, drawn))
+}
+
+/// Two runs in parts that can be compared, and whether these parts are steps.
+fn comparable(runs: [&Run; 2]) -> ([Vec<Part<'_>>; 2], bool) {
+    let is_scripted = runs.iter().all(|run| run.lines.iter().any(is_step));
+    let show_logs = runs.iter().all(|run| run.shows_logs());
+    // Correct Rafts differ in when a server learns of a commit, and in whether it forgets that in a
+    // crash. Then only what the cluster has committed is compared.
+    let [one, other] = runs.map(|run| &run.implementation);
+    let are_two = !one.is_empty() && !other.is_empty() && one != other;
+    let mut parts = runs.map(|run| run.parts(is_scripted, !(are_two && show_logs)));
+    if !show_logs {
+        // If one implementation does not show its log, what is committed cannot be compared.
+        parts.iter_mut().flatten().for_each(|part| drop(part.known.remove(COMMITTED)));
+    }
+    (parts, is_scripted)
+}
+
+/// In how many parts two runs agree, from their beginning on.
+fn agreement([first, second]: &[Vec<Part<'_>>; 2]) -> usize {
+    first.iter().zip(second).take_while(|(one, other)| one.known == other.known).count()
 }
 
 fn print(runs: [&str; 2], by_steps: bool, difference: Option<&Difference<'_>>, output: &mut Output) {
@@ -165,7 +189,20 @@ impl Run {
             let lines = read_trace(path, &content)?;
             return Ok(Self { text: text.to_owned(), implementation: String::new(), lines });
         }
-        let target = Target::find(text, implementation)?;
+        Self::of(text, &Target::find(text, implementation)?)
+    }
+
+    /// One run on two implementations. Also returns the [settings] that were changed for both.
+    fn on_two(text: &str, [one, other]: [Option<&str>; 2]) -> Result<([Self; 2], Vec<String>), Mistake> {
+        let is_scenario = |text: String| FileKind::guess(&text) == Some(FileKind::Scenario);
+        let is_file = input::seed(text).is_none() && Path::new(text).is_file();
+        if !is_file || !files::read_text(Path::new(text), MAX_RUN_BYTES).is_ok_and(is_scenario) {
+            return Ok(([Self::find(text, one)?, Self::find(text, other)?], Vec::new()));
+        }
+        settings::play_alike(text, [Target::find(text, one)?, Target::find(text, other)?])
+    }
+
+    fn of(text: &str, target: &Target) -> Result<Self, Mistake> {
         let trace = target.play(Keep { trace: true, ..Keep::default() })?.trace;
         let implementation = target.implementation();
         let lines = trace.iter().map(|event| serde_json::to_value(event).expect("events are data")).collect();
@@ -181,8 +218,9 @@ impl Run {
             .any(|line| line["kind"] == "entries" && line["durable"] == false && has_entries(line))
     }
 
-    /// The run in parts, which are steps or single events.
-    fn parts(&self, by_steps: bool) -> Vec<Part<'_>> {
+    /// The run in parts, which are steps or single events. `with_commit` says whether the state of a
+    /// server includes its commit index.
+    fn parts(&self, by_steps: bool, with_commit: bool) -> Vec<Part<'_>> {
         let mut parts = Vec::<Part<'_>>::new();
         let mut committed = Committed::default();
         // The last line is the verdict, which is no event.
@@ -202,7 +240,7 @@ impl Run {
             part.event = line["event"].as_u64().unwrap_or_default();
             part.known.extend(if by_steps {
                 committed.note(line);
-                outcome(line)
+                outcome(line, with_commit)
             } else {
                 Some((text.to_owned(), String::new()))
             });
@@ -252,13 +290,16 @@ fn read_trace(path: &Path, text: &str) -> Result<Vec<Value>, Mistake> {
 }
 
 /// The subject and the content of a line that is the same on every correct implementation.
-fn outcome(line: &Value) -> Option<(String, String)> {
+fn outcome(line: &Value, with_commit: bool) -> Option<(String, String)> {
     let text = |name: &str| line[name].as_str().unwrap_or_default().to_owned();
     match line["kind"].as_str()? {
         "state" => {
             let vote = line["vote"].as_u64().map_or("nobody".to_owned(), |vote| format!("n{vote}"));
-            let (role, term, commit) = (text("role"), &line["term"], &line["commit"]);
-            Some((format!("n{}", line["server"]), format!("t{term} {role}, votes {vote}, commit {commit}")))
+            let mut state = format!("t{} {}, votes {vote}", line["term"], text("role"));
+            if with_commit {
+                state += &format!(", commit {}", line["commit"]);
+            }
+            Some((format!("n{}", line["server"]), state))
         }
         "message" if line["message"] == "Reply" => Some((text("to"), text("text"))),
         "violation" => Some((text("check"), text("message"))),
@@ -318,7 +359,7 @@ impl<'a> Difference<'a> {
     /// Finds the first difference between two runs.
     fn between(runs: &'a [Vec<Part<'a>>; 2], by_steps: bool) -> Option<Self> {
         let [first, second] = runs;
-        let same = first.iter().zip(second).take_while(|(one, other)| one.known == other.known).count();
+        let same = agreement(runs);
         if same == first.len().max(second.len()) {
             return None;
         }

@@ -9,15 +9,15 @@ use std::{
     time::Duration,
 };
 
-use clap::{Args, value_parser};
+use clap::Args;
 use kept::Journal;
 
 use super::{
     duration::parse_duration,
     exit::{Exit, exit_codes},
-    explore::limit_threads,
+    files::FOLDER,
     implementations,
-    input::{FOLDER, implementation_parser},
+    input::{files_and_implementation, implementation_parser},
     interrupt::Interrupt,
     mistake::Mistake,
     output::Output,
@@ -31,7 +31,7 @@ use super::{
 use crate::{
     exhaustive::{Ending, Searched},
     memory::MemoryLimit,
-    run::{Keep, Verdict},
+    run::Verdict,
     scenario::{self, Unsearched},
     stopwatch::Stopwatch,
 };
@@ -65,9 +65,6 @@ pub(super) struct Arguments {
     /// Write the search to this folder. The same command continues a search that was interrupted
     #[arg(long, value_name = "FOLDER")]
     output: Option<PathBuf>,
-    /// How many threads to use [default: one for each core]
-    #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=super::explore::MAX_THREADS))]
-    threads: Option<u64>,
     /// Write one line of JSON
     #[arg(long)]
     json: bool,
@@ -79,9 +76,11 @@ pub(super) struct Arguments {
 /// # Errors
 /// When a folder cannot be read or has no scenario, and when the only file cannot be searched.
 pub(super) fn exhaust(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
-    let targets = scenario_files(&arguments.paths)?.into_iter().map(|file| {
+    let (paths, implementation) =
+        files_and_implementation(&arguments.paths, arguments.implementation.as_deref());
+    let targets = scenario_files(paths)?.into_iter().map(|file| {
         let path = file.display().to_string();
-        Target::find(&path, arguments.implementation.as_deref()).map_err(|mistake| match mistake {
+        Target::find(&path, implementation).map_err(|mistake| match mistake {
             // Files that do not look like scenarios are read as saved runs.
             Mistake::Saved(_) => Mistake::NoScope { path },
             other => other,
@@ -89,7 +88,6 @@ pub(super) fn exhaust(arguments: &Arguments, output: &mut Output) -> Result<Exit
     });
     // While files are read, a signal ends the command at once.
     let targets = targets.collect::<Vec<_>>();
-    limit_threads(arguments.threads)?;
     let interrupt = Interrupt::watch()?;
     let is_alone = targets.len() == 1;
     let (mut exit, mut has_scope) = (Exit::Passed, false);
@@ -110,9 +108,12 @@ pub(super) fn exhaust(arguments: &Arguments, output: &mut Output) -> Result<Exit
         has_scope = true;
         output.flush();
     }
-    let paths = arguments.paths.iter().map(|path| path.display().to_string());
+    let paths = paths.iter().map(|path| path.display().to_string());
     if has_scope { Ok(exit) } else { Err(Mistake::NoScope { path: paths.collect::<Vec<_>>().join(", ") }) }
 }
+
+/// A violation that is found at the end of the time limit is still shrunk for this long.
+const MIN_SHRINK_TIME: Duration = Duration::from_millis(500);
 
 /// Searches one scope, and prints the result.
 fn search(
@@ -129,8 +130,8 @@ fn search(
                 output.json(&Object::default().with_verdict(&verdict));
             } else {
                 output.lines(format_args!("the script ends the run before the search begins: {verdict}"));
-                let (command, path) = (implementations::command(), &target.name);
-                output.line(format_args!("to see what happens: {command} run {path} --trace"));
+                let command = implementations::to_play("run", &target.name, &target.implementation());
+                output.line(format_args!("to see what happens: {command}"));
             }
             return Ok(Exit::of(&verdict));
         }
@@ -150,8 +151,11 @@ fn search(
     if let Ending::Violation { violation, recording } = &searched.ending {
         let path = shrink::usual_path(folder.unwrap_or(Path::new(FOLDER)), &violation.check, &target);
         let target = target.with_recording(recording.clone());
-        let whole = target.play(Keep { recording: true, ..Keep::default() })?;
-        if let Some((found, account)) = shrink::find(&target, &whole, Limit::USUAL, interrupt) {
+        let left = arguments.until.map_or(Duration::MAX, |until| until.saturating_sub(wall));
+        let cutoff = interrupt.cutoff(Some(left.clamp(MIN_SHRINK_TIME, shrink::USUAL_TIME)));
+        if let Some(whole) = target.record(&cutoff)?
+            && let Some((found, account)) = shrink::find(&target, &whole, Limit::USUAL, &cutoff)
+        {
             if !arguments.json {
                 shrink::print(&found, &account, output);
             }
@@ -175,7 +179,10 @@ fn search(
         output.json(&line);
     } else if let Some(path) = scenario {
         output.line("");
-        output.line(format_args!("to play it again: {} run {path} --trace", implementations::command()));
+        output.line(format_args!(
+            "to play it again: {}",
+            implementations::to_play("run", path, &implementation)
+        ));
     }
     Ok(output.written(Exit::of(&verdict), written.map(|written| written.map(drop)).into_iter().chain([kept])))
 }
@@ -197,6 +204,7 @@ fn visit(
     let (begun, before) = so_far.unwrap_or_default();
     let (memory, stopwatch) = (MemoryLimit::find(), Stopwatch::start());
     let elapsed = || before + stopwatch.elapsed();
+    let cutoff = interrupt.cutoff(arguments.until.map(|until| until.saturating_sub(before)));
     let (mut kept, mut progress) = (Ok(()), Progress::without_end("states"));
     let go_on = |searched: &Searched| {
         let elapsed = elapsed();
@@ -213,7 +221,7 @@ fn visit(
         let reason = reasons.into_iter().find(|(ends, _)| *ends).map(|(_, reason)| reason.to_owned());
         memory.excess().or(reason).map_or(ControlFlow::Continue(()), ControlFlow::Break)
     };
-    match scenario::continue_search(begun, scenario, || target.subject(), go_on) {
+    match cutoff.enter(|| scenario::continue_search(begun, scenario, || target.subject(), go_on)) {
         Ok(searched) => Ok(Ok((searched, elapsed(), kept))),
         Err(Unsearched::Failed(verdict)) => Ok(Err(verdict)),
         Err(Unsearched::Mistake(mistake)) => Err(Mistake::Scenario(*mistake)),

@@ -1,17 +1,20 @@
 //! `wavetank explain`: finds the event that made a run fail, and how many seeds prove a fix.
 
+use std::{ops::ControlFlow, time::Duration};
+
 use crate::{
     explain::{
         self, Explained, Jump, Point,
         mended::{self, Frequency},
     },
     explore::Summary,
-    run::{Keep, Verdict},
+    run::Verdict,
     stopwatch::Stopwatch,
 };
 use clap::Args;
 
 use super::{
+    duration::parse_duration,
     exit::{Exit, exit_codes},
     implementations,
     input::parse_count,
@@ -49,6 +52,9 @@ pub(super) struct Arguments {
     /// How many seeds to explore at most, to see which share fails the same way
     #[arg(long, value_name = "N", default_value = "2000", value_parser = parse_count, allow_negative_numbers = true)]
     seeds: u64,
+    /// Stop after this time, as in 30s or 5m, with the result so far
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    until: Option<Duration>,
     /// Write one line of JSON
     #[arg(long)]
     json: bool,
@@ -59,21 +65,25 @@ pub(super) struct Arguments {
 /// # Errors
 /// When there is nothing to run, or the file cannot be used.
 pub(super) fn explain(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
-    let target = arguments.given.find()?.listed()?;
-    let interrupt = Interrupt::watch()?;
-    let Some(explained) = find_jumps(arguments, &target, &interrupt) else {
-        let verdict = target.play(Keep::default())?.verdict;
-        return Ok(render::no_failure("explain", &target.title(), &verdict, arguments.json, output));
+    let target = arguments.given.find()?;
+    let (title, interrupt) = (target.title(), Interrupt::watch()?);
+    let cutoff = interrupt.cutoff(arguments.until);
+    let mut cut_off = || Ok(render::cut_off("explain", &title, interrupt.reason(), arguments.json, output));
+    let Some(target) = cutoff.apply(|| target.listed()).transpose()? else { return cut_off() };
+    let Some(explained) = cutoff.enter(|| find_jumps(arguments, &target)) else {
+        let Some(whole) = target.record(&cutoff)? else { return cut_off() };
+        return Ok(render::no_failure("explain", &title, &whole.verdict, arguments.json, output));
     };
     if !arguments.json {
         // A saved run is a list of actions, which have other numbers than events.
         let unit = if target.seed().is_some() { "event" } else { "action" };
-        print(&explained, unit, interrupt.has_come(), output);
+        print(&explained, unit, cutoff.is_due(), output);
         output.flush();
     }
     // For a file, the seed and the model of faults are unknown, so other seeds say nothing about
     // this run.
-    let frequency = target.seed().map(|_| count_failures(arguments, &target, &explained, &interrupt));
+    let frequency = target.seed().map(|_| cutoff.enter(|| count_failures(arguments, &target, &explained)));
+    let frequency = frequency.filter(|frequency| 0 < frequency.explored);
     let verdict = Verdict::Fail(explained.violation.clone());
     if arguments.json {
         let jumps = explained.jumps().map(|Jump { before, after, events }| {
@@ -94,7 +104,7 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output) -> Result<Exit
     Ok(Exit::of(&verdict))
 }
 
-fn find_jumps(arguments: &Arguments, target: &Target, interrupt: &Interrupt) -> Option<Explained> {
+fn find_jumps(arguments: &Arguments, target: &Target) -> Option<Explained> {
     let origin = target.origin()?;
     let stopwatch = Stopwatch::start();
     let mut progress = Progress::up_to(arguments.runs, "runs");
@@ -102,24 +112,19 @@ fn find_jumps(arguments: &Arguments, target: &Target, interrupt: &Interrupt) -> 
     explain::explain(&target.options, subject, origin, arguments.runs, |explained| {
         let found = count(explained.jumps().count() as u64, "jump");
         progress.update(explained.runs, &found, stopwatch.elapsed());
-        interrupt.go_on()
+        ControlFlow::Continue(())
     })
 }
 
 /// How many other seeds violate the same check.
-fn count_failures(
-    arguments: &Arguments,
-    target: &Target,
-    explained: &Explained,
-    interrupt: &Interrupt,
-) -> Frequency {
+fn count_failures(arguments: &Arguments, target: &Target, explained: &Explained) -> Frequency {
     let stopwatch = Stopwatch::start();
     let mut progress = Progress::up_to(arguments.seeds, "seeds");
     let check = &explained.violation.check;
     let go_on = |summary: &Summary| {
         let found = count(summary.failed.len() as u64, "failure");
         progress.update(summary.runs(), &found, stopwatch.elapsed());
-        interrupt.go_on()
+        ControlFlow::Continue(())
     };
     mended::frequency(|seed| target.run(seed), check, arguments.seeds, go_on)
 }
@@ -161,11 +166,12 @@ fn print(explained: &Explained, unit: &str, is_interrupted: bool, output: &mut O
         render::trace(output, &events[events.len().saturating_sub(MAX_EVENTS)..]);
     }
     output.line("");
-    if explained.jumps().next().is_none() {
+    if is_interrupted {
+        output.line("the search ended early: with more time, it may narrow the events down");
+    } else if explained.jumps().next().is_none() {
         output.line("the share rises little by little: no single event made it likely");
     } else if explained.points.len() == 2 {
-        let advice = if is_interrupted { "" } else { ": with a larger --runs, the event is found" };
-        output.line(format_args!("only the beginning and the end were tried{advice}"));
+        output.line("only the beginning and the end were tried: with a larger --runs, the event is found");
     }
     output.line(format_args!("{} drawn", count(explained.runs, "run")));
 }

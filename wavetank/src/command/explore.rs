@@ -2,39 +2,39 @@
 
 pub(super) mod groups;
 pub(super) mod kept;
+mod runner;
 mod summary;
 
 use std::{
-    ops::RangeInclusive,
+    ops::{ControlFlow, RangeInclusive},
     path::{Path, PathBuf},
-    slice,
-    sync::atomic::{AtomicBool, Ordering},
+    sync::Arc,
     time::Duration,
 };
 
 use crate::{
     explore::{Outcome, Summary, explore_runs},
+    implementation::Implementation,
     run::Verdict,
     stopwatch::Stopwatch,
 };
-use clap::{Args, value_parser};
+use clap::Args;
 use groups::{First, ShrinkTime};
 use kept::Journal;
+use runner::Runner;
 
 use super::{
     duration::parse_duration,
     exit::{Exit, exit_codes},
+    files::FOLDER,
     implementations,
-    input::{FOLDER, implementation_parser, parse_count, parse_seed, parse_shard},
+    input::{Named, parse_count, parse_seed, parse_shard},
     interrupt::Interrupt,
     mistake::Mistake,
     output::Output,
     progress::Progress,
     render::{self, Object, count},
 };
-
-/// The most threads that can be requested.
-pub(super) const MAX_THREADS: u64 = 1_024;
 
 /// Run random clusters on all cores, and sum up the results
 ///
@@ -64,10 +64,9 @@ pub(super) struct Arguments {
     /// `replay` runs a single seed, and many would look for this option here
     #[arg(long, hide = true, value_parser = no_single_seed)]
     seed: Option<String>,
-    /// The implementation to run
-    #[arg(long, value_name = "NAME", default_value = implementations::usual(), value_parser = implementation_parser())]
-    implementation: String,
-    /// Time limit, for all attempts together: 90s, 30m, 1h30m
+    #[command(flatten)]
+    implementation: Named,
+    /// Time limit for the runs, in all attempts together: 90s, 30m, 1h30m. Failures are shrunk after it
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     until: Option<Duration>,
     /// Run only one of several equal parts of the seeds: 3/16
@@ -78,9 +77,6 @@ pub(super) struct Arguments {
     output: Option<PathBuf>,
     #[command(flatten)]
     shrink_time: ShrinkTime,
-    /// How many threads to use [default: one for each core]
-    #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=MAX_THREADS))]
-    threads: Option<u64>,
     /// Show how often each fault took effect and each check was exercised
     #[arg(long, short, conflicts_with = "json")]
     verbose: bool,
@@ -90,10 +86,9 @@ pub(super) struct Arguments {
 }
 
 impl Arguments {
-    /// Random runs of an implementation for a while.
-    pub(super) fn for_a_while(implementation: &str, until: Duration, json: bool) -> Self {
-        let implementation = implementation.to_owned();
-        Self { implementation, until: Some(until), json, ..Self::default() }
+    /// Random runs for a while.
+    pub(super) fn for_a_while(until: Duration, json: bool) -> Self {
+        Self { until: Some(until), json, ..Self::default() }
     }
 
     /// The number of seeds, unless only time limits it.
@@ -125,18 +120,6 @@ fn no_single_seed(seed: &str) -> Result<String, String> {
     ))
 }
 
-/// Sets the number of threads, if it was given.
-///
-/// # Errors
-/// When the threads cannot be started.
-pub(super) fn limit_threads(threads: Option<u64>) -> Result<(), Mistake> {
-    let Some(threads) = threads.and_then(|threads| usize::try_from(threads).ok()) else { return Ok(()) };
-    let started = rayon::ThreadPoolBuilder::new().num_threads(threads).build_global();
-    started.map_err(|error| {
-        Mistake::with_advice(format!("cannot start the threads: {error}"), "choose fewer --threads")
-    })
-}
-
 /// The default number of seeds.
 const SEEDS: u64 = 1_000;
 
@@ -146,17 +129,31 @@ const KEPT_PER_THREAD: u64 = 32;
 /// Explores, and prints the results.
 ///
 /// # Errors
-/// When the seeds, the threads or the implementation are not available, or the output folder cannot
+/// When the seeds or the implementation are not available, or the output folder cannot
 /// be used.
 pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
+    arguments.seed_range()?;
+    // While a program starts, a signal ends the command at once.
+    let programs = implementations::known().find(&[arguments.implementation.or_usual()])?;
+    explore_program(arguments, &programs[0], &Interrupt::watch()?, output)
+}
+
+/// Like [`explore`], with an implementation that was found already.
+///
+/// # Errors
+/// When the seeds are not available, or the output folder cannot be used.
+pub(super) fn explore_program(
+    arguments: &Arguments,
+    program: &Arc<dyn Implementation>,
+    interrupt: &Interrupt,
+    output: &mut Output,
+) -> Result<Exit, Mistake> {
     let seeds = arguments.seed_range()?;
-    limit_threads(arguments.threads)?;
-    let interrupt = Interrupt::watch()?;
-    let Explored { summary, wall, kept } = run_seeds(arguments, &seeds, &interrupt, output)?;
+    let Explored { summary, wall, kept } = run_seeds(arguments, program, &seeds, interrupt, output)?;
     let wanted = seeds.end() - seeds.start() + 1;
     let is_time_up = arguments.until.is_some_and(|until| until <= wall);
     let found = Exploration {
-        implementation: &arguments.implementation,
+        implementation: program.name(),
         wanted: arguments.wanted().map(|_| wanted),
         is_interrupted: summary.runs() < wanted && !is_time_up,
         is_verbose: arguments.verbose,
@@ -164,7 +161,7 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
         wall,
     };
     let folder = arguments.output.as_deref().unwrap_or(Path::new(FOLDER));
-    let exit = found.print(folder, &arguments.shrink_time, &interrupt, arguments.json, output)?;
+    let exit = found.print(folder, arguments.shrink_time.limit(), interrupt, arguments.json, output)?;
     Ok(output.written(exit, [kept]))
 }
 
@@ -180,28 +177,22 @@ struct Explored {
 /// Runs the seeds that the output folder does not have, and prints failures as soon as they are found.
 fn run_seeds(
     arguments: &Arguments,
+    program: &Arc<dyn Implementation>,
     seeds: &RangeInclusive<u64>,
     interrupt: &Interrupt,
     output: &mut Output,
 ) -> Result<Explored, Mistake> {
-    let Arguments { implementation, until, json, .. } = arguments;
+    let Arguments { until, json, .. } = arguments;
     let known = implementations::known();
-    let programs = known.find(slice::from_ref(implementation))?;
-    let run = |seed| known.run(&programs[0], seed, || true).expect("nothing ends it early");
-    let open = |folder| Journal::open(folder, implementation, seeds, until.is_some(), run);
+    let stopwatch = Stopwatch::start();
+    let run = |seed| interrupt.cutoff(*until).apply(|| known.run(program, seed));
+    let open = |folder| Journal::open(folder, program.name(), seeds, until.is_some(), run);
     let (mut journal, so_far) = arguments.output.as_deref().map(open).transpose()?.unzip();
     let (mut summary, before) = so_far.unwrap_or_default();
 
-    let stopwatch = Stopwatch::start();
     let elapsed = || before + stopwatch.elapsed();
-    let goes_on = || !interrupt.has_come() && until.is_none_or(|until| elapsed() < until);
-    // What is under way then does not count, unless a later seed has failed already.
-    let has_failed = AtomicBool::new(false);
-    let run = |seed| {
-        let report = known.run(&programs[0], seed, || has_failed.load(Ordering::Relaxed) || goes_on())?;
-        has_failed.fetch_or(matches!(report.verdict, Verdict::Fail(_)), Ordering::Relaxed);
-        Some(report)
-    };
+    let cutoff = interrupt.cutoff(until.map(|until| until.saturating_sub(elapsed())));
+    let runner = Runner::new(&known, program, *seeds.start(), &cutoff);
     let wanted = seeds.end() - seeds.start() + 1;
     let mut progress = match until {
         Some(until) => Progress::new(until.as_secs(), "seconds"),
@@ -217,23 +208,36 @@ fn run_seeds(
     };
     print(&summary, output);
     let stretch = KEPT_PER_THREAD * rayon::current_num_threads() as u64;
-    while summary.runs() < wanted && kept.is_ok() && !output.is_closed() && goes_on() {
+    while summary.runs() < wanted && kept.is_ok() && !output.is_closed() && runner.goes_on() {
         let began = stopwatch.elapsed();
         let next = seeds.start() + summary.runs();
         let last = next.saturating_add(stretch - 1).min(*seeds.end());
-        let part = explore_runs(run, next..=last, |part| {
-            has_failed.store(false, Ordering::Relaxed);
-            let rate = render::number(render::rate(part.events, stopwatch.elapsed() - began));
-            let failures = failures(summary.failed.iter().chain(&part.failed));
-            let done = if until.is_some() { elapsed().as_secs() } else { summary.runs() + part.runs() };
-            progress.update(done, &format!("{failures}, {rate} events/s"), elapsed());
-            progress.aside(|| print(part, output));
-            interrupt.go_on_while(!output.is_closed() && goes_on())
-        });
+        let part = explore_runs(
+            |seed| runner.run(seed),
+            next..=last,
+            |part| {
+                let rate = render::number(render::rate(part.events, stopwatch.elapsed() - began));
+                let failures = failures(summary.failed.iter().chain(&part.failed));
+                let done = if until.is_some() { elapsed().as_secs() } else { summary.runs() + part.runs() };
+                progress.update(done, &format!("{failures}, {rate} events/s"), elapsed());
+                progress.aside(|| print(part, output));
+                if output.is_closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            },
+        );
         if let Some(journal) = journal.as_mut().filter(|_| 0 < part.runs()) {
             kept = journal.write(&part, stopwatch.elapsed() - began);
         }
+        // A seed may have failed while an earlier one was cut off. The folder has no place for it,
+        // since its seeds have no gaps, but the user is told.
+        let unlisted = runner.take_failures().into_iter().filter(|(seed, _)| part.runs() <= seed - next);
+        let unlisted = unlisted.collect::<Vec<_>>();
         summary.append(part);
+        for (seed, report) in unlisted {
+            let mut alone = Summary::default();
+            alone.add(seed, report);
+            progress.aside(|| print(&alone, output));
+            summary.append(alone);
+        }
     }
     Ok(Explored { summary, wall: elapsed(), kept })
 }
@@ -260,7 +264,7 @@ impl Exploration<'_> {
     pub(super) fn print(
         &self,
         folder: &Path,
-        time: &ShrinkTime,
+        time: Duration,
         interrupt: &Interrupt,
         json: bool,
         output: &mut Output,

@@ -1,12 +1,128 @@
-//! Reads and writes files for the subcommands.
+//! Reads and writes files for the subcommands, and decides which files they may replace.
+//!
+//! Invariant: no command destroys a file of the user. `--html` is easily taken for a switch, and then
+//! the next word names a program or an input. So an option replaces a file only if that file is empty,
+//! has the usual ending for this output, or is such an output of wavetank.
 
 use std::{
-    fs,
+    ffi::OsStr,
+    fs::{self, File},
+    io::Read as _,
     path::{Path, PathBuf},
 };
 
+use clap::{
+    Arg, Command, Error,
+    builder::{PathBufValueParser, TypedValueParser},
+};
+
 use super::mistake::Mistake;
-use crate::files::io;
+use crate::{files::io, saved};
+
+/// The default folder for scenarios that show bugs. It is created when it is needed.
+pub(super) const FOLDER: &str = "found";
+
+/// How many bytes of a file show whether wavetank wrote it.
+const RECOGNISED_BYTES: u64 = 1 << 16;
+
+/// What an option writes.
+#[derive(Clone, Copy, Debug)]
+enum Written {
+    Page,
+    /// A saved run or a scenario.
+    Run,
+    History,
+}
+
+impl Written {
+    fn by(option: &Arg) -> Self {
+        match option.get_id().as_str() {
+            "html" => Self::Page,
+            "save" => Self::Run,
+            "history" => Self::History,
+            other => unreachable!("it is not known what --{other} writes"),
+        }
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Page => "a page",
+            Self::Run => "a run",
+            Self::History => "a history",
+        }
+    }
+
+    /// The usual endings of such files, the most usual one first.
+    fn endings(self) -> &'static [&'static str] {
+        match self {
+            Self::Page => &["html", "htm"],
+            Self::Run => &["ron"],
+            Self::History => &["jsonl"],
+        }
+    }
+
+    /// Whether a file with this beginning is such an output of wavetank.
+    fn begins_with(self, text: &str) -> bool {
+        match self {
+            Self::Page => {
+                text.starts_with("<!DOCTYPE html>")
+                    && text.contains(r#"<script type="application/json" id="data">"#)
+            }
+            Self::Run => {
+                text.starts_with(saved::HEADER) || text.starts_with("Scenario(\n    implementation: \"")
+            }
+            Self::History => {
+                text.starts_with(r#"{"event":"invoke","op":1,"client":"#) && text.contains("\"time_ns\":")
+            }
+        }
+    }
+
+    /// Whether this output may go to a path.
+    fn may_replace(self, path: &Path) -> bool {
+        // A link stands for its target. Folders and devices are never replaced.
+        let Some(path) = fs::canonicalize(path).ok().filter(|path| path.is_file()) else { return true };
+        let ending = path.extension().unwrap_or_default();
+        if self.endings().iter().any(|usual| ending.eq_ignore_ascii_case(usual)) {
+            return true;
+        }
+        let mut beginning = Vec::new();
+        let read = File::open(&path).and_then(|file| file.take(RECOGNISED_BYTES).read_to_end(&mut beginning));
+        read.is_ok() && (beginning.is_empty() || self.begins_with(&String::from_utf8_lossy(&beginning)))
+    }
+
+    /// Finds out whether this output can go to a path, and changes nothing.
+    fn try_out(self, path: &Path) -> Result<(), String> {
+        if !self.may_replace(path) {
+            let (path, name, ending) = (path.display(), self.name(), self.endings()[0]);
+            return Err(format!(
+                "{path} would be replaced by {name}. This option takes the name of the file to write: name a new \
+                 file, or one that ends in .{ending}"
+            ));
+        }
+        let tried = if awaits_folder(path) { Ok(()) } else { io::try_out(path) };
+        tried.map_err(|source| Mistake::unwritable(path, &source).to_string())
+    }
+}
+
+/// Parses the name of a file that the command will write. Whether it may and can be written is found
+/// out before any work is done.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct WrittenFile;
+
+impl TypedValueParser for WrittenFile {
+    type Value = PathBuf;
+
+    fn parse_ref(&self, command: &Command, option: Option<&Arg>, value: &OsStr) -> Result<PathBuf, Error> {
+        let written = Written::by(option.expect("only options name files to write"));
+        let parser = PathBufValueParser::new().try_map(move |path| written.try_out(&path).map(|()| path));
+        parser.parse_ref(command, option, value)
+    }
+}
+
+/// Whether a file belongs into the default folder, and that does not exist yet.
+fn awaits_folder(path: &Path) -> bool {
+    path.parent() == Some(Path::new(FOLDER)) && !Path::new(FOLDER).exists()
+}
 
 /// Reads a text file of at most this many bytes.
 ///
@@ -16,18 +132,37 @@ pub(super) fn read_text(path: &Path, most: u64) -> Result<String, Mistake> {
     io::read(path, most).map_err(|source| Mistake::unreadable(path, &source))
 }
 
-/// Refuses to write to a file from which the text will be made. Call this before any work.
+/// Refuses to write to a file from which the text will be made, or to one file twice. Call this before
+/// any work.
 ///
 /// # Errors
-/// When one of the files to write is one of those to read.
+/// When one of the files to write is one of those to read, or another one of those to write.
 pub(super) fn assert_kept(read: &[impl AsRef<Path>], written: &[&Option<PathBuf>]) -> Result<(), Mistake> {
     let read = read.iter().filter_map(|path| fs::canonicalize(path).ok()).collect::<Vec<_>>();
-    let is_read = |path: &&PathBuf| fs::canonicalize(path).is_ok_and(|path| read.contains(&path));
-    let own_input = written.iter().copied().flatten().find(is_read);
-    own_input.map_or(Ok(()), |path| {
-        let path = path.display();
-        Err(Mistake::new(format!("{path} would take the place of what it is made from: name another file")))
-    })
+    let mut earlier = Vec::new();
+    for path in written.iter().copied().flatten() {
+        let (whole, shown) = (whole_path(path), path.display());
+        if read.contains(&whole) {
+            return Err(Mistake::new(format!(
+                "{shown} would take the place of what it is made from: name another file"
+            )));
+        }
+        let is_device = whole.exists() && !whole.is_file();
+        if earlier.contains(&whole) && !is_device {
+            return Err(Mistake::new(format!("two options would write {shown}: name a file for each")));
+        }
+        earlier.push(whole);
+    }
+    Ok(())
+}
+
+/// The one spelling of a path, also if the file does not exist yet.
+fn whole_path(path: &Path) -> PathBuf {
+    let in_folder = || {
+        let folder = fs::canonicalize(Path::new(".").join(path.parent()?)).ok()?;
+        Some(folder.join(path.file_name()?))
+    };
+    fs::canonicalize(path).ok().or_else(in_folder).unwrap_or_else(|| path.to_owned())
 }
 
 /// Replaces the content of a file. If this fails, the old content stays.
@@ -35,5 +170,9 @@ pub(super) fn assert_kept(read: &[impl AsRef<Path>], written: &[&Option<PathBuf>
 /// # Errors
 /// When the file cannot be written.
 pub(super) fn write_text(path: &Path, text: &str) -> Result<(), Mistake> {
+    if awaits_folder(path) {
+        // If the folder cannot be created, writing the file fails, and that error is reported.
+        _ = fs::create_dir(FOLDER);
+    }
     io::write(path, text).map_err(|source| Mistake::unwritable(path, &source))
 }

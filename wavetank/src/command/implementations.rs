@@ -1,7 +1,7 @@
 //! The implementations that the command can run: the built-in ones, and before them the user's own,
 //! if there is one.
 
-use std::{borrow::Cow, cell::RefCell, sync::Arc};
+use std::{borrow::Cow, cell::RefCell, env, io::Write as _, path::Path, sync::Arc};
 
 use crate::{
     checks::MakeCheck,
@@ -10,11 +10,15 @@ use crate::{
     cluster::Keep,
     implementation::{self, Implementation},
     invariants,
+    linearizability::printable::printable,
     run::{self, Report, Subject},
     swarm::{FaultModel, RunOptions},
 };
 
-use super::mistake::Mistake;
+use super::{
+    mistake::Mistake,
+    programs::{self, Obstacle},
+};
 
 /// The implementations that can be named, the model of their faults, and the checks.
 #[derive(Clone)]
@@ -30,6 +34,12 @@ pub(crate) struct Implementations {
     pub(crate) command: String,
     /// Whether this process is the command itself, and not a test that runs a subcommand.
     pub(crate) is_program: bool,
+}
+
+/// Why the program that a file names is not started, and what the user can do.
+pub(super) struct Unstarted {
+    pub(super) problem: String,
+    pub(super) advice: String,
 }
 
 thread_local! {
@@ -71,12 +81,73 @@ pub(super) fn flag(implementation: &str) -> String {
     format!("--implementation {}", quoted(implementation))
 }
 
+/// The command that plays a file on the implementation that it names, event by event.
+pub(super) fn to_play(subcommand: &str, file: &str, implementation: &str) -> String {
+    let is_needed =
+        implementation::is_piped(implementation) && !known().can_play(Path::new(file), implementation);
+    let flag = if is_needed { format!(" {}", flag(implementation)) } else { String::new() };
+    format!("{} {subcommand} {}{flag} --trace", command(), quoted(file))
+}
+
 /// The name of this command.
 pub(super) fn command() -> String {
     KNOWN.with_borrow(|known| known.command.clone())
 }
 
 impl Implementations {
+    /// Whether this is the name of one of these implementations.
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.programs.iter().any(|known| known.name() == name)
+    }
+
+    /// Whether this is the command line of a program that is not among these implementations.
+    fn is_foreign(&self, name: &str) -> bool {
+        implementation::is_piped(name) && !self.has(name)
+    }
+
+    /// Whether a file can be played on the implementation that it names.
+    pub(super) fn can_play(&self, file: &Path, name: &str) -> bool {
+        self.has(name) || (self.is_foreign(name) && programs::admit(file, name).is_ok())
+    }
+
+    /// Decides whether a file may start the program that it names, and says so if it does. Every name
+    /// from a file comes here before it is [looked up](Self::find).
+    ///
+    /// # Errors
+    /// When the program is gone, or only the user may start it.
+    pub(super) fn admit(&self, file: &Path, name: &str) -> Result<(), Unstarted> {
+        if !self.is_foreign(name) {
+            return Ok(());
+        }
+        programs::admit(file, name).map_err(|obstacle| match obstacle {
+            Obstacle::Gone => Unstarted {
+                problem: format!("{name} cannot be started: there is no such file"),
+                advice: "name another one with --implementation".to_owned(),
+            },
+            Obstacle::Untrusted => Unstarted {
+                problem: format!(
+                    "{name} is not started: a file starts only a program below the current folder"
+                ),
+                advice: format!("if you trust it: {}", self.line_with(name)),
+            },
+        })?;
+        // If standard error is closed, the results still name the program.
+        _ = writeln!(anstream::stderr(), "{}", printable(&format!("{} starts {name}", file.display())));
+        Ok(())
+    }
+
+    /// The present command line, with this implementation.
+    fn line_with(&self, name: &str) -> String {
+        if !self.is_program {
+            return format!("add {}", flag(name));
+        }
+        let given = env::args_os().skip(1).map(|word| quoted(&word.to_string_lossy()).into_owned());
+        let mut words = [self.command.clone()].into_iter().chain(given).collect::<Vec<_>>();
+        let end_of_options = words.iter().position(|word| word == "--").unwrap_or(words.len());
+        words.insert(end_of_options, flag(name));
+        words.join(" ")
+    }
+
     /// Finds implementations by name.
     ///
     /// # Errors
@@ -85,12 +156,15 @@ impl Implementations {
     pub(super) fn find(&self, names: &[String]) -> Result<Vec<Arc<dyn Implementation>>, Mistake> {
         let programs = implementation::find_among(&self.programs, names)?;
         for program in &programs {
-            let is_known = self.programs.iter().any(|known| known.name() == program.name());
-            if !is_known && let Some(words) = implementation::cannot_start(program.name()) {
-                return Err(Mistake::with_advice(
-                    words,
-                    "the same words have to start it in a shell, where a path with a space needs quotes",
-                ));
+            let hangs = wavetank_pipe::hangs();
+            if !self.has(program.name())
+                && let Some(words) = implementation::cannot_start(program.name())
+            {
+                // A program that was started and is silent has advice of its own.
+                return Err(match hangs < wavetank_pipe::hangs() {
+                    true => Mistake::new(words),
+                    false => Mistake::with_advice(words, programs::advice(program.name())),
+                });
             }
             for rule in program.semantics().deviations.keys() {
                 invariants::find(rule).map_err(|problem| {
@@ -114,14 +188,9 @@ impl Implementations {
         Subject::of(programs, &self.recorder, &self.checks)
     }
 
-    /// Runs a seed, unless `goes_on` returns `false` meanwhile.
-    pub(super) fn run(
-        &self,
-        program: &Arc<dyn Implementation>,
-        seed: u64,
-        goes_on: impl Fn() -> bool,
-    ) -> Option<Report> {
+    /// Runs a seed.
+    pub(super) fn run(&self, program: &Arc<dyn Implementation>, seed: u64) -> Report {
         let subject = self.subject(std::slice::from_ref(program));
-        run::run_while(&self.options(&**program, seed), subject, seed, Keep::default(), goes_on)
+        run::run(&self.options(&**program, seed), subject, seed, Keep::default())
     }
 }

@@ -1,4 +1,4 @@
-//! Parsers for arguments that several subcommands share: implementations and seeds.
+//! Parsers for arguments that several subcommands share: implementations, files and seeds.
 
 use std::{
     ffi::OsStr,
@@ -6,13 +6,13 @@ use std::{
 };
 
 use clap::{
-    Arg, Command, Error,
-    builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, TypedValueParser},
+    Arg, Args, Command, Error,
+    builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
     error::ErrorKind,
 };
 
-use super::implementations;
-use crate::{files::io, implementation, mistake::plainly};
+use super::{files::WrittenFile, implementations, programs};
+use crate::implementation;
 
 /// Parses the name of an implementation, or the command line of one in [another
 /// process](crate::implementation::piped).
@@ -53,25 +53,58 @@ fn advice(name: &str) -> Option<String> {
              cargo run --release -p wavetank --features {name} --\n"
         ));
     }
-    let mut words = shlex::split(name)?;
-    let file = words.iter_mut().find(|word| Path::new(word).is_file())?;
-    file.insert_str(0, "./");
-    let program = shlex::try_join(words.iter().map(String::as_str)).ok()?;
+    let program = programs::with_slash(name)?;
     Some(format!("a program is named with a `/`: {}\n", implementations::quoted(&program)))
 }
 
-/// The default folder for scenarios that show bugs.
-pub(super) const FOLDER: &str = "found";
+/// An implementation, named with `--implementation` or as the last argument.
+#[derive(Debug, Default, Args)]
+pub(super) struct Named {
+    /// The same as --implementation
+    #[arg(value_name = "NAME", value_parser = implementation_parser(), conflicts_with = "implementation")]
+    name: Option<String>,
+    /// The implementation to run [default: raft-core, or that of a file]
+    #[arg(long, value_name = "NAME", value_parser = implementation_parser())]
+    implementation: Option<String>,
+}
 
-/// Parses the name of a file that the command will write. Whether it can be written is found out
-/// before any work is done.
-pub(super) fn written_file() -> impl TypedValueParser<Value = PathBuf> {
-    PathBufValueParser::new().try_map(|path| {
-        // This folder is created when it is needed.
-        let tried = if path.starts_with(FOLDER) { Ok(()) } else { io::try_out(&path) };
-        tried.map_err(|error| format!("cannot write {}: {}", path.display(), plainly(&error)))?;
-        Ok::<_, String>(path)
-    })
+impl Named {
+    pub(super) fn given(&self) -> Option<&str> {
+        self.name.as_deref().or(self.implementation.as_deref())
+    }
+
+    pub(super) fn or_usual(&self) -> String {
+        self.given().map_or_else(implementations::usual, str::to_owned)
+    }
+}
+
+/// The files and the implementation of a subcommand that takes several files. Without
+/// `--implementation`, the last argument may name the implementation.
+pub(super) fn files_and_implementation<'a>(
+    paths: &'a [PathBuf],
+    implementation: Option<&'a str>,
+) -> (&'a [PathBuf], Option<&'a str>) {
+    match paths.split_last() {
+        Some((last, files)) if implementation.is_none() && !files.is_empty() && is_implementation(last) => {
+            (files, last.to_str())
+        }
+        _ => (paths, implementation),
+    }
+}
+
+/// Whether an argument names an implementation, and no scenario.
+fn is_implementation(path: &Path) -> bool {
+    let Some(word) = path.to_str().filter(|word| !word.ends_with(".ron")) else { return false };
+    if path.exists() {
+        let is_program = programs::is_executable(path) || programs::interpreter_of(word).is_some();
+        return is_program && implementation::is_piped(word);
+    }
+    implementations::known().has(word) || (implementation::is_piped(word) && word.contains(' '))
+}
+
+/// Parses the name of a file that the command will write.
+pub(super) fn written_file() -> WrittenFile {
+    WrittenFile
 }
 
 /// A seed, in decimal or as `0x1F`; `None` if the text is no number below 2^64.

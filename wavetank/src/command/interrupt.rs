@@ -1,5 +1,5 @@
-//! Ends the command on signals such as Ctrl-C. The first signal ends long work early, and the
-//! results so far are printed. A later signal ends the command at once.
+//! Ends the command on signals such as Ctrl-C. The first signal ends long work early, also in the
+//! middle of a run, and the results so far are printed. A later signal ends the command at once.
 //!
 //! One request to end often arrives as several signals. `timeout` sends one to the command, and
 //! then one to its process group. When a terminal is closed, both the terminal and the shell send
@@ -9,7 +9,6 @@ use std::{
     ffi::c_int,
     fs,
     io::Write as _,
-    ops::ControlFlow,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -21,7 +20,7 @@ use std::{
 use signal_hook::{consts, iterator::Signals, low_level};
 
 use super::mistake::Mistake;
-use crate::stopwatch::Stopwatch;
+use crate::{cluster::cutoff::Cutoff, stopwatch::Stopwatch};
 
 /// The signals that end a command.
 const SIGNALS: &[c_int] = &[
@@ -77,17 +76,19 @@ impl Interrupt {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// Ends long work once a signal has arrived.
-    pub(super) fn go_on(&self) -> ControlFlow<()> {
-        self.go_on_while(true)
+    /// Due once a signal has arrived, or this time has passed from now on.
+    pub(super) fn cutoff(&self, time: Option<Duration>) -> Cutoff {
+        let interrupt = self.clone();
+        let signal = Cutoff::when(move || interrupt.has_come());
+        match time {
+            Some(time) => signal.or(&Cutoff::after(time)),
+            None => signal,
+        }
     }
 
-    /// Ends long work once a signal has arrived, or a limit is reached.
-    pub(super) fn go_on_while(&self, is_within_limit: bool) -> ControlFlow<()> {
-        match is_within_limit && !self.has_come() {
-            true => ControlFlow::Continue(()),
-            false => ControlFlow::Break(()),
-        }
+    /// Why such a cutoff is due.
+    pub(super) fn reason(&self) -> &'static str {
+        if self.has_come() { "it was interrupted" } else { "the time is over" }
     }
 }
 

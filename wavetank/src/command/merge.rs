@@ -9,13 +9,16 @@ use crate::explore::Summary;
 use clap::Args;
 
 use super::{
+    duration::parse_limit,
     exit::{Exit, exit_codes},
     explore::{
         Exploration,
         groups::{First, ShrinkTime},
         kept::{self, Stretch},
     },
-    input::FOLDER,
+    files::FOLDER,
+    implementations::{self, Unstarted},
+    input::implementation_parser,
     interrupt::Interrupt,
     journal::problem,
     mistake::Mistake,
@@ -39,8 +42,14 @@ pub(super) struct Arguments {
     /// The folders
     #[arg(value_name = "FOLDER", required = true)]
     folders: Vec<PathBuf>,
+    /// The implementation that repeats and shrinks the failures [default: that of the folders]
+    #[arg(long, value_name = "NAME", value_parser = implementation_parser())]
+    implementation: Option<String>,
     #[command(flatten)]
     shrink_time: ShrinkTime,
+    /// The same as --shrink
+    #[arg(long, value_name = "TIME", value_parser = parse_limit, conflicts_with = "shrink")]
+    until: Option<Duration>,
     /// Show how often each fault took effect and each check was exercised
     #[arg(long, short, conflicts_with = "json")]
     verbose: bool,
@@ -78,16 +87,21 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
         wall += stretch.wall;
         summary.append(stretch.summary);
     }
+    if arguments.implementation.is_none() {
+        let admitted = implementations::known().admit(&arguments.folders[0], &implementation);
+        admitted.map_err(|Unstarted { problem, advice }| Mistake::with_advice(problem, advice))?;
+    }
     if !arguments.json {
         First::default().print(&summary.failed, output);
     }
     let found = Exploration {
-        implementation: &implementation,
+        implementation: arguments.implementation.as_ref().unwrap_or(&implementation),
         wanted,
         is_interrupted: wanted.is_some_and(|wanted| summary.runs() < wanted),
         is_verbose: arguments.verbose,
         summary: &summary,
         wall,
     };
-    found.print(Path::new(FOLDER), &arguments.shrink_time, &Interrupt::watch()?, arguments.json, output)
+    let time = arguments.until.unwrap_or(arguments.shrink_time.limit());
+    found.print(Path::new(FOLDER), time, &Interrupt::watch()?, arguments.json, output)
 }

@@ -38,7 +38,7 @@ pub(super) enum Mistake {
     UnknownImplementation(#[from] UnknownImplementation),
     /// Any other mistake, and what to do next, unless the problem says so.
     #[error("{problem}")]
-    Other { problem: String, advice: Option<&'static str> },
+    Other { problem: String, advice: Option<String> },
 }
 
 /// Where files of runs come from.
@@ -57,8 +57,8 @@ impl Mistake {
     }
 
     /// A mistake, and what to do next.
-    pub(super) fn with_advice(problem: impl Into<String>, advice: &'static str) -> Self {
-        Self::Other { problem: problem.into(), advice: Some(advice) }
+    pub(super) fn with_advice(problem: impl Into<String>, advice: impl Into<String>) -> Self {
+        Self::Other { problem: problem.into(), advice: Some(advice.into()) }
     }
 
     /// A file cannot be read.
@@ -91,7 +91,7 @@ impl Mistake {
     }
 
     /// What to do next, unless the mistake itself says so.
-    fn advice(&self) -> Option<&'static str> {
+    fn advice(&self) -> Option<&str> {
         match self {
             Self::NoScope { .. } => Some(
                 "a scope is a scenario with a part such as `may: (campaign: 2, put: 1)`; the page `docs/exhaustive.md` describes it",
@@ -100,7 +100,7 @@ impl Mistake {
             Self::Saved(mistake) => other_kind(mistake, FileKind::SavedRun).or(Some(SAVE)),
             Self::Unrunnable(_) => Some(SAVE),
             Self::Break(_) | Self::UnknownImplementation(_) => None,
-            Self::Other { advice, .. } => *advice,
+            Self::Other { advice, .. } => advice.as_deref(),
         }
     }
 

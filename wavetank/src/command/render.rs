@@ -79,6 +79,12 @@ pub(super) fn no_failure(
     Exit::of(verdict)
 }
 
+/// Prints that a run was cut off before it was known whether there is something to `examine`.
+pub(super) fn cut_off(examine: &str, title: &str, reason: &str, json: bool, output: &mut Output) -> Exit {
+    let verdict = Verdict::Inconclusive(format!("{reason}, and the run has not ended"));
+    no_failure(examine, title, &verdict, json, output)
+}
+
 /// Prints a trace, with its important lines highlighted.
 pub(super) fn trace(output: &mut Output, events: &[Event]) {
     for event in events.iter().filter(|event| event.what.has_line()) {

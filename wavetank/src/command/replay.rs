@@ -1,6 +1,6 @@
 //! `wavetank replay`: repeats a run, and shows everything that is known about it.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, time::Duration};
 
 use crate::{
     checks::Violation,
@@ -15,6 +15,7 @@ use clap::Args;
 
 use super::{
     determinism::{self, Record},
+    duration::parse_limit,
     exit::{Exit, exit_codes},
     files, implementations,
     input::written_file,
@@ -30,7 +31,7 @@ use super::{
 /// Repeat one run, from its seed or from a file
 ///
 /// Shows the verdict. If a check failed, it also shows the invariant, and a shorter run that fails in the same way.
-/// To find one can take a minute; `--trace` does without.
+/// To find one can take half a minute; `--trace` does without.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
@@ -56,13 +57,16 @@ pub(super) struct Arguments {
     /// Run it three times, once in another process, and compare the runs event by event
     #[arg(long)]
     check_determinism: bool,
-    /// Write the run as a page for a browser. An existing file is replaced
+    /// The time limit for finding a shorter run; 0 finds none [default: 30s]
+    #[arg(long, value_name = "TIME", value_parser = parse_limit)]
+    until: Option<Duration>,
+    /// Write the run as a page for a browser. An existing page is replaced
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     html: Option<PathBuf>,
-    /// Save the run to this file. An existing file is replaced
+    /// Save the run to this file. An existing .ron file is replaced
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     save: Option<PathBuf>,
-    /// Write the clients' history, for `wavetank check`. An existing file is replaced
+    /// Write the clients' history, for `wavetank check`. An existing .jsonl file is replaced
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     history: Option<PathBuf>,
 }
@@ -92,10 +96,10 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         Verdict::Fail(_)
             if difference.is_none() && (arguments.html.is_some() || !(arguments.json || arguments.trace)) =>
         {
-            let interrupt = Interrupt::watch()?;
-            let mut short = shrink::find(&target, &report, shrink::Limit::USUAL, &interrupt);
+            let cutoff = Interrupt::watch()?.cutoff(arguments.until.or(Some(shrink::USUAL_TIME)));
+            let mut short = shrink::find(&target, &report, shrink::Limit::USUAL, &cutoff);
             if let Some((found, account)) = &mut short {
-                account.needs = found.needed_faults(account, || target.subject(), || interrupt.go_on());
+                found.add_needs(account, || target.subject(), &cutoff);
             }
             short
         }
@@ -139,7 +143,7 @@ fn check_determinism(
         return Ok(None);
     }
     let elsewhere =
-        determinism::replay_elsewhere(&arguments.given.target, arguments.given.implementation.as_deref())?;
+        determinism::replay_elsewhere(&arguments.given.target, arguments.given.implementation.given())?;
     Ok(determinism::difference(&first, &elsewhere, "in another process"))
 }
 
@@ -192,8 +196,8 @@ struct Replayed<'a> {
 }
 
 impl Replayed<'_> {
-    fn virtual_time(&self) -> std::time::Duration {
-        std::time::Duration::from_nanos(self.report.virtual_time.as_nanos())
+    fn virtual_time(&self) -> Duration {
+        Duration::from_nanos(self.report.virtual_time.as_nanos())
     }
 
     fn print_json(&self, output: &mut Output) {

@@ -8,7 +8,7 @@ use std::{
 use crate::{
     files::io,
     mistake::Place,
-    page::{self, Drawing},
+    page::{self, Drawing, Row},
     run::{Keep, Report, Verdict},
     scenario::{self, Outcome, Scenario},
 };
@@ -19,7 +19,7 @@ use super::{
     exit::{Exit, exit_codes},
     file_kind::FileKind,
     files, implementations,
-    input::{implementation_parser, written_file},
+    input::{files_and_implementation, implementation_parser, written_file},
     memory,
     mistake::Mistake,
     output::Output,
@@ -53,7 +53,7 @@ pub(super) struct Arguments {
     /// Write the traces
     #[arg(long)]
     trace: bool,
-    /// Write the runs as a page for a browser. An existing file is replaced
+    /// Write the runs as a page for a browser. An existing page is replaced
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     html: Option<PathBuf>,
     /// Write JSON lines: each scenario's trace, with --trace, and verdict, and the summary last
@@ -77,16 +77,18 @@ struct Counts {
 /// # Errors
 /// When a folder cannot be read or has no scenario.
 pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
+    let (paths, implementation) =
+        files_and_implementation(&arguments.paths, arguments.implementation.as_deref());
     // An unknown name is a mistake of the command, and not of each file.
-    implementations::known().find(arguments.implementation.as_slice())?;
+    implementations::known().find(implementation.map(str::to_owned).as_slice())?;
     let mut counts = Counts::default();
     let mut exit = Exit::Passed;
     let mut all = Vec::new();
     let mut played_by = BTreeSet::new();
-    let files = scenario_files(&arguments.paths)?;
+    let files = scenario_files(paths)?;
     files::assert_kept(&files, &[&arguments.html])?;
     for path in files {
-        let played = Played::of(&path, arguments.implementation.as_deref());
+        let played = Played::of(&path, implementation);
         played_by.extend(played.target.as_ref().map(Target::implementation));
         exit = exit.max(counts.add(&played.outcome.verdict));
         memory::note(exit);
@@ -105,13 +107,22 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
 }
 
 /// Writes the page with all scenarios that could be played.
-fn draw(path: &Path, all: &[Played], implementation: &str) -> Result<(), Mistake> {
+fn draw<'p>(path: &Path, all: &'p [Played], implementation: &str) -> Result<(), Mistake> {
     let drawings = all.iter().filter_map(Played::draw).collect::<Vec<_>>();
-    let title = match &drawings[..] {
-        [only] => format!("{}, played by {implementation}", only.name),
-        all => format!("{}, played by {implementation}", count(all.len() as u64, "scenario")),
+    let title = |runs: &str| format!("{runs}, played by {implementation}");
+    let page = match &drawings[..] {
+        [only] => page::page(&title(&only.name), &drawings),
+        _ => {
+            let title = title(&count(drawings.len() as u64, "scenario"));
+            let row = |drawing: Drawing<'p>| Row {
+                chapter: "scenarios",
+                result: render::word(&drawing.verdict).1,
+                drawing,
+            };
+            page::with_table(&title, &drawings.into_iter().map(row).collect::<Vec<_>>())
+        }
     };
-    files::write_text(path, &page::page(&title, &drawings))
+    files::write_text(path, &page)
 }
 
 impl Counts {

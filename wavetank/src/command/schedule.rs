@@ -8,7 +8,7 @@ use super::{
     exit::{Exit, exit_codes},
     file_kind::FileKind,
     files,
-    input::implementation_parser,
+    input::{files_and_implementation, implementation_parser},
     mistake::Mistake,
     output::Output,
     run::scenario_files,
@@ -60,7 +60,9 @@ enum Form {
 /// # Errors
 /// When a file is no scenario, or its script has a mistake.
 pub(super) fn schedule(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
-    let paths = scenario_files(&arguments.paths)?;
+    let (paths, implementation) =
+        files_and_implementation(&arguments.paths, arguments.implementation.as_deref());
+    let paths = scenario_files(paths)?;
     if let (Form::EtcdRaft, [_, other, ..]) = (arguments.form, &paths[..]) {
         let other = other.display();
         return Err(Mistake::new(format!("{other} needs an interaction file of its own: name one scenario")));
@@ -69,7 +71,7 @@ pub(super) fn schedule(arguments: &Arguments, output: &mut Output) -> Result<Exi
     for file in paths {
         let path = file.display().to_string();
         let text = files::read_text(&file, MAX_RUN_BYTES)?;
-        let target = Target::in_text(&path, &text, arguments.implementation.as_deref(), FileKind::Scenario)?;
+        let target = Target::in_text(&path, &text, implementation, FileKind::Scenario)?;
         let Some(scenario) = target.scenario() else {
             return Err(Mistake::new(format!("{path} is a saved run: `shrink` makes a scenario of it")));
         };

@@ -1,7 +1,6 @@
 //! `wavetank shrink`: reduces a failing run to a minimal scenario.
 
 use std::{
-    fs,
     io::{self, Write as _},
     path::{Path, PathBuf},
     time::Duration,
@@ -9,12 +8,13 @@ use std::{
 
 use crate::{
     checks::Violation,
+    cluster::cutoff::Cutoff,
     implementation,
     page::{self, Drawing},
     report,
-    run::{Keep, Report, Verdict},
+    run::{Report, Verdict},
     saved::SavedRun,
-    scenario::{self, Account, Found, Script},
+    scenario::{self, Account, Found, Script, Search},
     shrink,
     stopwatch::Stopwatch,
 };
@@ -23,8 +23,9 @@ use clap::Args;
 use super::{
     duration::parse_duration,
     exit::{Exit, exit_codes},
-    files, implementations,
-    input::{FOLDER, parse_count, written_file},
+    files::{self, FOLDER},
+    implementations,
+    input::{parse_count, written_file},
     interrupt::Interrupt,
     mistake::Mistake,
     output::Output,
@@ -37,7 +38,7 @@ use super::{
 /// Reduce a failing run to a minimal scenario
 ///
 /// Looks for the shortest run that violates the same check, and writes it as a scenario: a few steps that can be read, and kept as
-/// a test. The result is the same on every machine, unless `--time` or Ctrl-C ends it.
+/// a test. The result is the same on every machine, unless `--until` or Ctrl-C ends it.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
@@ -58,14 +59,14 @@ pub(super) struct Arguments {
     runs: u64,
     /// Stop after this time, as in 30s or 5m, with the shortest scenario so far
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
-    time: Option<Duration>,
+    until: Option<Duration>,
     /// Write one line of JSON
     #[arg(long)]
     json: bool,
-    /// Write the scenario to this file. An existing file is replaced [default: found/CHECK-SEED.ron]
+    /// Write the scenario to this file. An existing .ron file is replaced [default: found/CHECK-SEED.ron]
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     save: Option<PathBuf>,
-    /// Write the scenario's run as a page for a browser. An existing file is replaced
+    /// Write the scenario's run as a page for a browser. An existing page is replaced
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     html: Option<PathBuf>,
 }
@@ -77,7 +78,6 @@ const USUAL_RUNS: u64 = 200_000;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limit {
     pub(super) runs: u64,
-    pub(super) time: Duration,
     /// Whether the fewest steps so far are shown from time to time.
     pub(super) previews: bool,
 }
@@ -87,11 +87,14 @@ pub(super) const USUAL_TIME: Duration = Duration::from_secs(30);
 
 impl Limit {
     /// The limits when the user waits for other results.
-    pub(super) const USUAL: Self = Self { runs: USUAL_RUNS, time: USUAL_TIME, previews: false };
+    pub(super) const USUAL: Self = Self { runs: USUAL_RUNS, previews: false };
 }
 
 /// The time before the fewest steps so far are shown, and before fewer ones are.
 const PREVIEW_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How long after the cutoff an earlier scenario may still be played.
+const TIME_FOR_EARLIER: Duration = Duration::from_millis(300);
 
 /// The most lines of an explanation on a terminal.
 const SHOWN_LINES: usize = 40;
@@ -102,22 +105,29 @@ const SHOWN_LINES: usize = 40;
 /// When there is nothing to run, or the file cannot be used.
 pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
     files::assert_kept(&[&arguments.given.target], &[&arguments.html, &arguments.save])?;
-    let target = arguments.given.find()?.listed()?;
-    let whole = target.play(Keep { recording: true, ..Keep::default() })?;
+    let target = arguments.given.find()?;
+    let (title, interrupt) = (target.title(), Interrupt::watch()?);
+    let cutoff = interrupt.cutoff(arguments.until);
+    let listed = cutoff.apply(|| target.listed()).transpose()?;
+    let whole = listed.as_ref().map_or(Ok(None), |target| target.record(&cutoff))?;
+    let Some((target, whole)) = listed.zip(whole) else {
+        return Ok(render::cut_off("shrink", &title, interrupt.reason(), arguments.json, output));
+    };
     let Verdict::Fail(violation) = &whole.verdict else {
         return Ok(render::no_failure("shrink", &target.title(), &whole.verdict, arguments.json, output));
     };
-    let time = arguments.time.unwrap_or(Duration::MAX);
-    let limit = Limit { runs: arguments.runs, time, previews: !arguments.json };
-    let (interrupt, stopwatch) = (Interrupt::watch()?, Stopwatch::start());
-    let Some((found, mut account)) = find(&target, &whole, limit, &interrupt) else {
-        print_unshrunk(arguments, &target, &whole, violation, output);
+    let limit = Limit { runs: arguments.runs, previews: !arguments.json };
+    let Some((found, mut account)) = find(&target, &whole, limit, &cutoff) else {
+        let ended = cutoff.is_due().then(|| interrupt.reason());
+        print_unshrunk(arguments, &target, &whole, violation, ended, output);
         return Ok(Exit::of(&whole.verdict));
     };
     let path =
         arguments.save.clone().unwrap_or_else(|| usual_path(Path::new(FOLDER), &violation.check, &target));
-    let shorter =
-        if arguments.save.is_none() { steps_of_shorter(&path, &target, &found, violation) } else { None };
+    let shorter = match arguments.save {
+        None => steps_of_shorter(&path, &target, &found, violation, &cutoff),
+        Some(_) => None,
+    };
     let written = if shorter.is_none() { write(&path, &found) } else { Ok(path.display().to_string()) };
     let drawn = arguments.html.as_ref().map_or(Ok(()), |path| {
         let drawing = Drawing::of_found(&found, &account, arguments.given.command("shrink"));
@@ -139,10 +149,9 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
             .with("ended_early", found.ended_early);
         output.json(&line);
     } else {
-        let go_on = || interrupt.go_on_while(stopwatch.elapsed() < limit.time);
-        account.needs = found.needed_faults(&account, || target.subject(), go_on);
+        found.add_needs(&mut account, || target.subject(), &cutoff);
         print(&found, &account, output);
-        print_file(&found, &whole, written.as_ref().ok(), output);
+        print_file(&found, &target, &whole, written.as_ref().ok(), output);
         if let Some(steps) = shorter {
             let steps = count(steps as u64, "step");
             output.line(format_args!(
@@ -155,19 +164,25 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
 
 /// Prints why a run cannot be shrunk. A run that is played from its list of actions makes new random
 /// choices in the recovery phase. So it may pass there although the original run fails.
+/// `ended` says why the work was cut off, if it was.
 fn print_unshrunk(
     arguments: &Arguments,
     target: &Target,
     whole: &Report,
     violation: &Violation,
+    ended: Option<&str>,
     output: &mut Output,
 ) {
     if arguments.json {
-        return output.json(&Object::default().with_verdict(&whole.verdict));
+        return output
+            .json(&Object::default().with_verdict(&whole.verdict).with("ended_early", ended.is_some()));
     }
     output.styled_lines(FAILED, violation);
     if is_wrong_from_the_start(target, whole) {
         return output.line("there is nothing to shrink: the program fails before a leader is elected");
+    }
+    if let Some(reason) = ended {
+        return output.line(format_args!("the search ended early, before it had a scenario: {reason}"));
     }
     let is_chance = violation.check == "Liveness";
     output.line(match is_chance {
@@ -189,17 +204,24 @@ fn print_unshrunk(
 
 /// The number of steps of the scenario in this file, if it is shorter than the one found and still
 /// fails the same check.
-fn steps_of_shorter(path: &Path, target: &Target, found: &Found, violation: &Violation) -> Option<usize> {
+fn steps_of_shorter(
+    path: &Path,
+    target: &Target,
+    found: &Found,
+    violation: &Violation,
+    cutoff: &Cutoff,
+) -> Option<usize> {
     let present = scenario::load(path).ok()?;
     let steps = present.steps().count();
     if found.steps() <= steps {
         return None;
     }
-    let still_fails = matches!(
-        scenario::play(&present, target.subject()).verdict,
-        Ok(Verdict::Fail(again)) if again.check == violation.check
-    );
-    still_fails.then_some(steps)
+    let still_fails = || {
+        let verdict = scenario::play(&present, target.subject()).verdict;
+        matches!(verdict, Ok(Verdict::Fail(again)) if again.check == violation.check)
+    };
+    // Without time to play it, the shorter scenario is kept.
+    cutoff.delayed(TIME_FOR_EARLIER).apply(still_fails).unwrap_or(true).then_some(steps)
 }
 
 /// The default file for the scenario of a run.
@@ -220,10 +242,6 @@ pub(super) fn write(path: &Path, found: &Found) -> Result<String, Mistake> {
             SavedRun { hash: None, options, done }.to_text()
         }
     };
-    if path.starts_with(FOLDER) {
-        // If the folder cannot be created, writing the file fails, and that error is reported.
-        _ = fs::create_dir_all(FOLDER);
-    }
     files::write_text(path, &text)?;
     Ok(path.display().to_string())
 }
@@ -238,22 +256,21 @@ fn is_wrong_from_the_start(target: &Target, whole: &Report) -> bool {
 }
 
 /// Shrinks a failing run within a limit. Returns `None` if the run does not fail when it is played
-/// from its list of actions, or if nothing can be left out.
+/// from its list of actions, if nothing can be left out, or if it is cut off before it has a result.
 pub(super) fn find(
     target: &Target,
     whole: &Report,
     limit: Limit,
-    interrupt: &Interrupt,
+    cutoff: &Cutoff,
 ) -> Option<(Found, Account)> {
     let Verdict::Fail(violation) = &whole.verdict else { return None };
-    if limit.time.is_zero() || is_wrong_from_the_start(target, whole) {
+    if cutoff.is_due() || is_wrong_from_the_start(target, whole) {
         return None;
     }
-    let subject = || target.subject();
     let stopwatch = Stopwatch::start();
     let mut progress = Progress::up_to(limit.runs, "runs");
     let (mut shown, mut next) = (SHOWN_LINES, PREVIEW_INTERVAL);
-    let go_on = &mut |shrink::Progress { runs, left, script, .. }: shrink::Progress<'_>| {
+    let show = |shrink::Progress { runs, left, script, .. }: shrink::Progress<'_>| {
         let found =
             format!("{} violates {}, now in {}", target.name, violation.check, count(left as u64, "step"));
         let elapsed = stopwatch.elapsed();
@@ -266,14 +283,17 @@ pub(super) fn find(
             // If standard error is closed, the preview is dropped.
             progress.aside(|| _ = io::stderr().write_all(preview(script).as_bytes()));
         }
-        interrupt.go_on_while(elapsed < limit.time)
     };
-    let (check, done) = (&violation.check, &whole.recording);
-    let reduced = shrink::reduce(&target.options, &subject, check, done, limit.runs, go_on)?;
-    let mut found = Found::of(reduced, subject(), check);
-    let account = found.describe(subject(), SHOWN_LINES);
-    found.scenario = found.scenario.map(|scenario| scenario.possible_for_core(subject()));
-    account.map(|account| (found, account))
+    let search = Search {
+        options: &target.options,
+        subject: &|| target.subject(),
+        violation,
+        recording: &whole.recording,
+        runs: limit.runs,
+        cutoff,
+        lines: SHOWN_LINES,
+    };
+    search.run(show)
 }
 
 /// The fewest steps so far, while the search goes on.
@@ -306,16 +326,18 @@ pub(super) fn print_report(report: &[String], output: &mut Output) {
 }
 
 /// Prints what can be done with the file.
-fn print_file(found: &Found, whole: &Report, path: Option<&String>, output: &mut Output) {
+fn print_file(found: &Found, target: &Target, whole: &Report, path: Option<&String>, output: &mut Output) {
     let (runs, done) = (count(found.runs, "run"), number(whole.recording.len() as u64));
     let steps = count(found.steps() as u64, "step");
     output.line("");
     output.line(format_args!("{steps} instead of {done} inputs, found in {runs}"));
-    let (Some(path), command) = (path, implementations::command()) else { return };
+    let Some(path) = path else { return };
+    let command = |subcommand| implementations::to_play(subcommand, path, &target.implementation());
     match &found.scenario {
-        Some(_) => output.line(format_args!("to play it again: {command} run {path} --trace")),
+        Some(_) => output.line(format_args!("to play it again: {}", command("run"))),
         None => output.line(format_args!(
-            "no scenario can repeat this, so it is a saved run. To play it again: {command} replay {path}"
+            "no scenario can repeat this, so it is a saved run. To play it again: {}",
+            command("replay")
         )),
     }
 }

@@ -1,11 +1,13 @@
 //! The run that a subcommand repeats: that of a seed, a saved run or a scenario.
 
-use std::{path::Path, sync::Arc};
+use std::{io::Write as _, path::Path, sync::Arc};
 
 use crate::{
+    cluster::cutoff::Cutoff,
     explain::Origin,
     files::io::MAX_RUN_BYTES,
     implementation::Implementation,
+    linearizability::printable::printable,
     mistake::Place,
     run::{self, Entry, Keep, Report, Subject, Verdict},
     saved::SavedRun,
@@ -17,8 +19,8 @@ use clap::Args;
 use super::{
     file_kind::FileKind,
     files,
-    implementations::{self, Implementations},
-    input::{self, implementation_parser},
+    implementations::{self, Implementations, Unstarted},
+    input::{self, Named},
     mistake::Mistake,
 };
 
@@ -28,9 +30,8 @@ pub(super) struct Given {
     /// A seed (17 or 0x11), a saved run or a scenario. A file named like a seed is written ./17
     #[arg(value_name = "SEED|FILE", allow_negative_numbers = true)]
     pub(super) target: String,
-    /// The implementation to run [default: raft-core, or that of the file]
-    #[arg(long, value_name = "NAME", value_parser = implementation_parser())]
-    pub(super) implementation: Option<String>,
+    #[command(flatten)]
+    pub(super) implementation: Named,
 }
 
 impl Given {
@@ -39,19 +40,20 @@ impl Given {
     /// # Errors
     /// When there is no such run.
     pub(super) fn find(&self) -> Result<Target, Mistake> {
-        Target::find(&self.target, self.implementation.as_deref())
+        Target::find(&self.target, self.implementation.given())
     }
 
     /// The command that applies a subcommand to the same run.
     pub(super) fn command(&self, subcommand: &str) -> String {
         let Self { target, implementation } = self;
-        let flag = |name: &String| format!(" {}", implementations::flag(name));
-        let flag = implementation.as_ref().map(flag).unwrap_or_default();
+        let flag = |name: &str| format!(" {}", implementations::flag(name));
+        let flag = implementation.given().map(flag).unwrap_or_default();
         format!("{} {subcommand} {target}{flag}", implementations::command())
     }
 }
 
 /// A run that can be repeated.
+#[derive(Clone)]
 pub(super) struct Target {
     /// The seed or the file that names the run.
     pub(super) name: String,
@@ -61,6 +63,7 @@ pub(super) struct Target {
     known: Implementations,
 }
 
+#[derive(Clone)]
 enum Source {
     Seed(u64),
     File(Box<SavedRun>),
@@ -95,9 +98,10 @@ impl Target {
         usual: FileKind,
     ) -> Result<Self, Mistake> {
         let kind = FileKind::guess(text).filter(|kind| *kind != FileKind::History).unwrap_or(usual);
+        let known = implementations::known();
         let (options, source) = if kind == FileKind::Scenario {
             let scenario = scenario::parse(path, text).map_err(Mistake::Scenario)?;
-            let named = implementation.or(scenario.implementation());
+            let named = implementation.or_else(|| named_by(&scenario, &known));
             let options =
                 scenario.run_options(vec![named.map_or_else(implementations::usual, str::to_owned)]);
             (options, Source::Scenario(Box::new(scenario)))
@@ -113,16 +117,21 @@ impl Target {
             }
             (saved.options.clone(), Source::File(Box::new(saved)))
         };
-        let known = implementations::known();
+        let in_file = |name: &str, problem: String, advice: &str| {
+            let place = Place::find(text, Place::whole(text), name);
+            let mistake = scenario::Mistake::new(path, text, place, problem, advice);
+            if kind == FileKind::Scenario { Mistake::Scenario(mistake) } else { Mistake::Saved(mistake) }
+        };
+        for name in options.programs.iter().filter(|_| implementation.is_none()) {
+            let admitted = known.admit(Path::new(path), name);
+            admitted.map_err(|Unstarted { problem, advice }| in_file(name, problem, &advice))?;
+        }
         let programs = known.find(&options.programs).map_err(|mistake| {
             let name = &options.programs[0];
             if implementation.is_some() || !text.contains(name) {
                 return mistake;
             }
-            let place = Place::find(text, Place::whole(text), name);
-            let advice = "name another one with --implementation";
-            let mistake = scenario::Mistake::new(path, text, place, mistake.in_a_line(), advice);
-            if kind == FileKind::Scenario { Mistake::Scenario(mistake) } else { Mistake::Saved(mistake) }
+            in_file(name, mistake.in_a_line(), "name another one with --implementation")
         })?;
         Ok(Self { name: path.to_owned(), options, programs, source, known })
     }
@@ -136,6 +145,14 @@ impl Target {
                 scenario::replay(scenario, subject, keep).map_err(Mistake::Scenario)?
             }
         })
+    }
+
+    /// The run with its recording; `None` if it is cut off.
+    ///
+    /// # Errors
+    /// When the run cannot be played.
+    pub(super) fn record(&self, cutoff: &Cutoff) -> Result<Option<Report>, Mistake> {
+        cutoff.apply(|| self.play(Keep { recording: true, ..Keep::default() })).transpose()
     }
 
     /// The same run, with a scenario as the list of the actions that it leads to.
@@ -179,6 +196,11 @@ impl Target {
         if let Source::Scenario(scenario) = &self.source { Some(scenario) } else { None }
     }
 
+    /// The scenario, to play it with other settings.
+    pub(super) fn scenario_mut(&mut self) -> Option<&mut Scenario> {
+        if let Source::Scenario(scenario) = &mut self.source { Some(scenario) } else { None }
+    }
+
     /// A run of the same cluster that consists of these actions.
     pub(super) fn with_recording(self, done: Vec<Entry>) -> Self {
         let saved = SavedRun { hash: None, options: self.options.clone(), done };
@@ -201,7 +223,7 @@ impl Target {
 
     /// Runs another seed of the same implementation.
     pub(super) fn run(&self, seed: u64) -> Report {
-        self.known.run(&self.programs[0], seed, || true).expect("nothing ends it early")
+        self.known.run(&self.programs[0], seed)
     }
 
     pub(super) fn implementation(&self) -> String {
@@ -233,6 +255,19 @@ impl Target {
             Source::File(saved) => saved.hash.as_deref().filter(|_| !saved.is(report)),
         }
     }
+}
+
+/// The implementation that a scenario names. Earlier versions wrote it into a comment and never read it
+/// again, so their files are played even if it is not there.
+fn named_by<'s>(scenario: &'s Scenario, known: &Implementations) -> Option<&'s str> {
+    let (name, path) = (scenario.implementation()?, scenario.path());
+    if scenario.is_named_by_comment() && !known.can_play(Path::new(path), name) {
+        let notice = format!("{path} was found in {name}, but {} plays it", implementations::usual());
+        // If standard error is closed, the results still name the implementation.
+        _ = writeln!(anstream::stderr(), "{}", printable(&notice));
+        return None;
+    }
+    Some(name)
 }
 
 fn read(text: &str) -> Result<String, Mistake> {

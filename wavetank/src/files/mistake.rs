@@ -45,15 +45,23 @@ impl Place {
         source.get(self.start..self.end).unwrap_or_default()
     }
 
-    /// The place of a word within `within`, or all of `within` if the word is not there.
+    /// The place of a word within `within`, or all of `within` if the word is not there. Comments do
+    /// not count, and a string counts only if it is this word.
     pub(crate) fn find(source: &str, within: Self, word: &str) -> Self {
-        match within.text(source).find(word) {
-            Some(offset) => {
-                let start = within.start + offset;
-                Self { start, end: start + word.len() }
-            }
-            None => within,
+        let text = within.text(source);
+        let is_name = |letter: char| letter.is_alphanumeric() || letter == '_';
+        let is_whole = |at: &usize| {
+            let Some(after) = text[*at..].strip_prefix(word) else { return false };
+            let goes_on = word.ends_with(is_name) && after.starts_with(is_name);
+            !text[..*at].ends_with(is_name) && !goes_on
+        };
+        let quoted = format!("{word:?}");
+        let place = |at: usize, length| Self { start: within.start + at, end: within.start + at + length };
+        if let Some(at) = brackets::passages(text).find(is_whole) {
+            return place(at, word.len());
         }
+        let string = brackets::passages(text).find(|at| text[*at..].starts_with(&quoted));
+        string.map_or(within, |at| place(at + 1, quoted.len() - 2))
     }
 
     /// The place at which the RON parser stopped. The parser counts from the beginning of `part`.
@@ -123,8 +131,18 @@ pub struct Mistake {
     place: Place,
     title: String,
     label: String,
-    /// Whether the file may be right, but the servers send messages without end.
-    pub(crate) is_endless: bool,
+    pub(crate) cause: Cause,
+}
+
+/// Why a file cannot be played. It may be right for another implementation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// The file does not fit the cluster.
+    File,
+    /// A server has refused what a step asks for.
+    Refusal,
+    /// The servers send messages without end.
+    Endless,
 }
 
 impl std::error::Error for Mistake {}
@@ -143,7 +161,7 @@ impl Mistake {
                 Some((end, _)) => format!("{}…", &words[..end]),
                 None => words,
             });
-        Self { path, source, place, title, label, is_endless: false }
+        Self { path, source, place, title, label, cause: Cause::File }
     }
 
     pub(crate) fn unreadable(path: String, error: &io::Error) -> Self {

@@ -4,7 +4,7 @@
 //! The page contains the events as JSON, in the format of `--json`. The scripts beside this file do
 //! the rest. Read them in this order: `history.js` computes the state of every server at each
 //! event; `lanes.js` draws the visible part; `servers.js` shows the servers at one moment;
-//! `page.js` has the controls.
+//! `table.js` lists many runs; `page.js` has the controls.
 
 use serde::Serialize;
 use serde_json::Value;
@@ -58,6 +58,16 @@ impl<'a> Drawing<'a> {
     }
 }
 
+/// One of many runs, for a page that begins with a table.
+#[cfg(feature = "cli")]
+pub(crate) struct Row<'a> {
+    /// The heading under which the run is listed, unless it fails.
+    pub(crate) chapter: &'a str,
+    /// How it came out, in a word or two.
+    pub(crate) result: &'a str,
+    pub(crate) drawing: Drawing<'a>,
+}
+
 /// One of two runs that differ, for a page with both.
 #[derive(Debug)]
 pub struct Side<'a> {
@@ -98,6 +108,8 @@ struct Facts<'a> {
     path: Vec<usize>,
     scenario: Option<Pieces<'a>>,
     members: String,
+    /// Where the run stands in the table, if the page has one.
+    row: Option<Value>,
 }
 
 /// A line of the explanation, and the position of its event in the trace.
@@ -182,6 +194,17 @@ pub fn page(title: &str, runs: &[Drawing<'_>]) -> String {
     fill(title, &runs.iter().map(Run::from).collect::<Vec<_>>())
 }
 
+/// A page that opens with a table of these runs.
+#[cfg(feature = "cli")]
+pub(crate) fn with_table(title: &str, rows: &[Row<'_>]) -> String {
+    let runs = rows.iter().map(|Row { chapter, result, drawing }| {
+        let mut run = Run::from(drawing);
+        run.facts.row = Some(serde_json::json!({ "chapter": chapter, "result": result }));
+        run
+    });
+    fill(title, &runs.collect::<Vec<_>>())
+}
+
 /// A page with two runs side by side, from their first difference on.
 pub fn side_by_side(title: &str, sides: &[Side<'_>; 2]) -> String {
     fill(title, &sides.each_ref().map(Run::from))
@@ -195,6 +218,7 @@ fn fill(title: &str, runs: &[impl Serialize]) -> String {
         include_str!("page/history.js"),
         include_str!("page/lanes.js"),
         include_str!("page/servers.js"),
+        include_str!("page/table.js"),
         include_str!("page/page.js"),
     ];
     let title = title.replace('&', "&amp;").replace('<', "&lt;");

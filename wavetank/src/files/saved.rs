@@ -52,7 +52,8 @@ pub struct SavedRun {
 const MAX_CLOCK: u64 = 100 * 365 * 24 * 3_600 * 1_000_000_000;
 
 /// The first line of a saved run.
-const HEADER: &str = "// A run that wavetank has saved. To see it again: wavetank replay THIS_FILE --trace\n";
+pub(crate) const HEADER: &str =
+    "// A run that wavetank has saved. To see it again: wavetank replay THIS_FILE --trace\n";
 
 impl SavedRun {
     /// Saves a run with these options. Its report must contain the [recording](Keep::recording).

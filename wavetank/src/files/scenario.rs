@@ -94,6 +94,7 @@ pub use wavetank_sim::script::{
 
 pub use crate::disk::{Fate, Fates};
 pub use crate::mistake::Mistake;
+pub(crate) use found::Search;
 pub use found::{Account, Found, Stage, find};
 pub use given::Given;
 use may::May;
@@ -121,6 +122,7 @@ pub struct Scenario {
     source: String,
     story: String,
     implementation: Option<String>,
+    implementation_in_comment: Option<String>,
     cluster: ScenarioCluster,
     given: Vec<(Given, Place)>,
     /// Implementations that have made the mistake, each with a link.
@@ -178,7 +180,19 @@ impl Scenario {
 
     /// The implementation in which the scenario was found, if the file names one.
     pub fn implementation(&self) -> Option<&str> {
-        self.implementation.as_deref()
+        self.implementation.as_deref().or(self.implementation_in_comment.as_deref())
+    }
+
+    /// Whether only a comment names the implementation, as in files of earlier versions.
+    #[cfg(feature = "cli")]
+    pub(crate) fn is_named_by_comment(&self) -> bool {
+        self.implementation.is_none() && self.implementation_in_comment.is_some()
+    }
+
+    /// The scenario's cluster, to play it with other settings.
+    #[cfg(feature = "cli")]
+    pub(crate) fn cluster_mut(&mut self) -> &mut ScenarioCluster {
+        &mut self.cluster
     }
 
     /// The text of the scenario's file.
@@ -350,7 +364,8 @@ pub fn parse(path: &str, source: &str) -> Result<Scenario, Mistake> {
         path: path.to_owned(),
         source: source.to_owned(),
         story: file.story,
-        implementation: file.implementation.or_else(|| implementation_in_comment(source)),
+        implementation: file.implementation,
+        implementation_in_comment: implementation_in_comment(source),
         cluster,
         given,
         seen: file.seen,

@@ -3,13 +3,13 @@
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
-    ops::ControlFlow,
     path::Path,
     time::Duration,
 };
 
 use crate::{
     checks::Violation,
+    cluster::cutoff::Cutoff,
     explore::Outcome,
     report,
     run::{Keep, Report, Verdict},
@@ -22,6 +22,7 @@ use serde::Serialize;
 
 use super::first_line;
 use crate::command::{
+    determinism,
     duration::parse_limit,
     implementations,
     interrupt::Interrupt,
@@ -48,12 +49,21 @@ const MANY_STEPS: usize = 20;
 /// The most runs for shrinking one failure.
 const RUNS: u64 = 10_000;
 
+/// What is said of a failing seed that passes when it is repeated for its report.
+const ANOTHER_RUN: &str = "This seed is another run now. Unless the code has changed, the cause is this:";
+
 /// The time limit for shrinking failures.
 #[derive(Debug, Default, Args)]
 pub(in crate::command) struct ShrinkTime {
     /// The time limit for shrinking all failures; 0 shrinks none [default: 30s]
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]
     shrink: Option<Duration>,
+}
+
+impl ShrinkTime {
+    pub(in crate::command) fn limit(&self) -> Duration {
+        self.shrink.unwrap_or(shrink::USUAL_TIME)
+    }
 }
 
 /// Failures of the same kind.
@@ -75,6 +85,9 @@ pub(in crate::command) struct Group {
     ended_early: bool,
     /// The file with the scenario.
     file: Option<String>,
+    /// All lines of the violation.
+    #[serde(skip)]
+    details: String,
     /// The shrunk run, if there is one.
     #[serde(skip)]
     found: Option<(Found, Account)>,
@@ -94,18 +107,24 @@ pub(in crate::command) struct Group {
 
 /// What a violation is like: its check, and how its message begins, without names and numbers. It
 /// is chance which condition of liveness fails first.
-fn kind(violation: &Violation) -> (&str, String) {
+pub(in crate::command) fn kind(violation: &Violation) -> (&str, String) {
     let is_word = |word: &&str| !word.contains(|letter: char| letter.is_ascii_digit());
-    let first_words =
-        |text: &str| text.split_whitespace().filter(is_word).take(4).collect::<Vec<_>>().join(" ");
+    let words =
+        |text: &str, most| text.split_whitespace().filter(is_word).take(most).collect::<Vec<_>>().join(" ");
     let message = &*violation.message;
     let like = match (&*violation.check, message.rsplit_once(" panicked at ")) {
         ("Liveness" | "Linearizability", _) => String::new(),
         // The place in the source tells one panic from another.
-        ("Panic", Some((_, place))) => place.to_owned(),
-        // What a program in another language did wrong comes after its command line.
-        ("Panic", None) => first_words(message.split_once(": ").map_or(message, |(_, what)| what)),
-        _ => first_words(message),
+        ("Panic", Some((_, place))) => place.lines().next().unwrap_or_default().to_owned(),
+        ("Panic", None) => {
+            let mut lines = message.lines();
+            let first = lines.next().unwrap_or_default();
+            // What a program in another language did wrong comes after its command line.
+            let what = first.split_once(": ").map_or(first, |(_, what)| what);
+            let place = lines.find_map(|line| line.trim_start().strip_prefix(wavetank_pipe::CRASHED_AT));
+            words(what, usize::MAX) + place.unwrap_or_default()
+        }
+        _ => words(message, 4),
     };
     (&violation.check, like)
 }
@@ -125,7 +144,7 @@ pub(in crate::command) fn groups(
     implementation: &str,
     folder: &Path,
     failed: &[Outcome],
-    ShrinkTime { shrink }: &ShrinkTime,
+    time: Duration,
     are_told: bool,
     interrupt: &Interrupt,
 ) -> Result<Vec<Group>, Mistake> {
@@ -136,8 +155,13 @@ pub(in crate::command) fn groups(
         }
     }
     let mut kinds = kinds.into_iter().collect::<Vec<_>>();
-    kinds.sort_by_key(|((check, _), outcomes)| (is_consequence(check), Reverse(outcomes.len())));
-    let (stopwatch, time) = (Stopwatch::start(), shrink.unwrap_or(shrink::USUAL_TIME));
+    // A run that cannot be repeated makes all other failures doubtful.
+    kinds.sort_by_key(|((check, _), outcomes)| {
+        (*check != determinism::CHECK, is_consequence(check), Reverse(outcomes.len()))
+    });
+    let stopwatch = Stopwatch::start();
+    // Without shrinking, runs are still repeated for their reports.
+    let end = interrupt.cutoff(Some(if time.is_zero() { shrink::USUAL_TIME } else { time }));
     // The last tenth is for the faults that the first group needs.
     let search = time / 10 * 9;
     let mut groups = Vec::new();
@@ -153,13 +177,11 @@ pub(in crate::command) fn groups(
             if best.as_ref().is_some_and(|best| best.steps <= FEW_STEPS || share.is_zero()) {
                 break;
             }
-            // To play a run of a slow program once more takes long, too.
-            let is_late = !time.is_zero() && time <= stopwatch.elapsed();
-            if interrupt.has_come() || is_late {
+            if end.is_due() || check == determinism::CHECK {
                 best = best.or_else(|| Some(Group::unshrunk(implementation, check, outcome)));
                 break;
             }
-            let mut group = group(implementation, folder, check, outcome, share, interrupt)?;
+            let mut group = group(implementation, folder, check, outcome, share, &end)?;
             match &mut best {
                 Some(best) if best.shape == group.shape => best.seeds += 1,
                 Some(best) if best.weight() <= group.weight() => (),
@@ -171,8 +193,8 @@ pub(in crate::command) fn groups(
         }
         groups.extend(best.map(|best| Group { others: outcomes.len() as u64 - best.seeds, ..best }));
     }
-    if let Some(first) = groups.first_mut().filter(|_| are_told && !interrupt.has_come()) {
-        first.look_closer(implementation, || interrupt.go_on_while(stopwatch.elapsed() < time))?;
+    if let Some(first) = groups.first_mut().filter(|first| are_told && first.check != determinism::CHECK) {
+        first.look_closer(implementation, &end)?;
     }
     Ok(groups)
 }
@@ -181,12 +203,24 @@ impl Group {
     /// A failure of which nothing is known but its verdict.
     fn unshrunk(implementation: &str, check: &str, outcome: &Outcome) -> Self {
         let (command, flag) = (implementations::command(), implementations::flag(implementation));
+        let command = match check {
+            determinism::CHECK => format!(
+                "to see where the runs differ: {command} replay {} {flag} --check-determinism",
+                outcome.seed
+            ),
+            _ => format!("to see every event: {command} replay {} {flag} --trace", outcome.seed),
+        };
+        let details = match &outcome.verdict {
+            Verdict::Fail(violation) => violation.message.clone(),
+            verdict => verdict.to_string(),
+        };
         Self {
             check: check.to_owned(),
             seeds: 1,
             seed: outcome.seed,
             message: first_line(&outcome.verdict),
-            command: format!("to see every event: {command} replay {} {flag} --trace", outcome.seed),
+            details,
+            command,
             ..Self::default()
         }
     }
@@ -197,19 +231,15 @@ impl Group {
     }
 
     /// Finds out what only the report of this group says.
-    fn look_closer(
-        &mut self,
-        implementation: &str,
-        go_on: impl FnMut() -> ControlFlow<()>,
-    ) -> Result<(), Mistake> {
+    fn look_closer(&mut self, implementation: &str, cutoff: &Cutoff) -> Result<(), Mistake> {
         let target = Target::find(&self.seed.to_string(), Some(implementation))?;
         match &mut self.found {
-            Some((found, account)) => {
-                account.needs = found.needed_faults(account, || target.subject(), go_on);
-            }
+            Some((found, account)) => found.add_needs(account, || target.subject(), cutoff),
             None => {
-                let whole = target.play(Keep { trace: true, ..Keep::default() })?;
-                self.whole = Some((target.options, whole));
+                let whole =
+                    cutoff.apply(|| target.play(Keep { trace: true, ..Keep::default() })).transpose()?;
+                let whole = whole.filter(|whole| matches!(whole.verdict, Verdict::Fail(_)));
+                self.whole = whole.map(|whole| (target.options, whole));
             }
         }
         Ok(())
@@ -220,28 +250,37 @@ impl Group {
         match (&self.found, &self.whole) {
             (Some((found, account)), _) => report::steps(account, found.settings(), most),
             (None, Some((options, whole))) => report::whole(options, whole, most),
-            (None, None) => vec![format!("  {}", self.message)],
+            (None, None) => {
+                let lines = self.details.lines().take(most / 2);
+                lines.map(|line| report::shortened(&format!("   {line}"))).collect()
+            }
         }
     }
 }
 
-/// A shrunk failure.
+/// A failure that is shrunk for this time, and not after the `end`.
 fn group(
     implementation: &str,
     folder: &Path,
     check: &str,
     outcome: &Outcome,
     time: Duration,
-    interrupt: &Interrupt,
+    end: &Cutoff,
 ) -> Result<Group, Mistake> {
+    let cutoff = end.or(&Cutoff::after(time));
     let target = Target::find(&outcome.seed.to_string(), Some(implementation))?;
-    let whole = target.play(Keep { recording: true, ..Keep::default() })?;
+    let Some(whole) = target.record(end)? else { return Ok(Group::unshrunk(implementation, check, outcome)) };
+    if whole.hash != outcome.hash && !matches!(whole.verdict, Verdict::Fail(_)) {
+        let mut group = Group::unshrunk(implementation, check, outcome);
+        group.details = format!("{}\n{ANOTHER_RUN}\n{}", group.message, determinism::CAUSES);
+        return Ok(group);
+    }
     let (command, flag) = (implementations::command(), implementations::flag(implementation));
     let steps = whole.recording.len();
     let mut group = Group { steps, ..Group::unshrunk(implementation, check, outcome) };
-    let Some((found, account)) =
-        shrink::find(&target, &whole, Limit { runs: RUNS, time, ..Limit::USUAL }, interrupt)
+    let Some((found, account)) = shrink::find(&target, &whole, Limit { runs: RUNS, ..Limit::USUAL }, &cutoff)
     else {
+        group.ended_early = !time.is_zero() && cutoff.is_due();
         return Ok(group);
     };
     (group.steps, group.ended_early) = (found.steps(), found.ended_early);

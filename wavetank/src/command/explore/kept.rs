@@ -92,7 +92,7 @@ pub(super) struct Journal {
 
 impl Journal {
     /// Opens the file in a folder, and creates both if necessary. Returns the results so far, and
-    /// how long they took.
+    /// how long they took. `run` repeats a seed, unless the time is over already.
     ///
     /// # Errors
     /// When this fails, the folder contains a different exploration, or another process writes to
@@ -102,7 +102,7 @@ impl Journal {
         implementation: &str,
         seeds: &RangeInclusive<u64>,
         is_timed: bool,
-        run: impl Fn(u64) -> Report,
+        run: impl Fn(u64) -> Option<Report>,
     ) -> Result<(Self, (Summary, Duration)), Mistake> {
         let implementation = implementation.to_owned();
         let build = journal::build(slice::from_ref(&implementation))?;
@@ -121,7 +121,9 @@ impl Journal {
         })?;
         let stretches = without_repetitions(stretches);
         let last = stretches.last().map(|kept| &kept.summary);
-        if last.is_some_and(|summary| run(summary.first_seed).hash != summary.first_hash) {
+        if last
+            .is_some_and(|summary| run(summary.first_seed).is_some_and(|run| run.hash != summary.first_hash))
+        {
             let why = "its seeds stand for other runs now, since the code has changed: name another folder with --output";
             return Err(problem(folder, why));
         }

@@ -35,6 +35,11 @@ fn one(at: usize) -> Place {
     Place { start: at, end: at + 1 }
 }
 
+/// Where each comment, string and other character of a text begins.
+pub(super) fn passages(text: &str) -> impl Iterator<Item = usize> {
+    std::iter::successors(Some(0), |at| Some(at + passage(&text[*at..])?))
+}
+
 /// The length of the comment, string or single character with which a text begins. `None` if it is
 /// not closed.
 fn passage(rest: &str) -> Option<usize> {

@@ -5,6 +5,7 @@ const given = JSON.parse(get("data").textContent);
 /** Two runs that differ are two pages like this one, in frames. In such a frame: which of them. */
 const side = new URLSearchParams(location.search).get("side");
 const runs = side ? [given[side - 1]] : given;
+const hasTable = Boolean(runs[0]?.row);
 let drawn, lanes, moment, hits;
 
 /** A length of time from the beginning of a run. */
@@ -158,8 +159,12 @@ async function copy() {
   }
 }
 
-/** To what the address names, or to what is wrong. */
+/** To what the address names, or to the table, or to what is wrong. */
 function follow() {
+  if (document.body.classList.toggle("listing", hasTable && !location.hash)) {
+    drawn = null;
+    return;
+  }
   const wanted = new URLSearchParams(location.hash.slice(1));
   const event = wanted.get("event");
   // The events of a run are numbered as in its trace; the whole run stands last.
@@ -185,7 +190,7 @@ document.addEventListener("keydown", event => {
   // What has the focus may want the key itself.
   const isTaken = event.target.matches("input:not([type=range]), select, textarea")
     || (event.key === "Enter" && event.target.matches("button, a, summary"));
-  if (event.ctrlKey || event.altKey || event.metaKey || isTaken) { return; }
+  if (!drawn || event.ctrlKey || event.altKey || event.metaKey || isTaken) { return; }
   if (keys[event.key]) {
     event.preventDefault();
     keys[event.key]();
@@ -201,13 +206,16 @@ get("search").onkeydown = event => {
   if (event.key === "Enter") { nextHit(event.shiftKey ? -1 : 1); }
   if (event.key === "Escape") { get("lanes").focus(); }
 };
-get("run").append(...runs.map((run, place) => make("option", { value: place }, run.name)));
+get("run").append(...runs.map(({ name, row, trace }, place) =>
+  make("option", { value: place, disabled: hasTable && !trace.length }, row ? `${row.result}: ${name}` : name)));
+get("all").hidden = !hasTable;
+if (hasTable) { get("table").append(...makeTable(runs)); }
 get("run").parentElement.hidden = runs.length === 1;
 get("run").onchange = () => { showRun(runs[get("run").value]); go(end(), true); };
 if (side || runs[0].opens_at === null) {
   if (side) { document.querySelector("h1").textContent = runs[0].name; }
   window.onhashchange = follow;
-  window.onresize = () => lanes.draw();
+  window.onresize = () => drawn && lanes.draw();
   follow();
 } else {
   const frames = runs.map(({ name }, place) => make("iframe", { src: `?side=${place + 1}`, title: name }));

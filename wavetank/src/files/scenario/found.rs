@@ -2,10 +2,13 @@
 //! in it.
 
 mod needs;
+mod limited;
 
 use std::{collections::BTreeSet, ops::ControlFlow};
 
 use wavetank_process::Role;
+
+pub(crate) use limited::Search;
 
 use super::{
     Scenario, Script,
@@ -66,8 +69,7 @@ impl Found {
     /// Writes the result of a search as a scenario, with a story that tells what happens in it.
     pub(crate) fn of(reduced: Reduced, subject: Subject<'_>, check: &str) -> Self {
         let Reduced { script, shrunk, ended_early } = reduced;
-        // Several implementations have no name that a scenario could have.
-        let implementation = if let [only] = &shrunk.options.programs[..] { Some(&**only) } else { None };
+        let implementation = only_program(&shrunk.options);
         let scenario = script.filter(Script::has_names).and_then(|script| {
             let scenario =
                 |story: &str| text::scenario(story, implementation, check, &script, script.steps.len());
@@ -169,6 +171,11 @@ impl Scenario {
         text::scenario(&self.story, self.implementation(), breaks, &script, possible)
             .unwrap_or_else(|| self.clone())
     }
+}
+
+/// The implementation of a run. Several implementations have no name that a scenario could have.
+fn only_program(options: &RunOptions) -> Option<&str> {
+    if let [only] = &options.programs[..] { Some(only) } else { None }
 }
 
 /// Describes what happens in a scenario, in a few sentences.

@@ -9,6 +9,7 @@ use wavetank_process::ClientId;
 use super::{Mistake, Scenario, Step, language, play::set_up, text};
 use crate::{
     client::{KvWorkload, Workload as _},
+    cluster::cutoff::Cutoff,
     exhaustive::{self, Begun, Possibility, Scope, Searched, Unrecognised},
     kv::Command,
     mistake::Place,
@@ -180,7 +181,8 @@ pub fn continue_search<'a>(
     go_on: impl FnMut(&Searched) -> ControlFlow<String>,
 ) -> Result<Searched, Unsearched> {
     let scope = scenario.scope().ok_or(Unsearched::NoScope)?;
-    let begin = |keep| set_up(scenario, subject(), keep);
+    // The search needs the same beginning each time, so the script is never cut off.
+    let begin = |keep| Cutoff::NEVER.enter(|| set_up(scenario, subject(), keep));
     // The script goes the same way each time, so it can fail only now.
     begin(Keep::default())
         .map_err(|mistake| Unsearched::Mistake(Box::new(mistake)))?

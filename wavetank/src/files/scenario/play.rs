@@ -7,7 +7,7 @@ use crate::{
     checks::Violation,
     cluster::{Cluster, Keep},
     event::{Event, Fingerprint, What},
-    mistake::Place,
+    mistake::{Cause, Place},
     run::{self, Report, Subject, Verdict},
 };
 
@@ -211,7 +211,11 @@ impl Scenario {
 
     /// An expectation that does not hold fails the scenario. Any other failure is a mistake in the script.
     fn fail(&self, player: &Player, failure: Failure, place: Place) -> Result<Option<Verdict>, Mistake> {
-        let is_endless = matches!(failure, Failure::Endless(_));
+        let cause = match failure {
+            Failure::Endless(_) => Cause::Endless,
+            _ if player.was_refused() => Cause::Refusal,
+            _ => Cause::File,
+        };
         match failure {
             Failure::Expectation(instead) => {
                 let message = self.mistake(place, "this does not hold", instead.into_words()).to_string();
@@ -219,7 +223,7 @@ impl Scenario {
             }
             Failure::Step(reason) | Failure::Endless(reason) => {
                 let mut mistake = self.mistake(place, "this step cannot be taken", reason);
-                mistake.is_endless = is_endless;
+                mistake.cause = cause;
                 Err(mistake)
             }
         }

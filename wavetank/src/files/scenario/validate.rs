@@ -47,7 +47,7 @@ impl Scenario {
         if holds { Ok(()) } else { Err(self.mistake(place, title, expected)) }
     }
 
-    /// The first occurrence of a word in the file.
+    /// The first occurrence of a word in the file, outside its story and comments.
     fn place_of(&self, word: &str) -> Place {
         Place::find(&self.source, Place::whole(&self.source), word)
     }

@@ -7,6 +7,7 @@ use std::ops::ControlFlow;
 
 use super::{Account, Found};
 use crate::{
+    cluster::cutoff::Cutoff,
     event::What,
     run::Subject,
     scenario::{Messages, Script, Step},
@@ -17,6 +18,16 @@ use crate::{
 const MAX_TRIED: usize = 8;
 
 impl Found {
+    /// Adds to an account the [needed faults](Self::needed_faults) that are found before a cutoff.
+    pub(crate) fn add_needs<'a>(
+        &self,
+        account: &mut Account,
+        subject: impl Fn() -> Subject<'a>,
+        cutoff: &Cutoff,
+    ) {
+        account.needs = cutoff.enter(|| self.needed_faults(account, subject, || ControlFlow::Continue(())));
+    }
+
     /// The faults without which this violation does not happen, in words. That takes a run for each
     /// fault. `go_on` may end the search, with the faults that are known by then.
     pub fn needed_faults<'a>(
@@ -41,7 +52,9 @@ impl Found {
                 rest.unwrap_or_else(|| vec![step.clone()])
             });
             let script = Script { cluster: cluster.clone(), steps: rest.collect() };
-            shrink::violates(&script, subject(), &account.violation.check)
+            let violates = || shrink::violates(&script, subject(), &account.violation.check);
+            // A run that is cut off does not show that a fault is needed.
+            Cutoff::current().apply(violates).unwrap_or(true)
         };
         needed(faults.collect(), fails_without, |place| told[place].clone(), go_on)
     }

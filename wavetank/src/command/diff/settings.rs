@@ -1,0 +1,64 @@
+//! Settings of a scenario that one of two implementations ignores.
+//!
+//! A Raft without pre-votes campaigns at once, whatever the scenario says. Beside a Raft that heeds
+//! `pre_vote`, it would differ in the first election, long before its bug. So both are compared with
+//! the value that describes them both.
+
+use super::{Run, agreement, comparable};
+use crate::{
+    command::{mistake::Mistake, target::Target},
+    scenario::ScenarioCluster,
+};
+
+/// A setting that is on or off.
+struct Switch {
+    name: &'static str,
+    of: fn(&mut ScenarioCluster) -> &mut bool,
+}
+
+/// The features that many Rafts always have, or never.
+const SWITCHES: [Switch; 2] = [
+    Switch { name: "pre_vote", of: |cluster| &mut cluster.pre_vote },
+    Switch { name: "check_quorum", of: |cluster| &mut cluster.check_quorum },
+];
+
+/// The runs of a scenario on two implementations. One of them may be unable to take a step.
+type Played = [Result<Run, Mistake>; 2];
+
+/// Plays a scenario on two implementations. A switch is turned if that changes nothing for one of
+/// them, and makes them agree for longer. Also returns the new values of these switches.
+///
+/// # Errors
+/// When an implementation cannot take a step.
+pub(super) fn play_alike(text: &str, mut targets: [Target; 2]) -> Result<([Run; 2], Vec<String>), Mistake> {
+    let play = |targets: &[Target; 2]| targets.each_ref().map(|target| Run::of(text, target));
+    let mut played = play(&targets);
+    let mut turned = Vec::new();
+    for Switch { name, of } in SWITCHES {
+        let mut others = targets.clone();
+        let mut value = false;
+        for scenario in others.iter_mut().filter_map(Target::scenario_mut) {
+            let switch = of(scenario.cluster_mut());
+            *switch = !*switch;
+            value = *switch;
+        }
+        let otherwise = play(&others);
+        let is_ignored = played.iter().zip(&otherwise).any(|runs| match runs {
+            (Ok(before), Ok(after)) => before.lines == after.lines,
+            _ => false,
+        });
+        if is_ignored && shared_steps(&played) < shared_steps(&otherwise) {
+            targets = others;
+            played = otherwise;
+            turned.push(format!("{name}: {value}"));
+        }
+    }
+    let [one, other] = played;
+    Ok(([one?, other?], turned))
+}
+
+/// In how many steps two runs agree; `None` if one of them could not be played.
+fn shared_steps(played: &Played) -> Option<usize> {
+    let [Ok(one), Ok(other)] = played else { return None };
+    Some(agreement(&comparable([one, other]).0))
+}

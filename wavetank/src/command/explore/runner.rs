@@ -1,0 +1,82 @@
+//! Runs the seeds of an exploration, and notices when it is of no use to go on: the program hangs, or
+//! a seed is not the same run twice.
+
+use std::{
+    collections::BTreeMap,
+    ops::Range,
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use crate::{
+    cluster::cutoff::Cutoff,
+    command::{determinism, hangs::Hangs, implementations::Implementations},
+    implementation::Implementation,
+    run::{Report, Verdict},
+};
+
+/// This many seeds at the beginning are run twice. So is every seed that fails.
+const REPEATED_SEEDS: u64 = 3;
+
+/// Runs seeds, on any thread.
+pub(super) struct Runner<'a> {
+    known: &'a Implementations,
+    program: &'a Arc<dyn Implementation>,
+    repeated: Range<u64>,
+    cutoff: Cutoff,
+    hangs: Hangs,
+    is_unrepeatable: Arc<AtomicBool>,
+    /// The runs that have failed, until they are [taken](Self::take_failures).
+    failures: Mutex<BTreeMap<u64, Report>>,
+}
+
+impl<'a> Runner<'a> {
+    pub(super) fn new(
+        known: &'a Implementations,
+        program: &'a Arc<dyn Implementation>,
+        first_seed: u64,
+        cutoff: &Cutoff,
+    ) -> Self {
+        let hangs = Hangs::default();
+        let is_unrepeatable = Arc::new(AtomicBool::new(false));
+        let flag = Arc::clone(&is_unrepeatable);
+        let cutoff = cutoff.or(&hangs.cutoff()).or(&Cutoff::when(move || flag.load(Ordering::Relaxed)));
+        let repeated = first_seed..first_seed.saturating_add(REPEATED_SEEDS);
+        Self { known, program, repeated, cutoff, hangs, is_unrepeatable, failures: Mutex::default() }
+    }
+
+    /// Whether further seeds are to be run.
+    pub(super) fn goes_on(&self) -> bool {
+        !self.cutoff.is_due()
+    }
+
+    /// The run of a seed; `None` if it is cut off.
+    pub(super) fn run(&self, seed: u64) -> Option<Report> {
+        let run = || self.cutoff.apply(|| self.known.run(self.program, seed));
+        let (report, has_hung) = self.hangs.watch(|| format!("seed {seed}"), run);
+        let mut report = report?;
+        let is_first = self.repeated.contains(&seed);
+        if !has_hung && (is_first || matches!(report.verdict, Verdict::Fail(_))) {
+            if is_first {
+                // What a program draws when it starts differs only in another process.
+                wavetank_pipe::end_programs();
+            }
+            if run().is_some_and(|again| again.hash != report.hash) {
+                let violation = determinism::unrepeatable(&format!("seed {seed}"), &report.verdict);
+                report.verdict = Verdict::Fail(violation);
+                self.is_unrepeatable.store(true, Ordering::Relaxed);
+            }
+        }
+        if matches!(report.verdict, Verdict::Fail(_)) {
+            self.failures.lock().unwrap_or_else(PoisonError::into_inner).insert(seed, report.clone());
+        }
+        Some(report)
+    }
+
+    /// The runs that have failed since the last call.
+    pub(super) fn take_failures(&self) -> BTreeMap<u64, Report> {
+        std::mem::take(&mut self.failures.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}

@@ -1,0 +1,161 @@
+//! Command lines of programs in other languages: which ones a file may start, and what was probably
+//! meant by one that does not work.
+//!
+//! Scenarios, saved runs and explorations name the program in which they were found, and people
+//! attach them to bug reports. So a file starts only a program that lies below the current folder,
+//! alone or after its interpreter, and never through a shell.
+
+use std::{
+    env, fs,
+    os::unix::fs::PermissionsExt as _,
+    path::{Path, PathBuf},
+};
+
+use wavetank_pipe::plain_words;
+
+use super::implementations::quoted;
+
+/// An interpreter: the words before a script, and the endings of its scripts.
+struct Interpreter {
+    words: &'static [&'static str],
+    endings: &'static [&'static str],
+}
+
+/// For each ending, the usual interpreter comes first.
+const INTERPRETERS: &[Interpreter] = &[
+    Interpreter { words: &["python3"], endings: &["py"] },
+    Interpreter { words: &["pypy3"], endings: &["py"] },
+    Interpreter { words: &["node"], endings: &["js", "mjs", "cjs", "ts"] },
+    Interpreter { words: &["bun"], endings: &["js", "mjs", "cjs", "ts"] },
+    Interpreter { words: &["deno", "run"], endings: &["js", "mjs", "ts"] },
+    Interpreter { words: &["ruby"], endings: &["rb"] },
+    Interpreter { words: &["perl"], endings: &["pl"] },
+    Interpreter { words: &["php"], endings: &["php"] },
+    Interpreter { words: &["lua"], endings: &["lua"] },
+    Interpreter { words: &["elixir"], endings: &["exs"] },
+    Interpreter { words: &["java"], endings: &["java"] },
+    Interpreter { words: &["java", "-jar"], endings: &["jar"] },
+    Interpreter { words: &["dotnet"], endings: &["dll"] },
+    Interpreter { words: &["sh"], endings: &["sh"] },
+    Interpreter { words: &["bash"], endings: &["sh"] },
+];
+
+impl Interpreter {
+    /// Whether this is the name of the interpreter, in any version.
+    fn is_called(&self, name: &str) -> bool {
+        let is_version = |letter: char| letter.is_ascii_digit() || letter == '.';
+        name.trim_end_matches(is_version) == self.words[0].trim_end_matches(is_version)
+    }
+
+    fn takes(&self, script: &Path) -> bool {
+        script.extension().is_some_and(|ending| self.endings.iter().any(|usual| ending == *usual))
+    }
+
+    /// The script that this interpreter runs, if these words follow its name.
+    fn script<'w>(&self, arguments: &'w [String]) -> Option<&'w Path> {
+        let (options, rest) = arguments.split_at_checked(self.words.len() - 1)?;
+        let script = Path::new(rest.first().filter(|word| !word.starts_with('-'))?);
+        let is_script = self.takes(script) || script.extension().is_none();
+        (options == &self.words[1..] && is_script).then_some(script)
+    }
+}
+
+/// Why a file cannot start a program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Obstacle {
+    /// The program, or its script, does not exist.
+    Gone,
+    /// Only the user may start this.
+    Untrusted,
+}
+
+/// Whether `file` may start the program with this command line.
+///
+/// # Errors
+/// When it may not, or cannot.
+pub(super) fn admit(file: &Path, line: &str) -> Result<(), Obstacle> {
+    let words = plain_words(line).ok_or(Obstacle::Untrusted)?;
+    let (first, arguments) = (&words[0], &words[1..]);
+    let admit_path = |path: &Path| match below_current_folder(path) {
+        Some(whole) if !is_same(&whole, file) => Ok(()),
+        _ if path.exists() => Err(Obstacle::Untrusted),
+        _ => Err(Obstacle::Gone),
+    };
+    let is_path = first.contains('/');
+    if is_path {
+        admit_path(Path::new(first))?;
+    }
+    // An interpreter runs whatever its arguments say, also if it lies below the current folder.
+    let name = first.rsplit('/').next().unwrap_or_default();
+    let mut interpreters = INTERPRETERS.iter().filter(|interpreter| interpreter.is_called(name)).peekable();
+    if is_path && interpreters.peek().is_none() {
+        return Ok(());
+    }
+    admit_path(interpreters.find_map(|interpreter| interpreter.script(arguments)).ok_or(Obstacle::Untrusted)?)
+}
+
+/// The file at a path, without links, if it lies below the current folder.
+fn below_current_folder(path: &Path) -> Option<PathBuf> {
+    // Every program of the system lies below the root.
+    let folder = fs::canonicalize(".").ok().filter(|folder| folder.parent().is_some())?;
+    fs::canonicalize(path).ok().filter(|path| path.starts_with(folder) && path.is_file())
+}
+
+fn is_same(whole: &Path, other: &Path) -> bool {
+    fs::canonicalize(other).is_ok_and(|other| other == whole)
+}
+
+pub(super) fn is_executable(path: &Path) -> bool {
+    fs::metadata(path).is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
+}
+
+/// The program of this name that a shell would start.
+pub(super) fn installed(name: &str) -> Option<PathBuf> {
+    let folders = env::var_os("PATH").filter(|_| !name.contains('/'))?;
+    env::split_paths(&folders).map(|folder| folder.join(name)).find(|path| is_executable(path))
+}
+
+/// The usual interpreter of a script, by its ending.
+pub(super) fn interpreter_of(script: &str) -> Option<&'static [&'static str]> {
+    let interpreter = INTERPRETERS.iter().find(|interpreter| interpreter.takes(Path::new(script)));
+    interpreter.map(|interpreter| interpreter.words)
+}
+
+/// The same command line with a `/`, by which programs are told from names of implementations.
+pub(super) fn with_slash(line: &str) -> Option<String> {
+    if line.contains('/') {
+        return Some(line.to_owned());
+    }
+    let mut words = shlex::split(line)?;
+    let is_path = |(place, word): &(usize, &mut String)| match place {
+        0 => Path::new(word).is_file(),
+        _ => Path::new(word).exists(),
+    };
+    if let Some((_, path)) = words.iter_mut().enumerate().find(is_path) {
+        *path = if path == "." { "./".to_owned() } else { format!("./{path}") };
+    } else if let [program, _, ..] = &mut words[..] {
+        *program = installed(program)?.into_os_string().into_string().ok()?;
+    } else {
+        return None;
+    }
+    let line = shlex::try_join(words.iter().map(String::as_str)).ok()?;
+    Some(with_interpreter(&line).filter(|_| !is_executable(Path::new(&words[0]))).unwrap_or(line))
+}
+
+/// The same command line with an interpreter, if it begins with a script.
+fn with_interpreter(line: &str) -> Option<String> {
+    let script = plain_words(line)?.into_iter().next().filter(|first| Path::new(first).is_file())?;
+    Some(format!("{} {line}", interpreter_of(&script)?.join(" ")))
+}
+
+/// What to do about a program that cannot be started.
+pub(super) fn advice(line: &str) -> String {
+    let first = plain_words(line).map(|mut words| words.remove(0)).unwrap_or_default();
+    let lacks_right = Path::new(&first).is_file() && !is_executable(Path::new(&first));
+    let is_marked = || fs::read(&first).is_ok_and(|script| script.starts_with(b"#!"));
+    match with_interpreter(line) {
+        Some(line) if lacks_right || !is_marked() => format!("name its interpreter too: {}", quoted(&line)),
+        _ if lacks_right => format!("give it the right to execute: chmod +x {}", quoted(&first)),
+        _ => "the same words have to start it in a shell, where a path with a space needs quotes".to_owned(),
+    }
+}

@@ -1,0 +1,79 @@
+//! Reads the arguments, and adds to clap's errors what was probably meant.
+
+use std::{ffi::OsString, path::Path};
+
+use clap::{
+    Arg, Command, Error, Parser,
+    error::{ContextKind, ContextValue, ErrorKind},
+};
+
+use super::{implementations, programs};
+
+/// If an argument has more possible values than this, a mistake names only the one that was probably meant.
+const MANY_VALUES: usize = 12;
+
+/// The most words of a program's command line that are put together for a hint.
+const MAX_WORDS: usize = 12;
+
+/// Lets a subcommand with a time limit take it as `--until` and as `--time`.
+pub(super) fn with_both_spellings(subcommand: Command) -> Command {
+    subcommand.mut_args(|option: Arg| match option.get_long() {
+        Some("until") => option.visible_alias("time"),
+        _ => option,
+    })
+}
+
+/// Parses the words of a command line.
+///
+/// # Errors
+/// When they are wrong, or ask for help.
+pub(super) fn read<A: Parser>(words: &[OsString]) -> Result<A, Error> {
+    A::try_parse_from(words).map_err(|mut error| {
+        let values = error.get(ContextKind::ValidValue);
+        if matches!(values, Some(ContextValue::Strings(values)) if MANY_VALUES < values.len()) {
+            error.remove(ContextKind::ValidValue);
+        }
+        let Some(line) = with_quoted_program::<A>(words, &error) else { return error };
+        let hint = format!("a program and its arguments are one word, in quotes: {line}");
+        if error.kind() != ErrorKind::UnknownArgument {
+            return Error::raw(ErrorKind::ValueValidation, hint + "\n");
+        }
+        // The argument may just as well be meant for this command.
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![hint.into()]));
+        error
+    })
+}
+
+/// Whether an error may come from a program whose command line begins with this word, without quotes.
+fn is_about(error: &Error, first: &str) -> bool {
+    let value = error.get(ContextKind::InvalidValue);
+    match error.kind() {
+        ErrorKind::UnknownArgument => error.get(ContextKind::SuggestedArg).is_none(),
+        ErrorKind::InvalidValue => matches!(value, Some(ContextValue::String(value)) if value == first),
+        // Only advice on the name of an implementation comes without the value.
+        ErrorKind::ValueValidation => value.is_none(),
+        _ => false,
+    }
+}
+
+/// The command line that was meant, if the words of a program were not quoted.
+fn with_quoted_program<A: Parser>(words: &[OsString], error: &Error) -> Option<String> {
+    let words = words.iter().map(|word| word.to_str()).collect::<Option<Vec<_>>>()?;
+    let is_file = |word: &&str| Path::new(word).is_file();
+    // The first two words are the command and the subcommand.
+    let first = (2..words.len()).find(|place| {
+        let (word, rest) = (words[*place], &words[place + 1..]);
+        let is_tool = programs::installed(word).is_some() && rest.iter().any(|word| Path::new(word).exists());
+        is_tool || (is_file(&word) && programs::is_executable(Path::new(word)))
+    })?;
+    if !is_about(error, words[first]) {
+        return None;
+    }
+    (first + 2..=words.len().min(first + MAX_WORDS)).find_map(|end| {
+        let program = programs::with_slash(&shlex::try_join(words[first..end].iter().copied()).ok()?)?;
+        let command = implementations::command();
+        let meant = [&[&*command], &words[1..first], &[&*program], &words[end..]].concat();
+        A::try_parse_from(&meant).ok()?;
+        shlex::try_join(meant).ok()
+    })
+}

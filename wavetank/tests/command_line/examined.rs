@@ -1,0 +1,84 @@
+//! What the exam and explorations say of a program with a bug, with crashes, or with random numbers of
+//! its own.
+
+use super::sandbox::{READS, Sandbox, VOTES_TWICE};
+
+/// The line with which the Raft in Python answers.
+const ANSWERS: &str = "    print(json.dumps(servers[event[\"server\"]].handle(event)), flush=True)";
+
+#[test]
+fn a_mistake_is_the_questions_own_also_if_a_related_check_finds_it() {
+    let Some(sandbox) = Sandbox::with_python("own-mistake") else { return };
+    let reads_at_once = r#"    server = servers[event["server"]]
+    read = event.pop("read", None)
+    answer = server.handle({**event, "ticks": 0} if read else event)
+    answer["supports"] = ["read"]
+    if read:
+        answer["reads"] = [{"read": read, "index": server.commit}]
+    print(json.dumps(answer), flush=True)"#;
+    let program = sandbox.raft("raft.py", &[(ANSWERS, reads_at_once)]);
+    let told = sandbox.wavetank(&["exam", &program, "--only", "read-before-the-first-commit"]).exited(1);
+    told.says("\n  FAILED         A new leader commits an entry before it answers reads (c2 ");
+    told.says("\nFAILED  A new leader commits an entry").says("invariant: all answers fit one order");
+    assert!(!told.stdout.contains("another mistake"), "{told:?}");
+}
+
+#[test]
+fn different_crashes_are_shown_each_and_their_questions_keep_their_rows() {
+    let Some(sandbox) = Sandbox::with_python("two-crashes") else { return };
+    // Only their places tell them apart.
+    let crashes = format!("{READS}    assert 'transfer' not in event\n    assert 'propose' not in event\n");
+    let program = sandbox.raft("raft.py", &[(READS, &crashes)]);
+    let only = ["--only", "handover-never-given-up", "--only", "read-before-the-first-commit"];
+    let told = sandbox.wavetank(&[&["exam", &program], &only[..]].concat()).exited(1);
+    told.says(
+        "  stopped        A new leader commits an entry before it answers reads (by another mistake: Panic)",
+    );
+    assert_eq!(told.stdout.matches("\nFAILED  by another mistake").count(), 2, "{told:?}");
+}
+
+#[test]
+fn a_refusal_and_another_course_are_told_apart_in_json() {
+    let Some(sandbox) = Sandbox::with_python("reasons") else { return };
+    let program = sandbox.raft("raft.py", &[]);
+    let only = ["--only", "pre-candidate-keeps-old-votes", "--only", "handover-never-given-up"];
+    let lines = sandbox.wavetank(&[&["exam", &program, "--json"], &only[..]].concat()).exited(3).json();
+    let reasons = lines.iter().map(|line| line["reason"].as_str().unwrap()).collect::<Vec<_>>();
+    assert!(reasons[0].starts_with("not reached: "), "{reasons:?}");
+    assert!(reasons[1].starts_with("not supported: n1 refuses: "), "{reasons:?}");
+}
+
+#[test]
+fn random_numbers_without_the_seed_are_named() {
+    let Some(sandbox) = Sandbox::with_python("unseeded") else { return };
+    let unseeded = sandbox.raft("unseeded.py", &[("random.Random(start[\"seed\"])", "random.Random()")]);
+    let cause = "draws random numbers without the `seed`";
+    let told = sandbox.wavetank(&["explore", &unseeded, "--threads", "1"]).exited(1);
+    told.says("violates Determinism").says(cause).says("--check-determinism").says("1 of 1,000 seeds");
+    let told = sandbox.wavetank(&["exam", &unseeded, "--only", "election-timer-never-reset"]).exited(1);
+    told.says("not deterministic: ").says(cause);
+}
+
+#[test]
+fn a_number_that_is_drawn_once_for_each_process_is_noticed() {
+    let Some(sandbox) = Sandbox::with_python("salted") else { return };
+    let edits = [
+        ("import sys", "import os, sys"),
+        ("Random(start[\"seed\"])", "Random(start[\"seed\"] + os.getpid())"),
+    ];
+    let program = sandbox.raft("raft.py", &edits);
+    sandbox.wavetank(&["explore", &program, "--seeds", "1"]).exited(1).says("violates Determinism");
+}
+
+#[test]
+fn a_failing_question_is_asked_again() {
+    let Some(sandbox) = Sandbox::with_python("fails-once") else { return };
+    // Only the first three servers of a process vote twice.
+    let edits = [(VOTES_TWICE.0, "(self.vote in (None, candidate) or event['server'] <= 3) and ")];
+    let program = sandbox.raft("raft.py", &edits);
+    let line = sandbox
+        .wavetank(&["exam", &program, "--only", "second-vote-in-a-term", "--json"])
+        .exited(1)
+        .last_json();
+    assert_eq!((&line["violation"]["check"], &line["deterministic"]), (&"Monotonic".into(), &false.into()));
+}

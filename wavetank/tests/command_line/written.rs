@@ -1,0 +1,98 @@
+//! No command destroys a file of the user.
+
+use std::{
+    fs,
+    os::unix::fs::symlink,
+    process::{Command, Stdio},
+};
+
+use super::{PASSES, file, path, sandbox::Sandbox, wavetank};
+
+#[test]
+fn an_option_that_is_taken_for_a_switch_destroys_nothing() {
+    let sandbox = Sandbox::new("switch");
+    let history = "0 :invoke :read nil\n0 :ok :read nil\n";
+    sandbox.write_executable("tides", "#!/bin/sh\n");
+    sandbox.write("one.txt", history);
+    sandbox.write("two.txt", history);
+    sandbox.write("leads.ron", PASSES);
+    sandbox.wavetank(&["replay", "leads.ron", "--save", "saved"]).exited(0);
+    symlink("tides", sandbox.0.join("link.html")).unwrap();
+    let contents = || ["tides", "one.txt", "leads.ron", "saved"].map(|name| sandbox.read(name));
+    let before = contents();
+    for line in [
+        "exam --html ./tides --until 0",
+        "exam --html link.html --until 0",
+        "check --html one.txt two.txt",
+        "run --html leads.ron saved",
+        // wavetank wrote this file, but not as a page.
+        "run --html saved leads.ron",
+        "diff --html leads.ron 1 2",
+        "shrink --html tides 1",
+        "shrink --save tides 1",
+        "replay --save one.txt 1",
+        "replay --history leads.ron 1",
+    ] {
+        let told = sandbox.wavetank(&line.split(' ').collect::<Vec<_>>()).exited(2);
+        told.complains("would be replaced by a ").complains("name a new file");
+        assert_eq!(contents(), before, "{line}");
+    }
+}
+
+#[test]
+fn files_that_are_empty_or_named_as_usual_or_ours_are_replaced() {
+    let sandbox = Sandbox::new("replaced");
+    for (option, usual) in [("--html", "old.HTML"), ("--save", "old.ron"), ("--history", "old.jsonl")] {
+        sandbox.write(usual, "something else");
+        sandbox.write("other", "");
+        for (seed, name) in [("3", usual), ("3", "other"), ("5", "other")] {
+            let before = sandbox.read(name);
+            sandbox.wavetank(&["replay", seed, option, name]).exited(0);
+            assert_ne!(sandbox.read(name), before, "{option} {name}");
+        }
+    }
+    for _ in 0..2 {
+        sandbox.wavetank(&["check", "old.jsonl", "--html", "found/page"]).exited(0);
+    }
+}
+
+#[test]
+fn two_options_cannot_write_one_file() {
+    let sandbox = Sandbox::new("twice");
+    for subcommand in ["replay", "shrink"] {
+        let told = sandbox.wavetank(&[subcommand, "3", "--save", "both", "--html", "./both"]).exited(2);
+        told.complains("two options would write both");
+        assert!(!sandbox.0.join("both").exists());
+    }
+    sandbox.wavetank(&["replay", "3", "--save", "/dev/null", "--html", "/dev/null"]).exited(0);
+}
+
+/// A process that may write no more than a kilobyte to a file is ended by Unix when it does.
+#[test]
+fn a_file_is_replaced_whole_or_not_at_all() {
+    let saved = path("whole.ron");
+    wavetank(&["replay", "1", "--save", &saved]).exited(0);
+    let before = fs::read_to_string(&saved).unwrap();
+    let line =
+        format!("ulimit -c 0; ulimit -f 1; exec {} replay 2 --save {saved}", env!("CARGO_BIN_EXE_wavetank"));
+    let status = Command::new("sh").args(["-c", &line]).stdout(Stdio::null()).status().unwrap();
+    assert!(!status.success());
+    assert_eq!(fs::read_to_string(&saved).unwrap(), before);
+}
+
+#[test]
+fn no_file_takes_the_place_of_what_it_is_made_from() {
+    let (saved, history) = (path("own.ron"), path("own.jsonl"));
+    wavetank(&["replay", "1", "--save", &saved, "--history", &history]).exited(0);
+    let before = [&saved, &history].map(|path| fs::read(path).unwrap());
+    let refused = "would take the place of what it is made from";
+    let told = wavetank(&["replay", &saved, "--save", &saved]).exited(2);
+    told.complains(refused);
+    assert_eq!(told.stdout, "", "it was refused after the work");
+    let misnamed = file("own_history.html", &fs::read_to_string(&history).unwrap());
+    wavetank(&["check", &misnamed, "--html", &misnamed]).exited(2).complains(refused);
+    let (other, scenario) = (file("other.ron", PASSES), file("own_scenario.html", PASSES));
+    wavetank(&["run", &other, &scenario, "--html", &scenario]).exited(2).complains(refused);
+    assert_eq!(fs::read_to_string(&scenario).unwrap(), PASSES);
+    assert_eq!([&saved, &history].map(|path| fs::read(path).unwrap()), before);
+}
