@@ -86,7 +86,7 @@ impl Harness {
         };
         let options = scope.run_options(vec![self.program.name().to_owned()]);
         let time = directions::shrink_time().unwrap_or_default();
-        let short = self.shrink(&options, &violation.check, &recording, time);
+        let short = self.shrink(&options, &violation, &recording, time);
         let mut path = Path::new(scope.path()).to_owned();
         if let Some((Found { scenario: Some(scenario), .. }, account)) = &short {
             let folder = self.directory.clone().unwrap_or_else(place::usual_directory);

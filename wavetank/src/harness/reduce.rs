@@ -1,16 +1,17 @@
 //! From a failing seed to its [`Failure`]: the run is repeated with its trace, shrunk, and written to
 //! files.
 
-use std::{ops::ControlFlow, path::Path, time::Duration};
+use std::{path::Path, time::Duration};
 
 use super::{
     FailedRun, Failure, Harness, MinimalScenario, Origin, Place, SHOWN_LINES, WrittenFile, directions, place,
 };
 use crate::{
     checks::Violation,
+    cluster::cutoff::Cutoff,
     explore::{self, Summary},
     run::{Entry, Keep, Report},
-    scenario::{self, Account, Found},
+    scenario::{Account, Found, Search},
     stopwatch::Stopwatch,
     swarm::RunOptions,
 };
@@ -81,8 +82,11 @@ impl Harness {
     ) -> Option<MinimalScenario> {
         let FailedRun { options, seed, place, .. } = failed;
         let kept = kept.filter(|_| self.directory.is_none());
-        let whole = self.report(options, *seed, Keep { recording: true, ..Keep::default() }).recording;
-        let (found, account) = self.shrink(options, &violation.check, &whole, time)?;
+        let stopwatch = Stopwatch::start();
+        let keep = Keep { recording: true, ..Keep::default() };
+        let whole = Cutoff::after(time).apply(|| self.report(options, *seed, keep))?.recording;
+        let left = time.saturating_sub(stopwatch.elapsed());
+        let (found, account) = self.shrink(options, violation, &whole, left)?;
         let file = found.scenario.as_ref().map_or(WrittenFile::None, |scenario| {
             let name = match kept {
                 Some(_) => format!("{}-{seed}.ron", violation.check.to_lowercase()),
@@ -99,21 +103,18 @@ impl Harness {
     pub(super) fn shrink(
         &self,
         options: &RunOptions,
-        check: &str,
+        violation: &Violation,
         recording: &[Entry],
         time: Duration,
     ) -> Option<(Found, Account)> {
-        let stopwatch = Stopwatch::start();
-        let before = |time| match stopwatch.elapsed() < time {
-            true => ControlFlow::Continue(()),
-            false => ControlFlow::Break(()),
-        };
+        let end = Cutoff::after(time);
         // The last tenth of the time is for finding out which faults the failure needs.
-        let search = |_| before(time / 10 * 9);
-        let mut found = scenario::find(options, || self.subject(), check, recording, u64::MAX, search)?;
-        let mut account = found.describe(self.subject(), SHOWN_LINES)?;
-        account.needs = found.needed_faults(&account, || self.subject(), || before(time));
-        found.scenario = found.scenario.map(|scenario| scenario.possible_for_core(self.subject()));
+        let cutoff = &Cutoff::after(time / 10 * 9);
+        let subject = &|| self.subject();
+        let search =
+            Search { options, subject, violation, recording, runs: u64::MAX, cutoff, lines: SHOWN_LINES };
+        let (found, mut account) = search.run(|_| ())?;
+        found.add_needs(&mut account, subject, &end);
         Some((found, account))
     }
 }
