@@ -18,6 +18,7 @@ use std::{
 use wavetank::{
     cluster::cutoff::Cutoff,
     exhaustive::{Begun, Ending, Searched},
+    harness::{Failure, Harness},
     implementation,
     run::Subject,
     scenario,
@@ -31,6 +32,9 @@ use super::{
 
 /// Far longer than a busy computer needs.
 const PATIENCE: Duration = Duration::from_secs(60);
+
+/// With this edit, votes leave before they are durable. Nearly every run shows that.
+const VOTES_EARLY: (&str, &str) = ("Reply\", granted=True", "Reply\", early=True, granted=True");
 
 /// A Raft that votes twice. When this condition holds, it starts a process, writes the numbers of both
 /// to the file `hung`, and hangs.
@@ -129,8 +133,7 @@ fn steps_are_reported_even_if_there_is_no_time_to_play_them() {
 fn the_limit_for_shrinking_holds_in_an_exploration() {
     let Some(sandbox) = Sandbox::with_python("shrink-limit") else { return };
     // The failure is found. When it is to be shrunk, the program hangs.
-    let edits = [("\"RequestVoteReply\", granted=True", "\"RequestVoteReply\", early=True, granted=True")];
-    let program = sandbox.raft("raft.py", &edits);
+    let program = sandbox.raft("raft.py", &[VOTES_EARLY]);
     sandbox.wavetank(&["explore", &program, "--seeds", "1", "--shrink", "0", "--output", "night"]).exited(1);
     hanging(&sandbox, "'receive' in event");
     let process = start(&sandbox, &["merge", "night", "--shrink", "1s"]);
@@ -209,4 +212,24 @@ fn a_search_that_is_cut_off_anywhere_goes_on_to_the_same_result() {
             "{looks}"
         );
     }
+}
+
+#[test]
+fn a_test_shrinks_no_longer_than_it_says() {
+    let Some(sandbox) = Sandbox::with_python("harness") else { return };
+    // After a few runs each answer takes seconds, which is not yet a hang.
+    let slows_down = format!(
+        "{READS}    import os, time
+    with open(__file__ + '.runs', 'a') as runs:
+        if 'start' in event and event['start']['id'] == 1 and event['start']['term'] == 0: runs.write('x')
+        if runs.tell() > 12: time.sleep(8)\n"
+    );
+    sandbox.raft("raft.py", &[VOTES_EARLY, (READS, &slows_down)]);
+    let program = implementation::piped(&format!("python3 '{}/raft.py'", sandbox.0.display()));
+    let test = thread::spawn(move || {
+        let harness = Harness::implementation(program).seeds(0..1).directory(sandbox.0);
+        matches!(harness.try_run(), Err(Failure::Run(_)))
+    });
+    assert!(comes_true(|| test.is_finished()), "it goes on");
+    assert!(test.join().unwrap(), "it has not found the bug");
 }
