@@ -178,7 +178,7 @@ use crate::{
     checks::{Check, MakeCheck},
     choices::{Choices, Random},
     client::{KvWorkload, MakeRecorder, Workload, recorder},
-    cluster::debugger::Breakpoint,
+    cluster::{cutoff::Cutoff, debugger::Breakpoint},
     explore::{self, Summary},
     implementation::{self, Audit, Implementation, Upgrade},
     report,
@@ -186,7 +186,7 @@ use crate::{
     scenario::{self, Account, Outcome},
     stopwatch::Stopwatch,
     swarm::{Amount, FaultModel, RunOptions},
-    warning::Tested,
+    warning::{Tested, Warning},
 };
 
 pub use crate::cluster::debugger::BreakError;
@@ -253,6 +253,10 @@ fn for_blocking_without_snapshots(model: FaultModel) -> FaultModel {
 /// but not direct writes to standard error.
 fn announce(line: &str) {
     _ = writeln!(io::stderr(), "{line}");
+}
+
+fn announce_warning(warning: &Warning) {
+    announce(&format!("warning: {}\n{}\n", warning.headline(), warning.lines().join("\n")));
 }
 
 impl std::fmt::Debug for Harness {
@@ -613,10 +617,8 @@ impl Harness {
             options: &|seed| self.options(seed),
         };
         tested.keep_warnings(summary);
-        for warning in tested.explain(summary, directions::shrink_time().unwrap_or_default()) {
-            let headline = warning.headline(self.program.name());
-            announce(&format!("warning: {headline}\n{}\n", warning.lines().join("\n")));
-        }
+        let time = directions::shrink_time().unwrap_or_default();
+        tested.explain(summary, time, &Cutoff::NEVER).iter().for_each(announce_warning);
     }
 
     /// The configuration that a seed stands for.

@@ -1,9 +1,9 @@
 //! Warnings: runs that pass, but break a rule that needs a [declaration](invariants::declaration).
 //!
-//! A warning is explained as a failure is. Its seed runs again with the rule enforced, and that
-//! failing run is shrunk.
+//! A warning of random runs is explained as a failure is. Its seed runs again with the rule enforced, and
+//! that failing run is shrunk.
 
-use std::{ops::ControlFlow, slice, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, slice, sync::Arc, time::Duration};
 
 use serde::Serialize;
 use wavetank_sim::trial;
@@ -11,34 +11,26 @@ use wavetank_sim::trial;
 use crate::{
     checks::{MakeCheck, Violation},
     client::MakeRecorder,
+    cluster::{ClusterOptions, cutoff::Cutoff},
     event::What,
     explore::{Summary, Warned},
     implementation::{self, Implementation},
     invariants, report,
     run::{self, Keep, Report, Subject, Verdict},
-    scenario::{self, Account, Found},
-    stopwatch::Stopwatch,
+    scenario::{Account, Found, Search},
     swarm::RunOptions,
 };
 
-/// What the runs of a summary have tested.
-pub(crate) struct Tested<'a> {
-    pub(crate) program: &'a Arc<dyn Implementation>,
-    pub(crate) recorder: &'a MakeRecorder,
-    pub(crate) checks: &'a [MakeCheck],
-    /// The configuration that a seed stands for.
-    pub(crate) options: &'a (dyn Fn(u64) -> RunOptions + Sync),
-}
-
-/// A rule that some runs have broken.
+/// A rule that runs have broken.
 #[derive(Debug, Serialize)]
 pub(crate) struct Warning {
-    pub(crate) rule: String,
+    rule: String,
     /// How many runs have broken it.
-    pub(crate) runs: u64,
-    /// The run that is explained.
-    pub(crate) seed: u64,
-    /// What happened in that run. The text of the rule, if there was no time to repeat the run.
+    runs: u64,
+    /// The run that is explained, if it is one of several seeds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    seed: Option<u64>,
+    /// What happened in that run. The text of the rule, if the run was not repeated.
     message: String,
     /// The steps that lead to it, if the run was shrunk to a scenario.
     steps: Vec<String>,
@@ -47,76 +39,32 @@ pub(crate) struct Warning {
     /// The line that allows it.
     to_allow: String,
     /// The field of `Semantics` that demands this rule and related ones.
-    declaration: Option<&'static str>,
+    declaration: &'static str,
+    #[serde(skip)]
+    implementation: String,
     /// The report that a failure would have.
     #[serde(skip)]
     report: Vec<String>,
 }
 
-/// The lines of a warning that are not its [report](Warning::report).
+/// How many lines a warning has beside its [report](Warning::report).
 const OWN_LINES: usize = 4;
 
-impl Tested<'_> {
-    fn subject<'p>(&self, program: &'p Arc<dyn Implementation>) -> Subject<'p> {
-        Subject::of(slice::from_ref(program), self.recorder, self.checks)
-    }
-
-    /// Removes the warnings about rules that do not apply to the design of the implementation.
-    pub(crate) fn keep_warnings(&self, summary: &mut Summary) {
-        let seed = summary.first_seed;
-        let has =
-            |feature: trial::Feature| feature.is_in(self.subject(self.program), &(self.options)(seed).tank);
-        trial::keep_warnings(summary, has);
-    }
-
-    /// Explains the warnings of a summary, within this time for all of them.
-    pub(crate) fn explain(&self, summary: &Summary, time: Duration) -> Vec<Warning> {
-        let share = time / u32::try_from(summary.warnings.len().max(1)).unwrap_or(u32::MAX);
-        summary.warnings.iter().filter_map(|(rule, warned)| self.warning(rule, warned, share)).collect()
+impl Warning {
+    /// The warnings for the rules that a single run has broken, without steps. `like` are its options.
+    pub(crate) fn of_run<'a>(
+        rules: impl Iterator<Item = &'static str>,
+        subject: impl Fn() -> Subject<'a>,
+        like: &ClusterOptions,
+    ) -> Vec<Self> {
+        let mut broken = rules.map(|rule| (rule.to_owned(), ())).collect::<BTreeMap<_, _>>();
+        trial::keep_warnings(&mut broken, |feature| feature.is_in(subject(), like));
+        broken.keys().filter_map(|rule| Self::of_rule(rule, subject().programs[0].name())).collect()
     }
 
     /// `None` for a rule that this version does not know, from the summary of a later one.
-    fn warning(&self, rule: &str, warned: &Warned, time: Duration) -> Option<Warning> {
-        let stopwatch = Stopwatch::start();
-        let has_time = || stopwatch.elapsed() < time;
+    fn of_rule(rule: &str, implementation: &str) -> Option<Self> {
         let text = invariants::find(rule).ok()?.text;
-        let mut warning = Warning::unexplained(rule, text, warned, self.program.name())?;
-        let strict = implementation::enforcing(Arc::clone(self.program), rule).ok()?;
-        let failures = warned.seeds.iter().take_while(|_| has_time());
-        let failures = failures.filter_map(|seed| self.failure(&strict, *seed, has_time));
-        let Some((seed, whole, violation)) = failures.min_by_key(|(_, whole, _)| whole.events) else {
-            return Some(warning);
-        };
-        warning.seed = seed;
-        warning.describe(&violation);
-        let go_on = |_| if has_time() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) };
-        let options = (self.options)(seed);
-        let subject = || self.subject(&strict);
-        let found = scenario::find(&options, subject, &violation.check, &whole.recording, u64::MAX, go_on);
-        if let Some(found) = found
-            && let Some(account) = found.describe(subject(), report::MAX_LINES)
-        {
-            warning.add_steps(&found, account);
-        }
-        Some(warning)
-    }
-
-    /// The run of a seed, if it fails in time.
-    fn failure(
-        &self,
-        strict: &Arc<dyn Implementation>,
-        seed: u64,
-        has_time: impl Fn() -> bool,
-    ) -> Option<(u64, Report, Violation)> {
-        let keep = Keep { recording: true, ..Keep::default() };
-        let whole = run::run_while(&(self.options)(seed), self.subject(strict), seed, keep, has_time)?;
-        let Verdict::Fail(violation) = whole.verdict.clone() else { return None };
-        Some((seed, whole, violation))
-    }
-}
-
-impl Warning {
-    fn unexplained(rule: &str, text: &str, warned: &Warned, implementation: &str) -> Option<Self> {
         let reason = "why this does no harm";
         let [to_fail, to_allow] = if implementation::is_piped(implementation) {
             [
@@ -131,14 +79,15 @@ impl Warning {
         };
         Some(Self {
             rule: rule.to_owned(),
-            runs: warned.runs,
-            seed: *warned.seeds.first()?,
+            runs: 1,
+            seed: None,
             message: text.to_owned(),
             steps: Vec::new(),
             to_fail,
             to_allow,
-            declaration: invariants::declaration(rule),
-            report: report::wrapped_behind("  ", text),
+            declaration: invariants::declaration(rule)?,
+            implementation: implementation.to_owned(),
+            report: report::wrapped_behind("  ", &format!("The rule is: {text}")),
         })
     }
 
@@ -159,24 +108,88 @@ impl Warning {
         self.report = report::steps(&account, found.settings(), report::MAX_LINES - OWN_LINES);
     }
 
-    /// Which runs of an implementation have broken which rule.
-    pub(crate) fn headline(&self, implementation: &str) -> String {
+    /// Which runs have broken which rule.
+    pub(crate) fn headline(&self) -> String {
+        let run = self.seed.map_or_else(|| "this run".to_owned(), |seed| format!("seed {seed}"));
         let others = match self.runs.saturating_sub(1) {
             0 => String::new(),
             1 => ", as does 1 other".to_owned(),
             others => format!(", as do {others} others"),
         };
-        format!("seed {} of {implementation} breaks the rule {}{others}", self.seed, self.rule)
+        format!("{run} of {} breaks the rule {}{others}", self.implementation, self.rule)
     }
 
     /// The lines below the headline: what happened, and what to do next.
     pub(crate) fn lines(&self) -> Vec<String> {
-        let mut lines = self.report.clone();
-        if let Some(declaration) = self.declaration {
-            lines.push(format!("This fails no run, since the semantics do not declare `{declaration}`."));
+        let advice = [
+            format!("This fails no run, since the semantics do not declare `{}`.", self.declaration),
+            format!("to make it a failure: {}", self.to_fail),
+            format!("to allow it:          {}", self.to_allow),
+        ];
+        [&self.report[..], &advice].concat()
+    }
+}
+
+/// What the runs of a summary have tested.
+pub(crate) struct Tested<'a> {
+    pub(crate) program: &'a Arc<dyn Implementation>,
+    pub(crate) recorder: &'a MakeRecorder,
+    pub(crate) checks: &'a [MakeCheck],
+    /// The configuration that a seed stands for.
+    pub(crate) options: &'a (dyn Fn(u64) -> RunOptions + Sync),
+}
+
+impl Tested<'_> {
+    fn subject<'p>(&self, program: &'p Arc<dyn Implementation>) -> Subject<'p> {
+        Subject::of(slice::from_ref(program), self.recorder, self.checks)
+    }
+
+    /// Removes the warnings about rules that do not apply to the design of the implementation.
+    pub(crate) fn keep_warnings(&self, summary: &mut Summary) {
+        let seed = summary.first_seed;
+        trial::keep_warnings(&mut summary.warnings, |feature| {
+            feature.is_in(self.subject(self.program), &(self.options)(seed).tank)
+        });
+    }
+
+    /// Explains the warnings of a summary. They share this time, and end at the cutoff.
+    pub(crate) fn explain(&self, summary: &Summary, time: Duration, cutoff: &Cutoff) -> Vec<Warning> {
+        let share = time / u32::try_from(summary.warnings.len().max(1)).unwrap_or(u32::MAX);
+        let warning = |(rule, warned): (&String, &Warned)| {
+            let mut warning = Warning::of_rule(rule, self.program.name())?;
+            warning.runs = warned.runs;
+            warning.seed = warned.seeds.first().copied();
+            self.add_details(&mut warning, &warned.seeds, &cutoff.or(&Cutoff::after(share)));
+            Some(warning)
+        };
+        summary.warnings.iter().filter_map(warning).collect()
+    }
+
+    /// Repeats these seeds with the rule enforced, and shrinks the run that fails soonest.
+    fn add_details(&self, warning: &mut Warning, seeds: &[u64], cutoff: &Cutoff) {
+        let Ok(strict) = implementation::enforcing(Arc::clone(self.program), &warning.rule) else { return };
+        let subject = &|| self.subject(&strict);
+        let failure = |seed: &u64| -> Option<(u64, Report, Violation)> {
+            let keep = Keep { recording: true, ..Keep::default() };
+            let whole = cutoff.apply(|| run::run(&(self.options)(*seed), subject(), *seed, keep))?;
+            let Verdict::Fail(violation) = whole.verdict.clone() else { return None };
+            Some((*seed, whole, violation))
+        };
+        let soonest = seeds.iter().filter_map(failure).min_by_key(|(_, whole, _)| whole.events);
+        let Some((seed, whole, violation)) = &soonest else { return };
+        warning.seed = Some(*seed);
+        warning.describe(violation);
+        let search = Search {
+            options: &(self.options)(*seed),
+            subject,
+            violation,
+            recording: &whole.recording,
+            runs: u64::MAX,
+            cutoff,
+            lines: report::MAX_LINES,
+        };
+        if let Some((found, account)) = search.run(|_| ()) {
+            warning.add_steps(&found, account);
         }
-        lines.push(format!("to make it a failure: {}", self.to_fail));
-        lines.push(format!("to allow it:          {}", self.to_allow));
-        lines
     }
 }

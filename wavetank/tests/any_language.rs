@@ -29,7 +29,7 @@ fn example() -> String {
 
 /// Whether a test has what it needs; a machine that tests commits has to have it.
 fn has(what: &str, found: bool) -> bool {
-    assert!(found || env::var_os("CI").is_none(), "{what} is missing");
+    assert!(found || env::var_os("WAVETANK_REQUIRE_PROGRAMS").is_none(), "{what} is missing");
     if !found {
         eprintln!("not tested: there is no {what}");
     }

@@ -17,6 +17,7 @@ use crate::{
     implementation::Implementation,
     run::Verdict,
     stopwatch::Stopwatch,
+    warning::{Tested, Warning},
 };
 use clap::Args;
 use groups::{First, ShrinkTime};
@@ -125,6 +126,9 @@ const SEEDS: u64 = 1_000;
 
 /// How many seeds each thread runs between two writes to the output folder.
 const KEPT_PER_THREAD: u64 = 32;
+
+/// How long after a time limit or a signal trials may go on. Without them, some warnings are left out.
+const TIME_FOR_TRIALS: Duration = Duration::from_secs(1);
 
 /// Explores, and prints the results.
 ///
@@ -269,14 +273,34 @@ impl Exploration<'_> {
         json: bool,
         output: &mut Output,
     ) -> Result<Exit, Mistake> {
+        let stopwatch = Stopwatch::start();
         let groups =
             groups::groups(self.implementation, folder, &self.summary.failed, time, !json, interrupt)?;
+        // Failures matter more, so warnings get the time that is left.
+        let warnings = self.warnings(time.saturating_sub(stopwatch.elapsed()), interrupt);
         if json {
-            summary::print_json(self, &groups, output);
+            summary::print_json(self, &groups, &warnings, output);
         } else {
-            summary::print(self, &groups, output);
+            summary::print(self, &groups, &warnings, output);
         }
         Ok(output.written(self.exit(), groups.into_iter().filter_map(|group| group.unwritten).map(Err)))
+    }
+
+    /// The warnings that apply to the implementation, with the steps that are found in this time.
+    fn warnings(&self, time: Duration, interrupt: &Interrupt) -> Vec<Warning> {
+        if self.summary.warnings.is_empty() {
+            return Vec::new();
+        }
+        let known = implementations::known();
+        // `merge` adds up results where the implementation may not be at hand.
+        let Ok(programs) = known.find(&[self.implementation.to_owned()]) else { return Vec::new() };
+        let program = &programs[0];
+        let options = &|seed| known.options(&**program, seed);
+        let tested = Tested { program, recorder: &known.recorder, checks: &known.checks, options };
+        let cutoff = interrupt.cutoff(Some(time));
+        let mut summary = self.summary.clone();
+        cutoff.delayed(TIME_FOR_TRIALS).enter(|| tested.keep_warnings(&mut summary));
+        tested.explain(&summary, time, &cutoff)
     }
 
     /// Whether the time was up before a run had ended.

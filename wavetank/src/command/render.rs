@@ -132,6 +132,15 @@ pub(super) fn rate(count: u64, duration: Duration) -> u64 {
     u64::try_from(u128::from(count) * 1_000_000_000 / nanoseconds).unwrap_or(u64::MAX)
 }
 
+/// Writes warnings, each with an empty line after it.
+pub(super) fn warnings(output: &mut Output, warnings: &[Warning]) {
+    for warning in warnings {
+        output.styled(OPEN, "warning", format_args!(": {}", warning.headline()));
+        warning.lines().iter().for_each(|line| output.line(line));
+        output.line("");
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -10,6 +10,7 @@ use crate::{
     run::{Keep, Report, Verdict},
     saved::SavedRun,
     scenario::{Account, Found},
+    warning::Warning,
 };
 use clap::Args;
 
@@ -109,8 +110,10 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         .html
         .as_ref()
         .map(|path| files::write_text(path, &draw(arguments, &target, &report, short.as_ref())));
+    let warnings = Warning::of_run(report.tally.warnings.rules(), || target.subject(), &target.options.tank);
     let replayed = Replayed {
         arguments,
+        warnings,
         short,
         is_saved: matches!(saved, Some(Ok(()))),
         is_drawn: matches!(drawn, Some(Ok(()))),
@@ -185,6 +188,7 @@ struct Replayed<'a> {
     target: Target,
     report: Report,
     verdict: Verdict,
+    warnings: Vec<Warning>,
     /// The shrunk run, if the run fails and there is no other explanation.
     short: Option<(Found, Account)>,
     /// Whether the run was the same every time, if this was checked.
@@ -216,6 +220,7 @@ impl Replayed<'_> {
             .with("implementation", self.target.implementation())
             .with_any("seed", self.target.seed())
             .with_any("deterministic", self.deterministic)
+            .with("warnings", &self.warnings)
             .with("operations", self.report.operations);
         output.json(&line);
     }
@@ -255,6 +260,7 @@ impl Replayed<'_> {
             };
             output.line(format_args!("deterministic: {runs} agree in every event"));
         }
+        render::warnings(output, &self.warnings);
         self.print_verdict(output);
     }
 

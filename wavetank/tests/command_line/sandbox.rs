@@ -36,7 +36,7 @@ impl Sandbox {
         if Command::new("python3").arg("--version").output().is_ok() {
             return Some(Self::new(name));
         }
-        assert!(env::var_os("CI").is_none(), "python3 is missing");
+        assert!(env::var_os("WAVETANK_REQUIRE_PROGRAMS").is_none(), "python3 is missing");
         eprintln!("not tested: there is no python3");
         None
     }

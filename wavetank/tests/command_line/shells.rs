@@ -13,7 +13,7 @@ fn ask(shell: &str, arguments: &[&str], script: &str, line: &str) -> Option<Stri
         .envs([("SCRIPT", script), ("LC_ALL", "C")])
         .output();
     let Ok(told) = told else {
-        assert!(env::var_os("CI").is_none(), "{shell} is missing");
+        assert!(env::var_os("WAVETANK_REQUIRE_PROGRAMS").is_none(), "{shell} is missing");
         eprintln!("not tested: there is no {shell}");
         return None;
     };

@@ -124,7 +124,7 @@ fn a_server_that_is_to_join_needs_a_place() {
 #[test]
 fn a_program_that_is_wrong_from_the_start_is_told_of_at_once() {
     if !Command::new("python3").arg("--version").output().is_ok_and(|output| output.status.success()) {
-        assert!(std::env::var_os("CI").is_none(), "python3 is missing");
+        assert!(std::env::var_os("WAVETANK_REQUIRE_PROGRAMS").is_none(), "python3 is missing");
         return eprintln!("not tested: there is no python3");
     }
     let raft = fs::read_to_string("../examples/python-raft/raft.py").expect("the example is there");

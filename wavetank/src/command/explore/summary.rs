@@ -8,7 +8,7 @@ use crate::{
     fault_injector::FaultCounters,
     implementation::{Audit, Implementation},
     invariants, report,
-    warning::{Tested, Warning},
+    warning::Warning,
 };
 
 use super::{
@@ -26,7 +26,7 @@ use crate::command::{
 const MAX_TOLD: usize = 5;
 
 /// Writes the summary as a line of JSON.
-pub(super) fn print_json(found: &Exploration<'_>, groups: &[Group], output: &mut Output) {
+pub(super) fn print_json(found: &Exploration<'_>, groups: &[Group], warnings: &[Warning], output: &mut Output) {
     let Exploration { implementation, summary, wall, .. } = found;
     groups.iter().for_each(|group| output.json(group));
     let line = Object::default()
@@ -44,7 +44,7 @@ pub(super) fn print_json(found: &Exploration<'_>, groups: &[Group], output: &mut
         .with("checks", &summary.checks)
         // How often the implementation broke each rule that it may break.
         .with("allowed", &summary.allowed)
-        .with("warnings", warnings(found))
+        .with("warnings", warnings)
         .with("changes", summary.changes)
         .with("branches", &summary.branches)
         .with("reads_its_own_disks", reads_its_own_disks(found));
@@ -53,25 +53,6 @@ pub(super) fn print_json(found: &Exploration<'_>, groups: &[Group], output: &mut
 
 fn programs(found: &Exploration<'_>) -> Vec<Arc<dyn Implementation>> {
     implementations::known().find(&[found.implementation.to_owned()]).unwrap_or_default()
-}
-
-/// The warnings that apply to the implementation, each with its steps.
-fn warnings(found: &Exploration<'_>) -> Vec<Warning> {
-    let known = implementations::known();
-    let Some(program) = &programs(found).pop() else { return Vec::new() };
-    let options = &|seed| known.options(&**program, seed);
-    let tested = Tested { program, recorder: &known.recorder, checks: &known.checks, options };
-    let mut summary = found.summary.clone();
-    tested.keep_warnings(&mut summary);
-    tested.explain(&summary, Duration::from_secs(10))
-}
-
-fn print_warnings(found: &Exploration<'_>, output: &mut Output) {
-    for warning in warnings(found) {
-        output.styled(OPEN, "warning", format_args!(": {}", warning.headline(found.implementation)));
-        warning.lines().iter().for_each(|line| output.line(line));
-        output.line("");
-    }
 }
 
 fn reads_its_own_disks(found: &Exploration<'_>) -> bool {
@@ -83,13 +64,13 @@ fn virtual_time(summary: &Summary) -> Duration {
 }
 
 /// Prints the summary. The most important part comes last, where it is seen first on a terminal.
-pub(super) fn print(found: &Exploration<'_>, groups: &[Group], output: &mut Output) {
+pub(super) fn print(found: &Exploration<'_>, groups: &[Group], warnings: &[Warning], output: &mut Output) {
     if found.is_verbose {
         print_faults(found.summary, output);
         print_checks(found.summary, output);
         print_median(found.summary, output);
     }
-    print_warnings(found, output);
+    render::warnings(output, warnings);
     groups::print(found.implementation, groups, output);
     print_inconclusive(found, output);
     print_idle(found, output);
