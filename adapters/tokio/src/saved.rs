@@ -14,6 +14,8 @@ use wavetank_process::{fs, message};
 pub struct Saved<T> {
     value: T,
     path: PathBuf,
+    /// Whether the folder of the file is known to be durable.
+    has_folder: bool,
 }
 
 impl<T> Deref for Saved<T> {
@@ -31,12 +33,18 @@ impl<T: Serialize + DeserializeOwned + Default> Saved<T> {
     /// When the file cannot be read.
     pub fn open(name: &str) -> io::Result<Self> {
         let path = Path::new("saved").join(name);
-        let value = match fs::read(&path) {
-            Ok(bytes) => message::decode(&bytes).map_err(io::Error::other)?,
-            Err(error) if error.kind() == ErrorKind::NotFound => T::default(),
+        let bytes = match fs::read(&path) {
+            Ok(bytes) => bytes,
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                return Ok(Self { value: T::default(), path, has_folder: false });
+            }
             Err(error) => return Err(error),
         };
-        Ok(Self { value, path })
+        // The last process may have been killed between its rename and its sync. This one will rely on
+        // what it has read.
+        sync_name(&path)?;
+        let value = message::decode(&bytes).map_err(io::Error::other)?;
+        Ok(Self { value, path, has_folder: true })
     }
 
     /// Changes the value, and replaces the file.
@@ -49,15 +57,59 @@ impl<T: Serialize + DeserializeOwned + Default> Saved<T> {
         result
     }
 
-    fn save(&self) -> io::Result<()> {
-        let folder = self.path.parent().expect("it is in a folder");
-        fs::create_dir_all(folder)?;
+    fn save(&mut self) -> io::Result<()> {
+        if !self.has_folder {
+            let folder = self.path.parent().expect("it is in a folder");
+            fs::create_dir_all(folder)?;
+            folder.ancestors().filter(|folder| folder.parent().is_some()).try_for_each(sync_name)?;
+            self.has_folder = true;
+        }
         let new = self.path.with_extension("new");
         let mut file = fs::File::create(&new)?;
         file.write_all(&message::encode(&self.value))?;
         file.sync_all()?;
         fs::rename(new, &self.path)?;
-        // The new name is durable only when the folder is synced.
-        fs::File::open(folder)?.sync_all()
+        sync_name(&self.path)
+    }
+}
+
+/// Makes the name of a file or folder durable, by a sync of the folder that holds it.
+fn sync_name(path: &Path) -> io::Result<()> {
+    let folder = path.parent().expect("it is in a folder");
+    // The parent of a single name is the empty path, which cannot be opened.
+    fs::File::open(Path::new(".").join(folder))?.sync_all()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{iter, rc::Rc};
+
+    use fs::{
+        disk::{Operation, TOP},
+        simulated,
+    };
+
+    use super::*;
+
+    /// The folders that were synced since the last call.
+    fn synced_folders() -> Vec<u64> {
+        let operations = iter::from_fn(|| simulated::take_operation(u64::MAX));
+        let folder =
+            |operation| if let Operation::SyncFolder(folder) = operation { Some(folder) } else { None };
+        operations.filter_map(folder).collect()
+    }
+
+    #[test]
+    fn every_name_is_synced_that_a_value_relies_on() {
+        simulated::enter(&Rc::default(), || {
+            let mut saved = Saved::<u64>::open("term").unwrap();
+            saved.change(|term| *term = 7);
+            let [root, folder] = synced_folders()[..] else { panic!("two folders must be synced") };
+            assert_eq!(root, TOP);
+            saved.change(|term| *term = 8);
+            assert_eq!(synced_folders(), [folder]);
+            assert_eq!(*Saved::<u64>::open("term").unwrap(), 8);
+            assert_eq!(synced_folders(), [folder], "the last process may not have synced it");
+        });
     }
 }

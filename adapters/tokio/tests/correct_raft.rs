@@ -4,7 +4,7 @@
 #[path = "correct_raft/raft.rs"]
 mod raft;
 
-use std::{ops::Range, panic, sync::RwLock};
+use std::{panic, sync::RwLock};
 
 use raft::{Design, Server};
 use wavetank::{
@@ -24,15 +24,12 @@ fn model() -> FaultModel {
     FaultModel { transfers: Amount::NONE, changes: Amount::NONE, ..FaultModel::default() }
 }
 
-fn passes<D: Design>(seeds: Range<u64>) {
-    let _shared = HOOK.read();
+fn correct<D: Design>() -> Harness {
     Harness::server::<Tokio<Server<D>>>()
         .faults(model())
         .allow_idle("ConfigurationSafety")
         .allow_idle("PreVoteQuorum")
         .allow_idle("SnapshotDurability")
-        .seeds(seeds)
-        .run();
 }
 
 /// The check that fails first in a cluster of three, and what it says.
@@ -48,7 +45,8 @@ fn violation<D: Design>() -> String {
 fn a_correct_raft_passes() {
     struct Plain;
     impl Design for Plain {}
-    passes::<Plain>(0..20);
+    let _shared = HOOK.read();
+    correct::<Plain>().seeds(0..20).run();
 }
 
 #[test]
@@ -58,7 +56,8 @@ fn a_raft_passes_that_waits_for_its_writer_and_answers_with_its_earlier_term() {
         const HAS_WRITER: bool = true;
         const ANSWERS_WITH_EARLIER_TERM: bool = true;
     }
-    passes::<Unusual>(20..40);
+    let _shared = HOOK.read();
+    correct::<Unusual>().strict_disks().seeds(20..40).run();
 }
 
 #[test]
