@@ -1,11 +1,19 @@
 //! A failing run is explained by the event that made its failure likely, however late a check notices.
 
-use std::{ops::ControlFlow, slice, sync::Arc};
+use std::{
+    ops::ControlFlow,
+    slice,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
 
 use rayon::ThreadPoolBuilder;
 use wavetank::{
     action::Action,
     choices::{Choices, Random},
+    cluster::cutoff::Cutoff,
     event::What,
     explain::{Explained, Origin, explain},
     implementation::{self, Audit, Implementation},
@@ -14,6 +22,7 @@ use wavetank::{
         raft_core::{Configuration, LogSlice, NodeId},
     },
     run::{self, Keep, Subject, Verdict},
+    shrink::{self, Reduced},
     swarm::{Amount, FaultModel, RunOptions},
     time::Span,
 };
@@ -157,4 +166,35 @@ fn an_explanation_does_not_depend_on_the_number_of_threads() {
 fn what_does_not_fail_is_not_explained() {
     let sound = implementation::replica::<RaftCore>();
     assert!(explained(&sound, 0, Origin::Seed(0), 1).is_none());
+}
+
+/// A cutoff that is due when it has been asked this often.
+fn cutoff_after(looks: u64) -> Cutoff {
+    let count = AtomicU64::new(0);
+    Cutoff::when(move || looks <= count.fetch_add(1, Ordering::Relaxed))
+}
+
+#[test]
+fn nothing_is_concluded_from_a_run_that_is_cut_off() {
+    let program = scarred();
+    let subject = || Subject::new(slice::from_ref(&program));
+    let (seed, recording) = failing_run(&program);
+    let options = options(seed);
+    let explained = || explain(&options, subject, Origin::Seed(seed), 51, |_| ControlFlow::Continue(()));
+    let whole = explained().expect("it fails");
+    let (mut scripts, mut explanations) = (0, 0);
+    for looks in (0..15).map(|power| 1 << power) {
+        if let Some(part) = cutoff_after(looks).enter(explained) {
+            assert_eq!(part.violation, whole.violation);
+            assert!(part.points.iter().all(|point| whole.points.contains(point)), "{looks}");
+            explanations += 1;
+        }
+        let go_on = &mut |_: shrink::Progress<'_>| ControlFlow::Continue(());
+        let reduce = || shrink::reduce(&options, &subject, "Panic", &recording, u64::MAX, go_on);
+        if let Some(Reduced { script: Some(script), ended_early, .. }) = cutoff_after(looks).enter(reduce) {
+            assert!(ended_early && shrink::violates(&script, subject(), "Panic"), "{looks}");
+            scripts += 1;
+        }
+    }
+    assert!((1..15).contains(&scripts) && (1..15).contains(&explanations), "{scripts}, {explanations}");
 }

@@ -57,7 +57,11 @@ impl Place {
         };
         let quoted = format!("{word:?}");
         let place = |at: usize, length| Self { start: within.start + at, end: within.start + at + length };
-        if let Some(at) = brackets::passages(text).find(is_whole) {
+        // A setting may have a longer name in a file: `client_timeout` for `timeout`.
+        let is_part = |at: &usize| word.ends_with(':') && text[*at..].starts_with(word);
+        if let Some(at) =
+            brackets::passages(text).find(is_whole).or_else(|| brackets::passages(text).find(is_part))
+        {
             return place(at, word.len());
         }
         let string = brackets::passages(text).find(|at| text[*at..].starts_with(&quoted));
