@@ -73,6 +73,7 @@ type answer struct {
 	MembersChange bool                 `json:"members_change"`
 	Supports      []string             `json:"supports"`
 	Endures       []string             `json:"endures"`
+	Semantics     map[string]bool      `json:"semantics"`
 }
 
 type read struct {
@@ -236,6 +237,7 @@ func (s *server) written() {
 func (s *server) answer(refusal error) answer {
 	a := answer{MembersChange: true, Supports: []string{"read", "update", "unreachable"},
 		Endures: []string{"slow_disk", "deaf", "mute", "bad_link", "pauses", "load"}}
+	a.Semantics = map[string]bool{"confirms_answers": true}
 	if refusal != nil {
 		a.Refuse = refusal.Error()
 	}

@@ -368,6 +368,14 @@ impl Outputs {
 ///
 /// To test this, call `Harness::upgraded_to` with a [`Replica`](crate::Replica) that
 /// [announces](crate::Replica::announcing) its formats.
+///
+/// # Example
+///
+/// `Harness::adapter::<LoneVoter>()` tests this one, in clusters of one voter.
+///
+/// ```
+#[doc = include_str!("../doc/adapter.rs")]
+/// ```
 pub trait Adapter: Sized + 'static {
     /// The implementation's name on the command line and in traces.
     const NAME: &'static str;

@@ -17,6 +17,14 @@ use crate::{
 /// After a restart, the replica applies the entries after the last one that the database contains.
 /// So the database has to record the index of an entry in the same transaction as the entry's
 /// effect. It need not sync each transaction, because the log still holds the entry.
+///
+/// # Example
+///
+/// `Harness::database::<Saved<Kv>>(KvWorkload::default())` tests this one.
+///
+/// ```
+#[doc = include_str!("../doc/database.rs")]
+/// ```
 pub trait Database: Sized + 'static {
     /// The database's name in traces.
     const NAME: &'static str;

@@ -15,6 +15,14 @@ use crate::{
 ///
 /// The simulator tests it together with a Raft implementation that is known to be correct, and
 /// without snapshots.
+///
+/// # Example
+///
+/// `Harness::storage::<OneFile>()` tests this one.
+///
+/// ```
+#[doc = include_str!("../doc/storage.rs")]
+/// ```
 pub trait Storage: Sized + 'static {
     /// The store's name on the command line and in traces.
     const NAME: &'static str;

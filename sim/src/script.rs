@@ -35,6 +35,7 @@ pub use player::{Failure, Played, Player};
 pub use scene::Instead;
 pub(crate) use scene::Scene;
 pub use settings::ScenarioCluster;
+pub(crate) use settings::unusual_settings;
 pub use step::{Change, ClientOperation, Step};
 pub(crate) use transcript::{order, transcript};
 

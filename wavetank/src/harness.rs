@@ -13,6 +13,9 @@
 //! Harness::adapter::<MyRaft>().seeds(0..40).run();
 //! ```
 //!
+//! [`play`](Harness::play) plays a script instead, [`replay`](Harness::replay) one seed, and
+//! [`cluster`](Harness::cluster) lets the test take each step itself.
+//!
 //! # What is tested
 //!
 //! | you have | you write | you call |
@@ -148,8 +151,8 @@
 //! Harness::adapter::<MyRaft>().seeds(0..24).check(|| FollowsAnother).run();
 //! ```
 //!
-//! With the feature `proptest`, `wavetank::strategies` generates configurations for
-//! [`Harness::run_one`].
+//! With the feature `proptest`, `wavetank::strategies` generates scripts for [`Harness::play`] and
+//! configurations for [`Harness::run_one`].
 //!
 //! Two examples go further: `wavetank/examples/own_check.rs` has a check that finds a violation.
 //! `wavetank/examples/own_state_machine.rs` has a state machine with a workload for its clients.
@@ -159,6 +162,10 @@ mod place;
 mod failure;
 mod reduce;
 mod coverage;
+mod run;
+mod playable;
+mod single;
+mod cluster;
 mod exhaustive;
 mod subcommands;
 
@@ -179,10 +186,11 @@ use crate::{
     choices::{Choices, Random},
     client::{KvWorkload, MakeRecorder, Workload, recorder},
     cluster::{cutoff::Cutoff, debugger::Breakpoint},
+    event::Event,
     explore::{self, Summary},
     implementation::{self, Audit, Implementation, Upgrade},
     report,
-    run::{self, Keep, Report, Subject, Verdict},
+    run::{Keep, Report, Subject, Verdict},
     scenario::{self, Account, Outcome},
     stopwatch::Stopwatch,
     swarm::{Amount, FaultModel, RunOptions},
@@ -190,10 +198,13 @@ use crate::{
 };
 
 pub use crate::cluster::debugger::BreakError;
+pub use cluster::TestCluster;
 pub use directions::DirectionError;
 use directions::Directions;
 pub use failure::{BrokenScenario, FailedRun, Failure, MinimalScenario, Origin, WrittenFile};
 pub use place::Place;
+pub use playable::Playable;
+pub use run::Run;
 
 // Names of the first release.
 #[doc(hidden)]
@@ -210,8 +221,9 @@ const SEEDS: u64 = 200;
 
 /// A test of an implementation. See the [module's page](self).
 #[must_use = "a harness tests nothing until it is run"]
+#[derive(Clone)]
 pub struct Harness {
-    program: Arc<dyn Implementation>,
+    pub(crate) program: Arc<dyn Implementation>,
     /// Other implementations that accept the same client operations.
     #[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "the command has names for them"))]
     others: Vec<Arc<dyn Implementation>>,
@@ -221,7 +233,7 @@ pub struct Harness {
     adapt: fn(FaultModel) -> FaultModel,
     /// Whether the implementation refuses every membership change, once a trial has shown it.
     has_fixed_members: OnceLock<bool>,
-    has_strict_disks: bool,
+    pub(crate) has_strict_disks: bool,
     seeds: Range<u64>,
     checks: Vec<MakeCheck>,
     /// Accepted reasons for inconclusive runs; a part of the reason is enough.
@@ -257,6 +269,13 @@ fn announce(line: &str) {
 
 fn announce_warning(warning: &Warning) {
     announce(&format!("warning: {}\n{}\n", warning.headline(), warning.lines().join("\n")));
+}
+
+/// Prints a trace with the numbers of its events.
+fn print_trace(trace: &[Event]) {
+    for event in trace.iter().filter(|event| event.what.has_line()) {
+        println!("{}", event.numbered());
+    }
 }
 
 impl std::fmt::Debug for Harness {
@@ -453,8 +472,10 @@ impl Harness {
             Directions::Scenario(path) if !path.exists() => {
                 Err(Failure::NoScenario { path, folder: env::current_dir().unwrap_or_default() })
             }
-            Directions::Scenario(path) => self.play(&path, &place, true).map(|()| Summary::default()),
-            Directions::Seed(seed) => self.replay(seed, place, kept),
+            Directions::Scenario(path) => {
+                self.play_as_written(&path, &place, true).map(|()| Summary::default())
+            }
+            Directions::Seed(seed) => self.run_seed(seed, place, kept, true).map(|(_, summary)| summary),
             Directions::Seeds(count) => {
                 let end = self.seeds.start.saturating_add(count);
                 self.explore(self.seeds.start..end, place, kept)
@@ -471,18 +492,17 @@ impl Harness {
         let Some(folder) = kept.filter(|folder| folder.is_dir()) else { return Ok(()) };
         let paths = scenario::files_in(folder)
             .map_err(|error| Failure::Folder { folder: folder.to_owned(), reason: error.to_string() })?;
-        paths.iter().try_for_each(|path| self.play(path, place, false))
+        paths.iter().try_for_each(|path| self.play_as_written(path, place, false))
     }
 
-    /// Plays a scenario. It passes if no check finds anything.
-    fn play(&self, path: &Path, place: &Place, shows_trace: bool) -> Result<(), Failure> {
+    /// Plays a scenario with exactly its own settings. It passes if no check finds anything.
+    fn play_as_written(&self, path: &Path, place: &Place, shows_trace: bool) -> Result<(), Failure> {
         let mistaken = |mistake| Failure::Mistake(Box::new(mistake));
         let scenario = scenario::load(path).map_err(mistaken)?;
         let breakpoint = shows_trace.then(Breakpoint::from_environment).transpose()?;
         let Outcome { verdict, trace, events, .. } = scenario::play(&scenario, self.subject());
         if shows_trace {
-            let told = trace.iter().filter(|event| event.what.has_line());
-            told.for_each(|event| println!("{}", event.numbered()));
+            print_trace(&trace);
         }
         let verdict = verdict.map_err(mistaken)?;
         breakpoint.map_or(Ok(()), |breakpoint| breakpoint.assert_reached(events))?;
@@ -496,22 +516,6 @@ impl Harness {
         let account = Account::of(violation, trace, events, SHOWN_LINES);
         let (program, path, place) = (self.program.name().to_owned(), path.to_owned(), place.clone());
         Err(Failure::Scenario(Box::new(BrokenScenario { program, path, account, place })))
-    }
-
-    /// Runs one configuration of your own, for example from a proptest strategy. `seed` determines
-    /// the random choices in the run.
-    ///
-    /// # Errors
-    /// When the run fails, is inconclusive, or cannot be run.
-    #[track_caller]
-    pub fn run_one(&self, options: &RunOptions, seed: u64) -> Result<Report, Failure> {
-        options.validate()?;
-        let report = self.report(options, seed, Keep::default());
-        if self.is_accepted(&report.verdict) {
-            return Ok(report);
-        }
-        let traced = self.report(options, seed, Keep { trace: true, ..Keep::default() });
-        Err(self.failure(options.clone(), seed, traced, Origin::Given, Place::here(), None))
     }
 
     fn explore(&self, seeds: Range<u64>, place: Place, kept: Option<&Path>) -> Result<Summary, Failure> {
@@ -581,23 +585,30 @@ impl Harness {
         }
     }
 
-    /// Runs one seed and prints its trace.
-    fn replay(&self, seed: u64, place: Place, kept: Option<&Path>) -> Result<Summary, Failure> {
+    /// Runs one seed with its trace, which `is_shown` prints.
+    fn run_seed(
+        &self,
+        seed: u64,
+        place: Place,
+        kept: Option<&Path>,
+        is_shown: bool,
+    ) -> Result<(Report, Summary), Failure> {
         let options = self.options(seed);
-        let breakpoint = Breakpoint::from_environment()?;
+        let breakpoint = is_shown.then(Breakpoint::from_environment).transpose()?;
         let report = self.report(&options, seed, Keep { trace: true, ..Keep::default() });
-        breakpoint.assert_reached(report.events)?;
-        println!("seed {seed}: {}", report::describe(&options, &report).join("; "));
-        let told = report.trace.iter().filter(|event| event.what.has_line());
-        told.for_each(|event| println!("{}", event.numbered()));
+        if let Some(breakpoint) = breakpoint {
+            breakpoint.assert_reached(report.events)?;
+            println!("seed {seed}: {}", report::describe(&options, &report).join("; "));
+            print_trace(&report.trace);
+        }
         if !self.is_accepted(&report.verdict) {
             return Err(self.failure(options, seed, report, Origin::Replayed, place, kept));
         }
         println!("seed {seed} of {}: {}, {} events", self.program.name(), report.verdict, report.events);
         let mut summary = Summary::default();
-        summary.add(seed, report);
+        summary.add(seed, report.clone());
         self.warn(&mut summary);
-        Ok(summary)
+        Ok((report, summary))
     }
 
     /// Runs a seed twice, and fails if the runs differ: then no failure could be repeated.
@@ -634,7 +645,7 @@ impl Harness {
     }
 
     fn report(&self, options: &RunOptions, seed: u64, keep: Keep) -> Report {
-        run::run(options, self.subject(), seed, keep)
+        crate::run::run(options, self.subject(), seed, keep)
     }
 
     fn subject(&self) -> Subject<'_> {

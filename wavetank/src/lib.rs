@@ -42,8 +42,6 @@
 pub use linearizability;
 pub use wavetank_process::{self as process, logging};
 use wavetank_sim::memory;
-#[cfg(feature = "proptest")]
-pub use wavetank_sim::strategies;
 pub use wavetank_sim::{checks, client, implementation, swarm};
 
 // What drives the simulator itself. It is documented there.
@@ -64,6 +62,8 @@ mod warning;
 #[doc(hidden)]
 pub mod command;
 pub mod harness;
+#[cfg(feature = "proptest")]
+pub mod strategies;
 
 pub use files::scenario;
 // Only the command uses these.

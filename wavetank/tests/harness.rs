@@ -2,6 +2,8 @@
 
 #[path = "harness/formats.rs"]
 mod formats;
+#[path = "harness/single.rs"]
+mod single;
 
 use std::{
     env, fs,
@@ -437,7 +439,7 @@ fn a_given_configuration_is_run_and_told_as_given() {
     let report = harness(Wrong::Nothing).run_one(&options, 5).expect("it passes");
     assert_eq!(report.verdict, Verdict::Pass);
     let text = panicking().run_one(&options, 5).expect_err("it must fail").to_string();
-    assert_says(&text, &["violates Panic", "call `run_one` with the same configuration and the seed 5"]);
+    assert_says(&text, &["violates Panic", "steps to reproduce", "the scenario   ", "WAVETANK_SCENARIO="]);
     let mut impossible = options;
     impossible.tank.raft.heartbeat_ticks = 0;
     let text = harness(Wrong::Nothing).run_one(&impossible, 5).expect_err("it cannot run").to_string();

@@ -6,10 +6,12 @@ mod faults;
 use std::{fs, path::PathBuf, sync::Arc};
 
 use wavetank::{
+    harness::Harness,
     implementation::{self, Implementation},
     run::{Subject, Verdict},
     scenario::{self, Condition, RoleName, Scenario, Server, Step},
 };
+use wavetank_raft_core::RaftCore;
 
 fn scenario_folder() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../scenarios")
@@ -27,33 +29,12 @@ fn scenarios() -> Vec<Scenario> {
 }
 
 fn core() -> [Arc<dyn Implementation>; 1] {
-    [implementation::replica::<wavetank_raft_core::RaftCore>()]
+    [implementation::replica::<RaftCore>()]
 }
 
 #[test]
 fn every_scenario_passes_with_its_golden_trace() {
-    for scenario in scenarios() {
-        let outcome = scenario::play(&scenario, Subject::new(&core()));
-        let trace = outcome
-            .trace
-            .iter()
-            .filter(|event| event.what.has_line())
-            .map(|line| format!("{line}\n"))
-            .collect::<String>();
-        match &outcome.verdict {
-            Ok(Verdict::Pass) => (),
-            Ok(verdict) => panic!("{}: {verdict}\n{trace}", scenario.name()),
-            Err(mistake) => panic!("{trace}\n{mistake}"),
-        }
-        insta::with_settings!({
-            snapshot_path => scenario_folder().join("../snapshots"),
-            prepend_module_to_snapshot => false,
-            omit_expression => true,
-            description => scenario.story().split_whitespace().collect::<Vec<_>>().join(" "),
-        }, {
-            insta::assert_snapshot!(scenario.name().to_owned(), trace);
-        });
-    }
+    wavetank::assert_golden_traces!(Harness::adapter::<RaftCore>(), scenario_folder());
 }
 
 #[test]

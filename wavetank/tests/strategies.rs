@@ -5,8 +5,10 @@ use proptest::{
     test_runner::{RngAlgorithm, TestError, TestRng, TestRunner},
 };
 use wavetank::{
+    checks::{Check, Fact, Finding, ObservedServer},
     harness::Harness,
-    strategies::run_options,
+    process::Role,
+    strategies::{run_options, scripts},
     swarm::{FaultModel, RunOptions},
 };
 use wavetank_raft_core::RaftCore;
@@ -47,4 +49,67 @@ fn a_failing_configuration_shrinks_to_what_it_needs() {
     assert_eq!((cluster.voters, cluster.clients.len(), cluster.disk.tear), (3, 2, false));
     assert_eq!((cluster.network.duplicate_permille, cluster.network.capacity), (0, None));
     assert_eq!(cluster.drift_ppm, [0, 0, 0]);
+}
+
+#[test]
+fn every_generated_script_can_be_played_and_most_do_something() {
+    let harness = Harness::adapter::<RaftCore>();
+    let written = std::cell::Cell::new(0);
+    for voters in [1, 2, 3, 5] {
+        let result = runner(25).run(&scripts(voters), |script| {
+            let run = harness.try_play(script)?;
+            written.set(written.get() + u32::from(run.messages().contains("written")));
+            Ok(())
+        });
+        result.unwrap_or_else(|error| panic!("{error}"));
+    }
+    assert!(30 < written.get(), "a write was acknowledged in {} of 100", written.get());
+}
+
+/// No leader of a later term than the first commits an entry.
+struct OneTerm;
+
+impl Check for OneTerm {
+    fn name(&self) -> &'static str {
+        "OneTerm"
+    }
+
+    fn check(&mut self, fact: &Fact<'_>, _: usize, _: &[ObservedServer]) -> Finding {
+        match fact {
+            Fact::Observed { before, now } if now.role == Role::Leader && before.commit < now.commit => {
+                if 1 < now.term.0 { Finding::violated("a later leader commits") } else { Finding::Holds }
+            }
+            _ => Finding::Unconcerned,
+        }
+    }
+}
+
+/// Asserts that what proptest prints is a short report, whose scenario fails.
+fn assert_short(printed: &str, harness: &Harness) {
+    assert!(printed.contains("violates OneTerm") && printed.contains("steps to reproduce"), "{printed}");
+    assert!(printed.lines().count() <= 45, "{printed}");
+    let scenario = printed.split_whitespace().find_map(|word| word.strip_prefix("WAVETANK_SCENARIO="));
+    let failure = harness.try_play(scenario.expect("it names one")).expect_err("it must fail");
+    assert!(failure.to_string().contains("violates OneTerm"), "{failure}");
+}
+
+#[test]
+fn a_failing_script_is_shrunk_and_reported() {
+    let harness = Harness::adapter::<RaftCore>().check(|| OneTerm);
+    let result = runner(256).run(&scripts(3), |script| Ok(harness.try_play(script).map(drop)?));
+    let Err(error @ TestError::Fail(_, script)) = &result else { panic!("it must fail: {result:?}") };
+    assert!(script.0.steps.len() <= 8, "{script:?}");
+    assert_short(&error.to_string(), &harness);
+}
+
+#[test]
+fn a_failing_configuration_is_reported_in_a_few_lines() {
+    let harness = Harness::adapter::<RaftCore>().check(|| OneTerm);
+    let mut runner = runner(8);
+    runner = TestRunner::new_with_rng(
+        ProptestConfig { max_shrink_iters: 10, ..runner.config().clone() },
+        runner.new_rng(),
+    );
+    let result = runner.run(&harness.run_options(), |options| Ok(harness.run_one(&options, 1).map(drop)?));
+    assert_short(&result.expect_err("it must fail").to_string(), &harness);
 }

@@ -63,6 +63,11 @@ fn documents_mention_files_that_exist() {
 }
 
 #[test]
+fn the_tests_on_the_page_about_tests_are_those_of_the_example() {
+    assert_tidy(documents::uncompiled_examples);
+}
+
+#[test]
 fn documents_list_every_check() {
     assert_tidy(documents::unlisted_checks);
 }

@@ -17,6 +17,26 @@ struct YourRaft;
 #[doc = "```"]
 struct AdapterToCopy;
 
+/// The examples of the traits pass the tests that their documentation names.
+///
+/// ```
+#[doc = include_str!("../../../process/doc/adapter.rs")]
+/// let harness = wavetank::harness::Harness::adapter::<LoneVoter>();
+/// harness.cluster(1).campaign(1).put("x", "1").settle().lose_power(1).restart(1).campaign(1).get("x");
+/// ```
+///
+/// ```
+#[doc = include_str!("../../../process/doc/storage.rs")]
+/// wavetank::harness::Harness::storage::<OneFile>().replay(1);
+/// ```
+///
+/// ```
+#[doc = include_str!("../../../process/doc/database.rs")]
+/// use wavetank::{client::KvWorkload, harness::Harness, kv::Kv};
+/// Harness::database::<Saved<Kv>>(KvWorkload::default()).replay(1);
+/// ```
+struct ExamplesOfTraits;
+
 #[doc = include_str!("../../../docs/tokio.md")]
 struct OnTokio;
 

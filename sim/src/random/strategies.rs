@@ -25,10 +25,14 @@
 //!     .unwrap();
 //! ```
 
+use std::sync::Arc;
+
 use proptest::{prelude::*, sample::select};
 
 use crate::{
     choices::{Choices, Random},
+    implementation::Implementation,
+    model::ChosenAmounts,
     swarm::{Amount, FaultModel, RunOptions},
 };
 
@@ -40,18 +44,37 @@ use crate::{
 /// # Panics
 /// When the model is not [valid](FaultModel::validate).
 pub fn run_options(model: &FaultModel) -> impl Strategy<Value = RunOptions> + use<> {
+    amounts(model).prop_map(|(chosen, seed)| RunOptions {
+        programs: Vec::new(),
+        ..RunOptions::of(&chosen, "", &mut Choices::new(Random::new(seed)))
+    })
+}
+
+/// Like [`run_options`], without the faults that this implementation does not support.
+///
+/// # Panics
+/// When the model is not [valid](FaultModel::validate).
+pub fn run_options_for(
+    model: &FaultModel,
+    program: Arc<dyn Implementation>,
+) -> impl Strategy<Value = RunOptions> + use<> {
+    let model = model.clone();
+    amounts(&model).prop_map(move |(chosen, seed)| {
+        RunOptions::supported(chosen, &model, &*program, &mut Choices::new(Random::new(seed)))
+    })
+}
+
+/// The amounts of a run, and the seed for those that differ between its servers or clients.
+fn amounts(model: &FaultModel) -> impl Strategy<Value = (ChosenAmounts, u64)> + use<> {
     let valid = model.validate();
     assert!(valid.is_ok(), "nothing can be drawn from this fault model: {valid:?}");
     let model = model.clone();
     let amounts = model.amounts().into_iter().map(|(_, amount)| strategy(amount)).collect::<Vec<_>>();
-    (amounts, any::<u64>().no_shrink()).prop_map(move |(amounts, seed)| {
+    let chosen = amounts.prop_map(move |amounts| {
         let mut amounts = amounts.into_iter();
-        let chosen = model.choose(|_, _| amounts.next().expect("there is one for each"));
-        RunOptions {
-            programs: Vec::new(),
-            ..RunOptions::of(&chosen, "", &mut Choices::new(Random::new(seed)))
-        }
-    })
+        model.choose(|_, _| amounts.next().expect("there is one for each"))
+    });
+    (chosen, any::<u64>().no_shrink())
 }
 
 fn strategy(amount: &Amount) -> BoxedStrategy<u64> {

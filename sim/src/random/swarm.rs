@@ -6,6 +6,8 @@
 
 mod validate;
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 use wavetank_process::{LastingFault, Links, RaftOptions, Semantics, SnapshotOptions, Tuning, Writes};
 
@@ -18,6 +20,7 @@ use crate::{
     implementation::Implementation,
     model::{ChosenAmounts, DRIFT, READERS, THINK, choose_share},
     network::{NetworkOptions, Priorities},
+    script::{ScenarioCluster, unusual_settings},
     time::Span,
 };
 
@@ -26,7 +29,7 @@ pub use validate::MAX_SPAN;
 pub use validate::Unrunnable;
 
 /// Everything that determines a run, except its choices.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RunOptions {
     /// The names of the implementations. The servers run these implementations in turn.
@@ -35,6 +38,31 @@ pub struct RunOptions {
     pub tank: ClusterOptions,
     /// The faults that strike at a certain moment.
     pub faults: Budget,
+}
+
+impl fmt::Debug for RunOptions {
+    /// `{:?}` shows every field. `{:#?}`, with which proptest prints a failing case, would take 200 lines
+    /// for that. So it shows the main settings that differ from their defaults.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { programs, tank, faults } = self;
+        let is_summary = f.alternate();
+        let mut fields = f.debug_struct("RunOptions");
+        if !is_summary {
+            return fields.field("programs", programs).field("tank", tank).field("faults", faults).finish();
+        }
+        let parts = [
+            ("cluster", ScenarioCluster::of(tank).settings()),
+            ("network", unusual_settings(&tank.network)),
+            ("disk", unusual_settings(&tank.disk)),
+            ("faults", unusual_settings(faults)),
+        ];
+        for (name, settings) in parts {
+            if let Some(settings) = settings {
+                fields.field(name, &format_args!("{settings}"));
+            }
+        }
+        fields.finish_non_exhaustive()
+    }
 }
 
 impl RunOptions {
@@ -58,7 +86,17 @@ impl RunOptions {
     /// # Panics
     /// When the model is not [valid](FaultModel::validate).
     pub fn choose_from(model: &FaultModel, program: &dyn Implementation, choices: &mut Choices) -> Self {
-        let mut chosen = model.choose(|address, amount| amount.choose(address, choices));
+        let chosen = model.choose(|address, amount| amount.choose(address, choices));
+        Self::supported(chosen, model, program, choices)
+    }
+
+    /// Makes a configuration from those of these amounts that an implementation supports.
+    pub(crate) fn supported(
+        mut chosen: ChosenAmounts,
+        model: &FaultModel,
+        program: &dyn Implementation,
+        choices: &mut Choices,
+    ) -> Self {
         if !program.members_change() {
             chosen.changes = 0;
         }

@@ -10,14 +10,14 @@
 //! A trial has no checks, and never accuses. If the cluster does not work, the result is unknown, and
 //! the runs that follow show why.
 
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 use wavetank_process::{
     Control, RaftOptions, Role,
     raft_core::{ConfChange, MemberChange, NodeId, Transition},
 };
 
-use super::{explore::Summary, run::RECOVERY_LIMIT, watchdog::WatchedRun};
+use super::{run::RECOVERY_LIMIT, watchdog::WatchedRun};
 use crate::{
     action::{Action, Effect},
     choices::{Choices, Random},
@@ -86,17 +86,18 @@ impl fmt::Display for Feature {
     }
 }
 
-/// Removes the warnings about rules that may not apply to the design of an implementation. `has` says
-/// whether it has a feature, and is called only if that matters.
-pub fn keep_warnings(summary: &mut Summary, has: impl Fn(Feature) -> Option<bool>) {
-    summary.warnings.retain(|rule, _| match rule.as_str() {
+/// Removes the warnings about rules that may not apply to the design of an implementation. The keys
+/// are the names of the rules. `has` says whether the implementation has a feature, and is called only
+/// if that matters.
+pub fn keep_warnings<W>(warnings: &mut BTreeMap<String, W>, has: impl Fn(Feature) -> Option<bool>) {
+    warnings.retain(|rule, _| match rule.as_str() {
         "answer-confirmed" => has(Feature::Leases) == Some(false),
         "deaf-leader-steps-down" => has(Feature::CheckQuorum) == Some(true),
         _ => true,
     });
     // In a Raft without leases, both warnings are about the same bug.
-    if summary.warnings.contains_key("answer-confirmed") {
-        summary.warnings.remove("answer-recent");
+    if warnings.contains_key("answer-confirmed") {
+        warnings.remove("answer-recent");
     }
 }
 

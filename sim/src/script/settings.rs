@@ -142,7 +142,7 @@ impl ScenarioCluster {
 impl ScenarioCluster {
     /// These settings as text; `None` if there are none.
     pub fn settings(&self) -> Option<String> {
-        differences(&self.as_value(), &Self::default().as_value())
+        unusual_settings(self)
     }
 
     /// Each of these settings: its path in the JSON of the cluster, its value, and its default.
@@ -185,6 +185,12 @@ impl ScenarioCluster {
     fn as_value(&self) -> Value {
         serde_json::to_value(self).expect("settings are names and plain values")
     }
+}
+
+/// The settings that differ from their defaults, as text; `None` if there are none.
+pub(crate) fn unusual_settings<S: Default + Serialize>(settings: &S) -> Option<String> {
+    let as_value = |settings| serde_json::to_value(settings).expect("settings are names and plain values");
+    differences(&as_value(settings), &as_value(&S::default()))
 }
 
 /// The parts of a value that differ from another value, as text.

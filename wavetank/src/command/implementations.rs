@@ -166,9 +166,12 @@ impl Implementations {
                     false => Mistake::with_advice(words, programs::advice(program.name())),
                 });
             }
-            for rule in program.semantics().deviations.keys() {
+            let semantics = program.semantics();
+            let allowed = semantics.deviations.keys().map(|rule| (rule, "declares a deviation"));
+            let enforced = semantics.enforces.iter().map(|rule| (rule, "enforces a rule"));
+            for (rule, declared) in allowed.chain(enforced) {
                 invariants::find(rule).map_err(|problem| {
-                    Mistake::new(format!("{} declares a deviation, but {problem}", program.name()))
+                    Mistake::new(format!("{} {declared}, but {problem}", program.name()))
                 })?;
             }
         }

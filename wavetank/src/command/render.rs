@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::{
     event::{Event, What},
     run::Verdict,
+    warning::Warning,
 };
 use clap::builder::styling::Style;
 use indicatif::HumanCount;

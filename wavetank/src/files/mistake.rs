@@ -128,7 +128,7 @@ const MAX_SHOWN_BYTES: usize = 10_000;
 const MAX_WORDS: usize = 1_000;
 
 /// What is wrong with a file.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Mistake {
     path: String,
     source: String,
@@ -150,6 +150,13 @@ pub(crate) enum Cause {
 }
 
 impl std::error::Error for Mistake {}
+
+impl fmt::Debug for Mistake {
+    /// The message, so that `unwrap` and `?` in a test print it.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
 
 impl Mistake {
     pub(crate) fn new(

@@ -76,6 +76,7 @@ mod validate;
 mod play;
 mod may;
 mod found;
+mod in_test;
 #[cfg(feature = "cli")]
 pub(crate) mod schedule;
 
@@ -97,12 +98,12 @@ pub use crate::mistake::Mistake;
 pub(crate) use found::Search;
 pub use found::{Account, Found, Stage, find};
 pub use given::Given;
+pub(crate) use in_test::{Skipping, take_in_test};
 use may::May;
 pub use may::{Unsearched, continue_search, search};
 #[cfg(feature = "cli")]
 pub(crate) use play::replay;
 pub use play::{Outcome, examine, play, play_expecting, play_negated};
-#[cfg(feature = "cli")]
 pub(crate) use text::written;
 
 use crate::{files::io, members::Members, mistake::Place};
@@ -132,6 +133,10 @@ pub struct Scenario {
     then: Vec<Scripted>,
     /// What can happen after the script, in an exhaustive search.
     may: Option<(May, Place)>,
+    /// Whether `recover` changes the members.
+    recovers_with_changes: bool,
+    /// Whether `recover` transfers the leadership.
+    recovers_with_transfers: bool,
 }
 
 /// A step, and its place in the file.
@@ -233,7 +238,10 @@ impl Scenario {
 
     /// The scenario's configuration, as a run of these implementations.
     pub(crate) fn run_options(&self, programs: Vec<String>) -> crate::swarm::RunOptions {
-        crate::run::scripted(programs, self.cluster.cluster_options())
+        let mut options = crate::run::scripted(programs, self.cluster.cluster_options());
+        options.faults.changes = self.recovers_with_changes.into();
+        options.faults.transfers = self.recovers_with_transfers.into();
+        options
     }
 
     /// Whether the servers begin with something on their disks. A list of actions cannot contain
@@ -304,9 +312,14 @@ pub fn files_in(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
 /// # Errors
 /// When the file cannot be read or contains a mistake; the mistake says where.
 pub fn load(path: &Path) -> Result<Scenario, Mistake> {
+    load_script(path)?.with_expectation()
+}
+
+/// Like [`load`], for a scenario that need not expect anything.
+pub(crate) fn load_script(path: &Path) -> Result<Scenario, Mistake> {
     let shown = path.display().to_string();
     match io::read(path, io::MAX_RUN_BYTES) {
-        Ok(source) => parse(&shown, &source),
+        Ok(source) => parse_script(&shown, &source),
         Err(error) => Err(Mistake::unreadable(shown, &error)),
     }
 }
@@ -329,6 +342,11 @@ fn implementation_in_comment(source: &str) -> Option<String> {
 /// # Errors
 /// When the text contains a mistake.
 pub fn parse(path: &str, source: &str) -> Result<Scenario, Mistake> {
+    parse_script(path, source)?.with_expectation()
+}
+
+/// Like [`parse`], for a scenario that need not expect anything: a test looks at its run.
+pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake> {
     let options = language();
     let whole = Place::whole(source);
     let mistake =
@@ -373,6 +391,8 @@ pub fn parse(path: &str, source: &str) -> Result<Scenario, Mistake> {
         script: script?,
         then: then?,
         may,
+        recovers_with_changes: true,
+        recovers_with_transfers: true,
     };
     validate::validate(&scenario)?;
     Ok(scenario)

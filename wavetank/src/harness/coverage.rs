@@ -50,7 +50,7 @@ impl Coverage {
 impl Harness {
     /// The test's fault model, without membership changes if the implementation has none. Otherwise it
     /// would take a spare server for a voter.
-    pub(super) fn supported_model(&self) -> FaultModel {
+    pub(crate) fn supported_model(&self) -> FaultModel {
         if self.model.changes != Amount::NONE && self.lacks(Feature::MembershipChanges) {
             return FaultModel { changes: Amount::NONE, ..self.model.clone() };
         }
@@ -58,7 +58,7 @@ impl Harness {
     }
 
     /// Whether the implementation certainly lacks a feature.
-    fn lacks(&self, feature: Feature) -> bool {
+    pub(super) fn lacks(&self, feature: Feature) -> bool {
         let is_missing = || {
             let like = self.options_from(&self.model, 0).tank;
             feature.is_in(self.subject(), &like) == Some(false)

@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// Why a test failed.
-#[derive(Debug, thiserror::Error)]
+#[derive(thiserror::Error)]
 pub enum Failure {
     /// A run failed, or was inconclusive.
     #[error("{0}")]
@@ -38,6 +38,9 @@ pub enum Failure {
         "{0}\nPerhaps the code has changed since it was written down. If it shows nothing any more, remove the file."
     )]
     Mistake(Box<Mistake>),
+    /// A script that the test plays cannot be read, or one of its steps cannot be taken.
+    #[error("{0}")]
+    Script(Box<Mistake>),
     /// A scenario beside the test was inconclusive.
     #[error("{}: {reason}\nThis proves nothing, so it does not pass. If such runs are acceptable, allow them with `allow_inconclusive`.", path.display())]
     Unjudged {
@@ -137,6 +140,13 @@ pub enum Failure {
     /// The run ended before the event at which the environment asks to stop in a debugger.
     #[error("{0}")]
     Break(#[from] BreakError),
+}
+
+impl fmt::Debug for Failure {
+    /// The report, so that `unwrap` and `?` in a test print it.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
 }
 
 fn idle(checks: &[String], faults: &[String], runs: u64) -> String {

@@ -85,10 +85,18 @@ impl Place {
         plain(self.test.as_deref().unwrap_or("test"))
     }
 
+    /// The name of the file for a script of this test.
+    pub(super) fn script_file_name(&self) -> String {
+        format!("{}-{}.ron", self.plain_package(), self.plain_name())
+    }
+
+    fn plain_package(&self) -> String {
+        plain(self.package.as_deref().unwrap_or("unknown"))
+    }
+
     /// A file name for this test and seed, without an extension.
     pub(super) fn file_name(&self, seed: u64) -> String {
-        let package = plain(self.package.as_deref().unwrap_or("unknown"));
-        format!("{package}-{}-seed-{seed}", self.plain_name())
+        format!("{}-{}-seed-{seed}", self.plain_package(), self.plain_name())
     }
 }
 

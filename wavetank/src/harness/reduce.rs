@@ -1,7 +1,7 @@
 //! From a failing seed to its [`Failure`]: the run is repeated with its trace, shrunk, and written to
 //! files.
 
-use std::{path::Path, time::Duration};
+use std::{cell::RefCell, path::Path, time::Duration};
 
 use super::{
     FailedRun, Failure, Harness, MinimalScenario, Origin, Place, SHOWN_LINES, WrittenFile, directions, place,
@@ -15,6 +15,12 @@ use crate::{
     stopwatch::Stopwatch,
     swarm::RunOptions,
 };
+
+thread_local! {
+    /// The last result of [`Harness::shrink_once`] in this test. A test that proptest repeats has a new
+    /// harness each time.
+    static SHRUNK: RefCell<Option<(Found, Account)>> = const { RefCell::new(None) };
+}
 
 impl Harness {
     /// Runs the seed of a failed or inconclusive run again, to get its trace.
@@ -49,9 +55,7 @@ impl Harness {
         place: Place,
         kept: Option<&Path>,
     ) -> Failure {
-        // A caller of `run_one`, such as proptest, shrinks its configurations itself.
-        let time = if origin == Origin::Given { None } else { directions::shrink_time().ok() };
-        let time = time.unwrap_or_default();
+        let time = directions::shrink_time().unwrap_or_default();
         let mut failed = FailedRun {
             program: self.program.name().to_owned(),
             seed,
@@ -64,9 +68,6 @@ impl Harness {
             page_file: WrittenFile::None,
         };
         if let Some(violation) = failed.violation().filter(|_| !time.is_zero()) {
-            let seconds = time.as_secs();
-            let (name, check) = (self.program.name(), &violation.check);
-            eprintln!("seed {seed} of {name} violates {check}; shrinking it, for {seconds} seconds at most");
             failed.short = self.shorten(&failed, violation, kept, time);
         }
         Failure::Run(Box::new(failed.written_to(self.directory.as_deref())))
@@ -82,11 +83,16 @@ impl Harness {
     ) -> Option<MinimalScenario> {
         let FailedRun { options, seed, place, .. } = failed;
         let kept = kept.filter(|_| self.directory.is_none());
-        let stopwatch = Stopwatch::start();
-        let keep = Keep { recording: true, ..Keep::default() };
-        let whole = Cutoff::after(time).apply(|| self.report(options, *seed, keep))?.recording;
-        let left = time.saturating_sub(stopwatch.elapsed());
-        let (found, account) = self.shrink(options, violation, &whole, left)?;
+        let shrink = || {
+            let (name, check, seconds) = (self.program.name(), &violation.check, time.as_secs());
+            eprintln!("seed {seed} of {name} violates {check}; shrinking it, for {seconds} seconds at most");
+            let stopwatch = Stopwatch::start();
+            let keep = Keep { recording: true, ..Keep::default() };
+            let whole = Cutoff::after(time).apply(|| self.report(options, *seed, keep))?.recording;
+            self.shrink(options, violation, &whole, time.saturating_sub(stopwatch.elapsed()))
+        };
+        let is_generated = failed.origin == Origin::Given;
+        let (found, account) = if is_generated { self.shrink_once(violation, shrink)? } else { shrink()? };
         let file = found.scenario.as_ref().map_or(WrittenFile::None, |scenario| {
             let name = match kept {
                 Some(_) => format!("{}-{seed}.ron", violation.check.to_lowercase()),
@@ -97,6 +103,23 @@ impl Harness {
             WrittenFile::write(folder.join(name), scenario.source())
         });
         Some(MinimalScenario { found, account, file })
+    }
+
+    /// The result of `shrink`, or its last result if that violates the same check. While proptest shrinks
+    /// a case, it fails hundreds of times, and each failure would take seconds.
+    pub(super) fn shrink_once(
+        &self,
+        violation: &Violation,
+        shrink: impl FnOnce() -> Option<(Found, Account)>,
+    ) -> Option<(Found, Account)> {
+        // The same thread may have tested another implementation before.
+        let is_still_shown = |(found, _): &(Found, Account)| {
+            let again = found.describe(self.subject(), SHOWN_LINES);
+            again.is_some_and(|again| again.violation.check == violation.check)
+        };
+        let shrunk = SHRUNK.take().filter(is_still_shown).or_else(shrink);
+        SHRUNK.set(shrunk.clone());
+        shrunk
     }
 
     /// Shrinks a run that violates this check within this time, and describes the result.

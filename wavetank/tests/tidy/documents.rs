@@ -54,6 +54,19 @@ fn complaints(files: &[File], verb: &str, find: fn(&str) -> Vec<&str>) -> Vec<St
     complaints
 }
 
+/// The Rust code on the page about tests that the example does not have, so that nothing compiles it.
+pub(crate) fn uncompiled_examples(files: &[File]) -> Vec<String> {
+    let page = files.iter().find(|file| file.path == "docs/cargo-test.md").expect("it is there");
+    let is_compiled = |code: &str| {
+        files.iter().any(|file| file.path.starts_with("examples/tiny-raft/tests") && file.text.contains(code))
+    };
+    let blocks = page.text.split("```rs\n").skip(1).filter_map(|rest| rest.split("```").next());
+    let blocks = blocks.collect::<Vec<_>>();
+    assert!(!blocks.is_empty(), "the page has no code");
+    let missing = blocks.into_iter().filter(|code| !is_compiled(code));
+    missing.map(|code| format!("{}: examples/tiny-raft does not have this:\n{code}", page.path)).collect()
+}
+
 const TABLE_OF_CHECKS: &str =
     "| check | invariant | rules that a Raft may break on purpose |\n|---|---|---|\n";
 

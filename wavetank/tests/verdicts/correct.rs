@@ -5,6 +5,7 @@ use wavetank::{
     checks,
     choices::{Choices, Random},
     cluster::{Cluster, ClusterOptions, Keep},
+    harness::Harness,
     network::NetworkOptions,
     time::Span,
 };
@@ -111,4 +112,14 @@ fn a_slow_message_does_not_block_an_ordered_link_that_is_healed() {
     assert!(!cluster.run_until(cluster.now() + second, |cluster| cluster.leader().is_some()));
     cluster.apply(Action::SetNetwork(NetworkOptions::default())).expect("options can be set");
     assert!(cluster.run_until(cluster.now() + second, |cluster| cluster.leader().is_some()));
+}
+
+#[test]
+fn a_program_that_cannot_be_told_to_campaign_takes_the_steps_of_a_test() {
+    let refuses =
+        ("return this.role === 'leader' ? 'already the leader' : this.campaign(true);", "return 'no';");
+    let Some(raft) = raft("no_campaign", &[refuses], "") else { return };
+    let harness = Harness::implementation(raft);
+    assert_eq!(harness.cluster(3).campaign(2).settle().leader(), Some(2));
+    harness.play("campaign(n3), settle, expect(leader(n3))");
 }

@@ -3,25 +3,10 @@
 mod adapter;
 
 use adapter::App;
-use wavetank::{
-    harness::Harness,
-    swarm::{Amount, FaultModel},
-};
+use wavetank::harness::Harness;
 
-/// All faults, except those that need something which the application does not have.
 fn harness() -> Harness {
-    let model = FaultModel {
-        pre_vote: Amount::OFF,
-        check_quorum: Amount::OFF,
-        transfers: Amount::NONE,
-        changes: Amount::NONE,
-        ..FaultModel::default()
-    };
-    Harness::with_own_log::<App>()
-        .faults(model)
-        .allow_idle("ConfigurationSafety")
-        .allow_idle("PreVoteQuorum")
-        .seeds(0..200)
+    Harness::with_own_log::<App>().seeds(0..200)
 }
 
 /// With the bug, the test below would fail. The repository's own tests have to pass, so this one

@@ -1,6 +1,8 @@
 //! Tests `tiny-raft` in the simulator: its bug is found, and without the bug all runs pass.
 
 mod adapter;
+#[cfg(feature = "fixed")]
+mod uses;
 
 use adapter::TinyRaft;
 use wavetank::harness::Harness;

@@ -50,6 +50,13 @@ impl Fates {
     }
 }
 
+impl From<Fate> for Fates {
+    /// The same fate for everything.
+    fn from(fate: Fate) -> Self {
+        Self(vec![fate])
+    }
+}
+
 /// Written as a single word, or as a list.
 impl Serialize for Fates {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

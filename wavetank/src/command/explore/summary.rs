@@ -26,7 +26,12 @@ use crate::command::{
 const MAX_TOLD: usize = 5;
 
 /// Writes the summary as a line of JSON.
-pub(super) fn print_json(found: &Exploration<'_>, groups: &[Group], warnings: &[Warning], output: &mut Output) {
+pub(super) fn print_json(
+    found: &Exploration<'_>,
+    groups: &[Group],
+    warnings: &[Warning],
+    output: &mut Output,
+) {
     let Exploration { implementation, summary, wall, .. } = found;
     groups.iter().for_each(|group| output.json(group));
     let line = Object::default()

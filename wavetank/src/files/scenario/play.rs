@@ -127,7 +127,7 @@ pub(super) fn player(scenario: &Scenario, subject: Subject<'_>, keep: Keep) -> R
 }
 
 /// Takes the step at a position of `script`.
-type Take<'t> = &'t dyn Fn(&mut Player, usize, &Scripted) -> Played;
+pub(super) type Take<'t> = &'t dyn Fn(&mut Player, usize, &Scripted) -> Played;
 
 fn as_written(player: &mut Player, _: usize, scripted: &Scripted) -> Played {
     player.take(&scripted.step)
@@ -148,7 +148,11 @@ fn play_with(scenario: &Scenario, subject: Subject<'_>, take: Take<'_>) -> (Outc
 
 impl Scenario {
     /// Plays `script` and `then`. Returns the mistake in them, the skipped steps, and the report.
-    fn play_whole(&self, mut player: Player, take: Take<'_>) -> (Result<(), Mistake>, Vec<String>, Report) {
+    pub(super) fn play_whole(
+        &self,
+        mut player: Player,
+        take: Take<'_>,
+    ) -> (Result<(), Mistake>, Vec<String>, Report) {
         let mut ended = self.play_script(&mut player, take);
         let idle = player.idle_fault().filter(|_| ended == Ok(None));
         if ended == Ok(None) {

@@ -31,8 +31,7 @@ pub(super) fn validate(scenario: &Scenario) -> Result<(), Mistake> {
         }
     }
     scenario.validate_scope()?;
-    scenario.validate_recovery()?;
-    scenario.validate_expectations()
+    scenario.validate_recovery()
 }
 
 impl Scenario {
@@ -254,11 +253,13 @@ impl Scenario {
         })
     }
 
-    fn validate_expectations(&self) -> Result<(), Mistake> {
+    /// The same scenario, unless it would pass whatever happens.
+    pub(super) fn with_expectation(self) -> Result<Self, Mistake> {
         let expects = |step| matches!(step, &Step::Expect(_) | &Step::RunUntil { .. } | &Step::Recover);
         let has_aim = self.breaks.is_some() || self.may.is_some() || self.steps().any(expects);
         let expected = "expected at least one `expect(..)`, or `may` for a search of every run";
-        self.require(has_aim, self.place_of("script"), "nothing is expected", expected)
+        self.require(has_aim, self.place_of("script"), "nothing is expected", expected)?;
+        Ok(self)
     }
 }
 

@@ -1,0 +1,68 @@
+//! A test of each kind that `docs/cargo-test.md` shows. They need the Raft without its bug.
+
+use crate::harness;
+
+#[test]
+fn seed_17_passes() {
+    harness().replay(17);
+}
+
+#[test]
+fn an_election() {
+    let run = harness().play("campaign(n1), settle");
+    insta::assert_snapshot!(run.messages());
+}
+
+#[test]
+fn golden_traces() {
+    wavetank::assert_golden_traces!(harness(), "scenarios");
+}
+
+#[test]
+fn a_write_survives_its_leader() {
+    let mut cluster = harness().cluster(3);
+    cluster.campaign(1).settle().put("x", "1").settle();
+    for next in [2, 3] {
+        let leader = cluster.leader().unwrap();
+        cluster.lose_power(leader).campaign(next).settle().restart(leader);
+        assert_eq!(cluster.get("x").settle().answer().as_deref(), Some(r#""1""#));
+    }
+}
+
+proptest::proptest! {
+    #![proptest_config(proptest::test_runner::Config::with_cases(50))]
+
+    #[test]
+    fn any_steps(script in wavetank::strategies::scripts(3)) {
+        harness().try_play(script)?;
+    }
+
+    #[test]
+    fn any_faults(options in harness().run_options()) {
+        harness().run_one(&options, 1)?;
+    }
+}
+
+use wavetank::checks::{Check, Fact, Finding, ObservedServer};
+
+struct FollowsAnother;
+
+impl Check for FollowsAnother {
+    fn name(&self) -> &'static str {
+        "FollowsAnother"
+    }
+
+    fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
+        let Fact::Observed { now, .. } = fact else { return Finding::Unconcerned };
+        let id = cluster[position].id;
+        if now.role == wavetank::process::Role::Follower && now.leader == Some(id) {
+            return Finding::violated(format!("{id} follows itself in {}", now.term));
+        }
+        Finding::Holds
+    }
+}
+
+#[test]
+fn no_follower_follows_itself() {
+    harness().check(|| FollowsAnother).seeds(0..50).run();
+}

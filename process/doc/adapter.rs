@@ -1,0 +1,84 @@
+//! An adapter for the smallest Raft: the only voter of its cluster, which needs no messages.
+
+use bytes::Bytes;
+use wavetank_process::{
+    Adapter, Boot, Committed, Description, Observation, Outputs, Persist, Recovered, Refusal, Role,
+    raft_core::{Entry, HardState, LogSlice, NodeId, Term},
+};
+
+struct LoneVoter {
+    id: NodeId,
+    /// The state in memory.
+    state: Observation,
+    /// The entries that are not committed yet, the oldest first.
+    open: Vec<Committed>,
+    /// What the replica has not been given yet.
+    outputs: Outputs,
+}
+
+impl LoneVoter {
+    /// Appends an entry, and asks for a write.
+    fn append(&mut self, command: Option<Bytes>) {
+        let Observation { term, vote, last, commit, .. } = self.state;
+        let entry = Entry { term, payload: command.clone().into() };
+        let entries = LogSlice::new(last, vec![entry]).expect("terms never decrease");
+        self.state.last = entries.last();
+        self.open.push(Committed { id: entries.last(), command });
+        let hard_state = Some(HardState::recovered(term, vote));
+        self.outputs.writes.push(Persist { hard_state, commit, snapshot: None, entries: Some(entries) });
+    }
+}
+
+impl Adapter for LoneVoter {
+    const NAME: &'static str = "lone-voter";
+
+    fn start(boot: &Boot, Recovered { hard_state, log, .. }: Recovered) -> Result<Self, String> {
+        let state =
+            Observation { term: hard_state.term(), vote: hard_state.vote(), last: log.last(), ..Default::default() };
+        let open = log.iter().map(|(id, entry)| Committed { id, command: entry.payload.command().cloned() });
+        Ok(Self { id: boot.id, state, open: open.collect(), outputs: Outputs::default() })
+    }
+
+    /// At its first tick, the server elects itself.
+    fn advance(&mut self, _ticks: u64) {
+        if self.state.role != Role::Leader {
+            self.state.role = Role::Leader;
+            self.state.term = Term(self.state.term.0 + 1);
+            self.state.vote = Some(self.id);
+            self.append(None);
+        }
+    }
+
+    fn step(&mut self, from: NodeId, _bytes: &[u8]) -> Result<(), String> {
+        Err(format!("{from} is no member"))
+    }
+
+    fn propose(&mut self, command: Bytes) -> Result<(), Refusal> {
+        if self.state.role != Role::Leader {
+            return Err(Refusal::NotLeader { leader: None });
+        }
+        self.append(Some(command));
+        Ok(())
+    }
+
+    fn drain(&mut self, outputs: &mut Outputs) {
+        outputs.writes.append(&mut self.outputs.writes);
+        outputs.committed.append(&mut self.outputs.committed);
+    }
+
+    /// The next entry of this term is on the disk of a majority. It commits all entries before it.
+    fn persisted(&mut self) {
+        let own = self.open.iter().position(|entry| entry.id.term == self.state.term);
+        let own = own.expect("each write has an entry");
+        self.state.commit = self.open[own].id.index;
+        self.outputs.committed.extend(self.open.drain(..=own));
+    }
+
+    fn observe(&self) -> Observation {
+        self.state
+    }
+
+    fn describe(_bytes: &[u8]) -> Option<Description> {
+        None
+    }
+}

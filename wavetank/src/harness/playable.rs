@@ -1,0 +1,88 @@
+//! The forms in which a test can pass a script.
+
+use std::path::{Path, PathBuf};
+
+use crate::scenario::{self, Mistake, Scenario, ScenarioCluster, Script, Skipping, Step};
+
+/// What [`Harness::play`](super::Harness::play) plays. These convert into it:
+///
+/// | value | is |
+/// |---|---|
+/// | a `Path`, or a string that ends with `.ron` | a [scenario] file, counted from the test's package |
+/// | a string that begins with `Scenario` | the text of such a file |
+/// | any other string | steps as a file has them, such as `"campaign(n1), settle"`, for three voters and one client |
+/// | a `Vec` or an array of [`Step`]s | steps for the same cluster |
+/// | a [`Script`] or a [`Scenario`] | steps with their cluster |
+#[derive(Clone, Debug)]
+pub struct Playable {
+    pub(super) scenario: Result<Scenario, Mistake>,
+    pub(crate) skipping: Skipping,
+}
+
+impl Playable {
+    pub(super) fn of(scenario: Result<Scenario, Mistake>) -> Self {
+        Self { scenario, skipping: Skipping::Never }
+    }
+}
+
+impl From<&str> for Playable {
+    fn from(text: &str) -> Self {
+        let is_path =
+            !text.contains('\n') && Path::new(text).extension().is_some_and(|ending| ending == "ron");
+        if is_path { Path::new(text).into() } else { Self::of(Scenario::of_text(text)) }
+    }
+}
+
+impl From<&String> for Playable {
+    fn from(text: &String) -> Self {
+        text.as_str().into()
+    }
+}
+
+impl From<String> for Playable {
+    fn from(text: String) -> Self {
+        text.as_str().into()
+    }
+}
+
+impl From<&Path> for Playable {
+    fn from(path: &Path) -> Self {
+        Self::of(scenario::load_script(path))
+    }
+}
+
+impl From<&PathBuf> for Playable {
+    fn from(path: &PathBuf) -> Self {
+        path.as_path().into()
+    }
+}
+
+impl From<PathBuf> for Playable {
+    fn from(path: PathBuf) -> Self {
+        path.as_path().into()
+    }
+}
+
+impl From<Scenario> for Playable {
+    fn from(scenario: Scenario) -> Self {
+        Self::of(Ok(scenario))
+    }
+}
+
+impl From<Script> for Playable {
+    fn from(script: Script) -> Self {
+        Self::of(Scenario::of_script(&script))
+    }
+}
+
+impl From<Vec<Step>> for Playable {
+    fn from(steps: Vec<Step>) -> Self {
+        Script { steps, cluster: ScenarioCluster::default() }.into()
+    }
+}
+
+impl<const N: usize> From<[Step; N]> for Playable {
+    fn from(steps: [Step; N]) -> Self {
+        Vec::from(steps).into()
+    }
+}

@@ -1,0 +1,227 @@
+//! Tests of a single run: a scenario, a seed, or a configuration that the test has chosen.
+//!
+//! These runs have everything that was set on the [`Harness`]. One run cannot exercise every check, so
+//! nothing counts as idle.
+
+use std::{cell::RefCell, collections::BTreeSet, path::Path};
+
+use wavetank_sim::trial::Feature;
+
+use super::{
+    BrokenScenario, Failure, Harness, Origin, Place, Playable, Run, SHOWN_LINES, WrittenFile,
+    announce_warning,
+    directions::{self, Directions},
+    place,
+};
+use crate::{
+    checks::Violation,
+    cluster::ClusterOptions,
+    invariants::Warnings,
+    run::{Keep, Report, Verdict},
+    scenario::{self, Account, Scenario, Skipping},
+    swarm::RunOptions,
+    warning::Warning,
+};
+
+thread_local! {
+    /// The rules for which this test has had its warning, each with the name of the implementation. A test
+    /// that proptest repeats has a new harness each time.
+    static WARNED: RefCell<BTreeSet<(String, &'static str)>> = const { RefCell::new(BTreeSet::new()) };
+}
+
+/// The result of a test that must pass.
+#[track_caller]
+fn passed<T>(result: Result<T, Failure>) -> T {
+    match result {
+        Ok(passed) => passed,
+        Err(failure) => panic!("{failure}"),
+    }
+}
+
+impl Harness {
+    /// Plays a script with all checks, and returns its run. The script is a file, a text or steps: see
+    /// [`Playable`]. It need not expect anything.
+    ///
+    /// ```
+    /// # use wavetank_raft_core::RaftCore as MyRaft;
+    /// # use wavetank::harness::Harness;
+    /// let run = Harness::adapter::<MyRaft>().play("campaign(n1), settle, expect(leader(n1))");
+    /// assert!(run.messages().contains("n1 → n2  RequestVote"));
+    /// ```
+    ///
+    /// If the test's [fault model](Self::faults) excludes the default of a setting, such as `pre_vote`, the
+    /// cluster gets the nearest value that the model has. If a server cannot be told to campaign, time
+    /// passes for it alone until it does.
+    ///
+    /// # Panics
+    /// When [`try_play`](Self::try_play) fails; the message is that of its failure.
+    #[track_caller]
+    pub fn play(&self, script: impl Into<Playable>) -> Run {
+        passed(self.try_play(script))
+    }
+
+    /// Like [`play`](Self::play), but returns the failure.
+    ///
+    /// # Errors
+    /// When a check or an expectation fails, the run is inconclusive, or the script has a mistake.
+    #[track_caller]
+    pub fn try_play(&self, script: impl Into<Playable>) -> Result<Run, Failure> {
+        let place = Place::here();
+        self.play_named_scenario(&place)?;
+        self.play_script(script.into(), &place, false)
+    }
+
+    /// Plays each scenario file in a folder, in the order of their names.
+    /// [`assert_golden_traces!`](crate::assert_golden_traces) also compares their traces.
+    ///
+    /// # Panics
+    /// When the folder has no scenario, and like [`play`](Self::play).
+    #[track_caller]
+    pub fn play_folder(&self, folder: impl AsRef<Path>) -> Vec<Run> {
+        let folder = folder.as_ref();
+        let unread = |reason| Failure::Folder { folder: folder.to_owned(), reason };
+        let paths = scenario::files_in(folder).map_err(|error| unread(crate::mistake::plainly(&error)));
+        let paths = passed(paths);
+        if paths.is_empty() {
+            return passed(Err(unread("it has no file that ends with .ron".to_owned())));
+        }
+        let mut runs = Vec::new();
+        for path in paths {
+            runs.push(self.play(path));
+        }
+        runs
+    }
+
+    /// Runs one seed of this test with all checks, and returns its run. A seed may stand for another run
+    /// in another version of wavetank or of the implementation; a scenario keeps its meaning.
+    ///
+    /// # Panics
+    /// When [`try_replay`](Self::try_replay) fails; the message is that of its failure.
+    #[track_caller]
+    pub fn replay(&self, seed: u64) -> Run {
+        passed(self.try_replay(seed))
+    }
+
+    /// Like [`replay`](Self::replay), but returns the failure.
+    ///
+    /// # Errors
+    /// When the run fails or is inconclusive, or the fault model is invalid.
+    #[track_caller]
+    pub fn try_replay(&self, seed: u64) -> Result<Run, Failure> {
+        let place = Place::here();
+        self.model.validate()?;
+        self.play_named_scenario(&place)?;
+        let is_shown = matches!(Directions::from_environment()?, Directions::Seed(named) if named == seed);
+        let (report, _) = self.run_seed(seed, place, None, is_shown)?;
+        Ok(Run::of_seed(seed, report.trace))
+    }
+
+    /// Runs one configuration of your own, for example from a proptest strategy. `seed` determines
+    /// the random choices in the run. If the implementation has no membership changes, the run has none
+    /// either.
+    ///
+    /// # Errors
+    /// When the run fails, is inconclusive, or cannot be run.
+    #[track_caller]
+    pub fn run_one(&self, options: &RunOptions, seed: u64) -> Result<Report, Failure> {
+        let place = Place::here();
+        options.validate()?;
+        self.play_named_scenario(&place)?;
+        let mut options = options.clone();
+        if 0 < options.faults.changes && self.lacks(Feature::MembershipChanges) {
+            options.faults.changes = 0;
+            options.tank.learners = 0;
+            options.tank.spares = 0;
+            options.tank.drift_ppm.truncate(options.tank.voters as usize);
+        }
+        let report = self.report(&options, seed, Keep::default());
+        if self.is_accepted(&report.verdict) {
+            self.warn_briefly(report.tally.warnings, &options.tank);
+            return Ok(report);
+        }
+        let traced = self.report(&options, seed, Keep { trace: true, ..Keep::default() });
+        Err(self.failure(options, seed, traced, Origin::Given, place, None))
+    }
+
+    /// Plays the scenario that the environment names, if it names one, and prints its trace. The report
+    /// of a failure ends with such a command.
+    pub(super) fn play_named_scenario(&self, place: &Place) -> Result<(), Failure> {
+        match Directions::from_environment()? {
+            Directions::Scenario(path) => self.play_script(path.into(), place, true).map(drop),
+            _ => Ok(()),
+        }
+    }
+
+    /// A scenario with the settings of this test.
+    pub(super) fn fitted(&self, scenario: Scenario) -> Result<Scenario, Failure> {
+        self.model.validate()?;
+        Ok(scenario.fitted_to(&self.model, self.has_strict_disks))
+    }
+
+    pub(super) fn play_script(
+        &self,
+        script: Playable,
+        place: &Place,
+        is_shown: bool,
+    ) -> Result<Run, Failure> {
+        let mistaken = |mistake| Failure::Script(Box::new(mistake));
+        let scenario = self.fitted(script.scenario.map_err(mistaken)?)?;
+        let keep = Keep { trace: true, ..Keep::default() };
+        let report = scenario.play_in_test(self.subject(), script.skipping, keep).map_err(mistaken)?;
+        if is_shown {
+            super::print_trace(&report.trace);
+        }
+        match report.verdict {
+            Verdict::Fail(violation) => {
+                let account = Account::of(violation, report.trace, report.events, SHOWN_LINES);
+                Err(self.broken(&scenario, script.skipping, account, place))
+            }
+            accepted if self.is_accepted(&accepted) => {
+                self.warn_briefly(report.tally.warnings, &scenario.cluster().cluster_options());
+                Ok(Run::of_scenario(&scenario, report.trace))
+            }
+            unjudged => Err(Failure::Unjudged { path: scenario.path().into(), reason: unjudged.to_string() }),
+        }
+    }
+
+    /// The failure of a scenario. One without a file gets a file, and a generated one is shrunk first.
+    fn broken(&self, scenario: &Scenario, skipping: Skipping, account: Account, place: &Place) -> Failure {
+        let short = match skipping {
+            Skipping::Never => None,
+            Skipping::Impossible => self.shrink_generated(scenario, &account.violation),
+        };
+        let (source, account) = short.unwrap_or_else(|| (scenario.source().to_owned(), account));
+        let mut path = Path::new(scenario.path()).to_owned();
+        if !scenario.has_file() {
+            let folder = self.directory.clone().unwrap_or_else(place::usual_directory);
+            let file = folder.join(place.script_file_name());
+            if let WrittenFile::Written(written) = WrittenFile::write(file, &source) {
+                path = written;
+            }
+        }
+        let program = self.program.name().to_owned();
+        Failure::Scenario(Box::new(BrokenScenario { program, path, account, place: place.clone() }))
+    }
+
+    /// The text and the account of a minimal scenario for a generated script.
+    fn shrink_generated(&self, scenario: &Scenario, violation: &Violation) -> Option<(String, Account)> {
+        let (found, account) = self.shrink_once(violation, || {
+            let keep = Keep { recording: true, ..Keep::default() };
+            let whole = scenario.play_in_test(self.subject(), Skipping::Impossible, keep).ok()?;
+            let options = scenario.run_options(vec![self.program.name().to_owned()]);
+            let time = directions::shrink_time().ok().filter(|time| !time.is_zero())?;
+            self.shrink(&options, violation, &whole.recording, time)
+        })?;
+        Some((found.scenario?.source().to_owned(), account))
+    }
+
+    /// Prints the warnings of a run that is not shrunk, each only once in a test.
+    pub(super) fn warn_briefly(&self, warnings: Warnings, like: &ClusterOptions) {
+        let name = self.program.name();
+        let is_new =
+            |rule: &&'static str| WARNED.with_borrow_mut(|warned| warned.insert((name.to_owned(), *rule)));
+        Warning::of_run(warnings.rules().filter(is_new), || self.subject(), like)
+            .iter()
+            .for_each(announce_warning);
+    }
+}

@@ -1,0 +1,139 @@
+//! Strategies for proptest: scripts, and configurations of random runs. Both shrink towards less.
+//!
+//! ```
+//! # use wavetank_raft_core::RaftCore as MyRaft;
+//! use proptest::prelude::*;
+//! use wavetank::{harness::Harness, strategies};
+//!
+//! let harness = Harness::adapter::<MyRaft>();
+//! proptest!(ProptestConfig::with_cases(4), |(script in strategies::scripts(3))| {
+//!     harness.try_play(script)?;
+//! });
+//! proptest!(ProptestConfig::with_cases(2), |(options in harness.run_options())| {
+//!     harness.run_one(&options, 1)?;
+//! });
+//! ```
+//!
+//! The first failure is also shrunk by wavetank itself, and written to a file as a scenario. While
+//! proptest goes on shrinking, later failures of the same check show that scenario.
+
+use std::{fmt, num::NonZeroUsize, sync::Arc};
+
+use proptest::{collection::vec, prelude::*, sample::subsequence};
+pub use wavetank_sim::strategies::{run_options, run_options_for};
+
+use crate::{
+    harness::{Harness, Playable},
+    scenario::{
+        self, ClientName, ClientOperation, EndpointName, Fate, Fates, Messages, ScenarioCluster, Script,
+        Server, Skipping, Step,
+    },
+    swarm::RunOptions,
+    time::Span,
+};
+
+/// Steps that were chosen without knowing the state of the cluster. [`Harness::play`] skips those that
+/// cannot be taken, so it can play every such script on every implementation.
+#[derive(Clone, PartialEq, Eq)]
+pub struct GeneratedScript(pub Script);
+
+impl fmt::Debug for GeneratedScript {
+    /// The steps as a scenario file has them.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let steps = self.0.steps.iter().map(scenario::written).collect::<Vec<_>>();
+        write!(f, "[{}]", steps.join(", "))
+    }
+}
+
+impl From<GeneratedScript> for Playable {
+    fn from(GeneratedScript(script): GeneratedScript) -> Self {
+        let mut playable = Self::from(script);
+        playable.skipping = Skipping::Impossible;
+        playable
+    }
+}
+
+/// The most [phrases](phrase) of a script.
+const MAX_PHRASES: usize = 24;
+
+/// The clients of a generated script. With two, requests overlap.
+const CLIENTS: u64 = 2;
+
+/// Scripts for a cluster of this many voters and two clients: elections, reads and writes, messages that
+/// are late, lost or repeated, partitions, crashes and power losses.
+///
+/// # Panics
+/// When there are not 1 to 9 voters.
+pub fn scripts(voters: u64) -> impl Strategy<Value = GeneratedScript> {
+    assert!((1..=9).contains(&voters), "a script has 1 to 9 voters, not {voters}");
+    vec(phrase(voters), 1..=MAX_PHRASES).prop_map(move |phrases| {
+        let cluster = ScenarioCluster { voters, clients: CLIENTS, ..ScenarioCluster::default() };
+        GeneratedScript(Script { steps: phrases.concat(), cluster })
+    })
+}
+
+/// A few steps that belong together. A single step chosen at random seldom finds anything to act on.
+fn phrase(voters: u64) -> impl Strategy<Value = Vec<Step>> {
+    let server = || (1..=voters).prop_map(Server::Number);
+    let all = (1..=voters).map(Server::Number).collect::<Vec<_>>();
+    let half = all.len() / 2;
+    let majority = || subsequence(all.clone(), half + 1..=all.len());
+    let some = || subsequence(all.clone(), 1..=all.len());
+    prop_oneof![
+        2 => Just(vec![Step::Settle]),
+        4 => (server(), majority()).prop_map(|(server, voters)| {
+            let heard = [server].into_iter().chain(voters.into_iter().filter(move |voter| *voter != server));
+            vec![Step::Campaign(server), Step::SettleAmong(heard.collect())]
+        }),
+        2 => server().prop_map(|server| vec![Step::Campaign(server)]),
+        5 => (request(voters), some()).prop_map(|(request, among)| vec![request, Step::SettleAmong(among)]),
+        5 => message(voters).prop_map(|step| vec![step]),
+        2 => (1..=30_u64).prop_map(|ticks| vec![Step::RunFor(Span::from_millis(10 * ticks))]),
+        2 => server().prop_map(|server| vec![Step::Partition(vec![vec![server]])]),
+        1 => Just(vec![Step::Heal]),
+        1 => server().prop_map(|server| vec![Step::Crash(server), Step::Restart(server)]),
+        1 => server().prop_map(|server| {
+            vec![Step::LosePower(server, Fates::from(Fate::Lost)), Step::Restart(server)]
+        }),
+    ]
+}
+
+/// A read or a write of one key. Most go to the leader.
+fn request(voters: u64) -> impl Strategy<Value = Step> {
+    let to = prop_oneof![2 => Just(Server::Leader), 1 => (1..=voters).prop_map(Server::Number)];
+    let value = proptest::option::weighted(0.6, 1..=99_u8);
+    (1..=CLIENTS, to, value).prop_map(|(client, to, value)| {
+        let value = value.map(|value| value.to_string());
+        let step = if value.is_some() { Step::Put } else { Step::Get };
+        step(ClientOperation { client: ClientName(client), to, key: "x".to_owned(), expected: None, value })
+    })
+}
+
+/// Something that happens to the messages for one server.
+fn message(voters: u64) -> impl Strategy<Value = Step> {
+    let to = (1..=voters).prop_map(|number| Messages {
+        to: Some(EndpointName::Server(Server::Number(number))),
+        ..Messages::default()
+    });
+    let nth_last = (1..=6_usize).prop_map(NonZeroUsize::new);
+    prop_oneof![
+        2 => to.clone().prop_map(Step::Deliver),
+        1 => to.clone().prop_map(Step::Drop),
+        2 => (to, nth_last).prop_map(|(to, nth_last)| Step::Redeliver(Messages { nth_last, ..to })),
+    ]
+}
+
+impl Harness {
+    /// Configurations for [`run_one`](Self::run_one), from this test's fault model and with only those
+    /// faults that the implementation supports.
+    ///
+    /// # Panics
+    /// When the fault model is not valid.
+    pub fn run_options(&self) -> impl Strategy<Value = RunOptions> + use<> {
+        let has_strict_disks = self.has_strict_disks;
+        run_options_for(&self.supported_model(), Arc::clone(&self.program)).prop_map(move |mut options| {
+            options.tank.disk.strict = has_strict_disks.then(Default::default);
+            options
+        })
+    }
+}
