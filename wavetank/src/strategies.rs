@@ -88,7 +88,8 @@ fn phrase(voters: u64) -> impl Strategy<Value = Vec<Step>> {
         2 => server().prop_map(|server| vec![Step::Campaign(server)]),
         5 => (request(voters), some()).prop_map(|(request, among)| vec![request, Step::SettleAmong(among)]),
         5 => message(voters).prop_map(|step| vec![step]),
-        2 => (1..=30_u64).prop_map(|ticks| vec![Step::RunFor(Span::from_millis(10 * ticks))]),
+        // Only this gives a leader to a Raft that cannot be told to campaign.
+        3 => (1..=30_u64).prop_map(|ticks| vec![Step::RunFor(Span::from_millis(10 * ticks))]),
         2 => server().prop_map(|server| vec![Step::Partition(vec![vec![server]])]),
         1 => Just(vec![Step::Heal]),
         1 => server().prop_map(|server| vec![Step::Crash(server), Step::Restart(server)]),

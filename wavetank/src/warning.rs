@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// A rule that runs have broken.
-#[derive(Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 pub(crate) struct Warning {
     rule: String,
     /// How many runs have broken it.
@@ -30,6 +30,9 @@ pub(crate) struct Warning {
     /// The run that is explained, if it is one of several seeds.
     #[serde(skip_serializing_if = "Option::is_none")]
     seed: Option<u64>,
+    /// The first question of the exam that has broken it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    question: Option<String>,
     /// What happened in that run. The text of the rule, if the run was not repeated.
     message: String,
     /// The steps that lead to it, if the run was shrunk to a scenario.
@@ -81,6 +84,7 @@ impl Warning {
             rule: rule.to_owned(),
             runs: 1,
             seed: None,
+            question: None,
             message: text.to_owned(),
             steps: Vec::new(),
             to_fail,
@@ -89,6 +93,21 @@ impl Warning {
             implementation: implementation.to_owned(),
             report: report::wrapped_behind("  ", &format!("The rule is: {text}")),
         })
+    }
+
+    #[cfg(feature = "cli")]
+    pub(crate) fn rule(&self) -> &str {
+        &self.rule
+    }
+
+    /// The same warning about these questions of the exam.
+    #[cfg(feature = "cli")]
+    pub(crate) fn in_questions(self, questions: &[&str]) -> Self {
+        Self {
+            runs: questions.len() as u64,
+            question: questions.first().map(|first| (*first).to_owned()),
+            ..self
+        }
     }
 
     fn describe(&mut self, violation: &Violation) {
@@ -110,7 +129,11 @@ impl Warning {
 
     /// Which runs have broken which rule.
     pub(crate) fn headline(&self) -> String {
-        let run = self.seed.map_or_else(|| "this run".to_owned(), |seed| format!("seed {seed}"));
+        let run = match (self.seed, &self.question) {
+            (Some(seed), _) => format!("seed {seed}"),
+            (None, Some(question)) => format!("question {question}"),
+            (None, None) => "this run".to_owned(),
+        };
         let others = match self.runs.saturating_sub(1) {
             0 => String::new(),
             1 => ", as does 1 other".to_owned(),

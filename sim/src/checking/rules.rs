@@ -179,8 +179,12 @@ pub(crate) enum Consequence<'a> {
 
 impl<'a> Consequence<'a> {
     pub(crate) fn of(rule: &'a str, semantics: &Semantics) -> Self {
-        // The wider rule was declared before there was the narrower one.
-        let wider = (rule == "committed-by-new-members").then_some("committed-on-majority");
+        // To allow a rule also allows what only a narrower rule reports.
+        let wider = match rule {
+            "committed-by-new-members" => Some("committed-on-majority"),
+            "answer-recent" if !semantics.enforces.contains(rule) => Some("answer-confirmed"),
+            _ => None,
+        };
         let mut deviations = [rule].into_iter().chain(wider);
         if let Some(deviation) = deviations.find(|rule| semantics.deviations.contains_key(*rule)) {
             return Self::Allowed(deviation);

@@ -49,6 +49,12 @@ pub use options::ClientOptions;
 pub use recorder::{MakeRecorder, Recorder, recorder};
 pub use workload::{KvWorkload, Turn, Workload};
 
+/// Whether the clients of this recorder are those of the key-value store, which can be told only to read.
+pub(crate) fn has_reads(recorder: &dyn Recorder) -> bool {
+    let read = KvWorkload::encode(&crate::kv::Command::Get { key: String::new() });
+    recorder.command(&read).is_some()
+}
+
 /// A request to send.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {

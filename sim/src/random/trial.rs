@@ -21,7 +21,7 @@ use super::{run::RECOVERY_LIMIT, watchdog::WatchedRun};
 use crate::{
     action::{Action, Effect},
     choices::{Choices, Random},
-    client::ClientOptions,
+    client::{ClientOptions, has_reads},
     cluster::{Cluster, ClusterOptions, Keep, Subject, position},
     disk::DiskOptions,
     time::Span,
@@ -91,7 +91,8 @@ impl fmt::Display for Feature {
 /// if that matters.
 pub fn keep_warnings<W>(warnings: &mut BTreeMap<String, W>, has: impl Fn(Feature) -> Option<bool>) {
     warnings.retain(|rule, _| match rule.as_str() {
-        "answer-confirmed" => has(Feature::Leases) == Some(false),
+        // A leader with a lease counts from when it sent a message, however late the reply arrives.
+        "answer-confirmed" | "leadership-kept" => has(Feature::Leases) == Some(false),
         "deaf-leader-steps-down" => has(Feature::CheckQuorum) == Some(true),
         _ => true,
     });
@@ -217,10 +218,13 @@ impl Trial {
         self.cluster.messages().iter().any(|message| message.payload.kind() == kind)
     }
 
-    /// Whether the leader answers a read just after it was cut off. `None` if it answers none before.
+    /// Whether the leader answers a read just after it was cut off. `None` if it answers none before,
+    /// or if the clients cannot be told to read.
     fn reads_alone(&mut self) -> Option<bool> {
         // In some designs only a read begins a lease.
-        if !self.is_answered(100, self.election_timeout() * RECOVERY_LIMIT) {
+        if !has_reads(self.cluster.recorder())
+            || !self.is_answered(100, self.election_timeout() * RECOVERY_LIMIT)
+        {
             return None;
         }
         self.cut_off_leader();

@@ -1,6 +1,10 @@
 //! Checks that a run is the same every time, in this process and in another one.
 
-use std::process::{Command, Stdio};
+use std::{
+    io,
+    process::{Command, Stdio},
+    thread,
+};
 
 use crate::{
     checks::Violation,
@@ -64,11 +68,15 @@ pub(super) fn replay_elsewhere(target: &str, implementation: Option<&str>) -> Re
     let problem = |why: String| Mistake::new(format!("the second process has not told its run: {why}"));
     let program = std::env::current_exe().map_err(|error| problem(error.to_string()))?;
     let mut command = Command::new(program);
-    command.args(["replay", "--json", "--trace"]).stdin(Stdio::null()).env_remove(BREAK);
+    command.args(["replay", "--json", "--trace", "--end-with-input"]).env_remove(BREAK);
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     if let Some(name) = implementation {
         command.args(["--implementation", name]);
     }
-    let told = command.args(["--", target]).output().map_err(|error| problem(error.to_string()))?;
+    let mut second = command.args(["--", target]).spawn().map_err(|error| problem(error.to_string()))?;
+    // The system closes it however this process ends.
+    let _input = second.stdin.take();
+    let told = second.wait_with_output().map_err(|error| problem(error.to_string()))?;
     let text = String::from_utf8(told.stdout).map_err(|error| problem(error.to_string()))?;
     let mut trace: Vec<_> = text.lines().map(str::to_owned).filter(|line| decides(line)).collect();
     let last = trace.pop().unwrap_or_default();
@@ -76,6 +84,14 @@ pub(super) fn replay_elsewhere(target: &str, implementation: Option<&str>) -> Re
         problem(format!("{error}; it said: {}", String::from_utf8_lossy(&told.stderr).trim()))
     })?;
     Ok(Record { trace, ..record })
+}
+
+/// Ends this process when its standard input is closed.
+pub(super) fn end_with_input() {
+    thread::spawn(|| {
+        _ = io::copy(&mut io::stdin(), &mut io::sink());
+        signal_hook::low_level::exit(1);
+    });
 }
 
 /// Finds the first difference between two records: its event, and a description in several lines.

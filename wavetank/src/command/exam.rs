@@ -20,10 +20,12 @@ use std::{
 };
 
 use crate::{
+    cluster::ClusterOptions,
     implementation::Implementation,
     run::Verdict,
     scenario::{self, Scenario, Step},
     stopwatch::Stopwatch,
+    warning::Warning,
 };
 use answer::{Answer, Grade, Open};
 use clap::Args;
@@ -42,6 +44,7 @@ use super::{
     mistake::Mistake,
     output::Output,
     progress::Progress,
+    render,
 };
 
 /// Find out which famous mistakes a Raft makes
@@ -177,10 +180,15 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     let hangs = Hangs::default();
     let answers = ask(&questions(only)?, &programs, &interrupt, &hangs);
     let table = Table::of(&answers, &implementation);
+    let warnings = interrupt.cutoff(None).or(&hangs.cutoff()).enter(|| warnings(&answers, &programs));
     if *json {
-        answers.iter().for_each(|answer| output.json(&answer.line()));
+        answers.iter().for_each(|answer| output.json(&answer.line(&warnings)));
     } else {
         table.print(stopwatch.elapsed(), output);
+        if !warnings.is_empty() {
+            output.line("");
+            render::warnings(output, &warnings);
+        }
     }
     output.flush();
     let drawn = html.as_ref().map(|path| files::write_text(path, &table.page()));
@@ -205,6 +213,19 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     }
     let runs = explore::Arguments::for_a_while(*until, *json);
     Ok(exit.max(explore::explore_program(&runs, &programs[0], &interrupt, output)?))
+}
+
+/// The rules that were broken without failing a question.
+fn warnings(answers: &[Answer], programs: &[Arc<dyn Implementation>]) -> Vec<Warning> {
+    let known = implementations::known();
+    let rules = answers.iter().flat_map(|answer| answer.warnings.rules());
+    let with_questions = |warning: Warning| {
+        let broken = answers.iter().filter(|answer| answer.breaks(warning.rule()));
+        let questions = broken.map(|answer| answer.question.name()).collect::<Vec<_>>();
+        warning.in_questions(&questions)
+    };
+    let warnings = Warning::of_run(rules, || known.subject(programs), &ClusterOptions::default());
+    warnings.into_iter().map(with_questions).collect()
 }
 
 /// The questions of these names, or all of them, each with its chapter.
@@ -244,6 +265,10 @@ fn ask(
         };
         let fails = answer.violation().is_some();
         if !has_hung && (fails || repeated.contains(&name)) {
+            if repeated.contains(&name) {
+                // What a program draws when it starts differs only in another process.
+                wavetank_pipe::end_programs();
+            }
             answer.is_unrepeatable = play().is_some_and(|again| again.hash != answer.hash);
         }
         if answer.is_unrepeatable && !fails {

@@ -15,7 +15,7 @@ use kept::Journal;
 use super::{
     duration::parse_duration,
     exit::{Exit, exit_codes},
-    files::FOLDER,
+    files::{self, FOLDER},
     implementations,
     input::{files_and_implementation, implementation_parser},
     interrupt::Interrupt,
@@ -32,6 +32,7 @@ use crate::{
     exhaustive::{Ending, Searched},
     memory::MemoryLimit,
     run::Verdict,
+    saved::SavedRun,
     scenario::{self, Unsearched},
     stopwatch::Stopwatch,
 };
@@ -160,6 +161,11 @@ fn search(
                 shrink::print(&found, &account, output);
             }
             (written, ended_early) = (Some(shrink::write(&path, &found)), found.ended_early);
+        } else {
+            // There is no time for a scenario, but the way to the violation must not be lost.
+            let saved = SavedRun { hash: None, options: target.options.clone(), done: recording.clone() };
+            written = Some(files::write_text(&path, &saved.to_text()).map(|()| path.display().to_string()));
+            ended_early = cutoff.is_due();
         }
     }
     let scenario = written.as_ref().and_then(|written| written.as_ref().ok());

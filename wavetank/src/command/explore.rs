@@ -6,6 +6,7 @@ mod runner;
 mod summary;
 
 use std::{
+    io::Write as _,
     ops::{ControlFlow, RangeInclusive},
     path::{Path, PathBuf},
     sync::Arc,
@@ -35,6 +36,7 @@ use super::{
     output::Output,
     progress::Progress,
     render::{self, Object, count},
+    shrink,
 };
 
 /// Run random clusters on all cores, and sum up the results
@@ -277,7 +279,10 @@ impl Exploration<'_> {
         let groups =
             groups::groups(self.implementation, folder, &self.summary.failed, time, !json, interrupt)?;
         // Failures matter more, so warnings get the time that is left.
-        let warnings = self.warnings(time.saturating_sub(stopwatch.elapsed()), interrupt);
+        let left = time.saturating_sub(stopwatch.elapsed());
+        // Without shrinking, there are still trials.
+        let for_trials = if time.is_zero() { shrink::USUAL_TIME } else { left };
+        let warnings = self.warnings(left, for_trials, interrupt);
         if json {
             summary::print_json(self, &groups, &warnings, output);
         } else {
@@ -287,7 +292,7 @@ impl Exploration<'_> {
     }
 
     /// The warnings that apply to the implementation, with the steps that are found in this time.
-    fn warnings(&self, time: Duration, interrupt: &Interrupt) -> Vec<Warning> {
+    fn warnings(&self, time: Duration, for_trials: Duration, interrupt: &Interrupt) -> Vec<Warning> {
         if self.summary.warnings.is_empty() {
             return Vec::new();
         }
@@ -299,7 +304,15 @@ impl Exploration<'_> {
         let tested = Tested { program, recorder: &known.recorder, checks: &known.checks, options };
         let cutoff = interrupt.cutoff(Some(time));
         let mut summary = self.summary.clone();
-        cutoff.delayed(TIME_FOR_TRIALS).enter(|| tested.keep_warnings(&mut summary));
+        let trials = interrupt.cutoff(Some(for_trials)).delayed(TIME_FOR_TRIALS);
+        trials.enter(|| tested.keep_warnings(&mut summary));
+        if trials.is_due() && summary.warnings.len() < self.summary.warnings.len() {
+            let why = interrupt.reason();
+            _ = writeln!(
+                anstream::stderr(),
+                "warnings may be missing, since {why}: a longer --shrink finds them"
+            );
+        }
         tested.explain(&summary, time, &cutoff)
     }
 

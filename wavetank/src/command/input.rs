@@ -31,6 +31,10 @@ impl TypedValueParser for ImplementationParser {
 
     fn parse_ref(&self, command: &Command, argument: Option<&Arg>, value: &OsStr) -> Result<String, Error> {
         match value.to_str() {
+            Some(file) if file.ends_with(".ron") && Path::new(file).is_file() => {
+                let advice = format!("{file} is no program. To play several files, use `run`\n");
+                Err(Error::raw(ErrorKind::ValueValidation, advice).with_cmd(command))
+            }
             Some(program) if implementation::is_piped(program) => Ok(program.to_owned()),
             Some(name) => self.0.parse_ref(command, argument, value).map_err(|error| match advice(name) {
                 Some(advice) => Error::raw(ErrorKind::ValueValidation, advice).with_cmd(command),
@@ -84,22 +88,24 @@ pub(super) fn files_and_implementation<'a>(
     paths: &'a [PathBuf],
     implementation: Option<&'a str>,
 ) -> (&'a [PathBuf], Option<&'a str>) {
-    match paths.split_last() {
-        Some((last, files)) if implementation.is_none() && !files.is_empty() && is_implementation(last) => {
-            (files, last.to_str())
+    match paths {
+        [.., before, last] if implementation.is_none() && is_implementation(last, before) => {
+            (&paths[..paths.len() - 1], last.to_str())
         }
         _ => (paths, implementation),
     }
 }
 
-/// Whether an argument names an implementation, and no scenario.
-fn is_implementation(path: &Path) -> bool {
+/// Whether an argument that follows the file `before` names an implementation, and no scenario.
+fn is_implementation(path: &Path, before: &Path) -> bool {
     let Some(word) = path.to_str().filter(|word| !word.ends_with(".ron")) else { return false };
-    if path.exists() {
-        let is_program = programs::is_executable(path) || programs::interpreter_of(word).is_some();
-        return is_program && implementation::is_piped(word);
+    if !path.exists() {
+        return implementations::known().has(word) || (implementation::is_piped(word) && word.contains(' '));
     }
-    implementations::known().has(word) || (implementation::is_piped(word) && word.contains(' '))
+    // The shell may have made it from a pattern such as `report/*`, and then nobody chose to start it.
+    let is_neighbour = path.parent() == before.parent() && path.parent() != Some(Path::new("."));
+    let is_program = programs::is_executable(path) || programs::interpreter_of(word).is_some();
+    is_program && !is_neighbour && programs::admit(before, word).is_ok()
 }
 
 /// Parses the name of a file that the command will write.

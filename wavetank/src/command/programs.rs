@@ -7,6 +7,7 @@
 
 use std::{
     env, fs,
+    io::Read as _,
     os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
 };
@@ -55,7 +56,7 @@ impl Interpreter {
     fn script<'w>(&self, arguments: &'w [String]) -> Option<&'w Path> {
         let (options, rest) = arguments.split_at_checked(self.words.len() - 1)?;
         let script = Path::new(rest.first().filter(|word| !word.starts_with('-'))?);
-        let is_script = self.takes(script) || script.extension().is_none();
+        let is_script = self.takes(script) || is_marked(script);
         (options == &self.words[1..] && is_script).then_some(script)
     }
 }
@@ -89,9 +90,24 @@ pub(super) fn admit(file: &Path, line: &str) -> Result<(), Obstacle> {
     let name = first.rsplit('/').next().unwrap_or_default();
     let mut interpreters = INTERPRETERS.iter().filter(|interpreter| interpreter.is_called(name)).peekable();
     if is_path && interpreters.peek().is_none() {
-        return Ok(());
+        // Other words could be commands for a tool, such as `install` for pip.
+        return if arguments.iter().all(|word| is_switch(word)) { Ok(()) } else { Err(Obstacle::Untrusted) };
     }
     admit_path(interpreters.find_map(|interpreter| interpreter.script(arguments)).ok_or(Obstacle::Untrusted)?)
+}
+
+/// Whether a word is like `--fixed` or `--batch=2`.
+fn is_switch(word: &str) -> bool {
+    word.starts_with('-')
+        && word.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_=.,".contains(letter))
+}
+
+/// Whether a file begins with `#!`, as scripts do.
+fn is_marked(script: &Path) -> bool {
+    let mut start = [0; 2];
+    script.is_file()
+        && fs::File::open(script).and_then(|mut file| file.read_exact(&mut start)).is_ok()
+        && start == *b"#!"
 }
 
 /// The file at a path, without links, if it lies below the current folder.
@@ -152,9 +168,10 @@ fn with_interpreter(line: &str) -> Option<String> {
 pub(super) fn advice(line: &str) -> String {
     let first = plain_words(line).map(|mut words| words.remove(0)).unwrap_or_default();
     let lacks_right = Path::new(&first).is_file() && !is_executable(Path::new(&first));
-    let is_marked = || fs::read(&first).is_ok_and(|script| script.starts_with(b"#!"));
     match with_interpreter(line) {
-        Some(line) if lacks_right || !is_marked() => format!("name its interpreter too: {}", quoted(&line)),
+        Some(line) if lacks_right || !is_marked(Path::new(&first)) => {
+            format!("name its interpreter too: {}", quoted(&line))
+        }
         _ if lacks_right => format!("give it the right to execute: chmod +x {}", quoted(&first)),
         _ => "the same words have to start it in a shell, where a path with a space needs quotes".to_owned(),
     }

@@ -58,6 +58,9 @@ pub(super) struct Arguments {
     /// Run it three times, once in another process, and compare the runs event by event
     #[arg(long)]
     check_determinism: bool,
+    /// End when standard input is closed, as the second process of --check-determinism does
+    #[arg(long, hide = true)]
+    end_with_input: bool,
     /// The time limit for finding a shorter run; 0 finds none [default: 30s]
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]
     until: Option<Duration>,
@@ -77,6 +80,9 @@ pub(super) struct Arguments {
 /// # Errors
 /// When there is no such run, or its file cannot be used.
 pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
+    if arguments.end_with_input {
+        determinism::end_with_input();
+    }
     files::assert_kept(&[&arguments.given.target], &[&arguments.html, &arguments.save, &arguments.history])?;
     let target = arguments.given.find()?;
     let breakpoint = Breakpoint::from_environment()?;
@@ -93,6 +99,8 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let history = report.history.as_deref().unwrap_or_default();
     let written = arguments.history.as_ref().map(|path| files::write_text(path, history));
     let verdict = verdict_of(&target, &report, difference.as_ref());
+    // Before signals are watched, since its trials have no cutoff.
+    let warnings = Warning::of_run(report.tally.warnings.rules(), || target.subject(), &target.options.tank);
     let short = match &verdict {
         Verdict::Fail(_)
             if difference.is_none() && (arguments.html.is_some() || !(arguments.json || arguments.trace)) =>
@@ -110,7 +118,6 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         .html
         .as_ref()
         .map(|path| files::write_text(path, &draw(arguments, &target, &report, short.as_ref())));
-    let warnings = Warning::of_run(report.tally.warnings.rules(), || target.subject(), &target.options.tank);
     let replayed = Replayed {
         arguments,
         warnings,

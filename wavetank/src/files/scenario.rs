@@ -102,6 +102,8 @@ pub(crate) use in_test::{Skipping, take_in_test};
 use may::May;
 pub use may::{Unsearched, continue_search, search};
 #[cfg(feature = "cli")]
+pub(crate) use play::examine_with_warnings;
+#[cfg(feature = "cli")]
 pub(crate) use play::replay;
 pub use play::{Outcome, examine, play, play_expecting, play_negated};
 pub(crate) use text::written;

@@ -175,6 +175,8 @@ impl TestCluster {
             Ok(steps) => steps,
             Err(mistake) => panic!("{mistake}"),
         };
+        let has_undescribed = |player: &Player| 0 < player.cluster().tally().undescribed_messages;
+        let had_undescribed = has_undescribed(&self.player);
         for step in steps.steps() {
             assert!(*step != Step::Recover, "`recover` ends a run: call the method `recover` for it");
             self.script.steps.push(step.clone());
@@ -183,6 +185,10 @@ impl TestCluster {
             if !is_taken || self.player.cluster().violation().is_some() {
                 self.fail();
             }
+        }
+        if has_undescribed(&self.player) && !had_undescribed {
+            // The run is inconclusive, which the test may allow.
+            self.played_again();
         }
         let cluster = self.player.cluster();
         self.harness.warn_briefly(cluster.tally().warnings, cluster.options());

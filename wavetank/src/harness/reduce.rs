@@ -105,7 +105,7 @@ impl Harness {
         Some(MinimalScenario { found, account, file })
     }
 
-    /// The result of `shrink`, or its last result if that violates the same check. While proptest shrinks
+    /// The result of `shrink`, or its last result if that fails for the same cause. While proptest shrinks
     /// a case, it fails hundreds of times, and each failure would take seconds.
     pub(super) fn shrink_once(
         &self,
@@ -115,7 +115,7 @@ impl Harness {
         // The same thread may have tested another implementation before.
         let is_still_shown = |(found, _): &(Found, Account)| {
             let again = found.describe(self.subject(), SHOWN_LINES);
-            again.is_some_and(|again| again.violation.check == violation.check)
+            again.is_some_and(|again| cause(&again.violation) == cause(violation))
         };
         let shrunk = SHRUNK.take().filter(is_still_shown).or_else(shrink);
         SHRUNK.set(shrunk.clone());
@@ -140,4 +140,10 @@ impl Harness {
         found.add_needs(&mut account, subject, &end);
         Some((found, account))
     }
+}
+
+/// What tells the violations of two bugs apart: the check, the rule, and the place of a panic.
+fn cause(violation: &Violation) -> (&str, Option<&str>, Option<&str>) {
+    let place = violation.message.rsplit_once(" panicked at ").and_then(|(_, place)| place.lines().next());
+    (&violation.check, violation.about.rule.as_deref(), place)
 }

@@ -186,16 +186,19 @@ impl Harness {
 
     /// The failure of a scenario. One without a file gets a file, and a generated one is shrunk first.
     fn broken(&self, scenario: &Scenario, skipping: Skipping, account: Account, place: &Place) -> Failure {
-        let short = match skipping {
-            Skipping::Never => None,
-            Skipping::Impossible => self.shrink_generated(scenario, &account.violation),
+        let (runnable, account) = match skipping {
+            Skipping::Never => (None, account),
+            Skipping::Impossible => match self.shrink_generated(scenario, &account.violation) {
+                Some((short, account)) => (Some(short), account),
+                None => (scenario.skipping(&account.violation.check), account),
+            },
         };
-        let (source, account) = short.unwrap_or_else(|| (scenario.source().to_owned(), account));
+        let source = runnable.as_ref().unwrap_or(scenario).source();
         let mut path = Path::new(scenario.path()).to_owned();
         if !scenario.has_file() {
             let folder = self.directory.clone().unwrap_or_else(place::usual_directory);
             let file = folder.join(place.script_file_name());
-            if let WrittenFile::Written(written) = WrittenFile::write(file, &source) {
+            if let WrittenFile::Written(written) = WrittenFile::write(file, source) {
                 path = written;
             }
         }
@@ -203,8 +206,8 @@ impl Harness {
         Failure::Scenario(Box::new(BrokenScenario { program, path, account, place: place.clone() }))
     }
 
-    /// The text and the account of a minimal scenario for a generated script.
-    fn shrink_generated(&self, scenario: &Scenario, violation: &Violation) -> Option<(String, Account)> {
+    /// A minimal scenario for a generated script, and its account.
+    fn shrink_generated(&self, scenario: &Scenario, violation: &Violation) -> Option<(Scenario, Account)> {
         let (found, account) = self.shrink_once(violation, || {
             let keep = Keep { recording: true, ..Keep::default() };
             let whole = scenario.play_in_test(self.subject(), Skipping::Impossible, keep).ok()?;
@@ -212,7 +215,7 @@ impl Harness {
             let time = directions::shrink_time().ok().filter(|time| !time.is_zero())?;
             self.shrink(&options, violation, &whole.recording, time)
         })?;
-        Some((found.scenario?.source().to_owned(), account))
+        Some((found.scenario?, account))
     }
 
     /// Prints the warnings of a run that is not shrunk, each only once in a test.

@@ -68,6 +68,7 @@ fn a_number_that_is_drawn_once_for_each_process_is_noticed() {
     ];
     let program = sandbox.raft("raft.py", &edits);
     sandbox.wavetank(&["explore", &program, "--seeds", "1"]).exited(1).says("violates Determinism");
+    sandbox.wavetank(&["exam", &program, "--until", "0"]).exited(1).says("is not the same run twice");
 }
 
 #[test]

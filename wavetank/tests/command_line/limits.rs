@@ -104,6 +104,13 @@ fn a_time_limit_ends_a_run_in_its_middle() {
 }
 
 #[test]
+fn a_program_that_makes_a_group_of_its_own_is_ended_whole() {
+    let Some(sandbox) = Sandbox::with_python("own-group") else { return };
+    let program = format!("timeout 3600 {}", hanging(&sandbox, "'receive' in event"));
+    signalled(&sandbox, "TERM", &["shrink", "3", &program]).exited(3);
+}
+
+#[test]
 fn the_first_signal_ends_a_search_with_what_it_has_found() {
     let Some(sandbox) = Sandbox::with_python("signal") else { return };
     // The first runs of each process go well.

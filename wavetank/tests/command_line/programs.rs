@@ -21,6 +21,8 @@ fn a_file_starts_nothing_but_a_program_below_the_current_folder() {
     outside.write_executable("other.sh", marks);
     symlink(outside.0.join("other.sh"), sandbox.0.join("link")).unwrap();
     sandbox.write_executable("sh", marks);
+    sandbox.write_executable("tool", "#!/bin/sh\nexec \"$@\"\n");
+    sandbox.write(".history", "touch marked\n");
     for program in [
         "touch ./marked",
         "rm ./own",
@@ -33,12 +35,27 @@ fn a_file_starts_nothing_but_a_program_below_the_current_folder() {
         "../sandbox-outside/other.sh",
         "sh ../sandbox-outside/other.sh",
         "./link",
+        "./tool touch marked",
+        "sh ./.history",
     ] {
         sandbox.write("bug.ron", &naming(program));
         let told = sandbox.wavetank(&["run", "bug.ron"]).exited(2);
         told.complains("below the current folder").complains("wavetank run bug.ron --implementation ");
         assert!(!sandbox.0.join("marked").exists() && sandbox.0.join("own").exists(), "{program}");
     }
+}
+
+#[test]
+fn a_file_that_a_pattern_has_named_is_not_started() {
+    let sandbox = Sandbox::new("pattern");
+    std::fs::create_dir(sandbox.0.join("report")).unwrap();
+    sandbox.write("report/bug.ron", PASSES);
+    for name in ["report/repeat.sh", "report/second.ron"] {
+        sandbox.write_executable(name, "touch marked\n");
+    }
+    sandbox.wavetank(&["run", "report/bug.ron", "report/repeat.sh"]).exited(2);
+    sandbox.wavetank(&["replay", "report/bug.ron", "report/second.ron"]).exited(2).complains("is no program");
+    assert!(!sandbox.0.join("marked").exists());
 }
 
 #[test]

@@ -178,6 +178,12 @@ fn a_follower_that_ignores_heartbeats_is_watched() {
     let bug = ("    this.resetTimer();\n    if (m.prev <", "    if (m.prev <");
     let steps = r#"campaign(n1), run_for("1s")"#;
     assert_watched("heard-leader-followed", &[], &[bug], "heartbeat_ticks: 1", steps);
+
+    let Some(program) = command("exam_warns", &[bug], "") else { return };
+    let mut exam = Command::new(env!("CARGO_BIN_EXE_wavetank"));
+    let told = exam.args(["exam", &program, "--only", "election-timer-never-reset"]).output().unwrap();
+    let text = String::from_utf8(told.stdout).unwrap();
+    assert!(text.contains("warning: question election-timer-never-reset of node"), "{text}");
 }
 
 #[test]

@@ -68,8 +68,12 @@ impl Group {
     pub(super) fn kill(&mut self) -> io::Result<ExitStatus> {
         if let Some(mut guard) = self.guard.take() {
             _ = kill_process_group(Pid::from_child(&guard), Signal::KILL);
-            // The program may have left the group.
-            _ = self.program.kill();
+            // The program may have left the group for one of its own, as `timeout` does. Until it is
+            // reaped, no other group can get its number.
+            if let Ok(None) = self.program.try_wait() {
+                _ = kill_process_group(Pid::from_child(&self.program), Signal::KILL);
+                _ = self.program.kill();
+            }
             _ = guard.wait();
             GROUPS.fetch_sub(1, Ordering::Relaxed);
         }

@@ -13,9 +13,8 @@ use wavetank_process::{
 use super::{Run, Stage};
 use crate::{
     action::{Action, Applied, Demand, Effect},
-    client::{ClientOptions, KvWorkload, Workload as _},
+    client::{self, ClientOptions},
     disk::DiskOptions,
-    kv::Command,
     members::Members,
     network::NetworkOptions,
     time::{Span, Time},
@@ -457,8 +456,7 @@ impl Run {
         // Some workloads have no reads, so these clients write. A write that a follower has passed
         // on may be lost: the leader may refuse it, or a snapshot that covers its entry may replace
         // the follower's log.
-        let read = KvWorkload::encode(&Command::Get { key: String::new() });
-        let has_reads = self.cluster.recorder().command(&read).is_some();
+        let has_reads = client::has_reads(self.cluster.recorder());
         let RaftOptions { snapshots, tuning, .. } = &self.options.tank.raft;
         let has_snapshots = snapshots.snapshot_every_entries.or(snapshots.snapshot_every_bytes).is_some();
         let loses_writes = has_snapshots || tuning.max_uncommitted_bytes.is_some();

@@ -10,11 +10,13 @@ use crate::{
     },
     event::{Event, Fingerprint},
     implementation::Implementation,
+    invariants::Warnings,
     mistake::Cause,
     page::Drawing,
     run::Verdict,
     scenario::{self, Outcome, Scenario, Step},
     swarm::{Amount, FaultModel},
+    warning::Warning,
 };
 
 /// The result of a question.
@@ -61,6 +63,7 @@ pub(super) struct Answer {
     pub(super) hash: Fingerprint,
     /// Whether the question was asked twice, and the two runs differed.
     pub(super) is_unrepeatable: bool,
+    pub(super) warnings: Warnings,
 }
 
 impl Answer {
@@ -74,6 +77,7 @@ impl Answer {
             events: 0,
             hash: Fingerprint::default(),
             is_unrepeatable: false,
+            warnings: Warnings::default(),
         }
     }
 
@@ -87,8 +91,8 @@ impl Answer {
         if let Some(why) = left_out(question, &known.model, programs[0].members_change()) {
             return Self::unplayed(chapter, question, Open::NotSupported, why);
         }
-        let Outcome { verdict, trace, events, hash, .. } =
-            scenario::examine(question, known.subject(programs));
+        let (Outcome { verdict, trace, events, hash, .. }, warnings) =
+            scenario::examine_with_warnings(question, known.subject(programs));
         let grade = match verdict {
             Ok(Verdict::Pass) => Grade::Passed,
             Ok(Verdict::Fail(violation)) => Grade::Failed(violation),
@@ -102,7 +106,16 @@ impl Answer {
                 Grade::Open(open, mistake.expected().to_owned())
             }
         };
-        Self { chapter, question: question.clone(), grade, trace, events, hash, is_unrepeatable: false }
+        Self {
+            chapter,
+            question: question.clone(),
+            grade,
+            trace,
+            events,
+            hash,
+            is_unrepeatable: false,
+            warnings,
+        }
     }
 
     /// What a correct Raft does.
@@ -130,7 +143,15 @@ impl Answer {
         }
     }
 
-    pub(super) fn line(&self) -> Object {
+    pub(super) fn breaks(&self, rule: &str) -> bool {
+        self.warnings.rules().any(|broken| broken == rule)
+    }
+
+    /// The line of JSON, with those of these warnings that are about this question.
+    pub(super) fn line(&self, warnings: &[Warning]) -> Object {
+        let own = warnings.iter().filter(|warning| self.breaks(warning.rule()));
+        let own =
+            own.map(|warning| warning.clone().in_questions(&[self.question.name()])).collect::<Vec<_>>();
         Object::default()
             .with("question", self.question.name())
             .with("chapter", self.chapter)
@@ -138,6 +159,7 @@ impl Answer {
             .with("seen", self.question.seen())
             .with_verdict(&self.verdict())
             .with_any("deterministic", self.is_unrepeatable.then_some(false))
+            .with_any("warnings", Some(own).filter(|own| !own.is_empty()))
     }
 
     /// The command that asks this question alone.

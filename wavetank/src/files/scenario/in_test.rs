@@ -22,7 +22,6 @@ pub(crate) enum Skipping {
     /// It is a mistake in the script.
     Never,
     /// It is skipped, because the script was generated without knowing the state of the cluster.
-    #[cfg_attr(not(feature = "proptest"), expect(dead_code, reason = "only proptest generates scripts"))]
     Impossible,
 }
 
@@ -61,6 +60,11 @@ impl Scenario {
         }
         let lines = steps.iter().map(|step| format!("    {},", written(step))).collect::<Vec<_>>();
         Self::of_steps(cluster, &lines.join("\n"))
+    }
+
+    /// The same steps as a scenario that breaks this check, and skips those that cannot be taken.
+    pub(crate) fn skipping(&self, check: &str) -> Option<Self> {
+        super::text::scenario(&self.story, None, check, &self.whole_script(), 0)
     }
 
     /// Whether the scenario was read from a file.
@@ -113,9 +117,13 @@ impl Scenario {
         skipping: Skipping,
         keep: Keep,
     ) -> Result<Report, Mistake> {
-        let take = |player: &mut Player, _, scripted: &Scripted| match take_in_test(player, &scripted.step) {
-            Err(Failure::Step(_)) if skipping != Skipping::Never => Ok(()),
-            played => played,
+        let take = |player: &mut Player, _, Scripted { step, .. }: &Scripted| match skipping {
+            Skipping::Never => take_in_test(player, step),
+            // A refused campaign is skipped too. Time for one server alone would break a correct lease.
+            Skipping::Impossible => match player.take(step) {
+                Err(Failure::Step(_)) => Ok(()),
+                played => played,
+            },
         };
         let (played, _, report) = self.play_whole(play::player(self, subject, keep)?, &take);
         played.map(|()| report)

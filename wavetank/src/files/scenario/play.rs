@@ -7,6 +7,7 @@ use crate::{
     checks::Violation,
     cluster::{Cluster, Keep},
     event::{Event, Fingerprint, What},
+    invariants::Warnings,
     mistake::{Cause, Place},
     run::{self, Report, Subject, Verdict},
 };
@@ -50,6 +51,11 @@ pub fn play(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
 /// The verdict is inconclusive if the scenario is about promises, and the implementation does not say
 /// what its messages promise.
 pub fn examine(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
+    examine_with_warnings(scenario, subject).0
+}
+
+/// Like [`examine`], and also returns the warnings of the run.
+pub(crate) fn examine_with_warnings(scenario: &Scenario, subject: Subject<'_>) -> (Outcome, Warnings) {
     let take = |player: &mut Player, _, Scripted { step, remark, .. }: &Scripted| {
         player.stop_sooner();
         match (player.take(step), step) {
@@ -60,11 +66,11 @@ pub fn examine(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
             (played, _) => played,
         }
     };
-    let (mut outcome, has_promises) = play_with(scenario, subject, &take);
+    let (mut outcome, Watched { has_promises, warnings }) = play_with(scenario, subject, &take);
     if outcome.verdict == Ok(Verdict::Pass) && scenario.breaks() == Some("Promises") && !has_promises {
         outcome.verdict = Ok(Verdict::Inconclusive("no message says what it promises".to_owned()));
     }
-    outcome
+    (outcome, warnings)
 }
 
 /// Plays a scenario with one expectation negated: that of the `expect` or `run_until` at this
@@ -133,17 +139,25 @@ fn as_written(player: &mut Player, _: usize, scripted: &Scripted) -> Played {
     player.take(&scripted.step)
 }
 
-/// Plays a scenario, and takes the steps of `script` with this function. Also returns whether a message has
-/// said what it promises.
-fn play_with(scenario: &Scenario, subject: Subject<'_>, take: Take<'_>) -> (Outcome, bool) {
+/// What the checks have seen, beside the verdict.
+#[derive(Default)]
+struct Watched {
+    /// Whether a message has said what it promises.
+    has_promises: bool,
+    warnings: Warnings,
+}
+
+/// Plays a scenario, and takes the steps of `script` with this function.
+fn play_with(scenario: &Scenario, subject: Subject<'_>, take: Take<'_>) -> (Outcome, Watched) {
     let keep = Keep { trace: true, ..Keep::default() };
     let (played, passed_over, report) = match player(scenario, subject, keep) {
         Ok(player) => scenario.play_whole(player, take),
-        Err(mistake) => return (Outcome::refused(mistake), false),
+        Err(mistake) => return (Outcome::refused(mistake), Watched::default()),
     };
-    let Report { verdict, trace, events, hash, checks, .. } = report;
+    let Report { verdict, trace, events, hash, checks, tally, .. } = report;
     let has_promises = checks.get("Promises").is_none_or(|counters| 0 < counters.evaluations);
-    (Outcome { verdict: played.map(|()| verdict), passed_over, trace, events, hash }, has_promises)
+    let outcome = Outcome { verdict: played.map(|()| verdict), passed_over, trace, events, hash };
+    (outcome, Watched { has_promises, warnings: tally.warnings })
 }
 
 impl Scenario {
