@@ -81,6 +81,13 @@ fn a_value_that_is_read_before_it_is_written_may_be_the_initial_one() {
     let text = "2 :invoke :read nil\n2 :ok :read 5\n1 :invoke :write 5\n1 :ok :write 5\n";
     let later = file("written-later.txt", &[failed, text].concat());
     wavetank(&["check", &later]).exited(1).says("it is linearizable: --initial 5");
+    // If the times explain the read, nothing has to be guessed.
+    let logged = |millisecond: u64, event: &str| {
+        format!("INFO [2021-03-04 10:00:00,00{millisecond}] - jepsen.util {event}\n")
+    };
+    let lines = [3, 4, 1, 2].into_iter().zip(text.lines()).map(|(time, event)| logged(time, event));
+    let unsorted = file("unsorted.log", &lines.collect::<String>());
+    wavetank(&["check", &unsorted]).exited(1).says("it is linearizable: --by-time");
     // A value that does not help is not named.
     let overwritten = file("overwritten.txt", &["1 :invoke :write 2\n1 :ok :write 2\n", text].concat());
     assert_eq!(wavetank(&["check", &overwritten, "--json"]).exited(1).last_json()["otherwise"], Value::Null);

@@ -139,6 +139,8 @@ impl Otherwise {
                 })
             });
         }
+        // An initial value is only a guess. It also explains a read that stands above its write.
+        ways.sort_by_key(|way| way.initial != *initial);
         let mut later = None;
         for way in &ways[1..] {
             let (verdict, event) = match judge(way) {
