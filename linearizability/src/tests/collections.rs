@@ -61,7 +61,7 @@ fn nearly_correct<S: Specification>(
     for (_, place) in events {
         match (ids[place], endings[place].clone()) {
             (None, _) => {
-                ids[place] = Some(history.invoke(ClientId(place as u64), inputs[place].clone(), 0).unwrap())
+                ids[place] = Some(history.invoke(ClientId(place as u64), inputs[place].clone(), 0).unwrap());
             }
             (Some(id), Some(output)) => history.complete(id, output, 0).unwrap(),
             (Some(id), None) => history.fail(id).unwrap(),
