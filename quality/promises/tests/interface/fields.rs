@@ -24,6 +24,8 @@ struct Whole {
 #[derive(Default)]
 struct Declared {
     structs: Vec<Whole>,
+    /// The names of all public structs, also of those that users cannot write whole.
+    public: BTreeSet<String>,
     with_default: BTreeSet<String>,
     /// Each old name with its present one.
     aliases: BTreeSet<(String, String)>,
@@ -34,12 +36,13 @@ impl Declared {
         self.visit_file(&syn::parse_file(source).expect("it is Rust"));
     }
 
-    /// Whether a struct is still there with the same fields, perhaps by another name.
-    fn keeps(&self, old: &Whole) -> bool {
-        self.structs.iter().any(|now| {
-            let is_alias = self.aliases.contains(&(old.name.clone(), now.name.clone()));
-            (now.name == old.name || is_alias) && now.fields == old.fields
-        })
+    /// Whether a struct is still there, perhaps by another name, but with other fields. Structs that
+    /// are gone are left to `cargo-semver-checks`, which knows whether users could name them.
+    fn has_changed(&self, old: &Whole) -> bool {
+        let is_it =
+            |name: &String| *name == old.name || self.aliases.contains(&(old.name.clone(), name.clone()));
+        let is_kept = self.structs.iter().any(|now| is_it(&now.name) && now.fields == old.fields);
+        self.public.iter().any(is_it) && !is_kept
     }
 
     /// The structs of a released file that users can no longer write as they did.
@@ -47,7 +50,10 @@ impl Declared {
         let mut released = Self::default();
         released.read(released_source);
         let fixed = released.structs.iter().filter(|old| !released.with_default.contains(&old.name));
-        fixed.filter(|old| !self.keeps(old)).map(|old| format!("{} {:?}", old.name, old.fields)).collect()
+        fixed
+            .filter(|old| self.has_changed(old))
+            .map(|old| format!("{} {:?}", old.name, old.fields))
+            .collect()
     }
 }
 
@@ -58,8 +64,12 @@ impl Visit<'_> for Declared {
             self.with_default.insert(name.clone());
         }
         let is_public = |visibility: &Visibility| matches!(visibility, Visibility::Public(_));
+        if !is_public(&item.vis) {
+            return;
+        }
+        self.public.insert(name.clone());
         let is_exhaustive = !item.attrs.iter().any(|attribute| attribute.path().is_ident("non_exhaustive"));
-        if is_public(&item.vis) && is_exhaustive && item.fields.iter().all(|field| is_public(&field.vis)) {
+        if is_exhaustive && item.fields.iter().all(|field| is_public(&field.vis)) {
             let names = item.fields.iter().enumerate().map(|(place, field)| {
                 field.ident.as_ref().map_or_else(|| place.to_string(), ToString::to_string)
             });
@@ -163,6 +173,7 @@ fn a_new_field_is_found_unless_users_cannot_miss_it() {
     assert!(is_broken(plain, &format!("#[non_exhaustive] {plain}")));
     assert!(is_broken(plain, &format!("#[derive(Default)] {grown}")));
     assert!(is_broken("pub struct A(pub u8);", "pub struct A(pub u8, pub u8);"));
+    assert!(is_broken(plain, "pub struct B { pub a: u8, pub b: u8 } pub type A = B;"));
     assert!(!is_broken(plain, plain));
     assert!(!is_broken(plain, "pub struct B { pub a: u8 } pub use B as A;"));
     assert!(!is_broken(&format!("#[derive(Clone, Default)] {plain}"), grown));
