@@ -20,21 +20,13 @@ use wavetank_tokio::{
 /// fails.
 static HOOK: RwLock<()> = RwLock::new(());
 
-fn model() -> FaultModel {
-    FaultModel { transfers: Amount::NONE, changes: Amount::NONE, ..FaultModel::default() }
-}
-
 fn correct<D: Design>() -> Harness {
     Harness::server::<Tokio<Server<D>>>()
-        .faults(model())
-        .allow_idle("ConfigurationSafety")
-        .allow_idle("PreVoteQuorum")
-        .allow_idle("SnapshotDurability")
 }
 
 /// The check that fails first in a cluster of three, and what it says.
 fn violation<D: Design>() -> String {
-    let model = FaultModel { voters: Amount::exactly(3), ..model() };
+    let model = FaultModel { voters: Amount::exactly(3), ..FaultModel::default() };
     let failure = Harness::server::<Tokio<Server<D>>>().faults(model).seeds(0..2).try_run().unwrap_err();
     let Failure::Run(run) = &failure else { panic!("no run has failed: {failure}") };
     let violation = run.violation().unwrap_or_else(|| panic!("no check has failed: {failure}"));

@@ -49,7 +49,7 @@ use super::{
 
 /// Find out which famous mistakes a Raft makes
 ///
-/// Plays a short scenario for each mistake that Raft implementations have made, and then random runs. A mistake that needs other
+/// Plays a short scenario for each of the usual mistakes of Raft implementations, and then random runs. A mistake that needs other
 /// steps than these stays hidden, so passing proves nothing.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
