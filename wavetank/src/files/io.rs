@@ -21,6 +21,11 @@ const STANDARD_INPUT: &str = "-";
 /// # Errors
 /// When the file cannot be read, has more than `most` bytes, or is not text.
 pub(crate) fn read(path: &Path, most: u64) -> io::Result<String> {
+    text::decode(read_bytes(path, most)?)
+}
+
+/// Like [`read`], for a file that need not be text.
+pub(crate) fn read_bytes(path: &Path, most: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     if path.as_os_str() == STANDARD_INPUT {
         io::stdin().take(most + 1).read_to_end(&mut bytes)?;
@@ -31,7 +36,7 @@ pub(crate) fn read(path: &Path, most: u64) -> io::Result<String> {
         let problem = format!("it has more than {} MiB", most >> 20);
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, problem));
     }
-    text::decode(bytes)
+    Ok(bytes)
 }
 
 /// Replaces the content of a file. After a crash at any moment, the file has either its old content

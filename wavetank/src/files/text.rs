@@ -16,7 +16,7 @@ const PACKED: [(&[u8], &str); 5] = [
 ///
 /// # Errors
 /// When the bytes are not text; the error names what they are, if that can be recognized.
-pub(super) fn decode(bytes: Vec<u8>) -> io::Result<String> {
+pub(crate) fn decode(bytes: Vec<u8>) -> io::Result<String> {
     let text = match *bytes {
         [0xef, 0xbb, 0xbf, ..] => utf8(bytes, 3)?,
         [0xff, 0xfe, ..] => utf16(&bytes[2..], u16::from_le_bytes)?,

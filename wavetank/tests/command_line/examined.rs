@@ -16,7 +16,7 @@ fn a_mistake_is_the_questions_own_also_if_a_related_check_finds_it() {
     if read:
         answer["reads"] = [{"read": read, "index": server.commit}]
     print(json.dumps(answer), flush=True)"#;
-    let program = sandbox.raft("raft.py", &[(ANSWERS, reads_at_once)]);
+    let program = sandbox.raft("raft.py", &[(ANSWERS, reads_at_once), ("\"confirms_answers\": True, ", "")]);
     let told = sandbox.wavetank(&["exam", &program, "--only", "read-before-the-first-commit"]).exited(1);
     told.says("\n  FAILED         A new leader commits an entry before it answers reads (c2 ");
     told.says("\nFAILED  A new leader commits an entry").says("invariant: all answers fit one order");

@@ -124,6 +124,8 @@ fn a_log_is_read_whatever_else_it_says() {
         wavetank(&["check", &path("noisy.log")])
     };
     log(b"8").exited(0).says("2 operations");
+    let mut piped = super::command(&["check", "-"]);
+    super::sandbox::told(piped.stdin(fs::File::open(path("noisy.log")).unwrap())).exited(0);
     log(b"")
         .exited(1)
         .says("did not find `8` in the set, although the add of `8` had been acknowledged at event 2");

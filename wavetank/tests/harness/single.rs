@@ -72,10 +72,11 @@ fn a_script_is_the_same_run_in_every_form() {
 
 #[test]
 fn a_trace_has_nothing_that_only_the_simulator_decides() {
-    let run =
-        core().play(r#"campaign(n1), settle, change(remove: [n3]), run_for("5ms"), get(key: "x"), settle"#);
-    let whole = run.events().iter().map(|event| format!("{event}\n")).collect::<String>();
-    for noise in ["member removed", "reads at index", ".000002ms"] {
+    let reads = r#"campaign(n1), settle, change(remove: [n3]), settle, get(key: "x"), settle"#;
+    let joins = "../scenarios/a_leader_is_replaced_by_a_newcomer.ron";
+    for (script, noise) in [(reads, "member removed"), (reads, "reads at index"), (joins, ".000002ms")] {
+        let run = core().play(script);
+        let whole = run.events().iter().map(|event| format!("{event}\n")).collect::<String>();
         assert!(whole.contains(noise), "{noise}: {whole}");
         assert!(!run.trace().contains(noise), "{noise}: {}", run.trace());
     }
@@ -110,7 +111,10 @@ fn a_script_has_the_checks_and_the_settings_of_its_test() {
 #[test]
 fn a_script_that_cannot_be_played_says_why() {
     let told = |script: &str| panic_of(|| core().play(script));
-    assert_says(&told("campaign(n1), settle, expect(leader(n2))"), &["this does not hold", "n1 leads"]);
+    assert_says(
+        &told("campaign(n1), settle, expect(leader(n2))"),
+        &["this does not hold", "the leader is n1"],
+    );
     assert_says(&told("campain(n1)"), &["did you mean `campaign`?"]);
     assert_says(&told("heal"), &["this step cannot be taken"]);
     assert_says(&told("nowhere.ron"), &["cannot read nowhere.ron"]);
@@ -129,7 +133,7 @@ fn a_test_looks_at_the_cluster_between_its_steps() {
     cluster.settle().put("x", "1").settle().partition(&[2]).run_for(Duration::from_secs(1));
     assert!(cluster.leader().is_some_and(|leader| leader != 2));
     cluster.heal().lose_power(2).get("x").settle();
-    assert_eq!((cluster.server(2), cluster.answer().as_deref()), (None, Some(r#""1""#)));
+    assert_eq!((cluster.server(2), cluster.answer().as_deref()), (None, Some("1")));
     assert_says(&cluster.recover().trace(), &["# recover", "n2 is switched on"]);
 }
 
@@ -147,7 +151,7 @@ fn the_command_in_the_report_of_a_step_shows_its_trace() {
     assert_says(&told, &["panicked at wavetank/tests/harness/single.rs", "steps to reproduce"]);
     let named = told.split_whitespace().find_map(|word| word.strip_prefix("WAVETANK_SCENARIO="));
     let (_, told) = this_test_again(test, "WAVETANK_SCENARIO", named.expect("it names a scenario"));
-    assert_says(&told, &["\n# transfer(to: n3)\n", "n1 → n3  TimeoutNow"]);
+    assert_says(&told, &["\n# transfer(from: leader, to: n3)\n", "n1 → n3  TimeoutNow"]);
 }
 
 #[test]

@@ -25,7 +25,7 @@ fn a_write_survives_its_leader() {
     for next in [2, 3] {
         let leader = cluster.leader().unwrap();
         cluster.lose_power(leader).campaign(next).settle().restart(leader);
-        assert_eq!(cluster.get("x").settle().answer().as_deref(), Some(r#""1""#));
+        assert_eq!(cluster.get("x").settle().answer().as_deref(), Some("1"));
     }
 }
 

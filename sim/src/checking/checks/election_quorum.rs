@@ -154,8 +154,8 @@ mod tests {
 
     #[test]
     fn whose_messages_cannot_be_read_may_have_voted() {
-        assert_eq!(elected(&[(2, 3, 1)], 4), Finding::Holds, "n5 was not understood");
-        assert_eq!(elected(&[], 0), Finding::Holds);
+        assert_eq!(elected(&[(2, 3, 1)], 4), Finding::Trivial, "n5 was not understood");
+        assert_eq!(elected(&[], 0), Finding::Trivial);
     }
 
     #[test]
