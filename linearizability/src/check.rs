@@ -235,8 +235,11 @@ impl<'p, 'h, S: Specification> Check<'p, 'h, S> {
         stop: &'p AtomicBool,
     ) -> Self {
         let judged = parts.par_iter().map(|part| {
-            let decision =
-                if options.fast_paths { fast::decide(spec, part) } else { fast::Decision::NotApplicable };
+            let decision = if options.fast_paths {
+                fast::decide(spec, part, stop)
+            } else {
+                fast::Decision::NotApplicable
+            };
             let status = match decision {
                 fast::Decision::Explained(steps) => Status::Explained(steps),
                 fast::Decision::Refuted { event, core, is_first, proof } => Status::Refuted {

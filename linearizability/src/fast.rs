@@ -11,6 +11,8 @@ mod collections;
 mod stale;
 pub(crate) mod sequence;
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use crate::{
     oracle::Tried,
     partition::{Part, PartOperation},
@@ -54,13 +56,13 @@ enum Judgement {
 }
 
 /// Decides a part, if one of the fast paths can.
-pub(crate) fn decide<S: Specification>(spec: &S, part: &Part<'_, S>) -> Decision {
+pub(crate) fn decide<S: Specification>(spec: &S, part: &Part<'_, S>, stop: &AtomicBool) -> Decision {
     let register = (part.keys.len() == 1).then(|| Register::read(spec, part));
     if let Some(history) = register.as_ref().and_then(unique_writes::History::of) {
-        return conclude(part, |last| history.judge(last));
+        return conclude(part, stop, |last| history.judge(last));
     }
     let as_sequence = || (MIN_SEQUENCE <= part.operations.len()).then(|| sequence::decide(spec, part))?;
-    match collections::decide(spec, part) {
+    match collections::decide(spec, part, stop) {
         // Only some elements were checked. If nothing overlaps, it is known whether others fail earlier.
         Some(Decision::Refuted { event, core, is_first: false, proof }) => match as_sequence() {
             Some(earlier @ Decision::Refuted { event: first, .. }) if first < event => earlier,
@@ -73,13 +75,14 @@ pub(crate) fn decide<S: Specification>(spec: &S, part: &Part<'_, S>) -> Decision
     }
 }
 
-fn conclude<S: Specification>(part: &Part<'_, S>, judge: impl Fn(u32) -> Judgement) -> Decision {
+fn conclude<S: Specification>(
+    part: &Part<'_, S>,
+    stop: &AtomicBool,
+    judge: impl Fn(u32) -> Judgement,
+) -> Decision {
     match judge(NEVER) {
         Judgement::Explained(order) => Decision::Explained(with_events(part, &order)),
-        Judgement::Refuted(core) => {
-            let (event, core) = first_refuted(part, core, judge);
-            Decision::Refuted { event, core, is_first: true, proof: None }
-        }
+        Judgement::Refuted(core) => first_refuted(part, core, stop, judge),
     }
 }
 
@@ -94,15 +97,18 @@ fn with_events<S: Specification>(part: &Part<'_, S>, order: &[u32]) -> Vec<Step>
     order.iter().map(step).collect()
 }
 
-/// The first end of an operation up to which a history is refuted, and the proof.
+/// The first end of an operation up to which a history is refuted, and the proof. After `stop`, the
+/// earliest end that was found.
 ///
 /// A refuted history stays refuted when it goes on, so a binary search works. Mostly the first
 /// event is the last end of the operations that prove the violation, so that event is tried first.
+/// If it is too early, operations that were open then hide the violation, so their end is next.
 fn first_refuted<S: Specification>(
     part: &Part<'_, S>,
     mut core: Vec<u32>,
+    stop: &AtomicBool,
     judge: impl Fn(u32) -> Judgement,
-) -> (u32, Vec<u32>) {
+) -> Decision {
     let mut ends: Vec<_> = part.operations.iter().filter_map(PartOperation::ended).collect();
     ends.sort_unstable();
     let proved = |core: &[u32]| {
@@ -111,18 +117,54 @@ fn first_refuted<S: Specification>(
     };
     let (mut low, mut high, mut stride) = (0, ends.len() - 1, 1);
     let mut probe = proved(&core);
-    while low < high {
+    let begun = part.operations.iter().filter(|operation| operation.invoked < ends[probe]);
+    let last_end = begun.filter_map(PartOperation::ended).max();
+    let mut before_last_end = last_end.map(|last| ends.partition_point(|&end| end < last).saturating_sub(1));
+    while low < high && !stop.load(Ordering::Relaxed) {
         match judge(ends[probe]) {
             Judgement::Refuted(earlier) => {
                 (high, core) = (probe, earlier);
-                probe = proved(&core).min(high.saturating_sub(stride)).max(low);
+                let below = high.saturating_sub(stride);
+                probe = match proved(&core) {
+                    too_early if too_early < low => below.max(low.midpoint(high)),
+                    likely => likely.min(below).max(low),
+                };
             }
             Judgement::Explained(_) => {
                 low = probe + 1;
-                probe = low.midpoint(high).min(probe + stride);
+                let likely = before_last_end.take().filter(|likely| (low..high).contains(likely));
+                probe = likely.unwrap_or(low.midpoint(high).min(probe + stride));
             }
         }
         stride = ends.len().min(2 * stride);
     }
-    (ends[high], core)
+    Decision::Refuted { event: ends[high], core, is_first: high <= low, proof: None }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+    use crate::{formats::jepsen::read_queues, partition, specifications::queue::Queues};
+
+    #[test]
+    fn the_end_of_a_long_drain_is_found_at_once_and_a_stop_is_heeded() {
+        let elements: String = (0..500).map(|element| format!("{element} ")).collect();
+        let text = format!("0 :invoke :drain nil\n0 :ok :drain #{{{elements}}}\n");
+        let history = read_queues(&text).unwrap().history;
+        let parts = partition::divide(&Queues::default(), &history);
+        let last = parts[0].operations.iter().filter_map(PartOperation::ended).max().unwrap();
+        for is_stopped in [false, true] {
+            let judged = Cell::new(0);
+            let judge = |event| {
+                judged.set(judged.get() + 1);
+                if event < last { Judgement::Explained(Vec::new()) } else { Judgement::Refuted(vec![7]) }
+            };
+            let decision = conclude(&parts[0], &AtomicBool::new(is_stopped), judge);
+            let Decision::Refuted { event, is_first, .. } = decision else { panic!("{decision:?}") };
+            assert_eq!((event, is_first), (last, !is_stopped));
+            assert_eq!(judged.get(), if is_stopped { 1 } else { 3 });
+        }
+    }
 }

@@ -9,9 +9,9 @@ pub mod jepsen;
 pub mod json_lines;
 pub mod etcd;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::history::{ClientId, History, RecordError};
+use crate::history::{ClientId, History, OperationId, RecordError};
 pub use order::Order;
 
 /// Why a file cannot be read as a history.
@@ -71,6 +71,9 @@ pub struct LeftOut {
 /// The description of an event that is incomplete because the writer was stopped.
 pub const CUT_OFF: &str = "an event that is cut off at the end of the file";
 
+/// The description of an event in a log that is not read, because it seems to be only quoted.
+pub const NOT_FROM_WRITER: &str = "an event that is not from a logger that writes events";
+
 impl Contents {
     fn of(text: &str) -> Self {
         Self { lines: text.lines().count() as u64, left_out: Vec::new() }
@@ -111,6 +114,22 @@ pub struct Recording<I, O> {
 }
 
 impl<I, O> Recording<I, O> {
+    /// Says who the clients of these operations are, if the file has other [names](Self::names) for
+    /// them: "client 1 is anna".
+    pub fn who_did(&self, operations: &[OperationId]) -> Vec<String> {
+        let operations = operations.iter().filter_map(|&id| self.history.operation(id));
+        let clients: BTreeSet<_> = operations.map(|operation| operation.client).collect();
+        let named: Vec<_> = self.names.iter().collect();
+        let runs = named.chunk_by(|(one, name), (next, next_name)| one.0 + 1 == next.0 && name == next_name);
+        let runs = runs.filter(|run| run.iter().any(|(client, _)| clients.contains(client)));
+        let sentences = runs.filter_map(|run| match run {
+            [] => None,
+            [(client, name)] => Some(format!("{client} is {name}")),
+            [(first, name), .., (last, _)] => Some(format!("{first} to {last} are {name}")),
+        });
+        sentences.collect()
+    }
+
     /// What was read, in the order of the file.
     ///
     /// # Errors

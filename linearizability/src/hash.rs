@@ -127,11 +127,6 @@ impl<T: Eq + Hash> Interner<T> {
         number
     }
 
-    /// The number of a value, if it has one.
-    pub(crate) fn find(&self, value: &T) -> Option<u32> {
-        self.table.find(hash_of(value), |number| self.values[number as usize] == *value)
-    }
-
     /// The value with this number.
     pub(crate) fn value(&self, number: u32) -> &T {
         &self.values[number as usize]

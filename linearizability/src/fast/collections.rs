@@ -5,6 +5,8 @@ mod queues;
 mod fault;
 mod projection;
 
+use std::sync::atomic::AtomicBool;
+
 use super::{Decision, Judgement, Proof, conclude};
 use crate::{
     collection::{Action, Collection, Element, Shape},
@@ -18,7 +20,7 @@ use crate::{
 use fault::{Fault, Names};
 
 /// Decides a part, if it is about such a collection.
-pub(super) fn decide<S: Specification>(spec: &S, part: &Part<'_, S>) -> Option<Decision> {
+pub(super) fn decide<S: Specification>(spec: &S, part: &Part<'_, S>, stop: &AtomicBool) -> Option<Decision> {
     let observed: Vec<_> =
         part.operations.iter().map(|operation| (operation.input, operation.output())).collect();
     let Collection { shape, actions, is_partial, elements, show } =
@@ -32,8 +34,8 @@ pub(super) fn decide<S: Specification>(spec: &S, part: &Part<'_, S>) -> Option<D
         Ok(order) => Judgement::Explained(order),
         Err(fault) => Judgement::Refuted(fault.operations()),
     };
-    let event = match conclude(part, judge) {
-        Decision::Refuted { event, .. } => event,
+    let (event, is_first) = match conclude(part, stop, judge) {
+        Decision::Refuted { event, is_first, .. } => (event, is_first && !is_partial),
         decision => return (!is_partial).then_some(decision),
     };
     let prefix = history.until(event);
@@ -49,7 +51,7 @@ pub(super) fn decide<S: Specification>(spec: &S, part: &Part<'_, S>) -> Option<D
     };
     let reason = Reason { sentence: fault.sentence(&prefix, &names), operations: fault.operations() };
     let (core, tried) = projection::confirm(&prefix, &fault);
-    Some(Decision::Refuted { event, core, is_first: !is_partial, proof: Some(Proof { reason, tried }) })
+    Some(Decision::Refuted { event, core, is_first, proof: Some(Proof { reason, tried }) })
 }
 
 /// The list that the [views](Specification::view) of a part describe, if they do.

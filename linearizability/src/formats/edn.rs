@@ -15,8 +15,9 @@ pub(super) enum Value<'a> {
     /// A number, `nil` or another word.
     Word(Cow<'a, str>),
     Vector(Vec<Value<'a>>),
-    /// A list or a set.
+    /// A list.
     Group(Vec<Value<'a>>),
+    Set(Vec<Value<'a>>),
     /// A map from names to values. Entries whose keys are collections are left out.
     Map(BTreeMap<Cow<'a, str>, Value<'a>>),
 }
@@ -30,12 +31,12 @@ impl fmt::Display for Value<'_> {
         match self {
             Self::Keyword(text) | Self::Word(text) => f.write_str(text),
             Self::Text(text) => f.write_str(text),
-            Self::Vector(values) | Self::Group(values) => {
+            Self::Vector(values) | Self::Group(values) | Self::Set(values) => {
                 f.write_str(&values.iter().map(Self::to_string).collect::<Vec<_>>().join(" "))
             }
             Self::Map(entries) => {
                 let entries = entries.iter().map(|(name, value)| match value {
-                    Self::Vector(_) | Self::Group(_) => format!("{name} from {value}"),
+                    Self::Vector(_) | Self::Group(_) | Self::Set(_) => format!("{name} from {value}"),
                     _ => format!("{name} {value}"),
                 });
                 f.write_str(&entries.collect::<Vec<_>>().join(", "))
@@ -105,7 +106,7 @@ fn take_tagged<'a>(rest: &mut &'a str, depth: usize) -> Result<Option<Value<'a>>
         return take_raw_text(rest).map(|text| Some(Value::Text(text.to_owned())));
     }
     if rest.starts_with('{') {
-        return Ok(Some(Value::Group(take_collection(rest, '}', depth)?)));
+        return Ok(Some(Value::Set(take_collection(rest, '}', depth)?)));
     }
     if let Some(discarded) = rest.strip_prefix('_') {
         *rest = discarded;
@@ -141,7 +142,7 @@ fn map(values: Vec<Value<'_>>) -> Result<Value<'_>, ReadProblem> {
         let key = match key {
             Value::Keyword(key) | Value::Word(key) => key,
             Value::Text(key) => key.into(),
-            Value::Vector(_) | Value::Group(_) | Value::Map(_) => continue,
+            Value::Vector(_) | Value::Group(_) | Value::Set(_) | Value::Map(_) => continue,
         };
         if entries.insert(key.clone(), value).is_some() {
             return Err(ReadProblem::Syntax { expected: format!("`:{key}` once") });
@@ -248,7 +249,7 @@ mod tests {
                 Some(Value::Map(BTreeMap::from([("f".into(), keyword("read"))]))),
             ),
             ("#_ [1 2] \"x\"", Some(text("x"))),
-            ("#{1 2}", Some(Value::Group(vec![word("1"), word("2")]))),
+            ("#{1 2}", Some(Value::Set(vec![word("1"), word("2")]))),
             (
                 "(1 {\"n1\" 0.5, [2] 3})",
                 Some(Value::Group(vec![word("1"), Value::Map(BTreeMap::from([("n1".into(), word("0.5"))]))])),

@@ -34,7 +34,8 @@
 //! - The actions of the nemesis become [notes](History::note): `:stop` ends `:start`, and
 //!   `:stop-partition` ends `:start-partition`.
 //! - In a log, events come from `jepsen.util` and `jepsen.print`; if these have none, from the loggers
-//!   that do. Lines of other loggers, and those that continue them, are [left out](Contents).
+//!   that do. A further logger counts if its events repeat none of their processes' invocations or
+//!   ends. Lines of other loggers, and those that continue them, are [left out](Contents).
 //! - Event numbers count only the clients' events. A `:drain` counts as a dequeue for each element,
 //!   and one that finds nothing.
 //! - If an event happened more than 110 ms before one further up, all are sorted by time.
@@ -209,7 +210,10 @@ pub fn subject(text: &str) -> Subject {
             "add" | "remove" | "contains" => Some(Subject::Set),
             "enqueue" | "dequeue" | "drain" => Some(Subject::Queues),
             // A `:read` alone does not show that the object is a set, but a set as its value does.
-            "read" => matches!(event.key_and_value().1, super::edn::Value::Group(_)).then_some(Subject::Set),
+            "read" => {
+                matches!(event.key_and_value().1, super::edn::Value::Group(_) | super::edn::Value::Set(_))
+                    .then_some(Subject::Set)
+            }
             _ => Some(Subject::Map),
         };
         subject = found.unwrap_or(subject);

@@ -1,8 +1,9 @@
 //! Turns a `:drain`, which takes all elements of a queue, into dequeues: one for each element, and
 //! one that finds the queue empty.
 //!
-//! If nothing else happens during a drain, its dequeues follow one another. Otherwise it is unknown
-//! when each of them took effect. Then each lasts as long as the drain, with a client of its own.
+//! If nothing else happens during a drain, and its elements are no set, its dequeues follow one
+//! another. Otherwise it is unknown when each of them took effect. Then each lasts as long as the
+//! drain, with a client of its own.
 
 use std::{collections::BTreeMap, vec};
 
@@ -11,7 +12,7 @@ use super::{
         Contents, ReadError, ReadProblem,
         edn::{NIL, Value},
     },
-    event::{Event, Process},
+    event::{Event, Process, name_of_key, pair},
     scan::{Record, scan},
 };
 
@@ -19,8 +20,8 @@ use super::{
 #[derive(Clone, Copy)]
 struct Drain {
     dequeues: usize,
-    /// Whether no event of a client came between its two events.
-    is_alone: bool,
+    /// Whether its elements have an order, and no event of a client came between its two events.
+    is_in_order: bool,
 }
 
 /// The drains of a text.
@@ -43,14 +44,20 @@ impl Drains {
         let mut look = |event: Event<'_>| {
             events += u64::from(event.process != Process::Nemesis);
             if is_drain(&event) && event.kind == "invoke" {
-                open.insert(event.process, (drains.len(), events));
+                let key = key_and_elements(&event).0.map(name_of_key).transpose()?;
+                open.insert(event.process, (drains.len(), events, key));
                 drains.push(None);
             } else if is_drain(&event)
-                && let Some((place, invoked)) = open.remove(&event.process)
+                && let Some((place, invoked, key)) = open.remove(&event.process)
                 && event.kind != "info"
             {
+                let (key_at_end, elements) = key_and_elements(&event);
+                if key_at_end.is_some() && key_at_end.map(name_of_key).transpose()? != key {
+                    return Err(ReadProblem::expected("the key that the `:drain` was invoked with"));
+                }
+                let has_order = !matches!(elements, Value::Set(_));
                 let dequeues = taken(&event)?.len() + 1;
-                drains[place] = Some(Drain { dequeues, is_alone: invoked + 1 == events });
+                drains[place] = Some(Drain { dequeues, is_in_order: has_order && invoked + 1 == events });
             }
             Ok(())
         };
@@ -68,13 +75,13 @@ impl Drains {
             return record(event);
         }
         let dequeue = |drain: Drain, number: usize, kind: &str, value: &Value<'a>| {
-            let process = if drain.is_alone || number == 0 {
+            let process = if drain.is_in_order || number == 0 {
                 event.process.clone()
             } else {
-                event.process.helper(number)
+                Process::Helper(Box::new(event.process.clone()), number)
             };
             Event {
-                key: event.key.clone(),
+                key: key_and_elements(&event).0.cloned(),
                 time_ns: event.time_ns,
                 ..Event::new(process, kind, "dequeue", value.clone())
             }
@@ -84,13 +91,13 @@ impl Drains {
                 "a `:drain` that ends with `:ok` or `:fail`: this one may have taken any number of elements";
             let drain = self.coming.next().flatten().ok_or_else(|| ReadProblem::expected(unknown))?;
             self.open.insert(event.process.clone(), drain);
-            let begun = if drain.is_alone { 1 } else { drain.dequeues };
+            let begun = if drain.is_in_order { 1 } else { drain.dequeues };
             return (0..begun).try_for_each(|number| record(dequeue(drain, number, "invoke", &NIL)));
         }
         // The recorder refuses the end of what was not invoked.
         let Some(drain) = self.open.remove(&event.process) else { return record(event) };
         for (number, value) in taken(&event)?.iter().chain([&NIL]).enumerate() {
-            if drain.is_alone && 0 < number {
+            if drain.is_in_order && 0 < number {
                 record(dequeue(drain, number, "invoke", &NIL))?;
             }
             record(dequeue(drain, number, &event.kind, value))?;
@@ -99,11 +106,22 @@ impl Drains {
     }
 }
 
+/// The key of a drain, if it has one, and the rest of its value. `[1 2]` is two elements.
+fn key_and_elements<'e, 'a>(event: &'e Event<'a>) -> (Option<&'e Value<'a>>, &'e Value<'a>) {
+    let is_no_element = |value: &Value<'_>| {
+        *value == NIL || matches!(value, Value::Vector(_) | Value::Group(_) | Value::Set(_))
+    };
+    match (&event.key, pair(&event.value)) {
+        (None, Some((key, elements))) if is_no_element(elements) => (Some(key), elements),
+        (key, _) => (key.as_ref(), &event.value),
+    }
+}
+
 /// The elements that the end of a drain names.
 fn taken<'e, 'a>(event: &'e Event<'a>) -> Result<&'e [Value<'a>], ReadProblem> {
-    match &event.value {
+    match key_and_elements(event).1 {
         _ if event.kind != "ok" => Ok(&[]),
-        Value::Vector(elements) | Value::Group(elements) => Ok(elements),
+        Value::Vector(elements) | Value::Group(elements) | Value::Set(elements) => Ok(elements),
         _ => Err(ReadProblem::expected("the elements that were drained, as in `[1 2]`")),
     }
 }
@@ -126,6 +144,19 @@ mod tests {
     }
 
     #[test]
+    fn the_clients_of_a_drain_are_explained() {
+        let text = "2 :invoke :enqueue 5\n2 :ok :enqueue 5\n0 :invoke :drain\n0 :ok :drain #{5 6 7}\n";
+        let recording = read_queues(text).unwrap();
+        let all: Vec<_> = recording.history.operations().iter().map(|operation| operation.id).collect();
+        let expected = [
+            "client 1 is part of a drain by process 0",
+            "client 3 to client 4 are part of a drain by process 0",
+        ];
+        assert_eq!(recording.who_did(&all), expected);
+        assert!(recording.who_did(&all[..2]).is_empty());
+    }
+
+    #[test]
     fn a_drain_takes_all_elements() {
         for (drains, expected) in [
             ("0 :invoke :drain nil\n0 :ok :drain [1 2 3]\n", "linearizable"),
@@ -138,6 +169,15 @@ mod tests {
             ),
             ("0 :invoke :drain nil\n1 :invoke :drain nil\n1 :ok :drain []\n0 :ok :drain [1 3]\n", "`2`"),
             ("0 :invoke :drain nil\n0 :info :drain nil\n", "line 7: expected a `:drain` that ends"),
+            ("0 :invoke :drain\n0 :ok :drain #{3 1 2}\n", "linearizable"),
+            ("0 :invoke :drain\n0 :ok :drain #{2 1}\n", "`3`"),
+            ("0 :invoke :drain\n0 :ok :drain (2 1 3)\n", "while `1` was ahead"),
+            (
+                "0 :invoke :enqueue [7 4]\n0 :ok :enqueue [7 4]\n0 :invoke :drain [7 nil]\n0 :ok :drain [7 [4]]\n",
+                "linearizable",
+            ),
+            ("0 :invoke :drain [7 nil]\n0 :ok :drain [7 [1 2 3]]\n", "found `1` in 7"),
+            ("0 :invoke :drain nil\n0 :ok :drain [7 [1]]\n", "line 8: expected the key"),
             ("0 :ok :drain [1]\n", "line 7: expected the end of an operation"),
         ] {
             assert!(verdict(drains).contains(expected), "{drains}{}", verdict(drains));

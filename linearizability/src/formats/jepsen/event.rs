@@ -27,6 +27,8 @@ pub(super) enum Process {
     Name(String),
     /// The nemesis, which is not a client.
     Nemesis,
+    /// One of the further clients that do the dequeues of a drain of this process.
+    Helper(Box<Self>, usize),
 }
 
 impl Process {
@@ -34,7 +36,7 @@ impl Process {
         let name: &str = match value {
             Value::Word(name) | Value::Keyword(name) => name,
             Value::Text(name) => name,
-            Value::Vector(_) | Value::Group(_) | Value::Map(_) => "",
+            Value::Vector(_) | Value::Group(_) | Value::Set(_) | Value::Map(_) => "",
         };
         let is_name = name.starts_with(char::is_alphabetic)
             && name.chars().all(|character| character.is_alphanumeric() || "-_".contains(character));
@@ -46,13 +48,13 @@ impl Process {
         }
     }
 
-    /// A further client of this process, with a name that no file can have.
-    pub(super) fn helper(&self, number: usize) -> Self {
-        Self::Name(match self {
-            Self::Number(process) => format!("part {number} of process {process}"),
-            Self::Name(name) => format!("part {number} of {name}"),
+    pub(super) fn name(&self) -> String {
+        match self {
+            Self::Number(number) => format!("process {number}"),
+            Self::Name(name) => name.clone(),
             Self::Nemesis => unreachable!("the nemesis is no client"),
-        })
+            Self::Helper(process, _) => format!("part of a drain by {}", process.name()),
+        }
     }
 }
 
@@ -130,7 +132,7 @@ impl Spelling {
                     *value = Value::Word(std::mem::take(text).into());
                 }
             }
-            Value::Vector(values) | Value::Group(values) => {
+            Value::Vector(values) | Value::Group(values) | Value::Set(values) => {
                 values.iter_mut().for_each(|value| self.look_at(value, ignores_quotes));
             }
             Value::Text(_) | Value::Keyword(_) | Value::Map(_) => (),
@@ -143,7 +145,7 @@ pub(super) fn name_of_key(key: &Value<'_>) -> Result<String, ReadProblem> {
         Value::Text(key) => Ok(key.clone()),
         Value::Word(key) => Ok(key.to_string()),
         Value::Keyword(key) => Ok(format!(":{key}")),
-        Value::Vector(_) | Value::Map(_) | Value::Group(_) => {
+        Value::Vector(_) | Value::Map(_) | Value::Group(_) | Value::Set(_) => {
             Err(ReadProblem::expected("a key that is a number, a string or a keyword"))
         }
     }
@@ -166,7 +168,7 @@ pub(super) fn content(value: &Value<'_>) -> Option<String> {
             Some(word.to_string())
         }
         Value::Word(word) => number(word),
-        Value::Keyword(_) | Value::Vector(_) | Value::Group(_) | Value::Map(_) => None,
+        Value::Keyword(_) | Value::Vector(_) | Value::Group(_) | Value::Set(_) | Value::Map(_) => None,
     }
 }
 

@@ -4,42 +4,84 @@
 //! look like an event. So only the loggers that write events are read. A line without a logger
 //! continues the one above.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::words::{KINDS, event_in};
+use super::{
+    super::{
+        edn::{self, Value},
+        words::{KINDS, event_in},
+    },
+    event::{Event, Process},
+    scan::{begins_event, map_in, take_value},
+};
 
 /// The loggers with which Jepsen writes events; newer versions use the second.
 const OF_JEPSEN: [&str; 2] = ["jepsen.util", "jepsen.print"];
 
-/// The most words of a line up to its logger: those of the time, the level and the thread.
-const MAX_WORDS: usize = 16;
+/// The most words of a line up to its logger: those of the time, the level and the thread, and of a
+/// line before it that lacks its end.
+const MAX_WORDS: usize = 64;
+
+/// How a message has an event. The first form is the least likely to be a quotation.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Form {
+    Words,
+    Map,
+    MapAfterText,
+}
+
+/// A logger, and a form in which it logs events.
+type Source<'a> = (&'a str, Form);
+
+/// The process of an event, and whether it invokes an operation.
+type Role = (Process, bool);
 
 /// The loggers of a text that is read line by line.
+#[derive(Default)]
 pub(super) struct Loggers<'a> {
     /// Those that write events. If there are none, the text is no log, and all lines are read.
-    writers: BTreeSet<&'a str>,
-    /// Whether the last line with a logger was one of another logger.
+    writers: BTreeSet<Source<'a>>,
+    /// Whether events are logged in words. Then a map without a logger continues a message.
+    has_words: bool,
+    /// Whether the lines without a logger now continue something that is no event.
     is_in_other: bool,
 }
 
 impl<'a> Loggers<'a> {
-    /// Finds the loggers that write events: those of Jepsen, or else all that log an event in words.
+    /// Finds the loggers that write events. The main ones log events of clients in the best form,
+    /// and are those of Jepsen if possible. Others count if they do not repeat the main ones.
     pub(super) fn of(text: &'a str) -> Self {
-        let mut writers = BTreeSet::new();
+        let mut sources = BTreeMap::<Source<'a>, BTreeSet<Role>>::new();
+        let mut begins_with_bare_map = false;
         for line in text.lines() {
-            match logged(line) {
-                Some((logger, message)) if is_event(message) => {
-                    if OF_JEPSEN.contains(&logger) {
-                        writers = OF_JEPSEN.into();
-                        break;
-                    }
-                    writers.insert(logger);
-                }
-                None if writers.is_empty() && begins_with_event(line) && is_event(line) => break,
-                Some(_) | None => (),
+            let (logger, message) = logged(line).unzip();
+            let Some((form, role)) = event_of_client(message.unwrap_or(line)) else { continue };
+            match (logger, form) {
+                (Some(logger), _) => _ = sources.entry((logger, form)).or_default().insert(role),
+                (None, _) if sources.keys().any(|&(_, form)| form != Form::MapAfterText) => (),
+                (None, Form::Words) if begins_with_event(line) => return Self::default(),
+                (None, Form::Map) => begins_with_bare_map = true,
+                (None, Form::Words | Form::MapAfterText) => (),
             }
         }
-        Self { writers, is_in_other: false }
+        let rank = |&(logger, form): &Source<'_>| (form, !OF_JEPSEN.contains(&logger));
+        let best = match sources.keys().map(rank).min() {
+            Some(best @ (Form::Words, _)) => best,
+            Some(best @ (Form::Map, _)) if !begins_with_bare_map => best,
+            Some(_) | None => return Self::default(),
+        };
+        let main = sources.iter().filter(|(source, _)| rank(source) == best);
+        let main_roles: BTreeSet<_> = main.flat_map(|(_, roles)| roles).collect();
+        let mut writers = BTreeSet::from(OF_JEPSEN.map(|logger| (logger, Form::Words)));
+        for (source, roles) in &sources {
+            let repeats = roles.iter().any(|role| main_roles.contains(role));
+            // An exception may quote the end of an operation that was never logged.
+            let is_quoted = source.1 == Form::MapAfterText && !roles.iter().any(|&(_, invokes)| invokes);
+            if rank(source) == best || !repeats && !is_quoted {
+                writers.insert(*source);
+            }
+        }
+        Self { writers, has_words: best.0 == Form::Words, is_in_other: false }
     }
 
     /// Whether the next line can have an event.
@@ -48,47 +90,104 @@ impl<'a> Loggers<'a> {
             return true;
         }
         let Some((logger, message)) = logged(line) else {
-            return !self.is_in_other && (begins_with_event(line) || begins_with_map(line));
+            if self.has_words {
+                return !self.is_in_other && begins_with_event(line);
+            }
+            self.is_in_other |= !begins_with_event(line) && !begins_with_map(line);
+            return !self.is_in_other;
         };
-        // A map further on is only quoted. A misspelt event is admitted, so that it is refused.
+        let writes = |form| self.writers.contains(&(logger, form));
         let before_map = line.split_once("{:").map_or(line, |(before, _)| before);
-        self.is_in_other =
-            !self.writers.contains(logger) || event_in(before_map).is_none() && !begins_with_map(message);
-        !self.is_in_other
+        // A misspelt event is admitted, so that it is refused.
+        let is_admitted = if begins_with_map(message) {
+            writes(Form::Map) || writes(Form::Words)
+        } else if event_in(before_map).is_some() {
+            // The nemesis may have a logger of its own.
+            writes(Form::Words) || writes(Form::Map) || is_of_nemesis(message)
+        } else {
+            writes(Form::MapAfterText)
+        };
+        self.is_in_other = !is_admitted;
+        is_admitted
     }
 }
 
-/// The logger of a line, and its message. The logger is the first name with a dot, in any layout:
+/// Whether a line has a well-formed event that is more than a map within a sentence.
+pub(super) fn has_event(line: &str) -> bool {
+    let message = logged(line).map_or(line, |(_, message)| message);
+    event_in(line).is_some_and(begins_event) || matches!(event_of_client(message), Some((Form::Map, _)))
+}
+
+/// The logger of a line, and its message. The logger is a name with a dot, in any layout:
 ///
 /// ```text
 /// INFO  jepsen.util - MESSAGE
 /// INFO [2024-01-06 15:07:52,666] jepsen worker 3 - jepsen.util MESSAGE
 /// 2024-01-06 15:07:52,666{GMT} INFO [jepsen worker 3] jepsen.util: MESSAGE
 /// ```
+///
+/// Hosts have such names too. So it is one of Jepsen's, or else that before an event, or the first.
 fn logged(line: &str) -> Option<(&str, &str)> {
     let is_name = |name: &str| {
         name.starts_with(char::is_alphabetic)
             && name.chars().all(|letter| letter.is_alphanumeric() || "-_$".contains(letter))
     };
+    if begins_with_event(line) {
+        return None;
+    }
     let words = line.split_whitespace().take(MAX_WORDS);
     // What comes after a keyword, a map or a quote is data.
-    for word in words.take_while(|word| !word.starts_with([':', '{', '"'])) {
-        let logger = word.strip_suffix(':').unwrap_or(word);
-        if logger.contains('.') && logger.split('.').all(is_name) {
-            let end = word.as_ptr().addr() - line.as_ptr().addr() + word.len();
-            return Some((logger, line[end..].trim_start_matches([' ', '\t', '-'])));
-        }
-    }
-    None
+    let words = words.take_while(|word| !word.starts_with([':', '{', '"']));
+    let mut names = words.filter(|word| word.contains('.')).filter_map(|word| {
+        let name = undecorated(word);
+        let end = word.as_ptr().addr() - line.as_ptr().addr() + word.len();
+        let message = line[end..].trim_start_matches([' ', '\t', '-']);
+        (name.contains('.') && name.split('.').all(is_name)).then_some((name, message))
+    });
+    let of_jepsen = names.clone().find(|(name, _)| OF_JEPSEN.contains(name));
+    of_jepsen
+        .or_else(|| names.clone().find(|(_, message)| leading_event(message).is_some()))
+        .or_else(|| names.next())
 }
 
-/// Whether a message is an event of a known type, in words. Some tests put a time before it.
+/// A word without brackets, colons and codes of colours around it.
+fn undecorated(word: &str) -> &str {
+    let mut parts = word.split('\u{1b}');
+    let first = parts.next();
+    let after_codes = parts.filter_map(|part| Some(part.split_once('m')?.1));
+    let mut plain = first.into_iter().chain(after_codes).map(|part| part.trim_matches(['[', ']', ':']));
+    plain.find(|part| !part.is_empty()).unwrap_or_default()
+}
+
+/// The event in a message, if only a client can have it. An `:info` may be that of any process.
+fn event_of_client(message: &str) -> Option<(Form, Role)> {
+    let (form, process, kind) = if is_event(message) {
+        let mut words = event_in(message)?;
+        let process = Process::of(&edn::take(&mut words).ok()??).ok()?;
+        (Form::Words, process, words.split_whitespace().next()?.trim_start_matches(':').to_owned())
+    } else {
+        let mut map = &message[map_in(message, message.len())?..];
+        let Value::Map(entries) = take_value(&mut map).ok()?? else { return None };
+        let Event { process, kind, .. } = Event::of_map(entries).ok()?;
+        (if begins_with_map(message) { Form::Map } else { Form::MapAfterText }, process, kind)
+    };
+    let is_of_client = process != Process::Nemesis && matches!(&*kind, "invoke" | "ok" | "fail");
+    is_of_client.then_some((form, (process, kind == "invoke")))
+}
+
+fn is_of_nemesis(message: &str) -> bool {
+    is_event(message) && event_in(message).is_some_and(|event| event.starts_with(":nemesis"))
+}
+
+/// The event in words that a message is, even a misspelt one. Some tests put a time before it.
+fn leading_event(message: &str) -> Option<&str> {
+    event_in(message).filter(|event| !message[..message.len() - event.len()].contains(char::is_alphabetic))
+}
+
+/// Whether a message is an event of a known type, in words.
 fn is_event(message: &str) -> bool {
-    event_in(message).is_some_and(|event| {
-        let before = &message[..message.len() - event.len()];
-        let kind = event.split_whitespace().nth(1).unwrap_or_default();
-        !before.contains(char::is_alphabetic) && KINDS.contains(&kind)
-    })
+    let kind = leading_event(message).and_then(|event| event.split_whitespace().nth(1));
+    kind.is_some_and(|kind| KINDS.contains(&kind))
 }
 
 fn begins_with_event(line: &str) -> bool {
@@ -102,10 +201,16 @@ fn begins_with_map(line: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::formats::jepsen::{decode, read};
+    use crate::formats::{
+        NOT_FROM_WRITER,
+        jepsen::{Reading, decode, read, read_as},
+    };
 
     /// How loggers begin their lines.
-    const LAYOUTS: [&str; 5] = [
+    const LAYOUTS: [&str; 8] = [
+        "08:00:00 INFO [LOGGER] - ",
+        "INFO \u{1b}[1;35mLOGGER\u{1b}[0m: ",
+        "May 2 08:00:00 build.test INFO LOGGER - ",
         "INFO  LOGGER - ",
         "INFO [2019-05-02 08:00:00,120] jepsen worker 4 - LOGGER ",
         "2023-05-02 08:00:00,120{GMT}\tINFO\t[jepsen worker 4] LOGGER: ",
@@ -121,7 +226,7 @@ mod tests {
         ("jepsen.core", "The prefix was:\n4\t:invoke\t:read\tnil\n\n4\t:ok\t:read\t9"),
         ("jepsen.checker", "Cannot draw\n#knossos.op.Op{:process nil, :type nil}\n\tat a.b(c.clj:1)"),
         ("jepsen.core", "{:valid? false,\n :op\n {:process 4, :type :ok, :f :read, :value \"9}"),
-        ("maelstrom.process", "saw jepsen.util - 4 :invoke :read nil"),
+        ("maelstrom.process", "saw \"INFO jepsen.util - 4 :invoke :read nil\""),
         ("jepsen.util", "Retrying {:process 4, :type :invoke, :f :read}\n{:process 4, :type :ok, :f :read}"),
     ];
 
@@ -143,6 +248,60 @@ mod tests {
                 }
             }
         }
+    }
+
+    /// The number of events that are read, and of those that are reported as left out.
+    fn events(lines: &[&str]) -> (usize, u64) {
+        let text = lines.join("\n") + "\n";
+        let recording = read_as(&text, Reading::default()).unwrap_or_else(|error| panic!("{error}:\n{text}"));
+        let left_out = recording.contents.left_out.iter().find(|left_out| left_out.what == NOT_FROM_WRITER);
+        (recording.history.events().len(), left_out.map_or(0, |left_out| left_out.count))
+    }
+
+    const WRITE: &str = "INFO jepsen.util - 4 :invoke :write 6\nINFO jepsen.util - 4 :ok :write 6";
+    const READ_IN_WORDS: [&str; 2] = ["5 :invoke :read nil", "5 :ok :read 7"];
+    const READ_IN_MAPS: [&str; 2] =
+        ["{:process 5, :type :invoke, :f :read}", "{:process 5, :type :ok, :f :read, :value 7}"];
+
+    #[test]
+    fn no_event_is_lost_to_what_stands_before_it() {
+        for (prefix, events_of_read) in [
+            ("INFO node db.test - jepsen.util ", READ_IN_WORDS),
+            ("WARN my.db - no answerINFO jepsen.util - ", READ_IN_WORDS),
+            ("INFO my.client - ", READ_IN_WORDS),
+            ("INFO my.client - ", READ_IN_MAPS),
+            ("INFO jepsen.util - event: ", READ_IN_MAPS),
+        ] {
+            let [invoke, ok] = events_of_read.map(|event| format!("{prefix}{event}"));
+            assert_eq!(events(&[WRITE, &invoke, &ok]), (4, 0), "{invoke}");
+        }
+    }
+
+    #[test]
+    fn events_that_are_passed_over_are_counted() {
+        assert_eq!(events(&[WRITE, "INFO my.echo - 4 :ok :write 6", "INFO my.echo - hello"]), (2, 1));
+    }
+
+    #[test]
+    fn the_nemesis_does_not_choose_the_writers() {
+        for events_of_read in [READ_IN_WORDS, READ_IN_MAPS] {
+            let [invoke, ok] = events_of_read.map(|event| format!("INFO my.test - {event}"));
+            assert_eq!(events(&["INFO jepsen.util - :nemesis :info :kill nil", &invoke, &ok]), (2, 0));
+        }
+    }
+
+    #[test]
+    fn a_log_of_maps_has_writers_too() {
+        let [invoke, ok] = READ_IN_MAPS.map(|event| format!("INFO jepsen.print - {event}"));
+        let exception = "Error: cannot draw\n{:process nil, :type nil}";
+        assert_eq!(events(&[&invoke, &ok, exception, "WARN a.b - oh", exception]), (2, 0));
+        assert_eq!(read(&format!("{invoke}\n{}\n", ok.replace(":f", ""))).unwrap_err().line, 2);
+    }
+
+    #[test]
+    fn a_map_below_an_event_in_words_is_no_event() {
+        assert_eq!(events(&[WRITE, READ_IN_MAPS[0]]), (2, 1));
+        assert_eq!(events(&[WRITE, "Error: cannot draw", "{:process nil, :type nil}"]), (2, 0));
     }
 
     #[test]

@@ -118,7 +118,7 @@ impl Meaning for Sets {
             (set::Input::Contains(_), Value::Word(word)) if word == "true" => Some(set::Output::Present),
             (set::Input::Contains(_), Value::Word(word)) if word == "false" => Some(set::Output::Absent),
             (set::Input::Contains(_), _) => return Err(ReadProblem::expected("`true` or `false`")),
-            (set::Input::Elements, Value::Vector(all) | Value::Group(all)) => {
+            (set::Input::Elements, Value::Vector(all) | Value::Group(all) | Value::Set(all)) => {
                 let elements = all.iter().map(element).collect::<Result<BTreeSet<_>, _>>()?;
                 if elements.len() < all.len() {
                     return Err(ReadProblem::expected("each element of a set once"));

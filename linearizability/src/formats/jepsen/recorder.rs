@@ -162,7 +162,7 @@ impl Clients {
                 self.numbers.insert(*number);
                 return ClientId(*number);
             }
-            Process::Number(_) | Process::Name(_) | Process::Nemesis => {
+            Process::Number(_) | Process::Name(_) | Process::Nemesis | Process::Helper(..) => {
                 // All numbers up to the last given one are in use, and stay so.
                 let first = self.given.last().map_or(1, |last| last + 1);
                 let is_free = |number: &u64| !self.numbers.contains(number);
@@ -175,14 +175,6 @@ impl Clients {
     }
 
     fn names(self) -> BTreeMap<ClientId, String> {
-        let named = self.others.into_iter().map(|(process, client)| {
-            let name = match process {
-                Process::Number(number) => format!("process {number}"),
-                Process::Name(name) => name,
-                Process::Nemesis => unreachable!("the nemesis is no client"),
-            };
-            (ClientId(client), name)
-        });
-        named.collect()
+        self.others.into_iter().map(|(process, client)| (ClientId(client), process.name())).collect()
     }
 }

@@ -4,13 +4,13 @@ use std::{borrow::Cow, collections::BTreeMap};
 
 use super::{
     super::{
-        CUT_OFF, Contents, ReadError, ReadProblem,
+        CUT_OFF, Contents, NOT_FROM_WRITER, ReadError, ReadProblem,
         edn::{self, NIL, Value},
         json::{self, Object, Values, is_cut_off},
         words::{KINDS, event_in},
     },
     event::{Event, Process},
-    loggers::Loggers,
+    loggers::{Loggers, has_event},
 };
 
 /// A function that is called with every event of a text.
@@ -137,7 +137,7 @@ impl<'a> Scanner<'a, '_> {
             if line.chars().all(|character| character.is_whitespace() || "[](),".contains(character)) {
                 // What stands between maps.
             } else if !loggers.admit(line) {
-                self.contents.leave_out(NO_EVENT, self.line);
+                self.contents.leave_out(if has_event(line) { NOT_FROM_WRITER } else { NO_EVENT }, self.line);
             } else if line.trim_start().starts_with([';', '#']) && !line.trim_start().starts_with("#jepsen") {
                 self.contents.leave_out(COMMENT, self.line);
             } else if let Some(begin) = map_in(self.rest, end).filter(|begin| *begin < event_begin) {
@@ -239,7 +239,7 @@ fn take_event<'a>(rest: &mut &'a str) -> Result<Event<'a>, ReadProblem> {
     let process = Process::of(&process)?;
     let may_lack_value = match &*function {
         "acquire" | "release" => true,
-        "read" | "get" | "dequeue" => kind != "ok",
+        "read" | "get" | "dequeue" | "drain" => kind != "ok",
         _ => false,
     };
     let value = if may_lack_value && (rest.trim().is_empty() || begins_event(rest)) {
@@ -270,7 +270,7 @@ fn take_remark<'a>(rest: &mut &'a str) -> Value<'a> {
 }
 
 /// Whether an event begins here.
-fn begins_event(mut rest: &str) -> bool {
+pub(super) fn begins_event(mut rest: &str) -> bool {
     let mut next = || edn::take(&mut rest).ok().flatten();
     let Some(process) = next().filter(|process| !matches!(process, Value::Text(_))) else { return false };
     let (kind, function) = (next(), next());
@@ -280,7 +280,7 @@ fn begins_event(mut rest: &str) -> bool {
 }
 
 /// Reads a map in EDN or JSON.
-fn take_value<'a>(rest: &mut &'a str) -> Result<Option<Value<'a>>, ReadProblem> {
+pub(super) fn take_value<'a>(rest: &mut &'a str) -> Result<Option<Value<'a>>, ReadProblem> {
     if begins_object(rest) {
         return json::take_object(rest).map(|object| Some(Value::Map(entries_of_json(object))));
     }
@@ -288,7 +288,7 @@ fn take_value<'a>(rest: &mut &'a str) -> Result<Option<Value<'a>>, ReadProblem> 
 }
 
 /// The position of the first map in the first line of a text, in EDN or JSON.
-fn map_in(text: &str, end_of_line: usize) -> Option<usize> {
+pub(super) fn map_in(text: &str, end_of_line: usize) -> Option<usize> {
     let mut places = text[..end_of_line].match_indices('{').map(|(place, _)| place);
     places.find(|&place| text[place + 1..].trim_start().starts_with(':') || begins_object(&text[place..]))
 }

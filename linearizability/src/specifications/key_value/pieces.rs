@@ -3,8 +3,6 @@
 //! This is possible if each text that was read can be cut into these pieces in one way at most. With
 //! the pieces `1,` and `12,` that is always so; with `1`, `2` and `12` it is not.
 
-use std::collections::BTreeSet;
-
 use super::{Command, Reply};
 use crate::{
     collection::{Action, Collection, Element, Observed, Shape},
@@ -23,7 +21,6 @@ pub(super) fn list<'a>(
     for operation in operations {
         actions.push(match (*operation, initial) {
             ((Command::Append { key: _, value }, None | Some(Reply::Appended)), _) if !value.is_empty() => {
-                pieces.lengths.insert(value.len());
                 Action::Add(pieces.numbers.intern(value))
             }
             ((Command::Get { .. }, None), _) => Action::Nothing,
@@ -38,8 +35,9 @@ pub(super) fn list<'a>(
             _ => return None,
         });
     }
-    pieces.appended = pieces.numbers.values().len();
-    if pieces.appended == 0 {
+    pieces.appended = pieces.numbers.values().iter().copied().zip(0..).collect();
+    pieces.appended.sort_unstable();
+    if pieces.appended.is_empty() {
         return None;
     }
     // In a correct history, all texts are beginnings of the longest one.
@@ -59,10 +57,8 @@ pub(super) fn list<'a>(
 #[derive(Default)]
 struct Pieces<'a> {
     numbers: Interner<&'a str>,
-    /// The pieces with numbers below this one were appended. The others were only read.
-    appended: usize,
-    /// The lengths of the appended pieces.
-    lengths: BTreeSet<usize>,
+    /// The pieces that were appended, sorted, with their numbers. The others were only read.
+    appended: Vec<(&'a str, Element)>,
 }
 
 /// How the beginning of a text is cut.
@@ -75,6 +71,33 @@ enum Cut {
 }
 
 impl<'a> Pieces<'a> {
+    /// The appended pieces with which a text begins.
+    fn at_beginning_of(&self, text: &[u8]) -> Vec<Element> {
+        let mut found = Vec::new();
+        // Those that are longer than the bytes so far, and begin with them.
+        let mut candidates = self.appended.as_slice();
+        for (place, &byte) in text.iter().enumerate() {
+            if candidates.len() <= 1 {
+                break;
+            }
+            let begin = candidates.partition_point(|(piece, _)| piece.as_bytes()[place] < byte);
+            let end = candidates.partition_point(|(piece, _)| piece.as_bytes()[place] <= byte);
+            candidates = &candidates[begin..end];
+            if let [(piece, number), longer @ ..] = candidates
+                && piece.len() == place + 1
+            {
+                found.push(*number);
+                candidates = longer;
+            }
+        }
+        if let [(piece, number)] = candidates
+            && text.starts_with(piece.as_bytes())
+        {
+            found.push(*number);
+        }
+        found
+    }
+
     /// The pieces of a text, each with its end. `None` if there are several ways to cut it. If there
     /// is none, the result is the rest that begins with no piece, as an element that nobody appended.
     fn cut(&mut self, text: &'a str) -> Option<Vec<(Element, usize)>> {
@@ -85,10 +108,8 @@ impl<'a> Pieces<'a> {
                 continue;
             }
             furthest = begin;
-            for length in &self.lengths {
-                let end = begin + length;
-                let piece = text.get(begin..end).and_then(|piece| self.numbers.find(&piece));
-                let Some(piece) = piece.filter(|&piece| (piece as usize) < self.appended) else { continue };
+            for piece in self.at_beginning_of(&text.as_bytes()[begin..]) {
+                let end = begin + self.numbers.value(piece).len();
                 cuts[end] = match (cuts[begin], cuts[end]) {
                     (Cut::Impossible | Cut::Once(_), Cut::Impossible) => Cut::Once(piece),
                     _ => Cut::Ambiguous,
@@ -109,5 +130,20 @@ impl<'a> Pieces<'a> {
         }
         pieces.reverse();
         Some(pieces)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_pieces_at_the_beginning_of_a_text_are_found() {
+        let sorted = ["a", "ab", "abba", "abc", "b", "ä", "äb"];
+        let pieces = Pieces { appended: sorted.into_iter().zip(0..).collect(), ..Pieces::default() };
+        for text in ["", "a", "abb", "abbab", "abcd", "ba", "c", "äb", "ö"] {
+            let expected: Vec<_> = (0..7).filter(|&piece| text.starts_with(sorted[piece as usize])).collect();
+            assert_eq!(pieces.at_beginning_of(text.as_bytes()), expected, "{text}");
+        }
     }
 }

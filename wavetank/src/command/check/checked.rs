@@ -4,7 +4,7 @@ use std::{path::Path, sync::atomic::Ordering};
 
 use crate::linearizability::{
     Confirmation, OperationId, Precision, Report, Specification, UnknownReason, Verdict, Violation,
-    formats::{CUT_OFF, LeftOut, Order, jepsen::Recording},
+    formats::{CUT_OFF, LeftOut, NOT_FROM_WRITER, Order, jepsen::Recording},
     html,
     printable::list,
 };
@@ -133,10 +133,16 @@ impl<S: Specification> CheckedHistory<'_, S> {
                 output.styled(PASSED, "linearizable", format_args!("  {what}"));
             }
             Verdict::Violation(violation) => {
-                let Violation { first_bad, story, .. } = &**violation;
+                let Violation { first_bad, story, core, .. } = &**violation;
                 output.styled(FAILED, "VIOLATION", format_args!(" at {first_bad}  {what}"));
                 for line in story.lines() {
                     output.line(format_args!("  {line}"));
+                }
+                // `--verbose` lists all names.
+                if !task.arguments.verbose {
+                    for line in recording.who_did(core) {
+                        output.line(format_args!("  {line}"));
+                    }
                 }
             }
             Verdict::Unknown { reason, undecided_keys: _ } => {
@@ -177,7 +183,7 @@ impl<S: Specification> CheckedHistory<'_, S> {
             }
         }
         for LeftOut { what, count, first_line, .. } in &contents.left_out {
-            if is_verbose || *what == CUT_OFF {
+            if is_verbose || [CUT_OFF, NOT_FROM_WRITER].contains(what) {
                 let times = if *count == 1 { String::new() } else { format!("{} times ", number(*count)) };
                 output.line(format_args!("  left out: {times}{what}, line {first_line}"));
             }
