@@ -25,5 +25,6 @@ fn the_bug_is_found() {
 #[cfg(feature = "fixed")]
 #[test]
 fn the_application_keeps_its_promises() {
-    harness().run();
+    let summary = harness().run();
+    assert!(summary.warnings.is_empty(), "{:?}", summary.warnings);
 }

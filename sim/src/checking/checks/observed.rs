@@ -55,6 +55,9 @@ pub struct ObservedServer {
     /// Whether one of the server's timers is due, so that the process handles this timer together with
     /// the message that arrives. This is set only for messages of earlier terms.
     pub(crate) is_timer_due: bool,
+    /// Whether the disk has requests to answer when a message arrives. A process that blocks handles the
+    /// message only later.
+    pub(crate) waits_for_disk: bool,
     /// Whether a fault has struck the server's disk, so that the process may refuse to start.
     pub(crate) has_disk_fault: bool,
     /// Whether the server's state machine keeps its state on disk.
@@ -121,6 +124,7 @@ impl ObservedServer {
             // Only warnings depend on this, and a search reports none.
             told_to_transfer: _,
             is_timer_due: _,
+            waits_for_disk: _,
             has_disk_fault,
             keeps_state: _,
             log_changed,
@@ -168,6 +172,7 @@ impl ObservedServer {
             told_to_campaign: None,
             told_to_transfer: None,
             is_timer_due: false,
+            waits_for_disk: false,
             has_disk_fault: false,
             keeps_state: false,
             log_changed: false,

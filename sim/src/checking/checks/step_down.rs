@@ -289,6 +289,10 @@ impl BuiltIn for StepDown {
             if !OF_LEADERS.contains(&message.kind) {
                 self.followers[position].other_message.0 = server.clock;
             }
+            // The process may have decided before it blocked, and show that only afterwards.
+            if server.waits_for_disk && message.kind != "TimeoutNow" {
+                return Finding::Unconcerned;
+            }
         }
         match fact {
             Fact::Received { from, message } if REPLIES.contains(&message.kind) => {

@@ -54,6 +54,7 @@ impl SimulatedServer {
     pub(in crate::cluster) fn check_arrival(&self, world: &mut World, from: NodeId, message: &Description) {
         let observed = &mut world.observed[self.id];
         observed.clock = self.clock.read(world.now);
+        observed.waits_for_disk = self.next_request().is_some();
         let is_old = observed.observation.is_some_and(|shown| message.term < shown.term);
         observed.is_timer_due = is_old && self.until_timer(world.now) == Some(Span::ZERO);
         self.check(world, &Fact::Received { from, message });

@@ -230,8 +230,9 @@ impl Run {
     }
 
     fn serve_new_clients(&mut self) -> Option<Stage> {
-        // With CheckQuorum, removed servers cannot disturb a leader.
-        if !self.options.tank.raft.check_quorum {
+        // With CheckQuorum, removed servers cannot disturb a leader. An implementation that needs them
+        // switched off ignores that setting.
+        if !self.options.tank.raft.check_quorum || self.cluster.switches_off_removed() {
             self.switch_off_removed();
         }
         if self.lasting.is_some() {
