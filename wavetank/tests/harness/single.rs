@@ -134,7 +134,7 @@ fn a_test_looks_at_the_cluster_between_its_steps() {
     assert!(cluster.leader().is_some_and(|leader| leader != 2));
     cluster.heal().lose_power(2).get("x").settle();
     assert_eq!((cluster.server(2), cluster.answer().as_deref()), (None, Some("1")));
-    assert_says(&cluster.recover().trace(), &["# recover", "n2 is switched on"]);
+    assert_says(&cluster.recover().trace(), &["# recover", "n2 restarts"]);
 }
 
 /// Also the test that is run again below.
