@@ -70,7 +70,7 @@ pub fn generate(collection: Collection, operations: usize, mut loses_one: bool) 
                 *end = Some((kind, spelt(collection, Some(*element))));
             }
             Some(Open { element: None, end: end @ None, .. }) => {
-                *end = Some(("ok", find(collection, &mut held)))
+                *end = Some(("ok", find(collection, &mut held)));
             }
             Some(Open { function, end: Some((kind, value)), .. }) => {
                 log(kind, function, value);
