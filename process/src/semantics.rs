@@ -65,12 +65,6 @@ pub struct Semantics {
     /// The rules that the implementation breaks on purpose, each with the reason why this does no
     /// harm. `docs/checks.md` lists the rules.
     pub deviations: BTreeMap<String, String>,
-    /// The rules whose warnings fail a run. This demands one rule, and only as much of it as holds in
-    /// every design. [`steps_down_as_etcd`](Self::steps_down_as_etcd),
-    /// [`confirms_answers`](Self::confirms_answers) and
-    /// [`answers_every_request`](Self::answers_every_request) demand more.
-    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub enforces: BTreeSet<String>,
     /// The mistakes of an operator that a server notices when it starts. It then refuses to serve,
     /// and random runs make these mistakes. After any other mistake, a Raft guarantees nothing, so
     /// only scenarios make such mistakes.

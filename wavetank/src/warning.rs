@@ -71,7 +71,7 @@ impl Warning {
         let reason = "why this does no harm";
         let [to_fail, to_allow] = if implementation::is_piped(implementation) {
             [
-                format!(r#""semantics": {{"enforces": ["{rule}"]}}"#),
+                format!(r#""enforces": ["{rule}"]"#),
                 format!(r#""semantics": {{"deviations": {{"{rule}": "{reason}"}}}}"#),
             ]
         } else {

@@ -33,7 +33,7 @@ use raft_core::{
     SnapshotMeta, SnapshotOutcome, Term,
 };
 use serde_json::Value;
-pub use trial::{cannot_start, members_change};
+pub use trial::{cannot_start, enforces, members_change};
 use wavetank_process::{
     Adapter, Boot, Committed, Description, LastingFault, Observation, Outputs, Persist, ProgramMistake,
     ReadOutcome, Recovered, Refusal, RequestId, Role, Semantics, SnapshotSend, message,

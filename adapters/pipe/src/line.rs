@@ -136,6 +136,9 @@ pub(crate) struct Answer<'a> {
     /// In the answer to a start: which faults of a minority the program endures.
     #[serde(default)]
     pub(crate) endures: BTreeSet<LastingFault>,
+    /// In the answer to a start: the rules whose warnings fail a run.
+    #[serde(default)]
+    pub(crate) enforces: BTreeSet<String>,
 }
 
 /// A kind of question that a program is asked only if it says that it understands this kind.

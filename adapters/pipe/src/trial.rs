@@ -29,6 +29,13 @@ pub(crate) struct Abilities {
     pub(crate) semantics: Semantics,
     /// Which faults of a minority the program endures.
     pub(crate) endures: BTreeSet<LastingFault>,
+    /// The rules whose warnings fail a run.
+    pub(crate) enforces: BTreeSet<String>,
+}
+
+/// The rules whose warnings fail a run of the program with this command line.
+pub fn enforces(program: &str) -> BTreeSet<String> {
+    try_out(program).unwrap_or_default().enforces
 }
 
 /// Why a program cannot be tested.
@@ -109,9 +116,10 @@ fn ask(command: &str) -> Result<Option<Abilities>, Problem> {
 
 /// The term and the abilities that an answer shows. `None` if these bytes are no answer.
 fn shown(answer: &str) -> Option<(u64, Abilities)> {
-    let Answer { term, members_change, supports, semantics, endures, .. } = Answer::read(answer).ok()?;
+    let Answer { term, members_change, supports, semantics, endures, enforces, .. } =
+        Answer::read(answer).ok()?;
     let semantics = Semantics { removed_leader_stays: true, ..semantics.unwrap_or_default() };
-    Some((term, Abilities { members_change, supports, semantics, endures }))
+    Some((term, Abilities { members_change, supports, semantics, endures, enforces }))
 }
 
 #[cfg(test)]

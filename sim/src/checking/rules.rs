@@ -12,6 +12,8 @@
 //! [declares](declaration) that design. Without the declaration, the checks still watch the part of
 //! the rule that holds in every design. A run that breaks it passes with a [warning](Warnings).
 
+use std::collections::BTreeSet;
+
 use wavetank_process::Semantics;
 
 /// A rule that a correct Raft may break on purpose.
@@ -178,11 +180,11 @@ pub(crate) enum Consequence<'a> {
 }
 
 impl<'a> Consequence<'a> {
-    pub(crate) fn of(rule: &'a str, semantics: &Semantics) -> Self {
+    pub(crate) fn of(rule: &'a str, semantics: &Semantics, enforces: &BTreeSet<String>) -> Self {
         // To allow a rule also allows what only a narrower rule reports.
         let wider = match rule {
             "committed-by-new-members" => Some("committed-on-majority"),
-            "answer-recent" if !semantics.enforces.contains(rule) => Some("answer-confirmed"),
+            "answer-recent" if !enforces.contains(rule) => Some("answer-confirmed"),
             _ => None,
         };
         let mut deviations = [rule].into_iter().chain(wider);
@@ -190,7 +192,7 @@ impl<'a> Consequence<'a> {
             return Self::Allowed(deviation);
         }
         let is_declared = Declaration::of(rule).is_none_or(|declaration| declaration.is_made(semantics));
-        if is_declared || semantics.enforces.contains(rule) { Self::Failure } else { Self::Warning }
+        if is_declared || enforces.contains(rule) { Self::Failure } else { Self::Warning }
     }
 }
 
@@ -223,13 +225,13 @@ mod tests {
     fn a_rule_that_needs_a_declaration_is_a_warning_without_it() {
         let rule = "answer-confirmed";
         let undeclared = Semantics::default();
-        assert_eq!(Consequence::of(rule, &undeclared), Consequence::Warning);
-        assert_eq!(Consequence::of("vote-kept", &undeclared), Consequence::Failure);
+        assert_eq!(Consequence::of(rule, &undeclared, &BTreeSet::new()), Consequence::Warning);
+        assert_eq!(Consequence::of("vote-kept", &undeclared, &BTreeSet::new()), Consequence::Failure);
         let declared = Semantics { confirms_answers: true, ..Semantics::default() };
-        assert_eq!(Consequence::of(rule, &declared), Consequence::Failure);
-        let enforced = Semantics { enforces: [rule.to_owned()].into(), ..Semantics::default() };
-        assert_eq!(Consequence::of(rule, &enforced), Consequence::Failure);
-        assert_eq!(Consequence::of("answer-current", &enforced), Consequence::Warning);
+        assert_eq!(Consequence::of(rule, &declared, &BTreeSet::new()), Consequence::Failure);
+        let enforced = BTreeSet::from([rule.to_owned()]);
+        assert_eq!(Consequence::of(rule, &undeclared, &enforced), Consequence::Failure);
+        assert_eq!(Consequence::of("answer-current", &undeclared, &enforced), Consequence::Warning);
     }
 
     #[test]
@@ -239,7 +241,7 @@ mod tests {
             deviations: [(rule.to_owned(), String::new())].into(),
             ..Semantics::default()
         };
-        assert_eq!(Consequence::of(narrow, &deviating(wide)), Consequence::Allowed(wide));
-        assert_eq!(Consequence::of(wide, &deviating(narrow)), Consequence::Failure);
+        assert_eq!(Consequence::of(narrow, &deviating(wide), &BTreeSet::new()), Consequence::Allowed(wide));
+        assert_eq!(Consequence::of(wide, &deviating(narrow), &BTreeSet::new()), Consequence::Failure);
     }
 }

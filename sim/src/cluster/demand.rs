@@ -92,7 +92,7 @@ impl Cluster {
         if let Some(missing) = self.missing(demand) {
             let rule = matches!(demand, Demand::Replies(_)).then_some("request-answered");
             if let Some((rule, leader)) = rule.zip(checks::leader(&self.world.observed))
-                && !self.world.checks.breaks(rule, &leader.semantics)
+                && !self.world.checks.breaks(rule, leader)
             {
                 return;
             }

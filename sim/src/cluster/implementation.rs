@@ -102,6 +102,12 @@ pub trait Implementation: Send + Sync {
         BTreeSet::new()
     }
 
+    /// The rules whose warnings fail a run. This demands only as much of a rule as holds in every design.
+    /// A declaration in [`Semantics`] demands more.
+    fn enforces(&self) -> BTreeSet<String> {
+        BTreeSet::new()
+    }
+
     /// The [rare moments](Adapter::MOMENTS) of its own code.
     fn moments(&self) -> &'static [&'static str] {
         &[]
@@ -160,6 +166,8 @@ struct ReplicaImplementation<A, L, S> {
     members_change: fn(&str) -> bool,
     /// See [`Implementation::endures`]. What is tested below or above a built-in Raft has declared nothing.
     endures: fn(&str) -> BTreeSet<LastingFault>,
+    /// See [`Implementation::enforces`].
+    enforces: fn(&str) -> BTreeSet<String>,
     parts: PhantomData<fn(A, L, S)>,
 }
 
@@ -227,6 +235,10 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Implementation for ReplicaImpleme
         (self.endures)(&self.name)
     }
 
+    fn enforces(&self) -> BTreeSet<String> {
+        (self.enforces)(&self.name)
+    }
+
     fn moments(&self) -> &'static [&'static str] {
         A::MOMENTS
     }
@@ -252,7 +264,15 @@ fn made_of<A: Adapter, L: LogStore, S: StateMachine>(
     endures: fn(&str) -> BTreeSet<LastingFault>,
 ) -> Arc<dyn Implementation> {
     let (name, members_change) = (name.to_owned(), |_: &str| true);
-    Arc::new(ReplicaImplementation::<A, L, S> { name, audit, members_change, endures, parts: PhantomData })
+    let enforces = |_: &str| BTreeSet::new();
+    Arc::new(ReplicaImplementation::<A, L, S> {
+        name,
+        audit,
+        members_change,
+        endures,
+        enforces,
+        parts: PhantomData,
+    })
 }
 
 /// A Raft in another language, which runs as a program of its own, with the built-in key-value
@@ -261,7 +281,8 @@ pub fn piped(command: &str) -> Arc<dyn Implementation> {
     let parts = PhantomData::<fn(wavetank_pipe::Piped, WalStore, Kv)>;
     let (name, members_change) = (command.to_owned(), wavetank_pipe::members_change);
     let endures = wavetank_pipe::Piped::endures;
-    Arc::new(ReplicaImplementation { name, audit: Audit::of_log, members_change, endures, parts })
+    let enforces = wavetank_pipe::enforces;
+    Arc::new(ReplicaImplementation { name, audit: Audit::of_log, members_change, endures, enforces, parts })
 }
 
 pub use wavetank_pipe::cannot_start;

@@ -215,6 +215,7 @@ impl SimulatedServer {
             checks_quorum: self.boot.options.check_quorum,
             keeps_state: self.program.keeps_state(),
             semantics,
+            enforces: self.program.enforces(),
             written: self.auditor(),
             durable: self.auditor(),
             ..ObservedServer::new(self.id, founding)

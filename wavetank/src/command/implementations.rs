@@ -168,7 +168,8 @@ impl Implementations {
             }
             let semantics = program.semantics();
             let allowed = semantics.deviations.keys().map(|rule| (rule, "declares a deviation"));
-            let enforced = semantics.enforces.iter().map(|rule| (rule, "enforces a rule"));
+            let enforces = program.enforces();
+            let enforced = enforces.iter().map(|rule| (rule, "enforces a rule"));
             for (rule, declared) in allowed.chain(enforced) {
                 invariants::find(rule).map_err(|problem| {
                     Mistake::new(format!("{} {declared}, but {problem}", program.name()))

@@ -233,7 +233,8 @@ impl fmt::Display for BrokenScenario {
         let path = from_here(path);
         writeln!(f, "{program} violates {} in {}", account.violation.check, path.display())?;
         write_lines(f, &report::steps(account, None, report::MAX_LINES))?;
-        write!(f, "\nrun it again   {}", place.scenario_command(path))
+        // proptest puts a full stop after the message, which must not become part of the command.
+        writeln!(f, "\nrun it again   {}", place.scenario_command(path))
     }
 }
 
@@ -379,7 +380,9 @@ impl FailedRun {
         }
         match file {
             WrittenFile::Written(path) => {
-                write!(f, "run it again   {}", self.place.scenario_command(from_here(path)))
+                // proptest puts a full stop after the message.
+                let end = if self.origin == Origin::Given { "\n" } else { "" };
+                write!(f, "run it again   {}{end}", self.place.scenario_command(from_here(path)))
             }
             WrittenFile::Failed { .. } | WrittenFile::None => write!(f, "run it again   {command}"),
         }

@@ -127,7 +127,9 @@ fn a_warning_has_a_seed_its_steps_and_the_line_that_makes_it_a_failure() {
         let line = warning[field].as_str().unwrap();
         assert!(text.contains(line), "{text}");
         let declared: Value = serde_json::from_str(&format!("{{{line}}}")).expect("it is JSON");
-        let program = command(name, &[OLD_REPLY_CONFIRMS], &format!("...{}", declared["semantics"])).unwrap();
+        let enforces = format!("...ABILITIES, enforces: {} ?? [] }}", declared["enforces"]);
+        let edits = [OLD_REPLY_CONFIRMS, ("...ABILITIES }", &*enforces.leak())];
+        let program = command(name, &edits, &format!("...{}", declared["semantics"])).unwrap();
         let (code, text) = explore(&program, &["--shrink", "0"]);
         assert_eq!(code, Some(exit), "{text}");
         assert!(!text.contains("breaks the rule"), "{text}");

@@ -89,8 +89,7 @@ fn check_confirmation(answer: &Answer<'_>, server: &ObservedServer, cluster: &[O
     }
     // Unless the implementation says that it confirms each answer, it may have a lease of its own.
     // So an answer that no lease explains breaks a rule of its own.
-    let confirms =
-        server.semantics.confirms_answers || server.semantics.enforces.contains("answer-confirmed");
+    let confirms = server.semantics.confirms_answers || server.enforces.contains("answer-confirmed");
     let rule = if confirms || has_heard_lately { "answer-confirmed" } else { "answer-recent" };
     let client = answer.id.client;
     let since = match has_heard_lately || (confirms && !server.has_leases) {

@@ -36,6 +36,8 @@ pub struct ObservedServer {
     pub gives_up_as_etcd: bool,
     /// Where the design of the server's implementation differs from that of etcd.
     pub semantics: Semantics,
+    /// The rules whose warnings fail a run.
+    pub(crate) enforces: BTreeSet<String>,
     /// The configuration that the process has reported last, if the process reports any.
     pub claimed: Option<Configuration>,
     /// Whether leaders may answer reads by a lease.
@@ -93,6 +95,7 @@ impl ObservedServer {
     pub(crate) fn copied_with(&self, copy: impl Fn(&SharedAuditor) -> SharedAuditor) -> Self {
         Self {
             semantics: self.semantics.clone(),
+            enforces: self.enforces.clone(),
             claimed: self.claimed.clone(),
             configurations: self.configurations.clone(),
             appended: self.appended.clone(),
@@ -112,6 +115,7 @@ impl ObservedServer {
             election_timeout: _,
             gives_up_as_etcd: _,
             semantics: _,
+            enforces: _,
             // The process reports this anew when it applies entries.
             claimed: _,
             has_leases: _,
@@ -163,6 +167,7 @@ impl ObservedServer {
             election_timeout: Span::ZERO,
             gives_up_as_etcd: false,
             semantics: Semantics::default(),
+            enforces: BTreeSet::new(),
             claimed: None,
             has_leases: false,
             checks_quorum: false,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use wavetank_process::{Semantics, StateHasher};
+use wavetank_process::StateHasher;
 
 use super::{
     Answer, Check, CheckCounters, Fact, FactKind, Finding, ObservedServer, ViolationDetails, built_in,
@@ -25,15 +25,15 @@ pub(crate) struct CheckSet {
 /// The broken rules that have not failed the run.
 #[derive(Clone, Default)]
 struct Tolerated {
-    /// How often an implementation broke each rule that it [may break](Semantics::deviations).
+    /// How often an implementation broke each rule that it [may break](wavetank_process::Semantics::deviations).
     allowed: BTreeMap<String, u64>,
     warnings: Warnings,
 }
 
 impl Tolerated {
     /// Says what follows from a broken rule, and notes the rule unless the run fails.
-    fn note<'r>(&mut self, rule: &'r str, semantics: &Semantics) -> Consequence<'r> {
-        let consequence = Consequence::of(rule, semantics);
+    fn note<'r>(&mut self, rule: &'r str, server: &ObservedServer) -> Consequence<'r> {
+        let consequence = Consequence::of(rule, &server.semantics, &server.enforces);
         match consequence {
             Consequence::Failure => (),
             Consequence::Warning => self.warnings.insert(rule),
@@ -52,7 +52,7 @@ impl Tolerated {
     ) -> Option<Box<ViolationDetails>> {
         let Finding::Violated(details) = &finding else { return counters.count(finding) };
         let rule = details.about.rule.as_deref();
-        match rule.map_or(Consequence::Failure, |rule| self.note(rule, &server.semantics)) {
+        match rule.map_or(Consequence::Failure, |rule| self.note(rule, server)) {
             Consequence::Failure => counters.count(finding),
             Consequence::Allowed(_) => counters.count(Finding::Holds),
             // The rule may turn out not to apply to this design, so it does not count as exercised.
@@ -147,8 +147,8 @@ impl CheckSet {
     }
 
     /// A server has broken a rule that the simulator itself checks. Returns whether the run fails.
-    pub(crate) fn breaks(&mut self, rule: &str, semantics: &Semantics) -> bool {
-        self.tolerated.note(rule, semantics) == Consequence::Failure
+    pub(crate) fn breaks(&mut self, rule: &str, server: &ObservedServer) -> bool {
+        self.tolerated.note(rule, server) == Consequence::Failure
     }
 
     pub(crate) fn allowed(&self) -> &BTreeMap<String, u64> {

@@ -31,7 +31,7 @@ use crate::{members::Members, time::Span};
 ///   unless that leader or an operator has told it to.
 ///
 /// Other implementations may have shorter timeouts, and other messages to transfer a leadership. They
-/// get a warning only if they have heard [just now](JUST_NOW), and nothing else can be the reason.
+/// get a warning only if they have heard just now, and nothing else can be the reason.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct StepDown {
     /// What each leader has heard, by the leader's position.
@@ -90,9 +90,11 @@ const SILENT_TIMEOUTS: u64 = 5;
 /// and may have checked slightly later the last time.
 const MARGIN: u64 = 5;
 
-/// In an implementation with unknown timeouts, a message counts for one `JUST_NOW`-th of an election
-/// timeout.
-const JUST_NOW: u64 = 5;
+/// For how long a message counts in an implementation with unknown timeouts. It may ignore the election
+/// timeout of its settings, so this is a fifth of the shortest usual one at most.
+fn just_now(server: &ObservedServer) -> Span {
+    (server.election_timeout / 5).min(Span::from_millis(20))
+}
 
 /// The messages that only a follower sends to its leader.
 const REPLIES: [&str; 2] = ["AppendEntriesReply", "HeartbeatReply"];
@@ -140,7 +142,7 @@ impl Follower {
             if lately < self.other_message.0 || members.is_only_voter(server.id) || is_leader_removed {
                 return Finding::Unconcerned;
             }
-            ago(server, server.election_timeout / JUST_NOW)
+            ago(server, just_now(server))
         };
         let is_recent = |at: &LocalTime| since < *at && *at < server.clock;
         if self.term != before.term || !self.heard.iter().any(is_recent) {
@@ -249,7 +251,7 @@ impl StepDown {
             if hears_late(server) || server.is_writing() || is_transferring || has_new_members {
                 return Finding::Unconcerned;
             }
-            ago(server, timeout / JUST_NOW)
+            ago(server, just_now(server))
         };
         // A reply that arrives in this event is too late.
         let heard = |id: NodeId| id == server.id || leader.has_heard(id, since, server.clock);

@@ -143,8 +143,11 @@ impl Implementation for Derived {
     fn semantics(&self) -> Semantics {
         let mut semantics = self.versions[0].semantics();
         semantics.deviations.extend(self.deviations.clone());
-        semantics.enforces.extend(self.enforces.clone());
         semantics
+    }
+
+    fn enforces(&self) -> BTreeSet<String> {
+        &self.versions[0].enforces() | &self.enforces
     }
 
     fn endures(&self) -> BTreeSet<LastingFault> {

@@ -78,6 +78,7 @@ impl SimulatedServer {
         let observed = &mut world.observed[self.id];
         (observed.written, observed.durable) = (self.auditor(), self.auditor());
         observed.semantics = self.program.semantics();
+        observed.enforces = self.program.enforces();
         observed.gives_up_as_etcd = observed.semantics.steps_down_as_etcd;
         self.audit_afresh(world);
         Ok(())
