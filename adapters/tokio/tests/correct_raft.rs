@@ -97,3 +97,17 @@ fn a_panic_is_reported_although_the_raft_sets_a_hook() {
     let told = violation::<SetsHook>();
     assert!(told.contains("correct_raft.rs:") && told.contains("no proposals today"), "{told}");
 }
+
+#[test]
+fn a_test_takes_steps_and_replays_a_seed() {
+    struct Plain;
+    impl Design for Plain {}
+
+    let _shared = HOOK.read();
+    let harness = correct::<Plain>();
+    let mut cluster = harness.cluster(3);
+    cluster.campaign(2).settle();
+    assert_eq!(cluster.leader(), Some(2));
+    assert!(harness.play("campaign(n1), settle").messages().contains("n1 → n2  RequestVote"));
+    assert!(harness.replay(1).messages().contains("AppendEntries"));
+}
