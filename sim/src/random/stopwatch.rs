@@ -40,7 +40,8 @@ impl Cutoff {
     /// A cutoff that is due this long after it has first seen that this one is due.
     #[must_use]
     pub fn delayed(&self, time: Duration) -> Self {
-        let (first, since) = (self.clone(), OnceLock::new());
+        let first = self.clone();
+        let since = OnceLock::new();
         Self::when(move || first.is_due() && time <= since.get_or_init(Stopwatch::start).elapsed())
     }
 }

@@ -66,7 +66,8 @@ pub(super) struct Arguments {
 /// When there is nothing to run, or the file cannot be used.
 pub(super) fn explain(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
     let target = arguments.given.find()?;
-    let (title, interrupt) = (target.title(), Interrupt::watch()?);
+    let title = target.title();
+    let interrupt = Interrupt::watch()?;
     let cutoff = interrupt.cutoff(arguments.until);
     let mut cut_off = || Ok(render::cut_off("explain", &title, interrupt.reason(), arguments.json, output));
     let Some(target) = cutoff.apply(|| target.listed()).transpose()? else { return cut_off() };

@@ -93,7 +93,9 @@ impl Written {
     /// Finds out whether this output can go to a path, and changes nothing.
     fn try_out(self, path: &Path) -> Result<(), String> {
         if !self.may_replace(path) {
-            let (path, name, ending) = (path.display(), self.name(), self.endings()[0]);
+            let path = path.display();
+            let name = self.name();
+            let ending = self.endings()[0];
             return Err(format!(
                 "{path} would be replaced by {name}. This option takes the name of the file to write: name a new \
                  file, or one that ends in .{ending}"
@@ -141,7 +143,8 @@ pub(super) fn assert_kept(read: &[impl AsRef<Path>], written: &[&Option<PathBuf>
     let read = read.iter().filter_map(|path| fs::canonicalize(path).ok()).collect::<Vec<_>>();
     let mut earlier = Vec::new();
     for path in written.iter().copied().flatten() {
-        let (whole, shown) = (whole_path(path), path.display());
+        let whole = whole_path(path);
+        let shown = path.display();
         if read.contains(&whole) {
             return Err(Mistake::new(format!(
                 "{shown} would take the place of what it is made from: name another file"

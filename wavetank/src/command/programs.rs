@@ -76,7 +76,8 @@ pub(super) enum Obstacle {
 /// When it may not, or cannot.
 pub(super) fn admit(file: &Path, line: &str) -> Result<(), Obstacle> {
     let words = plain_words(line).ok_or(Obstacle::Untrusted)?;
-    let (first, arguments) = (&words[0], &words[1..]);
+    let first = &words[0];
+    let arguments = &words[1..];
     let admit_path = |path: &Path| match below_current_folder(path) {
         Some(whole) if !is_same(&whole, file) => Ok(()),
         _ if path.exists() => Err(Obstacle::Untrusted),

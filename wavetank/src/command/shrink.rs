@@ -106,7 +106,8 @@ const SHOWN_LINES: usize = 40;
 pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
     files::assert_kept(&[&arguments.given.target], &[&arguments.html, &arguments.save])?;
     let target = arguments.given.find()?;
-    let (title, interrupt) = (target.title(), Interrupt::watch()?);
+    let title = target.title();
+    let interrupt = Interrupt::watch()?;
     let cutoff = interrupt.cutoff(arguments.until);
     let listed = cutoff.apply(|| target.listed()).transpose()?;
     let whole = listed.as_ref().map_or(Ok(None), |target| target.record(&cutoff))?;

@@ -194,7 +194,8 @@ impl Task {
                     _ = self.callers.remove(&to).map(|caller| caller.send(bytes));
                     continue;
                 }
-                let (network, inputs) = (self.network.clone(), self.inputs.clone());
+                let network = self.network.clone();
+                let inputs = self.inputs.clone();
                 let message = Message { from: self.settings.id(), bytes };
                 tokio::spawn(async move {
                     let to = to.number();

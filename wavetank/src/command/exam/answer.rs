@@ -164,7 +164,8 @@ impl Answer {
 
     /// The command that asks this question alone.
     pub(super) fn command(&self, implementation: &str) -> String {
-        let (command, question) = (implementations::command(), self.question.name());
+        let command = implementations::command();
+        let question = self.question.name();
         format!("{command} exam {} --only {question}", implementations::quoted(implementation))
     }
 

@@ -59,7 +59,8 @@ impl<'a> Table<'a> {
     /// Whether a question has failed by the mistake that it asks for.
     fn has_own_mistake(&self, answer: &Answer) -> bool {
         let Some(violation) = answer.violation() else { return false };
-        let (check, alike) = (&*violation.check, &self.failures[&way(violation)]);
+        let check = &*violation.check;
+        let alike = &self.failures[&way(violation)];
         if answer.question.breaks() == Some(check) {
             // The same crash in several questions is not the one that a single question expects.
             return check != "Panic" || alike.len() == 1;
