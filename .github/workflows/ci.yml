@@ -26,7 +26,7 @@ jobs:
       - run: cargo fmt --all --check
       - run: cargo clippy --workspace --all-targets --locked -- -D warnings
       - run: cargo test --locked
-      - run: cargo test --locked --package promises
+      - run: cargo test --locked --package compat
       - run: cargo doc --workspace --no-deps --locked
         env: { RUSTDOCFLAGS: -D warnings }
   tokio:
@@ -50,7 +50,7 @@ jobs:
       - uses: actions/checkout@v6
       - run: rustup toolchain install 1.88 --profile minimal
       - run: cargo +1.88 check --workspace --all-targets --locked
-      - run: quality/promises/api
+      - run: quality/compat/api
   everything:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest

@@ -7,7 +7,7 @@
 //!
 //! [`Guarantees`] decide which of these changes a power loss may leave, and [`Decide`] which of them
 //! it leaves. A disk without any guarantees of its own is mild: the simulator's default.
-//! `quality/promises/tests/disks.rs` says in other words what each kind may leave.
+//! `quality/compat/tests/disks.rs` says in other words what each kind may leave.
 
 mod content;
 mod faults;

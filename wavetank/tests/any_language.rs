@@ -1,7 +1,7 @@
 //! A Raft in another language runs in the simulator, its bugs are found, and a program that
 //! misbehaves is told so.
 
-mod faults;
+mod found;
 #[path = "random/operations.rs"]
 mod operations;
 
@@ -314,13 +314,13 @@ const QUESTIONS: &[(&str, Proof)] = &[
 #[test]
 fn what_was_found_in_etcds_raft_is_not_in_the_core() {
     let Some(program) = etcd_raft() else { return };
-    faults::assert_only_in(implementation::piped(&program), "etcd-raft");
+    found::assert_only_in(implementation::piped(&program), "etcd-raft");
 }
 
 /// The same faults show with the library alone.
 #[test]
 fn what_was_found_in_etcds_raft_needs_no_simulator() {
-    let Some(mut go) = go("docs/faults/etcd-raft") else { return };
+    let Some(mut go) = go("docs/found/etcd-raft") else { return };
     let output = go.args(["run", "main.go"]).output().expect("there is Go");
     let shown = String::from_utf8_lossy(&output.stdout);
     let lines = shown.lines().collect::<Vec<_>>();
@@ -338,7 +338,7 @@ fn what_was_found_in_canonicals_raft_needs_no_simulator() {
     }
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("c-raft");
     let mut gcc = Command::new("gcc");
-    gcc.args(["-std=c11", "-Wall", "-Wextra", "-Werror"]).arg(workspace("docs/faults/c-raft/main.c"));
+    gcc.args(["-std=c11", "-Wall", "-Wextra", "-Werror"]).arg(workspace("docs/found/c-raft/main.c"));
     assert!(gcc.args(["-lraft", "-o"]).arg(&program).status().expect("there is gcc").success());
     assert_shows(
         &mut Command::new(program),
@@ -357,7 +357,7 @@ fn what_was_found_in_pysyncobj_needs_no_simulator() {
         return;
     }
     assert_shows(
-        Command::new("python3").arg("-B").arg(workspace("docs/faults/pysyncobj/main.py")),
+        Command::new("python3").arg("-B").arg(workspace("docs/found/pysyncobj/main.py")),
         &[
             "350 have succeeded, 345 are left after a crash",
             "0 of 200 commands after a minute, 200 after a log compaction",

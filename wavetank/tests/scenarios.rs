@@ -1,7 +1,7 @@
 //! Every scenario passes on the built-in core, its trace is the golden one, and every claim in it means something.
 
 #[cfg(feature = "raft-rs")]
-mod faults;
+mod found;
 
 use std::{fs, path::PathBuf, sync::Arc};
 
@@ -149,7 +149,7 @@ fn another_implementation_plays_them_as_well() {
 #[test]
 fn what_was_found_in_published_code_is_not_in_the_core() {
     let mut programs = implementation::find(&["raft-rs".to_owned()]).expect("the feature brings it");
-    faults::assert_only_in(programs.remove(0), "raft-rs");
+    found::assert_only_in(programs.remove(0), "raft-rs");
 }
 
 /// The core can do everything that the exam asks, and makes none of the mistakes.

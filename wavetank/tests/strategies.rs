@@ -20,7 +20,7 @@ fn runner(cases: u32) -> TestRunner {
 }
 
 #[test]
-fn raft_core_weathers_every_configuration() {
+fn raft_core_passes_in_every_configuration() {
     let harness = Harness::adapter::<RaftCore>();
     let runs = (run_options(&FaultModel::default()), any::<u64>().no_shrink());
     let result = runner(12).run(&runs, |(options, seed)| match harness.run_one(&options, seed) {

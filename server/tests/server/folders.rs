@@ -273,10 +273,10 @@ fn a_cluster_does_not_begin_while_founders_begin_with_different_data() {
     wait("it says why", || fs::read_to_string(&log).unwrap().contains("restore the same backup"));
 }
 
-/// `quality/promises/released` has an archive for each release, with the folder of a killed member.
+/// `quality/compat/released` has an archive for each release, with the folder of a killed member.
 #[test]
 fn folders_of_released_versions_are_opened() {
-    let released = concat!(env!("CARGO_MANIFEST_DIR"), "/../quality/promises/released");
+    let released = concat!(env!("CARGO_MANIFEST_DIR"), "/../quality/compat/released");
     let archives = fs::read_dir(released).unwrap().map(|file| file.unwrap().path());
     let mut count = 0;
     for archive in archives.filter(|archive| archive.to_str().unwrap().ends_with(".tar.gz")) {

@@ -1,7 +1,7 @@
 //! `wavetank exam`: which of the famous mistakes does a Raft make?
 //!
 //! Each mistake is a short scenario in the folder `exam/` of this package, named like the bug in
-//! `quality/teeth/bugs/` from which it was made. A question has to fit every Raft:
+//! `quality/mutants/bugs/` from which it was made. A question has to fit every Raft:
 //!
 //! - It steers by what every Raft does, such as an election. It names single messages only if the
 //!   mistake needs that.

@@ -7,7 +7,7 @@
 //! 2. It *wanders*: a random walk among scripts that are as long, or one step longer.
 //! 3. If the script is still hard to read, it restarts from the whole run.
 //!
-//! The numbers here were tuned with `teeth --shrink`.
+//! The numbers here were tuned with `mutants --shrink`.
 
 use std::ops::ControlFlow;
 

@@ -1,0 +1,142 @@
+//! Builds the scratch copy, and explores it with the simulator.
+
+use std::{
+    fmt::Display,
+    path::Path,
+    process::{Command, Stdio},
+};
+
+use serde::{Deserialize, de::DeserializeOwned};
+use serde_json::Value;
+
+use crate::scratch::Scratch;
+
+/// The result of exploring the sources with one of their bugs.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub(crate) struct Explored {
+    /// How many seeds were run, up to and including the last that failed.
+    pub(crate) seeds: u64,
+    /// The inconclusive ones among them, and why.
+    pub(crate) inconclusive: Vec<String>,
+    /// How many events their runs had in total.
+    pub(crate) events: u64,
+    /// How often the bug made a difference, in later seeds as well.
+    pub(crate) made: u64,
+    /// The first violation, if there is one.
+    pub(crate) found: Option<Found>,
+}
+
+/// The first violation.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub(crate) struct Found {
+    /// The check that found it.
+    pub(crate) check: String,
+    /// The seed of the run.
+    pub(crate) seed: u64,
+    /// The message of the check.
+    pub(crate) message: String,
+}
+
+/// The result of shrinking the run of a seed.
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct Shrunk {
+    /// How many actions the run had.
+    pub(crate) actions: u64,
+    /// The number of steps that are left. `None` if the run does not fail again when it is played from
+    /// the list of its actions.
+    pub(crate) steps: Option<u64>,
+    /// How many runs the shrinking took.
+    pub(crate) runs: u64,
+    /// How long it took.
+    pub(crate) seconds: f64,
+    /// The scenario, if there is one. Otherwise the steps are actions.
+    pub(crate) scenario: Option<String>,
+}
+
+/// Builds the explorer from the copy, and `wavetank` if it `plays` scenarios.
+///
+/// # Errors
+/// When the copy does not compile.
+pub(crate) fn build(scratch: &Scratch, plays: bool) -> Result<(), String> {
+    let mut cargo = scratch.cargo_build();
+    cargo.args(["--quiet", "--profile", "mutants", "--package", "mutants", "--bin", "explorer"]);
+    cargo.args(["--features", "mutants/explorer"]);
+    if plays {
+        cargo.args(["--package", "wavetank", "--bin", "wavetank"]);
+    }
+    let output = cargo.output();
+    let output = output.map_err(|error| format!("does not build: {error}"))?;
+    if output.status.success() {
+        return Ok(());
+    }
+    let errors = String::from_utf8_lossy(&output.stderr);
+    let from = errors.find("error").unwrap_or(0);
+    Err(format!("does not build: {}", errors[from..].trim()))
+}
+
+/// Explores the last build with one of its bugs: at most so many seeds from `first` on, until `finds` of
+/// them have failed.
+///
+/// # Errors
+/// When the explorer ends without a result.
+pub(crate) fn explore(
+    scratch: &Scratch,
+    bug: &str,
+    seeds: u64,
+    first: u64,
+    finds: u64,
+) -> Result<Explored, String> {
+    let numbers = [seeds, first, finds].map(|number| number.to_string());
+    read(scratch.program("explorer").arg(bug).args(numbers))
+}
+
+/// Shrinks the run of a seed that fails with one of the bugs.
+///
+/// # Errors
+/// When the explorer ends without a result.
+pub(crate) fn shrink(scratch: &Scratch, bug: &str, seed: u64) -> Result<Shrunk, String> {
+    read(scratch.program("explorer").args(["shrink", bug, &seed.to_string()]))
+}
+
+fn does_not_run(reason: impl Display) -> String {
+    format!("does not run: {reason}")
+}
+
+/// Runs the explorer, and reads what it prints.
+fn read<T: DeserializeOwned>(explorer: &mut Command) -> Result<T, String> {
+    let output = explorer.stderr(Stdio::null()).output();
+    let output = output.map_err(does_not_run)?;
+    if !output.status.success() {
+        return Err(does_not_run(output.status));
+    }
+    serde_json::from_slice(&output.stdout).map_err(does_not_run)
+}
+
+/// Searches a scope with one of the bugs. Returns whether a violation was found.
+///
+/// # Errors
+/// When the search ends without a result.
+pub(crate) fn search(scratch: &Scratch, bug: &str, scope: &str) -> Result<bool, String> {
+    let mut wavetank = scratch.program("wavetank");
+    wavetank.current_dir(&scratch.copy).env("MISTAKE", bug).stdout(Stdio::null()).stderr(Stdio::null());
+    let status = wavetank.args(["exhaust", "--json", &format!("scenarios/scopes/{scope}.ron")]).status();
+    let status = status.map_err(does_not_run)?;
+    match status.code() {
+        Some(0) => Ok(false),
+        Some(1) => Ok(true),
+        _ => Err(does_not_run(status)),
+    }
+}
+
+/// Plays a scenario with one of the bugs. Returns the check that failed, if one did.
+///
+/// # Errors
+/// When the scenario cannot be played.
+pub(crate) fn play(scratch: &Scratch, bug: &str, scenario: &Path) -> Result<Option<String>, String> {
+    let mut wavetank = scratch.program("wavetank");
+    let output = wavetank.env("MISTAKE", bug).args(["run", "--json"]).arg(scenario).output();
+    let output = output.map_err(does_not_run)?;
+    let line = output.stdout.split(|byte| *byte == b'\n').next().unwrap_or_default();
+    let line = serde_json::from_slice::<Value>(line).map_err(does_not_run)?;
+    Ok(line["violation"]["check"].as_str().map(str::to_owned))
+}

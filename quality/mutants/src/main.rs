@@ -1,0 +1,216 @@
+//! Tests the checks with known bugs of Raft implementations, and shows which check finds each of
+//! them.
+//!
+//! A check that never fires may be broken. Each file in `bugs/` is a bug that an implementation
+//! has had, and names the check that has to find it. This command puts all of them into a scratch
+//! copy of the workspace, each behind a switch, and builds it there. Then it explores one bug after
+//! the other as `wavetank explore` does, from seed 0 on and without any hint. Without a bug, the
+//! same seeds must pass.
+//!
+//! Exit codes: 0 when all results are as the files say, 1 when not, 2 for bad usage.
+
+#![expect(clippy::disallowed_types, reason = "the table shows how long each bug took")]
+
+mod scratch;
+mod bug;
+mod exploration;
+mod report;
+mod shrinking;
+mod exam;
+
+use std::{fs, process::ExitCode, time::Instant};
+
+use clap::Parser;
+
+use bug::{Bug, Expected};
+use report::{Examined, Report, Row};
+use scratch::{Scratch, at, sources, workspace};
+
+/// Test the checks with bugs that Raft implementations have had
+///
+/// All bugs in quality/mutants/bugs are put into a scratch copy of the workspace, which is built once. Then
+/// one bug at a time is explored, from seed 0 on until a check fails. Each line of the table names
+/// that check, and says how many seeds, events and seconds it took, and how often the bug made a
+/// difference. The line says FAILED if no check finds the bug, or if the first check to find it is not
+/// named in the bug's file. For the correct core it says FAILED if any check fails.
+#[derive(Debug, Parser)]
+#[command(
+    name = "mutants",
+    after_help = "\
+Examples:
+  cargo run --release -p mutants                                   the correct core, then every bug
+  cargo run --release -p mutants -- --only quorum-off-by-one       one bug; give it twice for two
+  cargo run --release -p mutants -- --only correct --seeds 10000   the correct core alone
+  cargo run --release -p mutants -- --shrink                       how short each failure gets, and how soon
+  cargo run --release -p mutants -- --exam                         does each question of the exam find its bug?
+  cargo run --release -p mutants -- --lay-out                      only write the copy, to see whether it compiles
+
+A new bug is a file quality/mutants/bugs/NAME.patch: two or three sentences on what is wrong, a line `Found by: CHECK`, a line
+`Source: PAPER AND SECTION`, perhaps a line `Scope: NAME` for `--scopes`, and a unified diff as `diff -u` writes it, with paths from the workspace's root. The diff asks
+`mistakes::made(\"NAME\")` whether to be wrong, last and where it makes a difference, since that is counted. Every brace that it opens
+it closes at the same place, for the other bugs are in the same copy.
+
+What a user is told about a bug: `--scopes --only correct` builds `wavetank` once, then
+MISTAKE=NAME target/mutants/build/mutants/wavetank explore
+
+Exit codes: 0 as the files say, 1 FAILED somewhere, 2 bad usage"
+)]
+struct Arguments {
+    /// Only this bug, or `correct` for none; can be given several times
+    #[arg(long, value_name = "NAME")]
+    only: Vec<String>,
+    /// How many seeds to run at most
+    #[arg(long, value_name = "N", default_value_t = 4_000, value_parser = clap::value_parser!(u64).range(1..))]
+    seeds: u64,
+    /// The first seed
+    #[arg(long, value_name = "N", default_value_t = 0, conflicts_with = "write")]
+    first_seed: u64,
+    /// How many failing seeds to look for. The table then says how many runs and events they took in sum
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..), conflicts_with = "write")]
+    finds: u64,
+    /// Write the copy with all bugs, print its path, and neither build nor run anything
+    #[arg(long)]
+    lay_out: bool,
+    /// Instead of exploring seeds, search the scopes in which bugs are found, according to their files
+    #[arg(long, conflicts_with_all = ["lay_out", "write"])]
+    scopes: bool,
+    /// Instead of the table, shrink the first failing run of each bug, and print how many steps are left
+    #[arg(long, conflicts_with_all = ["lay_out", "scopes", "write"])]
+    shrink: bool,
+    /// Instead of exploring seeds, see whether each question of `wavetank exam` finds its bug. For a bug that
+    /// was selected and has no question, write a draft from its shortest run
+    #[arg(long, conflicts_with_all = ["lay_out", "scopes", "shrink", "write"])]
+    exam: bool,
+    /// Write the table to quality/mutants/README.md
+    #[arg(long, conflicts_with_all = ["lay_out", "only"])]
+    write: bool,
+}
+
+/// The name for the sources without a bug.
+const CORRECT: &str = "correct";
+
+fn main() -> ExitCode {
+    let arguments = Arguments::parse();
+    match examine(&arguments) {
+        Ok(true) => ExitCode::SUCCESS,
+        Ok(false) => ExitCode::from(1),
+        Err(error) => {
+            eprintln!("error: {error}");
+            ExitCode::from(2)
+        }
+    }
+}
+
+/// Explores the selected bugs. Returns whether all results are as expected.
+fn examine(arguments: &Arguments) -> Result<bool, String> {
+    let bugs = bug::read_all(&workspace().join("quality/mutants/bugs"))?;
+    let selected = select(&bugs, &arguments.only)?;
+    let scratch = Scratch::lay_out(&bug::put_in(&sources(&workspace())?, &bugs)?)?;
+    if arguments.lay_out {
+        println!("{}", scratch.copy.display());
+        return Ok(true);
+    }
+    exploration::build(&scratch, arguments.scopes || arguments.exam)?;
+    if arguments.scopes {
+        return search(&selected, &scratch);
+    }
+    if arguments.shrink {
+        return shrinking::shrink(&selected, &scratch, arguments.seeds);
+    }
+    if arguments.exam {
+        return exam::examine(&selected, !arguments.only.is_empty(), &scratch, arguments.seeds);
+    }
+    let mut report = Report::new(&bugs);
+    if arguments.only.is_empty() || arguments.only.iter().any(|name| name == CORRECT) {
+        report.add(row(None, &scratch, arguments));
+    }
+    for bug in selected {
+        report.add(row(Some(bug), &scratch, arguments));
+    }
+    if arguments.write {
+        let path = workspace().join("quality/mutants/README.md");
+        fs::write(&path, report.page(arguments.seeds)).map_err(at(&path))?;
+    }
+    Ok(report.finish())
+}
+
+/// Searches the scopes that the files of these bugs name, also without the bug. Returns whether each
+/// search finds its bug, and nothing else.
+fn search(bugs: &[&Bug], scratch: &Scratch) -> Result<bool, String> {
+    let mut as_expected = true;
+    for (bug, scope) in bugs.iter().filter_map(|bug| Some((bug, bug.scope.as_ref()?))) {
+        let searching = Instant::now();
+        let is_found = exploration::search(scratch, &bug.name, scope)?;
+        let seconds = searching.elapsed().as_secs_f64();
+        let is_clean = !exploration::search(scratch, CORRECT, scope)?;
+        let verdict = if is_found && is_clean { "found" } else { "FAILED" };
+        println!("{verdict}: {} in {scope}, {seconds:.1} s", bug.name);
+        as_expected &= is_found && is_clean;
+    }
+    Ok(as_expected)
+}
+
+/// The selected bugs.
+fn select<'a>(bugs: &'a [Bug], only: &[String]) -> Result<Vec<&'a Bug>, String> {
+    let unknown = only.iter().find(|name| *name != CORRECT && bugs.iter().all(|bug| bug.name != **name));
+    if let Some(name) = unknown {
+        let known = bugs.iter().map(|bug| &*bug.name).collect::<Vec<_>>().join(", ");
+        return Err(format!("there is no bug named {name:?}; there are: {CORRECT}, {known}"));
+    }
+    Ok(bugs.iter().filter(|bug| only.is_empty() || only.contains(&bug.name)).collect())
+}
+
+/// Explores a bug, or the correct sources, for one row of the table.
+fn row(bug: Option<&Bug>, scratch: &Scratch, arguments: &Arguments) -> Row {
+    let exploring = Instant::now();
+    let name = bug.map_or(CORRECT, |bug| &bug.name);
+    let outcome = match bug.map(|bug| &bug.expected) {
+        Some(Expected::Impossible(_)) => Examined::Impossible,
+        _ => {
+            match exploration::explore(scratch, name, arguments.seeds, arguments.first_seed, arguments.finds)
+            {
+                Ok(explored) => Examined::Explored(explored),
+                Err(error) => Examined::Broken(error),
+            }
+        }
+    };
+    Row { bug: bug.cloned(), outcome, exploration: exploring.elapsed() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn bugs() -> Vec<Bug> {
+        bug::read_all(&workspace().join("quality/mutants/bugs")).expect("they can be read")
+    }
+
+    /// When the sources change, the bugs may have to change with them.
+    #[test]
+    fn all_bugs_fit_into_the_sources_together() {
+        let bugs = bugs();
+        assert!(40 <= bugs.len(), "{} bugs", bugs.len());
+        let sources = sources(&workspace()).expect("the workspace can be read");
+        bug::put_in(&sources, &bugs).unwrap_or_else(|error| panic!("{error}"));
+    }
+
+    #[test]
+    fn every_bug_asks_for_its_own_switch() {
+        for bug in bugs() {
+            let asks = bug.switches();
+            let impossible = matches!(bug.expected, Expected::Impossible(_));
+            assert!(asks.iter().all(|name| *name == bug.name), "{}: {asks:?}", bug.name);
+            assert_eq!(asks.is_empty(), impossible, "{}", bug.name);
+        }
+    }
+
+    #[test]
+    fn a_bug_that_does_not_exist_is_refused_with_those_that_do() {
+        let bugs = bugs();
+        let only = |name: &str| select(&bugs, &[name.to_owned()]);
+        assert_eq!(only("quorum-off-by-one").expect("it exists").len(), 1);
+        assert_eq!(only(CORRECT).expect("it exists").len(), 0);
+        let refused = only("quorum-of-by-one").expect_err("it does not exist");
+        assert!(refused.contains("quorum-off-by-one"), "{refused}");
+    }
+}
