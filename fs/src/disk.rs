@@ -1,4 +1,4 @@
-//! What a disk keeps when the power fails: the one model for simulated and for mounted disks.
+//! What a disk keeps when the power fails. Simulated and mounted disks share this model.
 //!
 //! - A [`File`] has pages of 4096 bytes and sectors of 512 bytes, and lists how it has changed since
 //!   its last sync.
@@ -6,8 +6,11 @@
 //!   folder was last synced.
 //!
 //! [`Guarantees`] decide which of these changes a power loss may leave, and [`Decide`] which of them
-//! it leaves. A disk without any guarantees of its own is mild: the simulator's default.
-//! `quality/compat/tests/disks.rs` says in other words what each kind may leave.
+//! it leaves. `quality/compat/tests/disks.rs` says in other words what each kind of disk may leave.
+//!
+//! The simulator's default disk is *mild*: its guarantees are `None`. This module decides which
+//! names a mild disk keeps, but not which content. `sim/src/environment/disk/` decides that, sector
+//! by sector. It also does so for a [torn write](DiskFault::Tear), on every simulated disk.
 
 mod content;
 mod faults;
@@ -33,11 +36,10 @@ pub enum Guarantees {
     AsDocumented,
     /// ext4 as it is usually mounted, since Linux 5.6.
     ///
-    /// - Names survive up to some moment. Its documentation does not promise, but it is so, that a
-    ///   sync also writes all names if it writes the file's own metadata: `fsync` does after a
-    ///   change, `fdatasync` if the file has grown or got new space. One case is not tested: a second
-    ///   overwrite within a tick of Linux's coarse clock changes no metadata, so its `fsync` writes
-    ///   no names.
+    /// - Names survive up to some moment. In practice, though undocumented, a sync also writes all
+    ///   names if it writes the file's own metadata: `fsync` does after a change, `fdatasync` if
+    ///   the file has grown or got new space. One case is not tested: a second overwrite within a
+    ///   tick of Linux's coarse clock changes no metadata, so its `fsync` writes no names.
     /// - A file can have its new length, while new pages read as zeros: the journal gets the length
     ///   [before the data is written][length]. Until Linux 5.6 it waited for the data of new pages,
     ///   which the option `dioread_nolock` ends (Linux, commit 244adf6426ee). A new page is there
@@ -49,6 +51,9 @@ pub enum Guarantees {
     Ext4,
 }
 
+/// By default, one of this many pages that could be torn is torn.
+const PAGES_PER_TEAR: usize = 4;
+
 /// Decides what survives a power loss.
 pub trait Decide {
     /// How much of a file, or of the names, survives.
@@ -59,7 +64,8 @@ pub trait Decide {
 
     /// Whether a page is made of two versions, sector by sector.
     fn tears(&mut self) -> bool {
-        self.choose(4) == 1
+        // Not 0: the lowest choice stands for the simplest outcome, and that is a whole page.
+        self.choose(PAGES_PER_TEAR) == 1
     }
 }
 

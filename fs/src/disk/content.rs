@@ -7,24 +7,32 @@ use bytes::Bytes;
 /// What Linux writes at once.
 pub const PAGE: usize = 4096;
 
+/// The same, for offsets in a file.
+pub(super) const PAGE_BYTES: u64 = PAGE as u64;
+
 /// What a disk writes whole or not at all.
 pub const SECTOR: usize = 512;
 
 /// A page that has space on the disk. `None` is reserved, and reads as zeros.
 pub type Page = Option<Arc<[u8; PAGE]>>;
 
+/// A page that has space, but no data yet.
+const RESERVED: Page = None;
+
 /// A change of a file. Ranges are given by their first byte and their end.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Edit {
-    /// Writes bytes at an offset.
+    /// `Write(offset, bytes)` writes bytes at an offset.
     Write(u64, Bytes),
-    /// Lets a range read as zeros. Whole pages lose their space unless the last value is `true`.
+    /// `Clear(start, end, stays_reserved)` lets a range read as zeros. Whole pages lose their space
+    /// unless it `stays_reserved`.
     Clear(u64, u64, bool),
-    /// Reserves space for a range. The file grows if the last value is `true`.
+    /// `Reserve(start, end, grows)` reserves space for a range. If it `grows`, the file reaches at
+    /// least to `end` afterwards.
     Reserve(u64, u64, bool),
-    /// Makes the file longer.
+    /// `Grow(size)` makes the file longer.
     Grow(u64),
-    /// Cuts the file off, and frees the space behind its end.
+    /// `Cut(size)` cuts the file off, and frees the space behind its end.
     Cut(u64),
 }
 
@@ -46,9 +54,11 @@ impl Edit {
 
     /// The length of a file of length `size` after this change.
     pub fn resized(&self, size: u64) -> u64 {
-        match self {
-            Self::Write(..) | Self::Grow(_) | Self::Reserve(_, _, true) => size.max(self.range().1),
-            Self::Cut(end) => size.min(*end),
+        let (_, end) = self.range();
+        match *self {
+            Self::Write(..) | Self::Grow(_) => size.max(end),
+            Self::Reserve(_, _, grows) if grows => size.max(end),
+            Self::Cut(new_size) => size.min(new_size),
             Self::Clear(..) | Self::Reserve(..) => size,
         }
     }
@@ -56,48 +66,72 @@ impl Edit {
     /// The pages in which the range is.
     pub fn pages(&self) -> Range<u64> {
         let (start, end) = self.range();
-        let first = start / PAGE as u64;
-        first..if start < end { end.div_ceil(PAGE as u64) } else { first }
+        let first = start / PAGE_BYTES;
+        if end <= start {
+            // An empty range touches no page, even if it lies in the middle of one.
+            return first..first;
+        }
+        first..end.div_ceil(PAGE_BYTES)
     }
 
     /// The part of this change in one page, and before a length.
     pub fn within(&self, page: u64, size: u64) -> Self {
         let (start, end) = self.range();
-        let first = page * PAGE as u64;
-        let to = end.min(first + PAGE as u64).min(size);
-        let from = start.max(first).min(to);
+        let page_start = page * PAGE_BYTES;
+        let page_end = page_start + PAGE_BYTES;
+        let to = end.min(page_end).min(size);
+        // If the file ends before the change begins, the part is empty.
+        let from = start.max(page_start).min(to);
         match self {
             Self::Write(_, bytes) => {
                 let part = from.saturating_sub(start) as usize..to.saturating_sub(start) as usize;
                 Self::Write(from, bytes.slice(part))
             }
-            Self::Clear(.., stays_reserved) => Self::Clear(from, to, *stays_reserved),
-            other => other.clone(),
+            Self::Clear(_, _, stays_reserved) => Self::Clear(from, to, *stays_reserved),
+            // These are not data, so they do not reach the disk page by page.
+            Self::Reserve(..) | Self::Grow(_) | Self::Cut(_) => self.clone(),
         }
     }
 
     /// Changes a page. A page that is `None` is a hole: it has no space on the disk, and reads as
     /// zeros.
     pub(super) fn change(&self, number: u64, page: &mut Option<Page>) {
-        let first = number * PAGE as u64;
-        let place = |offset: u64| (offset.max(first) - first).min(PAGE as u64) as usize;
+        let page_start = number * PAGE_BYTES;
+        let in_page = |offset: u64| offset.saturating_sub(page_start).min(PAGE_BYTES) as usize;
         let (start, end) = self.range();
-        let part = place(start)..place(end);
+        let part = in_page(start)..in_page(end);
         match self {
             Self::Write(_, bytes) => {
-                let page = page.get_or_insert_default().get_or_insert_with(|| Arc::new([0; PAGE]));
-                let bytes = &bytes[(first + part.start as u64 - start) as usize..][..part.len()];
-                Arc::make_mut(page)[part].copy_from_slice(bytes);
+                // These bytes of the write belong to earlier pages.
+                let skipped = page_start.saturating_sub(start) as usize;
+                let bytes = &bytes[skipped..skipped + part.len()];
+                let space = page.get_or_insert(RESERVED);
+                let data = space.get_or_insert_with(|| Arc::new([0; PAGE]));
+                Arc::make_mut(data)[part].copy_from_slice(bytes);
             }
-            Self::Reserve(..) => _ = page.get_or_insert_default(),
-            Self::Clear(_, _, true) if part.len() == PAGE => *page = page.is_some().then_some(None),
-            _ if part.len() == PAGE => *page = None,
-            _ => {
-                if let Some(Some(page)) = page {
-                    Arc::make_mut(page)[part].fill(0);
-                }
+            Self::Reserve(..) => {
+                page.get_or_insert(RESERVED);
             }
+            Self::Clear(_, _, stays_reserved) => clear(page, part, *stays_reserved),
+            Self::Cut(_) => clear(page, part, false),
+            // What is behind the end of a file reads as zeros already.
+            Self::Grow(_) => (),
         }
+    }
+}
+
+/// Lets a part of a page read as zeros.
+fn clear(page: &mut Option<Page>, part: Range<usize>, stays_reserved: bool) {
+    // A hole reads as zeros already, and gets no space by being cleared.
+    let Some(space) = page else { return };
+    if part.len() < PAGE {
+        if let Some(data) = space {
+            Arc::make_mut(data)[part].fill(0);
+        }
+    } else if stays_reserved {
+        *space = RESERVED;
+    } else {
+        *page = None;
     }
 }
 
@@ -123,15 +157,21 @@ impl Image for Vec<u8> {
         match edit {
             Edit::Write(offset, bytes) => overwrite(self, *offset, bytes),
             Edit::Clear(start, end, _) => {
-                let [start, end] = [start, end].map(|place| self.len().min(*place as usize));
+                // Clearing never makes a file longer.
+                let start = self.len().min(*start as usize);
+                let end = self.len().min(*end as usize);
                 self[start..end].fill(0);
             }
-            _ => self.resize(edit.resized(self.size()) as usize, 0),
+            // A file in one piece has no holes, so only its length changes.
+            Edit::Reserve(..) | Edit::Grow(_) | Edit::Cut(_) => {
+                let size = edit.resized(self.size());
+                self.resize(size as usize, 0);
+            }
         }
     }
 
     fn is_empty(&self, page: u64) -> bool {
-        self.size() <= page * PAGE as u64
+        self.size() <= page * PAGE_BYTES
     }
 }
 
@@ -166,15 +206,20 @@ pub struct Pages {
 impl Pages {
     /// Reads a range, as far as the file reaches.
     pub fn read(&self, offset: u64, length: usize) -> Vec<u8> {
-        let end = self.size.min(offset.saturating_add(length as u64)).max(offset);
+        let wanted_end = offset.saturating_add(length as u64);
+        // A read that begins behind the end of the file is empty.
+        let end = wanted_end.min(self.size).max(offset);
+        // Holes and reserved pages keep these zeros.
         let mut bytes = vec![0; (end - offset) as usize];
-        for (number, page) in self.pages.range(offset / PAGE as u64..end.div_ceil(PAGE as u64)) {
-            let Some(page) = page else { continue };
-            let start = number * PAGE as u64;
-            let (from, to) = (start.max(offset), (start + PAGE as u64).min(end));
-            let (here, there) = ((from - start) as usize, (from - offset) as usize);
-            let length = (to - from) as usize;
-            bytes[there..there + length].copy_from_slice(&page[here..here + length]);
+        let numbers = offset / PAGE_BYTES..end.div_ceil(PAGE_BYTES);
+        for (number, page) in self.pages.range(numbers) {
+            let Some(data) = page else { continue };
+            let page_start = number * PAGE_BYTES;
+            let from = offset.max(page_start);
+            let to = end.min(page_start + PAGE_BYTES);
+            let in_page = (from - page_start) as usize..(to - page_start) as usize;
+            let in_bytes = (from - offset) as usize..(to - offset) as usize;
+            bytes[in_bytes].copy_from_slice(&data[in_page]);
         }
         bytes
     }
@@ -188,18 +233,23 @@ impl Image for Pages {
     fn apply(&mut self, edit: &Edit) {
         let numbers: Vec<u64> = match edit {
             Edit::Write(..) | Edit::Reserve(..) => edit.pages().collect(),
-            _ => self.pages.range(edit.pages()).map(|(number, _)| *number).collect(),
+            // These leave holes as they are, and their range may have no end.
+            Edit::Clear(..) | Edit::Grow(_) | Edit::Cut(_) => {
+                self.pages.range(edit.pages()).map(|(number, _)| *number).collect()
+            }
         };
         for number in numbers {
             let mut page = self.pages.remove(&number);
             edit.change(number, &mut page);
-            _ = page.map(|page| self.pages.insert(number, page));
+            if let Some(page) = page {
+                self.pages.insert(number, page);
+            }
         }
         self.size = edit.resized(self.size);
     }
 
     fn is_empty(&self, page: u64) -> bool {
-        !matches!(self.pages.get(&page), Some(Some(_)))
+        self.pages.get(&page).is_none_or(|space| *space == RESERVED)
     }
 }
 

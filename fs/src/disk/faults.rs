@@ -80,27 +80,31 @@ pub enum Damage {
     Bit(u64),
     /// This sector, counted from 0, reads as zeros.
     Sector(u64),
-    /// The lowest bit of a byte in one file is flipped: the position of the file, and the byte.
+    /// `BitIn(file, byte)`: the lowest bit of a byte is flipped, in the file at this position.
     BitIn(u64, u64),
-    /// A sector in one file reads as zeros: the position of the file, and the sector.
+    /// `SectorIn(file, sector)`: a sector reads as zeros, in the file at this position.
     SectorIn(u64, u64),
 }
 
 impl Damage {
-    /// The position of the file, if only one is concerned, the first corrupted byte, and their
-    /// number.
-    fn place(self) -> (Option<u64>, u64, u64) {
-        let start = |sector: u64| sector.saturating_mul(SECTOR_BYTES);
+    /// The position of the file, if only one is concerned.
+    fn file(self) -> Option<u64> {
         match self {
-            Self::Bit(byte) => (None, byte, 1),
-            Self::Sector(sector) => (None, start(sector), SECTOR_BYTES),
-            Self::BitIn(file, byte) => (Some(file), byte, 1),
-            Self::SectorIn(file, sector) => (Some(file), start(sector), SECTOR_BYTES),
+            Self::Bit(_) | Self::Sector(_) => None,
+            Self::BitIn(file, _) | Self::SectorIn(file, _) => Some(file),
+        }
+    }
+
+    /// The offset of the first corrupted byte.
+    fn start(self) -> u64 {
+        match self {
+            Self::Bit(byte) | Self::BitIn(_, byte) => byte,
+            Self::Sector(sector) | Self::SectorIn(_, sector) => sector.saturating_mul(SECTOR_BYTES),
         }
     }
 
     fn sector(self) -> u64 {
-        self.place().1 / SECTOR_BYTES
+        self.start() / SECTOR_BYTES
     }
 
     /// The offset at which the corrupted sector begins.
@@ -110,24 +114,34 @@ impl Damage {
 
     /// Corrupts the part of a file that begins at an offset. Returns whether it has changed.
     fn mar(self, offset: u64, part: &mut [u8]) -> bool {
-        let (_, start, count) = self.place();
-        let place = |at: u64| part.len().min(at.saturating_sub(offset) as usize);
-        let marred = place(start)..place(start.saturating_add(count));
-        let marred = &mut part[marred];
-        if count == 1 {
-            marred.iter_mut().for_each(|byte| *byte ^= 1);
-        } else if marred.iter().all(|byte| *byte == 0) {
-            return false;
-        } else {
-            marred.fill(0);
+        match self {
+            Self::Bit(_) | Self::BitIn(..) => {
+                let Some(byte) = self.bytes_in(offset, part, 1).first_mut() else { return false };
+                *byte ^= 1;
+                true
+            }
+            Self::Sector(_) | Self::SectorIn(..) => {
+                let bytes = self.bytes_in(offset, part, SECTOR_BYTES);
+                // If the sector holds only zeros, the fault has had no effect yet.
+                let changes = bytes.iter().any(|byte| *byte != 0);
+                bytes.fill(0);
+                changes
+            }
         }
-        !marred.is_empty()
+    }
+
+    /// Those of the `count` corrupted bytes that lie in `part`, which begins at `offset`.
+    fn bytes_in(self, offset: u64, part: &mut [u8], count: u64) -> &mut [u8] {
+        let in_part = |at: u64| part.len().min(at.saturating_sub(offset) as usize);
+        let start = in_part(self.start());
+        let end = in_part(self.start().saturating_add(count));
+        &mut part[start..end]
     }
 }
 
-/// Why an operation fails: the disk is broken, or full.
+/// Why an operation fails on a broken disk.
 pub const BROKEN: &str = "input/output error";
-/// No file can grow.
+/// Why a file cannot grow on a full disk.
 pub const NO_SPACE: &str = "no space left";
 
 /// The faults of one disk, whose files have names of this type.
@@ -138,37 +152,54 @@ pub struct Faults<F> {
     any: bool,
     /// Operations that fail, and a full disk.
     active: BTreeSet<DiskFault>,
+    /// After how many bytes the last writes will be torn.
     tear: Option<u64>,
+    /// The corrupted data of each file.
     damage: BTreeMap<F, BTreeSet<Damage>>,
     /// The faults that have had no effect yet.
     waiting: BTreeSet<DiskFault>,
 }
 
+// A derived `Default` would demand one of `F`.
 impl<F> Default for Faults<F> {
     fn default() -> Self {
-        let (any, active, tear, damage, waiting) = Default::default();
-        Self { any, active, tear, damage, waiting }
+        Self {
+            any: false,
+            active: BTreeSet::new(),
+            tear: None,
+            damage: BTreeMap::new(),
+            waiting: BTreeSet::new(),
+        }
     }
 }
 
 impl<F: Ord> Faults<F> {
     /// Injects a fault. `false` if the disk already has this fault.
     pub fn order(&mut self, fault: DiskFault, files: impl Iterator<Item = F>) -> bool {
-        let waited = !self.waiting.insert(fault);
+        let begins_to_wait = self.waiting.insert(fault);
         let is_new = match fault {
-            DiskFault::Tear { bytes } => self.tear.replace(bytes) != Some(bytes),
-            DiskFault::Rot(damage) => {
-                let (only, ..) = damage.place();
-                for (_, file) in (0..).zip(files).filter(|(place, _)| only.is_none_or(|file| file == *place))
-                {
-                    self.damage.entry(file).or_default().insert(damage);
-                }
-                return !waited;
+            DiskFault::Fail(_) | DiskFault::Full => self.active.insert(fault),
+            DiskFault::Tear { bytes } => {
+                let earlier = self.tear.replace(bytes);
+                earlier != Some(bytes)
             }
-            _ => self.active.insert(fault),
+            DiskFault::Rot(damage) => {
+                self.corrupt(damage, files);
+                // `any` stays as it is: corrupted data excuses a process only once it is read.
+                return begins_to_wait;
+            }
         };
         self.any |= is_new;
         is_new
+    }
+
+    /// Notes the damage for each of these files that it concerns.
+    fn corrupt(&mut self, damage: Damage, files: impl Iterator<Item = F>) {
+        for (position, file) in (0..).zip(files) {
+            if damage.file().is_none_or(|only| only == position) {
+                self.damage.entry(file).or_default().insert(damage);
+            }
+        }
     }
 
     /// Whether there was no fault since the process started.
@@ -178,6 +209,7 @@ impl<F: Ord> Faults<F> {
 
     /// A process starts. Earlier faults do not concern it.
     pub fn begin_process(&mut self) {
+        // Faults that are still to strike do concern it.
         self.any = !self.active.is_empty() || self.tear.is_some();
     }
 
@@ -195,21 +227,37 @@ impl<F: Ord> Faults<F> {
     pub fn end(&mut self, fault: DiskFault) {
         self.waiting.remove(&fault);
         match fault {
-            DiskFault::Tear { bytes } => _ = self.tear.take_if(|tear| *tear == bytes),
-            DiskFault::Rot(damage) => self.damage.values_mut().for_each(|all| _ = all.remove(&damage)),
-            _ => _ = self.active.remove(&fault),
+            DiskFault::Fail(_) | DiskFault::Full => {
+                self.active.remove(&fault);
+            }
+            DiskFault::Tear { bytes } => {
+                // A later tear may have replaced this one, and then stays.
+                if self.tear == Some(bytes) {
+                    self.tear = None;
+                }
+            }
+            DiskFault::Rot(damage) => {
+                for of_file in self.damage.values_mut() {
+                    of_file.remove(&damage);
+                }
+            }
         }
     }
 
     /// Ends all faults except corrupted data. `false` if there were none.
     pub fn mend(&mut self) -> bool {
-        self.tear.take().is_some() | !std::mem::take(&mut self.active).is_empty()
+        let had_faults = self.tear.is_some() || !self.active.is_empty();
+        self.tear = None;
+        self.active.clear();
+        had_faults
     }
 
     /// Why an operation fails, if it does.
     pub fn strike(&mut self, operation: DiskOperation, grows: bool) -> Option<&'static str> {
-        if self.active.remove(&DiskFault::Fail(operation)) {
-            self.waiting.remove(&DiskFault::Fail(operation));
+        // A failure strikes once, while a full disk stays full.
+        let failure = DiskFault::Fail(operation);
+        if self.active.remove(&failure) {
+            self.waiting.remove(&failure);
             return Some(BROKEN);
         }
         if grows && self.has(DiskFault::Full) {
@@ -226,14 +274,17 @@ impl<F: Ord> Faults<F> {
 
     /// The tear has taken effect.
     pub fn torn(&mut self) {
-        _ = self.tear.take().map(|bytes| self.waiting.remove(&DiskFault::Tear { bytes }));
+        if let Some(bytes) = self.tear.take() {
+            self.waiting.remove(&DiskFault::Tear { bytes });
+        }
     }
 
     /// Corrupts what a read of a file returns from an offset on. Returns whether anything has
     /// changed.
     pub fn mar(&mut self, file: &F, offset: u64, part: &mut [u8]) -> bool {
+        let Some(of_file) = self.damage.get(file) else { return false };
         let mut is_marred = false;
-        for &damage in self.damage.get(file).into_iter().flatten() {
+        for &damage in of_file {
             if damage.mar(offset, part) {
                 self.waiting.remove(&DiskFault::Rot(damage));
                 is_marred = true;
@@ -245,9 +296,9 @@ impl<F: Ord> Faults<F> {
 
     /// A sector that is written again is no longer corrupted.
     pub fn heal(&mut self, file: &F, (start, end): (u64, u64)) {
-        if let Some(damage) = self.damage.get_mut(file) {
-            let sectors = start / SECTOR_BYTES..end.div_ceil(SECTOR_BYTES);
-            damage.retain(|damage| !sectors.contains(&damage.sector()));
-        }
+        let Some(of_file) = self.damage.get_mut(file) else { return };
+        // A disk writes whole sectors, so a write heals every sector that it touches.
+        let sectors = start / SECTOR_BYTES..end.div_ceil(SECTOR_BYTES);
+        of_file.retain(|damage| !sectors.contains(&damage.sector()));
     }
 }

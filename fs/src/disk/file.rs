@@ -10,11 +10,13 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Decide, Extent, Guarantees,
-    content::{Edit, Image, PAGE, Page, Pages, SECTOR},
+    content::{Edit, Image, PAGE, PAGE_BYTES, Page, Pages, SECTOR},
 };
 
 /// The number of changes that may always be lost. Older ones reach the disk at some time, as on Linux.
 const REMEMBERED: usize = 4_096;
+
+const SECTORS_PER_PAGE: usize = PAGE / SECTOR;
 
 /// A file, in one piece or in pages.
 #[derive(Clone, Debug, Default)]
@@ -25,8 +27,9 @@ pub struct File<I> {
     pub on_disk: I,
     /// The changes that may not be on the disk, in order.
     unsynced: Vec<Unwritten>,
+    /// The number of the last change; 0 if there was none.
     last: u64,
-    /// Whether any of them counts as written.
+    /// Whether any unsynced change counts as written.
     has_forgotten: bool,
     /// Whether the file was changed since the time of its last change was written to the journal.
     has_new_time: bool,
@@ -84,59 +87,84 @@ impl<I: Image> File<I> {
     /// written after all if its page changes again.
     pub fn edit(&mut self, edit: Edit) {
         if self.has_forgotten && edit.is_data() {
-            for forgotten in self.unsynced.iter_mut().filter(|unwritten| !unwritten.is_dirty) {
-                forgotten.is_dirty = edit.pages().contains(&forgotten.edit.pages().start);
+            let pages = edit.pages();
+            for unwritten in &mut self.unsynced {
+                // A forgotten change lies within one page: `forget` has split it.
+                if !unwritten.is_dirty && pages.contains(&unwritten.edit.pages().start) {
+                    unwritten.is_dirty = true;
+                }
             }
         }
         self.now.apply(&edit);
         self.has_new_time = true;
         self.last += 1;
         self.unsynced.push(Unwritten { number: self.last, edit, is_dirty: true });
+        // Old changes are written in batches, because each sync goes through the whole list.
         if 2 * REMEMBERED < self.unsynced.len() {
-            self.sync(self.unsynced[self.unsynced.len() - REMEMBERED - 1].number, None);
+            let old_changes = self.unsynced.len() - REMEMBERED;
+            let covered = self.unsynced[old_changes - 1].number;
+            self.sync(covered, None);
         }
     }
 
     /// Whether a file system with a journal writes it for a sync that begins now.
     pub fn writes_journal(&mut self, is_data_only: bool) -> bool {
-        let size = self.on_disk.size();
-        let needs_journal = |edit: &Edit| {
-            !edit.is_data()
-                || size < edit.resized(size)
-                || edit.pages().any(|page| self.on_disk.is_empty(page))
+        let writes_journal = if is_data_only {
+            self.unsynced.iter().any(|unwritten| unwritten.is_dirty && self.needs_journal(&unwritten.edit))
+        } else {
+            self.has_new_time
         };
-        let mut dirty = self.unsynced.iter().filter(|unwritten| unwritten.is_dirty);
-        let writes_journal =
-            if is_data_only { dirty.any(|dirty| needs_journal(&dirty.edit)) } else { self.has_new_time };
-        self.has_new_time &= !writes_journal;
+        // The journal takes the time too, even if `fdatasync` has not asked for it.
+        if writes_journal {
+            self.has_new_time = false;
+        }
         writes_journal
+    }
+
+    /// Whether a change cannot be read back from the disk without new metadata.
+    fn needs_journal(&self, edit: &Edit) -> bool {
+        if !edit.is_data() {
+            return true;
+        }
+        let size = self.on_disk.size();
+        let grows = size < edit.resized(size);
+        grows || edit.pages().any(|page| self.on_disk.is_empty(page))
     }
 
     /// Makes the changes up to a number durable. Data that only counts as written stays missing. Its
     /// length is durable, except on a mild disk.
     pub fn sync(&mut self, covered: u64, guarantees: Option<Guarantees>) {
-        let Self { on_disk, unsynced, .. } = self;
+        let is_mild = guarantees.is_none();
+        for unwritten in self.unsynced.iter().filter(|unwritten| unwritten.number <= covered) {
+            if unwritten.is_dirty {
+                self.on_disk.apply(&unwritten.edit);
+            } else if !is_mild {
+                let size = unwritten.edit.resized(self.on_disk.size());
+                self.on_disk.apply(&Edit::Grow(size));
+            }
+        }
+        if self.has_forgotten {
+            self.cut_forgotten(covered);
+        }
+        // Forgotten changes stay in the list, because a power loss still has to decide about them.
+        self.unsynced.retain(|unwritten| covered < unwritten.number || !unwritten.is_dirty);
+    }
+
+    /// Applies the cuts up to a number to the forgotten changes before them. The cuts are durable,
+    /// so no power loss may bring back what they have removed.
+    fn cut_forgotten(&mut self, covered: u64) {
         let mut cuts = Vec::new();
-        unsynced.retain(|Unwritten { number, edit, is_dirty }| {
-            if covered < *number {
-                return true;
+        for unwritten in self.unsynced.iter().filter(|unwritten| unwritten.number <= covered) {
+            if let Edit::Cut(size) = unwritten.edit {
+                cuts.push((unwritten.number, size));
             }
-            if *is_dirty {
-                on_disk.apply(edit);
-            } else if guarantees.is_some() {
-                on_disk.apply(&Edit::Grow(edit.resized(on_disk.size())));
-            }
-            if let Edit::Cut(size) = edit {
-                cuts.push((*number, *size));
-            }
-            !is_dirty
-        });
-        if !self.has_forgotten {
-            return;
         }
         for forgotten in self.unsynced.iter_mut().filter(|unwritten| !unwritten.is_dirty) {
-            for (_, size) in cuts.iter().filter(|(number, _)| forgotten.number < *number) {
-                forgotten.edit = forgotten.edit.within(forgotten.edit.pages().start, *size);
+            for &(number, size) in &cuts {
+                if forgotten.number < number {
+                    let page = forgotten.edit.pages().start;
+                    forgotten.edit = forgotten.edit.within(page, size);
+                }
             }
         }
     }
@@ -147,102 +175,176 @@ impl<I: Image> File<I> {
         match how {
             FailedSyncs::Retried => false,
             FailedSyncs::Forgotten => self.forget(covered),
-            FailedSyncs::Reverted => {
-                let old = self.unsynced.partition_point(|unwritten| unwritten.number <= covered);
-                let is_concerned = self.unsynced.drain(..old).any(|unwritten| unwritten.edit.is_data());
-                self.now.clone_from(&self.on_disk);
-                self.unsynced.iter().for_each(|unwritten| self.now.apply(&unwritten.edit));
-                is_concerned
-            }
+            FailedSyncs::Reverted => self.revert(covered),
         }
     }
 
-    /// Each page may be on the disk or not, and all of them count as written from now on.
+    /// Drops the changes up to a number, also from what programs read. Returns whether any of them
+    /// was data.
+    fn revert(&mut self, covered: u64) -> bool {
+        let dropped = self.unsynced.partition_point(|unwritten| unwritten.number <= covered);
+        let has_lost_data = self.unsynced[..dropped].iter().any(|unwritten| unwritten.edit.is_data());
+        self.unsynced.drain(..dropped);
+        // A change cannot be undone, so the content is built again from those that stay.
+        self.now.clone_from(&self.on_disk);
+        for unwritten in &self.unsynced {
+            self.now.apply(&unwritten.edit);
+        }
+        has_lost_data
+    }
+
+    /// Lets the data up to a number count as written, though each of its pages may be on the disk
+    /// or not. Returns whether there was such data.
     fn forget(&mut self, covered: u64) -> bool {
-        let mut is_concerned = false;
+        let mut has_found_data = false;
         for unwritten in mem::take(&mut self.unsynced) {
-            let Unwritten { number, ref edit, is_dirty } = unwritten;
-            if !is_dirty || covered < number || !edit.is_data() {
+            let is_concerned = unwritten.is_dirty && unwritten.number <= covered && unwritten.edit.is_data();
+            if !is_concerned {
                 self.unsynced.push(unwritten);
                 continue;
             }
-            is_concerned = true;
-            let parts = edit.pages().map(|page| edit.within(page, u64::MAX));
-            self.unsynced.extend(parts.map(|edit| Unwritten { number, edit, is_dirty: false }));
+            has_found_data = true;
+            // One change for each page, because a later write makes only its own pages dirty again.
+            for page in unwritten.edit.pages() {
+                let edit = unwritten.edit.within(page, u64::MAX);
+                self.unsynced.push(Unwritten { number: unwritten.number, edit, is_dirty: false });
+            }
         }
-        self.has_forgotten |= is_concerned;
-        is_concerned
+        self.has_forgotten |= has_found_data;
+        has_found_data
     }
 
     /// The system begins to write. What it notes about the file is on the disk from now on, and the
     /// data perhaps not.
     pub fn write_back(&mut self) {
-        if !self.has_forgotten {
-            self.forget(self.last);
-            self.sync(self.last, Some(Guarantees::Ext4));
-            self.unsynced.iter_mut().for_each(|unwritten| unwritten.is_dirty = true);
-            self.has_forgotten = false;
+        // The steps below would make the data of a failed sync dirty again.
+        if self.has_forgotten {
+            return;
         }
+        // A sync skips forgotten data. So the data is forgotten for the time of one sync.
+        self.forget(self.last);
+        self.sync(self.last, Some(Guarantees::Ext4));
+        for unwritten in &mut self.unsynced {
+            unwritten.is_dirty = true;
+        }
+        self.has_forgotten = false;
     }
 }
 
 impl File<Vec<u8>> {
     /// The same file in pages.
     pub fn in_pages(&self) -> File<Pages> {
-        let [now, on_disk] = [&self.now, &self.on_disk].map(|content| Pages::from(&content[..]));
-        File { now, on_disk, unsynced: self.unsynced.clone(), last: self.last, ..File::default() }
+        File {
+            now: Pages::from(self.now.as_slice()),
+            on_disk: Pages::from(self.on_disk.as_slice()),
+            unsynced: self.unsynced.clone(),
+            last: self.last,
+            ..File::default()
+        }
     }
 }
 
 impl File<Pages> {
     /// Becomes what is on the disk after a power loss.
     pub fn lose_power(&mut self, guarantees: Guarantees, fate: &mut impl Decide) {
-        let Self { on_disk, unsynced, .. } = mem::take(self);
-        let has_journal = guarantees == Guarantees::Ext4;
-        let left = if unsynced.is_empty() { on_disk } else { left(&on_disk, &unsynced, has_journal, fate) };
-        *self = Self::durable(left);
+        let Self { mut on_disk, unsynced, .. } = mem::take(self);
+        // A file without unsynced changes uses up no decision.
+        if !unsynced.is_empty() {
+            let has_journal = guarantees == Guarantees::Ext4;
+            on_disk = surviving_content(&on_disk, &unsynced, has_journal, fate);
+        }
+        *self = Self::durable(on_disk);
     }
 }
 
 /// What a power loss leaves of changes to what is certainly on the disk.
-fn left(on_disk: &Pages, unsynced: &[Unwritten], has_journal: bool, fate: &mut impl Decide) -> Pages {
+///
+/// Saved runs and seeds depend on the order of the decisions: the extent, the length, and then each
+/// page, from the first one on.
+fn surviving_content(
+    on_disk: &Pages,
+    unsynced: &[Unwritten],
+    has_journal: bool,
+    fate: &mut impl Decide,
+) -> Pages {
     let extent = fate.extent();
-    // Each length that the file has had, the lowest one until then, and the change that has made it.
-    let mut lengths = vec![(on_disk.size, on_disk.size, 0)];
-    for Unwritten { number, edit, .. } in unsynced {
-        let (size, lowest, _) = lengths[lengths.len() - 1];
-        let new = edit.resized(size);
-        if new != size || matches!(edit, Edit::Cut(_)) {
-            lengths.push((new, lowest.min(new), *number));
-        }
-    }
-    let (size, lowest, reached) = lengths[extent.version(lengths.len(), fate)];
+    let lengths = lengths(on_disk.size, unsynced);
+    let length = lengths[extent.version(lengths.len(), fate)];
+    // A journal may get the new length before the data of new pages, or after it.
     let ends_before_zeros = has_journal && fate.choose(2) == 0;
 
-    let mut left = on_disk.clone();
-    let is_reached = |unwritten: &&Unwritten| unwritten.number <= reached && !unwritten.edit.is_data();
-    unsynced.iter().filter(is_reached).for_each(|unwritten| left.apply(&unwritten.edit));
-    left.size = size;
-    let data = unsynced.iter().filter(|unwritten| unwritten.edit.is_data());
-    let mut pages: BTreeMap<u64, Vec<&Unwritten>> =
-        data.flat_map(|unwritten| unwritten.edit.pages()).map(|page| (page, Vec::new())).collect();
+    // Metadata reaches the disk in order: with a length come all cuts and reservations before it.
+    let mut content = on_disk.clone();
     for unwritten in unsynced {
-        pages.range_mut(unwritten.edit.pages()).for_each(|(_, changes)| changes.push(unwritten));
+        if unwritten.number <= length.change && !unwritten.edit.is_data() {
+            content.apply(&unwritten.edit);
+        }
     }
-    for (number, changes) in pages {
-        let versions = versions(number, on_disk.pages.get(&number).cloned(), &changes, reached);
-        let page = choose(&versions, extent, has_journal, fate);
-        if ends_before_zeros && on_disk.is_empty(number) && Some(&page) != versions.last() {
-            left.size = left.size.min(lowest.max(number * PAGE as u64));
+    content.size = length.size;
+
+    // Data reaches the disk in any order, so each page is decided by itself.
+    for (number, changes) in changes_by_page(unsynced) {
+        let durable = on_disk.pages.get(&number).cloned();
+        let versions = versions(number, durable, &changes, length.change);
+        let page = surviving_page(&versions, extent, has_journal, fate);
+        let is_latest = versions.last() == Some(&page);
+        if ends_before_zeros && on_disk.is_empty(number) && !is_latest {
+            // The file has not grown into this page. Only a cut can make it shorter than it was.
+            let end = length.lowest.max(number * PAGE_BYTES);
+            content.size = content.size.min(end);
         }
         match page {
-            Some(page) => _ = left.pages.insert(number, page),
-            None => _ = left.pages.remove(&number),
+            Some(page) => content.pages.insert(number, page),
+            None => content.pages.remove(&number),
+        };
+    }
+
+    // What is beyond the end reads as zeros if the file grows again.
+    let stays_reserved = true;
+    content.apply(&Edit::Clear(content.size, u64::MAX, stays_reserved));
+    content
+}
+
+/// A length that a file has had since its last sync.
+#[derive(Clone, Copy)]
+struct Length {
+    size: u64,
+    /// The lowest of this length and all earlier ones.
+    lowest: u64,
+    /// The number of the change that has made this length; 0 for the durable length.
+    change: u64,
+}
+
+/// Every length of a file that may be on the disk, from the oldest one on.
+fn lengths(durable_size: u64, unsynced: &[Unwritten]) -> Vec<Length> {
+    let mut length = Length { size: durable_size, lowest: durable_size, change: 0 };
+    let mut lengths = vec![length];
+    for Unwritten { number, edit, .. } in unsynced {
+        let size = edit.resized(length.size);
+        // A cut counts even if the length stays, because it frees the space behind the end.
+        if size != length.size || matches!(edit, Edit::Cut(_)) {
+            length = Length { size, lowest: length.lowest.min(size), change: *number };
+            lengths.push(length);
         }
     }
-    // What is beyond the end reads as zeros if the file grows again.
-    left.apply(&Edit::Clear(left.size, u64::MAX, true));
-    left
+    lengths
+}
+
+/// Each page that has unsynced data, with all unsynced changes that touch it, in order.
+fn changes_by_page(unsynced: &[Unwritten]) -> BTreeMap<u64, Vec<&Unwritten>> {
+    // The pages are found first, because a cut touches all pages behind it, without end.
+    let mut by_page = BTreeMap::new();
+    for unwritten in unsynced.iter().filter(|unwritten| unwritten.edit.is_data()) {
+        for page in unwritten.edit.pages() {
+            by_page.insert(page, Vec::new());
+        }
+    }
+    for unwritten in unsynced {
+        for (_, changes) in by_page.range_mut(unwritten.edit.pages()) {
+            changes.push(unwritten);
+        }
+    }
+    by_page
 }
 
 /// Every content of a page that may be on the disk, from the oldest one on. `reached` is the last
@@ -250,13 +352,16 @@ fn left(on_disk: &Pages, unsynced: &[Unwritten], has_journal: bool, fate: &mut i
 fn versions(number: u64, mut page: Option<Page>, changes: &[&Unwritten], reached: u64) -> Vec<Option<Page>> {
     let mut versions = vec![page.clone()];
     for Unwritten { number: change, edit, .. } in changes {
-        match edit {
-            Edit::Cut(_) if *change <= reached => {
-                versions.iter_mut().for_each(|version| edit.change(number, version));
+        if let Edit::Cut(size) = edit {
+            if *change <= reached {
+                // The cut is on the disk, so no older version can bring back what it has removed.
+                for version in &mut versions {
+                    edit.change(number, version);
+                }
+            } else if *size <= number * PAGE_BYTES {
+                // The page still has its old space, and what was written later is elsewhere.
+                break;
             }
-            // The page still has its old space, and what was written later is elsewhere.
-            Edit::Cut(size) if *size <= number * PAGE as u64 => break,
-            _ => (),
         }
         edit.change(number, &mut page);
         if edit.is_data() {
@@ -268,29 +373,40 @@ fn versions(number: u64, mut page: Option<Page>, changes: &[&Unwritten], reached
 
 /// Decides which version of a page is on the disk. It may be made of two, unless the page is new and
 /// there is a journal.
-fn choose(
+fn surviving_page(
     versions: &[Option<Page>],
     extent: Extent,
     has_journal: bool,
     fate: &mut impl Decide,
 ) -> Option<Page> {
-    let number = extent.version(versions.len(), fate);
-    let new = &versions[number];
-    if extent != Extent::Some || number == 0 || !fate.tears() {
+    let position = extent.version(versions.len(), fate);
+    let new = &versions[position];
+    let can_tear = extent == Extent::Some && 0 < position;
+    if !can_tear || !fate.tears() {
         return new.clone();
     }
-    let old = &versions[fate.choose(number)];
-    let written = fate.choose(1 << (PAGE / SECTOR));
-    let [old, after] = [old, new].map(|page| page.as_ref().and_then(Option::as_deref).copied());
-    if has_journal && old.is_none() {
+    let old = &versions[fate.choose(position)];
+    // One bit for each sector: whether it has the new version.
+    let new_sectors = fate.choose(1 << SECTORS_PER_PAGE);
+    if has_journal && data(old).is_none() {
+        // The journal gives a new page to the file only when all of it is written.
         return new.clone();
     }
-    let [mut torn, after] = [old, after].map(|page| page.unwrap_or([0; PAGE]));
-    for sector in (0..PAGE / SECTOR).filter(|sector| written >> sector & 1 == 1) {
-        let sector = sector * SECTOR..(sector + 1) * SECTOR;
-        torn[sector.clone()].copy_from_slice(&after[sector]);
+    let zeros = [0; PAGE];
+    let mut torn = *data(old).unwrap_or(&zeros);
+    let new = data(new).unwrap_or(&zeros);
+    for sector in 0..SECTORS_PER_PAGE {
+        if new_sectors & (1 << sector) != 0 {
+            let bytes = sector * SECTOR..(sector + 1) * SECTOR;
+            torn[bytes.clone()].copy_from_slice(&new[bytes]);
+        }
     }
     Some(Some(Arc::new(torn)))
+}
+
+/// The bytes of a page. `None` if it is a hole, or only reserved.
+fn data(page: &Option<Page>) -> Option<&[u8; PAGE]> {
+    page.as_ref()?.as_deref()
 }
 
 #[cfg(test)]

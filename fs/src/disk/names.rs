@@ -34,6 +34,7 @@ pub struct Tree {
     folders: BTreeMap<u64, Folder>,
     /// Changes that may not be on the disk, in order.
     unsynced: Vec<Change>,
+    /// The number of the file or folder that was created last.
     last: u64,
 }
 
@@ -44,19 +45,19 @@ struct Folder {
     on_disk: Names,
 }
 
-/// A name in a folder, after the number of the folder.
+/// `(folder, name)`: a name in the folder with this number.
 pub type Entry = (u64, OsString);
 
 /// Creates, removes or renames a file or folder.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Naming {
-    /// Creates a folder if the value is `true`, and otherwise a file.
+    /// `Create(entry, is_folder)` creates a folder or a file.
     Create(Entry, bool),
-    /// Gives a file another name.
+    /// `Link(file, entry)` gives a file one more name.
     Link(u64, Entry),
-    /// Removes an empty folder if the value is `true`, and otherwise a file.
+    /// `Remove(entry, is_folder)` removes an empty folder or a file.
     Remove(Entry, bool),
-    /// Renames a file or folder.
+    /// `Rename(old, new, how)` renames a file or folder.
     Rename(Entry, Entry, Rename),
 }
 
@@ -75,12 +76,38 @@ pub enum Rename {
 /// whole or not at all, unless it is [split](Change::split_if_it_leaves).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Change {
+    /// Each name with its file or folder, or with `None` if the name is gone. A rename has two:
+    /// first the old name, then the new one. Every other change has one.
     names: Vec<(Entry, Option<u64>)>,
     /// The file or folder that was removed.
     removed: Option<u64>,
 }
 
 impl Change {
+    /// Lets one name stand for something, or for nothing.
+    fn of_one_name(entry: Entry, node: Option<u64>) -> Self {
+        Self { names: vec![(entry, node)], removed: None }
+    }
+
+    fn is_rename(&self) -> bool {
+        1 < self.names.len()
+    }
+
+    /// Whether this gives a name to a file or folder.
+    fn gives_name_to(&self, node: u64) -> bool {
+        self.names.iter().any(|(_, named)| *named == Some(node))
+    }
+
+    /// Whether this changes what a name stands for.
+    fn changes(&self, entry: &Entry) -> bool {
+        self.names.iter().any(|(changed, _)| changed == entry)
+    }
+
+    /// Whether this is a rename that puts something into a folder.
+    fn moves_into(&self, folder: u64) -> bool {
+        self.is_rename() && self.names.iter().any(|((to, _), node)| *to == folder && node.is_some())
+    }
+
     /// Whether this changes a folder.
     fn is_in(&self, folder: u64) -> bool {
         self.names.iter().any(|((changed, _), _)| *changed == folder)
@@ -104,7 +131,7 @@ impl Change {
     fn split_if_it_leaves(self, folder: u64) -> Vec<Self> {
         match &self.names[..] {
             [((from, _), None), ((to, _), Some(_))] if *from == folder && *to != folder => {
-                self.names.into_iter().map(|name| Self { names: vec![name], removed: None }).collect()
+                self.names.into_iter().map(|(entry, node)| Self::of_one_name(entry, node)).collect()
             }
             _ => vec![self],
         }
@@ -115,11 +142,13 @@ impl Change {
         match guarantees {
             // The changes of a folder reach the disk in order.
             None => self.folders().any(|folder| earlier.folders().any(|other| other == folder)),
-            // It is about the same name, or moves something into the folder that the other one has made.
-            Some(Guarantees::AsDocumented) => self.names.iter().any(|(entry, node)| {
-                1 < self.names.len() && node.is_some() && earlier.made() == Some(entry.0)
-                    || earlier.names.iter().any(|(other, _)| other == entry)
-            }),
+            Some(Guarantees::AsDocumented) => {
+                let has_same_name = self.names.iter().any(|(entry, _)| earlier.changes(entry));
+                // Otherwise a file that was durable would vanish with the new folder.
+                let moves_into_new_folder = earlier.made().is_some_and(|folder| self.moves_into(folder));
+                has_same_name || moves_into_new_folder
+            }
+            // A journal keeps all changes in order.
             Some(Guarantees::Ext4) => true,
         }
     }
@@ -134,7 +163,9 @@ impl Default for Tree {
 
 impl Hash for Tree {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (&self.folders, &self.unsynced).hash(state);
+        // `last` is left out: it decides only which numbers new files get.
+        self.folders.hash(state);
+        self.unsynced.hash(state);
     }
 }
 
@@ -168,14 +199,19 @@ impl Tree {
 
     /// The path of a file or folder, without a leading `/`.
     pub fn path(&self, node: u64) -> Option<OsString> {
-        let is_it = |(_, named): &(&OsString, &u64)| **named == node;
-        let mut entries = self.folders.iter().map(|(id, folder)| (id, folder.names.iter().find(is_it)));
-        let (folder, name) = entries.find_map(|(folder, entry)| Some((*folder, entry?.0)))?;
-        Some(self.path_of(&(folder, name.clone())))
+        for (number, folder) in &self.folders {
+            for (name, named) in &folder.names {
+                if *named == node {
+                    return Some(self.path_of(&(*number, name.clone())));
+                }
+            }
+        }
+        None
     }
 
     /// The path of an entry.
     pub fn path_of(&self, (folder, name): &Entry) -> OsString {
+        // The top folder has no name, and so no path.
         let mut path = self.path(*folder).unwrap_or_default();
         if !path.is_empty() {
             path.push("/");
@@ -186,9 +222,11 @@ impl Tree {
 
     /// Whether a folder is another one, or in it.
     fn is_within(&self, folder: u64, other: u64) -> bool {
-        let inner = self.names(other).into_iter().flat_map(BTreeMap::values);
-        folder == other
-            || inner.filter(|node| self.is_folder(**node)).any(|node| self.is_within(folder, *node))
+        if folder == other {
+            return true;
+        }
+        let Ok(names) = self.names(other) else { return false };
+        names.values().any(|inner| self.is_folder(*inner) && self.is_within(folder, *inner))
     }
 
     /// Changes names, in memory. A sync of their folder, or time, brings them to the disk. Returns
@@ -197,66 +235,113 @@ impl Tree {
     /// # Errors
     /// Those of the system call.
     pub fn apply(&mut self, naming: &Naming) -> Result<Option<u64>, ErrorKind> {
-        let (names, removed, node) = match naming {
-            Naming::Create((folder, name), _) | Naming::Link(_, (folder, name))
-                if self.names(*folder)?.contains_key(name) =>
-            {
-                return Err(ErrorKind::AlreadyExists);
-            }
-            Naming::Create(entry, is_folder) => {
-                self.last += 1;
-                if *is_folder {
-                    self.folders.insert(self.last, Folder::default());
-                }
-                (vec![(entry.clone(), Some(self.last))], None, Some(self.last))
-            }
-            Naming::Link(node, _) if self.is_folder(*node) => return Err(ErrorKind::PermissionDenied),
-            Naming::Link(node, entry) => (vec![(entry.clone(), Some(*node))], None, None),
-            Naming::Remove(entry, is_folder) => {
-                let node = self.find(entry.0, &entry.1)?;
-                self.check_replaceable(node, *is_folder)?;
-                (vec![(entry.clone(), None)], Some(node), None)
-            }
-            Naming::Rename(old, new, how) => {
-                let node = self.find(old.0, &old.1)?;
-                let replaced = self.names(new.0)?.get(&new.1).copied();
-                match (how, replaced) {
-                    (Rename::Refuse, Some(_)) => return Err(ErrorKind::AlreadyExists),
-                    (Rename::Exchange, None) => return Err(ErrorKind::NotFound),
-                    (_, Some(other)) if other == node => return Ok(None),
-                    _ if self.is_within(new.0, node) => return Err(ErrorKind::InvalidInput),
-                    (Rename::Replace, Some(other)) => self.check_replaceable(other, self.is_folder(node))?,
-                    _ => (),
-                }
-                let left = replaced.filter(|_| *how == Rename::Exchange);
-                (vec![(old.clone(), left), (new.clone(), Some(node))], None, replaced)
-            }
-        };
-        for ((folder, name), node) in &names {
-            set(&mut self.folders.get_mut(folder).expect("its names were looked at").names, name, *node);
+        match naming {
+            Naming::Create(entry, is_folder) => self.create(entry, *is_folder).map(Some),
+            Naming::Link(file, entry) => self.link(*file, entry).map(|()| None),
+            Naming::Remove(entry, is_folder) => self.remove(entry, *is_folder).map(|()| None),
+            Naming::Rename(old, new, how) => self.rename(old, new, *how),
         }
-        self.unsynced.push(Change { names, removed });
+    }
+
+    /// Returns the new file or folder.
+    fn create(&mut self, entry: &Entry, is_folder: bool) -> Result<u64, ErrorKind> {
+        self.check_free(entry)?;
+        self.last += 1;
+        let node = self.last;
+        if is_folder {
+            self.folders.insert(node, Folder::default());
+        }
+        self.record(Change::of_one_name(entry.clone(), Some(node)));
+        Ok(node)
+    }
+
+    fn link(&mut self, file: u64, entry: &Entry) -> Result<(), ErrorKind> {
+        self.check_free(entry)?;
+        // As link(2) has it: a second name for a folder could make a circle.
+        if self.is_folder(file) {
+            return Err(ErrorKind::PermissionDenied);
+        }
+        self.record(Change::of_one_name(entry.clone(), Some(file)));
+        Ok(())
+    }
+
+    fn remove(&mut self, entry: &Entry, is_folder: bool) -> Result<(), ErrorKind> {
+        let (folder, name) = entry;
+        let node = self.find(*folder, name)?;
+        self.check_replaceable(node, is_folder)?;
+        self.record(Change { names: vec![(entry.clone(), None)], removed: Some(node) });
+        Ok(())
+    }
+
+    /// Returns the other file or folder that had the new name, if there was one.
+    fn rename(&mut self, old: &Entry, new: &Entry, how: Rename) -> Result<Option<u64>, ErrorKind> {
+        let (old_folder, old_name) = old;
+        let (new_folder, new_name) = new;
+        let node = self.find(*old_folder, old_name)?;
+        let replaced = self.names(*new_folder)?.get(new_name).copied();
+        if how == Rename::Refuse && replaced.is_some() {
+            return Err(ErrorKind::AlreadyExists);
+        }
+        if how == Rename::Exchange && replaced.is_none() {
+            return Err(ErrorKind::NotFound);
+        }
+        // As rename(2) has it: if both names stand for the same file, both stay.
+        if replaced == Some(node) {
+            return Ok(None);
+        }
+        // A folder cannot be moved into itself.
+        if self.is_within(*new_folder, node) {
+            return Err(ErrorKind::InvalidInput);
+        }
+        if how == Rename::Replace
+            && let Some(replaced) = replaced
+        {
+            self.check_replaceable(replaced, self.is_folder(node))?;
+        }
+        let under_old_name = if how == Rename::Exchange { replaced } else { None };
+        let names = vec![(old.clone(), under_old_name), (new.clone(), Some(node))];
+        self.record(Change { names, removed: None });
+        Ok(replaced)
+    }
+
+    /// Makes a change in memory, and lists it as unsynced.
+    fn record(&mut self, change: Change) {
+        for ((folder, name), node) in &change.names {
+            let folder = self.folders.get_mut(folder).expect("its names were looked at");
+            set(&mut folder.names, name, *node);
+        }
+        self.unsynced.push(change);
         if REMEMBERED < self.unsynced.len() {
             let oldest = self.unsynced.remove(0);
-            self.write(&[oldest]);
+            self.write(&oldest);
         }
-        Ok(node)
+    }
+
+    /// Whether a new name can be added: its folder exists, and does not have it yet.
+    fn check_free(&self, (folder, name): &Entry) -> Result<(), ErrorKind> {
+        if self.names(*folder)?.contains_key(name) {
+            return Err(ErrorKind::AlreadyExists);
+        }
+        Ok(())
     }
 
     /// Whether something can be removed as a folder or as a file, or be replaced by one.
     fn check_replaceable(&self, node: u64, is_folder: bool) -> Result<(), ErrorKind> {
-        match (self.names(node), is_folder) {
-            (Err(_), true) => Err(ErrorKind::NotADirectory),
-            (Ok(_), false) => Err(ErrorKind::IsADirectory),
-            (Ok(names), true) if !names.is_empty() => Err(ErrorKind::DirectoryNotEmpty),
-            _ => Ok(()),
+        match self.folders.get(&node) {
+            None if is_folder => Err(ErrorKind::NotADirectory),
+            Some(_) if !is_folder => Err(ErrorKind::IsADirectory),
+            Some(folder) if !folder.names.is_empty() => Err(ErrorKind::DirectoryNotEmpty),
+            None | Some(_) => Ok(()),
         }
     }
 
-    /// Brings changes to the disk.
-    fn write<'a>(&mut self, changes: impl IntoIterator<Item = &'a Change>) {
-        for ((folder, name), node) in changes.into_iter().flat_map(|change| &change.names) {
-            _ = self.folders.get_mut(folder).map(|folder| set(&mut folder.on_disk, name, *node));
+    /// Brings a change to the disk.
+    fn write(&mut self, change: &Change) {
+        for ((folder, name), node) in &change.names {
+            // `used` may have forgotten the folder, if nothing can reach it any more.
+            if let Some(folder) = self.folders.get_mut(folder) {
+                set(&mut folder.on_disk, name, *node);
+            }
         }
     }
 
@@ -272,33 +357,57 @@ impl Tree {
         writes_journal: bool,
         is_data_only: bool,
     ) {
-        let has_journal = guarantees == Some(Guarantees::Ext4);
-        if !has_journal && !self.is_folder(node) {
+        if guarantees == Some(Guarantees::Ext4) {
+            if writes_journal || self.waits_for_journal(node, is_data_only) {
+                for change in mem::take(&mut self.unsynced) {
+                    self.write(&change);
+                }
+            }
             return;
         }
-        if guarantees == Some(Guarantees::AsDocumented) {
-            let changes = mem::take(&mut self.unsynced).into_iter();
-            self.unsynced = changes.flat_map(|change| change.split_if_it_leaves(node)).collect();
+        // Without a journal, the sync of a file makes no name durable, not even its own.
+        if self.is_folder(node) {
+            self.sync_folder(node, guarantees);
         }
-        let is_new = |change: &Change| {
-            let mut names = change.names.iter();
-            names.any(|(_, named)| *named == Some(node)) && (!is_data_only || change.names.len() == 1)
-        };
-        let takes_all = has_journal
-            && (writes_journal || self.unsynced.iter().any(|change| change.is_in(node) || is_new(change)));
-        let (mut taken, mut left): (Vec<Change>, Vec<Change>) = Default::default();
+    }
+
+    /// Whether a sync of this file or folder needs a change of names that the journal lacks.
+    fn waits_for_journal(&self, node: u64, is_data_only: bool) -> bool {
+        self.unsynced.iter().any(|change| {
+            let is_skipped = is_data_only && change.is_rename();
+            let has_new_name = change.gives_name_to(node) && !is_skipped;
+            change.is_in(node) || has_new_name
+        })
+    }
+
+    /// Syncs a folder on a disk without a journal.
+    fn sync_folder(&mut self, folder: u64, guarantees: Option<Guarantees>) {
+        if guarantees == Some(Guarantees::AsDocumented) {
+            // The new name of a file that was moved away is not in this folder, and stays unsynced.
+            let changes = mem::take(&mut self.unsynced).into_iter();
+            self.unsynced = changes.flat_map(|change| change.split_if_it_leaves(folder)).collect();
+        }
+        let is_mild = guarantees.is_none();
+        let mut synced: Vec<Change> = Vec::new();
+        let mut unsynced = Vec::new();
+        // From the newest change back, because a change can need only earlier ones.
         for change in mem::take(&mut self.unsynced).into_iter().rev() {
-            let makes = |folder| guarantees.is_none() && change.made() == Some(folder);
-            let is_needed = |later: &Change| later.needs(&change, guarantees) || later.folders().any(makes);
-            if takes_all || change.is_in(node) || makes(node) || taken.iter().any(is_needed) {
-                taken.push(change);
+            // A mild disk keeps a folder as soon as it keeps something in the folder.
+            let makes = |folder| is_mild && change.made() == Some(folder);
+            let is_asked_for = change.is_in(folder) || makes(folder);
+            let is_needed_by =
+                |later: &Change| later.needs(&change, guarantees) || later.folders().any(makes);
+            if is_asked_for || synced.iter().any(is_needed_by) {
+                synced.push(change);
             } else {
-                left.push(change);
+                unsynced.push(change);
             }
         }
-        left.reverse();
-        self.unsynced = left;
-        self.write(taken.iter().rev());
+        unsynced.reverse();
+        self.unsynced = unsynced;
+        for change in synced.iter().rev() {
+            self.write(change);
+        }
     }
 
     /// How many changes are not durable.
@@ -319,28 +428,41 @@ impl Tree {
         guarantees: Option<Guarantees>,
         mut keeps: impl FnMut() -> bool,
     ) -> [Vec<(Entry, Option<u64>)>; 2] {
-        let (mut lost, mut kept): (Vec<Change>, Vec<Change>) = Default::default();
+        let mut lost: Vec<Change> = Vec::new();
+        let mut kept = Vec::new();
         for change in mem::take(&mut self.unsynced) {
+            // A change that needs a lost one is lost too, and uses up no decision.
             let is_possible = !lost.iter().any(|earlier| change.needs(earlier, guarantees));
-            if is_possible && keeps() { kept.push(change) } else { lost.push(change) }
+            if is_possible && keeps() {
+                self.write(&change);
+                kept.extend(change.names);
+            } else {
+                lost.push(change);
+            }
         }
-        self.write(&kept);
-        self.folders.values_mut().for_each(|folder| folder.names.clone_from(&folder.on_disk));
+        for folder in self.folders.values_mut() {
+            folder.names.clone_from(&folder.on_disk);
+        }
+        // This forgets the folders whose names were lost.
         self.used();
-        [lost, kept].map(|changes| changes.into_iter().flat_map(|change| change.names).collect())
+        let lost = lost.into_iter().flat_map(|change| change.names).collect();
+        [lost, kept]
     }
 
     /// The files and folders that have a name, or may have one again after a power loss. Forgets
     /// all other folders.
     pub fn used(&mut self) -> BTreeSet<u64> {
-        let unsynced = self.unsynced.iter().flat_map(|change| &change.names);
-        let mut next: Vec<u64> = unsynced.filter_map(|(_, node)| *node).chain([TOP]).collect();
+        // A power loss may keep any unsynced change, so whatever these name is still in use.
+        let mut to_visit = vec![TOP];
+        for change in &self.unsynced {
+            to_visit.extend(change.names.iter().filter_map(|(_, node)| *node));
+        }
         let mut used = BTreeSet::new();
-        while let Some(node) = next.pop() {
-            if used.insert(node)
-                && let Some(folder) = self.folders.get(&node)
-            {
-                next.extend(folder.names.values().chain(folder.on_disk.values()));
+        while let Some(node) = to_visit.pop() {
+            let is_new = used.insert(node);
+            if is_new && let Some(folder) = self.folders.get(&node) {
+                to_visit.extend(folder.names.values());
+                to_visit.extend(folder.on_disk.values());
             }
         }
         self.folders.retain(|id, _| used.contains(id));
@@ -350,7 +472,7 @@ impl Tree {
 
 /// Lets a name stand for something, or for nothing.
 fn set(names: &mut Names, name: &OsStr, node: Option<u64>) {
-    _ = match node {
+    match node {
         Some(node) => names.insert(name.to_owned(), node),
         None => names.remove(name),
     };
@@ -368,7 +490,8 @@ mod tests {
     /// The paths that power losses leave.
     fn outcomes(tree: &Tree, guarantees: Guarantees) -> BTreeSet<String> {
         let outcome = |decisions: u32| {
-            let (mut tree, mut changes) = (tree.clone(), 0..);
+            let mut tree = tree.clone();
+            let mut changes = 0..;
             tree.lose_power(Some(guarantees), || {
                 changes.next().is_some_and(|change| decisions >> change & 1 == 1)
             });

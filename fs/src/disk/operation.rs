@@ -1,11 +1,13 @@
 //! What programs do on a disk, and how it is told to people.
 
+use std::ffi::OsString;
+
 use super::{Edit, Naming, Rename, TOP, Tree};
 
 /// An operation on files and folders, which are given by their numbers.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Operation {
-    /// Does something with a file.
+    /// `File(file, operation)` does something with a file.
     File(u64, FileOperation),
     /// Creates, removes or renames a file or folder.
     Name(Naming),
@@ -16,7 +18,7 @@ pub enum Operation {
 /// An operation on one file.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum FileOperation {
-    /// Reads at an offset, at most so many bytes.
+    /// `Read(offset, length)` reads at most `length` bytes at an offset.
     Read(u64, u64),
     /// Changes the content or the length.
     Edit(Edit),
@@ -36,53 +38,71 @@ pub enum FileOperation {
 impl Operation {
     /// Describes the operation: its kind, the file, and both in words, such as "syncs log".
     pub fn describe(&self, names: &Tree) -> (&'static str, String, String) {
-        let name = |node: u64| {
-            names.path(node).unwrap_or(if node == TOP { "the root" } else { "a removed file" }.into())
+        let file = self.path(names).to_string_lossy().into_owned();
+        let (kind, words) = match self {
+            Self::File(_, operation) => describe_file_operation(operation, &file),
+            Self::Name(naming) => describe_naming(naming, &file, names),
+            Self::SyncFolder(_) => ("sync_folder", format!("syncs {file}, a folder")),
         };
-        let file = match self {
-            Self::File(node, _) | Self::SyncFolder(node) | Self::Name(Naming::Link(node, _)) => name(*node),
+        (kind, file, words)
+    }
+
+    /// The path of the file or folder that this concerns, or words for one that has no path.
+    fn path(&self, names: &Tree) -> OsString {
+        match self {
+            Self::File(node, _) | Self::SyncFolder(node) | Self::Name(Naming::Link(node, _)) => {
+                match names.path(*node) {
+                    Some(path) => path,
+                    None if *node == TOP => "the root".into(),
+                    // A process can go on using a file that has lost its last name.
+                    None => "a removed file".into(),
+                }
+            }
             Self::Name(Naming::Create(entry, _) | Naming::Remove(entry, _) | Naming::Rename(entry, ..)) => {
                 names.path_of(entry)
             }
-        };
-        let file = file.to_string_lossy().into_owned();
-        let (kind, words) = match self {
-            Self::File(_, FileOperation::Read(..)) => ("read", format!("reads {file}")),
-            Self::File(_, FileOperation::Edit(edit)) => {
-                let (start, end) = edit.range();
-                match edit {
-                    Edit::Write(..) => {
-                        ("write", format!("writes {} bytes at {start} of {file}", end - start))
-                    }
-                    Edit::Grow(_) | Edit::Cut(_) => ("set_len", format!("makes {file} {start} bytes long")),
-                    Edit::Clear(..) => ("clear", format!("clears {start}..{end} of {file}")),
-                    Edit::Reserve(..) => ("reserve", format!("reserves {start}..{end} of {file}")),
-                }
-            }
-            Self::File(_, FileOperation::Sync { .. }) => ("sync", format!("syncs {file}")),
-            Self::File(_, FileOperation::LateError) => {
-                ("sync", format!("syncs {file}, and hears of an earlier error"))
-            }
-            Self::File(_, FileOperation::FailedSync) => ("failed_sync", format!("fails to sync {file}")),
-            Self::File(_, FileOperation::FailedWriteBack) => {
-                ("failed_write_back", format!("has {file} written back, which fails"))
-            }
-            Self::SyncFolder(_) => ("sync_folder", format!("syncs {file}, a folder")),
-            Self::Name(Naming::Create(..)) => ("create", format!("creates {file}")),
-            Self::Name(Naming::Remove(..)) => ("remove", format!("removes {file}")),
-            Self::Name(Naming::Link(_, new)) => {
-                ("link", format!("links {file} to {}", names.path_of(new).display()))
-            }
-            Self::Name(Naming::Rename(_, new, how)) => {
-                let new = names.path_of(new);
-                let new = new.display();
-                let words = match how {
-                    Rename::Exchange => format!("exchanges {file} with {new}"),
-                    _ => format!("renames {file} to {new}"),
-                };
-                ("rename", words)
-            }
-        };
-        (kind, file, words)
+        }
+    }
+}
+
+/// The kind of an operation on a file, and the operation in words.
+fn describe_file_operation(operation: &FileOperation, file: &str) -> (&'static str, String) {
+    match operation {
+        FileOperation::Read(..) => ("read", format!("reads {file}")),
+        FileOperation::Edit(edit) => describe_edit(edit, file),
+        FileOperation::Sync { .. } => ("sync", format!("syncs {file}")),
+        FileOperation::LateError => ("sync", format!("syncs {file}, and hears of an earlier error")),
+        FileOperation::FailedSync => ("failed_sync", format!("fails to sync {file}")),
+        FileOperation::FailedWriteBack => {
+            ("failed_write_back", format!("has {file} written back, which fails"))
+        }
+    }
+}
+
+/// The kind of a change of a file, and the change in words.
+fn describe_edit(edit: &Edit, file: &str) -> (&'static str, String) {
+    let (start, end) = edit.range();
+    match edit {
+        Edit::Write(..) => ("write", format!("writes {} bytes at {start} of {file}", end - start)),
+        Edit::Grow(size) | Edit::Cut(size) => ("set_len", format!("makes {file} {size} bytes long")),
+        Edit::Clear(..) => ("clear", format!("clears {start}..{end} of {file}")),
+        Edit::Reserve(..) => ("reserve", format!("reserves {start}..{end} of {file}")),
+    }
+}
+
+/// The kind of a change of names, and the change in words.
+fn describe_naming(naming: &Naming, file: &str, names: &Tree) -> (&'static str, String) {
+    match naming {
+        Naming::Create(..) => ("create", format!("creates {file}")),
+        Naming::Remove(..) => ("remove", format!("removes {file}")),
+        Naming::Link(_, new) => ("link", format!("links {file} to {}", names.path_of(new).display())),
+        Naming::Rename(_, new, how) => {
+            let new = names.path_of(new);
+            let words = match how {
+                Rename::Exchange => format!("exchanges {file} with {}", new.display()),
+                Rename::Replace | Rename::Refuse => format!("renames {file} to {}", new.display()),
+            };
+            ("rename", words)
+        }
     }
 }
