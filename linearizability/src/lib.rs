@@ -96,12 +96,12 @@
 
 pub mod history;
 pub mod printable;
+mod hash;
+mod collection;
 pub mod specification;
 pub mod specifications;
 pub mod verdict;
-mod hash;
 mod sort;
-mod collection;
 pub mod oracle;
 #[cfg(feature = "formats")]
 pub mod formats;
@@ -112,10 +112,10 @@ mod search;
 mod partition;
 mod witness;
 mod proof;
+mod reason;
 mod fast;
 mod part_search;
 mod core_operations;
-mod reason;
 mod story;
 mod check;
 pub mod key_value;

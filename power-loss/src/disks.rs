@@ -1,11 +1,10 @@
 //! Disks to use in tests.
 
 use std::{
-    collections::BTreeMap,
     fs, io,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, PoisonError},
 };
 
 use wavetank_fs::disk::{DiskFault, DiskOperation, Guarantees};
@@ -16,10 +15,8 @@ use crate::{
     fuse::{self, Session},
     mounted::{Effects, Event, Mounted, Schedule},
     mountpoint::Mountpoint,
+    shared::{NOTES_NAME, Shared},
 };
-
-/// What is added to a disk's name for the file that takes notes.
-pub(crate) const NOTES_NAME: &str = ".notes";
 
 /// Small disks in memory that lose their power on command. They are folders of this computer as long
 /// as they are mounted, which needs Linux.
@@ -41,27 +38,6 @@ pub struct Disks {
     root: PathBuf,
 }
 
-/// The same disks, for the kernel and for their owner.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Shared(Arc<Mutex<State>>);
-
-#[derive(Debug, Default)]
-pub(crate) struct State {
-    /// The disks and their names, by numbers. A disk that has lost its power gets another number, and
-    /// with it other inodes. So nothing that the kernel remembers of the old one can show up on the
-    /// new one.
-    pub(crate) disks: BTreeMap<u64, (String, Mounted)>,
-    last: u64,
-    /// Who has mounted this: user and group.
-    pub(crate) owner: (u32, u32),
-    /// Decides what survives, if the caller does not.
-    seed: u64,
-    /// What new disks keep.
-    guarantees: Guarantees,
-    /// How many requests have waited for each disk that hangs, by its number.
-    hanging: BTreeMap<u64, usize>,
-}
-
 /// What a power loss has taken.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Lost {
@@ -69,39 +45,6 @@ pub struct Lost {
     pub pages: usize,
     /// Names that were not added, renamed or removed after all.
     pub names: usize,
-}
-
-impl Shared {
-    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl State {
-    fn insert(&mut self, name: &str, mounted: Mounted) {
-        self.last += 1;
-        self.disks.insert(self.last, (name.to_owned(), mounted));
-    }
-
-    /// The number of a disk.
-    pub(crate) fn number(&self, name: &str) -> Option<u64> {
-        self.disks.iter().find_map(|(number, (named, _))| (named == name).then_some(*number))
-    }
-
-    /// Whether a disk hangs. If so, a request has to wait.
-    pub(crate) fn delays(&mut self, number: u64) -> bool {
-        self.hanging.get_mut(&number).map(|waiting| *waiting += 1).is_some()
-    }
-
-    pub(crate) fn hangs(&self, number: u64) -> bool {
-        self.hanging.contains_key(&number)
-    }
-
-    fn take(&mut self, name: &str) -> Option<Mounted> {
-        let number = self.number(name)?;
-        self.hanging.remove(&number);
-        self.disks.remove(&number).map(|(_, mounted)| mounted)
-    }
 }
 
 impl Disks {
@@ -117,9 +60,11 @@ impl Disks {
 
     /// Mounts disks. When this fails, there is no FUSE.
     pub(crate) fn on(mountpoint: Mountpoint, seed: u64) -> io::Result<Self> {
-        let (root, shared) = (mountpoint.path.clone(), Shared::default());
+        let root = mountpoint.path.clone();
+        let shared = Shared::default();
         let owner = fs::metadata(&root).map(|metadata| (metadata.uid(), metadata.gid()))?;
-        (shared.state().owner, shared.state().seed) = (owner, seed);
+        shared.state().owner = owner;
+        shared.state().seed = seed;
         let session = fuse::mount(shared.clone(), &mountpoint)?;
         Ok(Self { shared, session: Mutex::new(Some((session, mountpoint))), root })
     }
@@ -227,5 +172,23 @@ impl Disks {
     /// How often the faults of all disks have had an effect.
     pub fn effects(&self) -> Effects {
         self.shared.state().disks.values().fold(Effects::default(), |sum, (_, mounted)| sum + mounted.effects)
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mount_that_answers_stays_though_its_process_has_no_number() {
+        let path =
+            |name: &str| std::env::temp_dir().join(format!("power-loss-{name}-{}", std::process::id()));
+        let mut mountpoint = Mountpoint::new(&path("answers")).unwrap();
+        mountpoint.source = "power-loss:0:0".to_owned();
+        let Ok(disks) = Disks::on(mountpoint, 0) else { return };
+        let folder = disks.folder("disk").unwrap();
+        drop(Mountpoint::new(&path("other")).unwrap());
+        assert!(folder.is_dir());
+        disks.unmount().unwrap();
     }
 }

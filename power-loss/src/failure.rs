@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use wavetank_fs::disk::TOP;
 
-use crate::{items::Expected, place::Place, plan::Fault, runner::Damage, search::Report, story::story};
+use crate::{damage::Damage, items::Expected, place::Place, plan::Fault, report::Report, story::story};
 
 /// The variable that names the one seed to run.
 pub(crate) const SEED: &str = "WAVETANK_SEED";

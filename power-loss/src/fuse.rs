@@ -25,9 +25,9 @@ use fuser::{
 use wavetank_fs::disk::{DiskFault, Edit, FileOperation, Naming, Operation, PAGE, Rename, TOP};
 
 use crate::{
-    disks::{NOTES_NAME, Shared, State},
     mounted::{Mounted, now},
     mountpoint::Mountpoint,
+    shared::{NOTES_NAME, Shared, State},
 };
 
 pub(crate) use fuser::BackgroundSession as Session;

@@ -4,7 +4,11 @@ use std::{fmt::Display, path::Path};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{items::Items, notes::Note, random::Random};
+use crate::{
+    items::{Items, ReadError},
+    notes::Note,
+    random::Random,
+};
 
 /// A kind of store. [`PowerLoss::new`](crate::PowerLoss::new) has one for keys and values; others
 /// can be brought with [`PowerLoss::of`](crate::PowerLoss::of).
@@ -22,24 +26,6 @@ pub trait Implementation {
     /// # Errors
     /// When it does not open, or when something is wrong in it.
     fn read(&self, folder: &Path) -> Result<Items, ReadError>;
-}
-
-/// Why a store could not be read.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ReadError {
-    /// It does not open. After a failed sync a store may refuse to, instead of guessing what it has
-    /// lost.
-    DoesNotOpen(String),
-    /// It opens, and then something is missing or wrong. This is never allowed.
-    Wrong(String),
-}
-
-impl Display for ReadError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::DoesNotOpen(error) | Self::Wrong(error) => f.write_str(error),
-        }
-    }
 }
 
 /// Says which writes to make, and records what became of them.

@@ -1,12 +1,30 @@
 //! What a store holds, and what it may hold after a power loss.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt};
 
 use serde::{Deserialize, Serialize};
 
 /// The content of a store: the name of each item, and a description of what it holds. Two
 /// descriptions are equal only if the contents are.
 pub type Items = BTreeMap<String, String>;
+
+/// Why a store could not be read.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ReadError {
+    /// It does not open. After a failed sync a store may refuse to, instead of guessing what it has
+    /// lost.
+    DoesNotOpen(String),
+    /// It opens, and then something is missing or wrong. This is never allowed.
+    Wrong(String),
+}
+
+impl fmt::Display for ReadError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::DoesNotOpen(error) | Self::Wrong(error) => f.write_str(error),
+        }
+    }
+}
 
 /// What a write makes of an item. `None` removes it.
 pub(crate) type Change = (String, Option<String>);

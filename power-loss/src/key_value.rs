@@ -3,8 +3,8 @@
 use std::{fmt::Display, mem, path::Path};
 
 use crate::{
-    implementation::{Implementation, ReadError, Recorder},
-    items::{Items, describe},
+    implementation::{Implementation, Recorder},
+    items::{Items, ReadError, describe},
     notes::note_call,
     random::Random,
 };

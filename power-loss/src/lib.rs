@@ -67,6 +67,7 @@ mod disk;
 mod items;
 mod notes;
 mod mounted;
+mod shared;
 mod mountpoint;
 #[cfg_attr(not(target_os = "linux"), path = "no_fuse.rs")]
 mod fuse;
@@ -82,24 +83,26 @@ mod recording;
 mod story;
 mod stopwatch;
 mod plan;
+mod report;
+mod damage;
+mod failure;
 mod runner;
 mod play;
 mod reduce;
 mod search;
-mod failure;
 mod power_loss;
 mod command_line;
 
 pub use disks::{Disks, Lost};
 pub use failure::{Damaged, Failure};
-pub use implementation::{Changes, Implementation, ReadError, Recorder};
-pub use items::{Items, describe};
+pub use implementation::{Changes, Implementation, Recorder};
+pub use items::{Items, ReadError, describe};
 pub use mounted::Effects;
 pub use notes::note_call;
 pub use plan::Fault;
 pub use power_loss::PowerLoss;
 pub use raft_log::{RaftLog, RaftWrite};
 pub use random::Random;
-pub use search::Report;
+pub use report::Report;
 #[doc(inline)]
 pub use wavetank_fs::disk::{Damage, DiskFault, DiskOperation, Guarantees as FileSystem};

@@ -74,22 +74,3 @@ fn shell(script: &str, source: &str) -> Command {
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     command
 }
-
-#[cfg(all(test, target_os = "linux"))]
-mod tests {
-    use super::*;
-    use crate::disks::Disks;
-
-    #[test]
-    fn a_mount_that_answers_stays_though_its_process_has_no_number() {
-        let path =
-            |name: &str| std::env::temp_dir().join(format!("power-loss-{name}-{}", std::process::id()));
-        let mut mountpoint = Mountpoint::new(&path("answers")).unwrap();
-        mountpoint.source = "power-loss:0:0".to_owned();
-        let Ok(disks) = Disks::on(mountpoint, 0) else { return };
-        let folder = disks.folder("disk").unwrap();
-        drop(Mountpoint::new(&path("other")).unwrap());
-        assert!(folder.is_dir());
-        disks.unmount().unwrap();
-    }
-}

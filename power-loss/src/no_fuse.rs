@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::{disks::Shared, mountpoint::Mountpoint};
+use crate::{mountpoint::Mountpoint, shared::Shared};
 
 #[derive(Debug)]
 pub(crate) struct Session;

@@ -12,10 +12,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    implementation::ReadError,
-    items::{Change, Items},
-};
+use crate::items::{Change, Items, ReadError};
 
 /// The file that takes the notes of this process. A test itself has none.
 static FILE: OnceLock<File> = OnceLock::new();

@@ -1,6 +1,7 @@
 //! Lets a store write, and decides when it loses its power.
 
 use crate::{
+    damage::Damage,
     failure::Failure,
     fate::Fate,
     implementation::Recorder,
@@ -10,7 +11,7 @@ use crate::{
     process::Task,
     random::Random,
     recording::{End, Recording},
-    runner::{Damage, Runner, Trial},
+    runner::{Runner, Trial},
 };
 
 /// A failure, and the processes that have led to it.

@@ -21,8 +21,9 @@ use crate::{
     place::Place,
     plan::{Fault, Plan},
     process::{self, Again},
+    report::Report,
     runner::Runner,
-    search::{self, Report},
+    search,
     stopwatch::Stopwatch,
 };
 

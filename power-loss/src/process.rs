@@ -19,10 +19,11 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, getpid, kill_process, 
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    disks::NOTES_NAME,
-    implementation::{Implementation, ReadError, Recorder},
+    implementation::{Implementation, Recorder},
+    items::ReadError,
     notes::{self, Note, note_call},
     place::Place,
+    shared::NOTES_NAME,
 };
 
 const VARIABLE: &str = "WAVETANK_POWER_LOSS_TASK";

@@ -5,8 +5,8 @@
 //! entries in place of the last ones.
 
 use crate::{
-    implementation::{Changes, ReadError, Recorder},
-    items::{Items, describe},
+    implementation::{Changes, Recorder},
+    items::{Items, ReadError, describe},
     random::Random,
 };
 

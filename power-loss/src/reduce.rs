@@ -1,13 +1,14 @@
 //! Reduces a failure: to fewer processes, writes and power losses, and to less that survives them.
 
 use crate::{
+    damage::Damage,
     fate::Fate,
     mounted::Schedule,
     plan::{Plan, Stage},
     play::{Found, every_moment, moments, play, some_moments},
     random::Random,
     recording::End,
-    runner::{Damage, Runner, Trial},
+    runner::{Runner, Trial},
     stopwatch::Stopwatch,
 };
 

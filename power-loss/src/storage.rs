@@ -8,8 +8,8 @@ use wavetank_process::{
 };
 
 use crate::{
-    implementation::{Implementation, ReadError, Recorder},
-    items::Items,
+    implementation::{Implementation, Recorder},
+    items::{Items, ReadError},
     notes::note_call,
     raft_log::{RaftLog, RaftWrite},
 };
