@@ -18,6 +18,7 @@
 pub mod disk;
 pub mod network;
 pub mod node;
+mod compat;
 
 pub use network::{GreetingPolicy, Network, Tls};
 pub use node::{Node, Service};

@@ -37,6 +37,9 @@ use rustls::{
 use serde::{Deserialize, Serialize};
 use wavetank_process::raft_core::NodeId;
 
+#[doc(hidden)]
+pub use crate::compat::network::*;
+
 /// How both ends of a connection prove their identity.
 #[derive(Clone, Debug)]
 pub struct Tls {
@@ -564,9 +567,6 @@ fn read_frame(stream: &mut impl Read, most: usize) -> io::Result<(For, Bytes)> {
     stream.read_exact(&mut bytes)?;
     Ok((what, bytes.into()))
 }
-
-#[doc(hidden)]
-pub use connecting_member as caller;
 
 /// The member that has opened a connection, according to the first bytes on it. `None` if there are
 /// too few bytes.

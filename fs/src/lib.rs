@@ -70,6 +70,9 @@ pub mod disk;
 pub use std::fs::*;
 
 #[cfg(feature = "simulated")]
+mod compat;
+
+#[cfg(feature = "simulated")]
 pub mod simulated;
 
 #[cfg(feature = "simulated")]

@@ -377,6 +377,8 @@ impl Outputs {
 #[doc = include_str!("../doc/adapter.rs")]
 /// ```
 pub trait Adapter: Sized + 'static {
+    // What the implementation declares about itself.
+
     /// The implementation's name on the command line and in traces.
     const NAME: &'static str;
 
@@ -398,14 +400,6 @@ pub trait Adapter: Sized + 'static {
     /// that was never exercised.
     const MOMENTS: &'static [&'static str] = &[];
 
-    /// The value of [`Semantics::removed_leader_stays`], unless [`semantics`](Self::semantics) is
-    /// overridden. `false` means that [`Tuning::removed_leader_stays`] decides.
-    const REMOVED_LEADER_STAYS: bool = false;
-
-    /// The value of [`Semantics::steps_down_as_etcd`], unless [`semantics`](Self::semantics) is
-    /// overridden.
-    const GIVES_UP_AS_ETCD: bool = false;
-
     /// Where the implementation's design differs from etcd's. The checks take this into account. An
     /// adapter for several implementations gets [the name](Boot::program) of one of them.
     fn semantics(_program: &str) -> Semantics {
@@ -423,6 +417,8 @@ pub trait Adapter: Sized + 'static {
     fn endures(_program: &str) -> BTreeSet<LastingFault> {
         BTreeSet::new()
     }
+
+    // Start and time.
 
     /// Starts from what was recovered from the disk.
     ///
@@ -452,6 +448,8 @@ pub trait Adapter: Sized + 'static {
     /// Supplies the election timeout, in ticks from the timer's reset.
     fn set_election_timeout(&mut self, _ticks: u64) {}
 
+    // Messages of peers.
+
     /// Handles a message of a peer. A message that installs a snapshot is invalid here: it comes
     /// through [`install_snapshot`](Self::install_snapshot).
     ///
@@ -459,11 +457,26 @@ pub trait Adapter: Sized + 'static {
     /// When the message is invalid. The error says why. Nothing has changed then.
     fn step(&mut self, from: NodeId, bytes: &[u8]) -> Result<(), String>;
 
+    /// Whether a correct peer can have sent the message that was [refused](Self::step) last. If
+    /// not, the simulator reports a violation. Otherwise the refusal has the same effect as a lost
+    /// message.
+    fn excuses_peer(&self) -> bool {
+        true
+    }
+
+    /// Whether the message that was [refused](Self::step) last proves that this server has lost
+    /// entries that it had acknowledged.
+    fn has_lost_entries(&self) -> bool {
+        false
+    }
+
     /// Tells the implementation that all members can read this format of the state machine. So they
     /// can also read the [messages](Adapter#new-versions-of-messages) that were introduced with
     /// this format. A replica that [announces](crate::Replica::announcing) its formats calls this
     /// repeatedly. The format starts at 1, and never decreases while the process runs.
     fn use_format(&mut self, _format: u8) {}
+
+    // Requests of clients.
 
     /// Appends a command to the log. If the command is committed, it will be applied. If it is
     /// lost, this is not reported.
@@ -490,6 +503,8 @@ pub trait Adapter: Sized + 'static {
     fn read(&mut self, _id: RequestId) -> Result<(), Refusal> {
         Err(Refusal::ThroughLog)
     }
+
+    // Requests of operators.
 
     /// Starts an election.
     ///
@@ -526,6 +541,8 @@ pub trait Adapter: Sized + 'static {
         Err(Refusal::Other(format!("{} needs no reports about the network", Self::NAME)))
     }
 
+    // Membership changes.
+
     /// Appends a change of members to the log (§4). It takes effect either at once or in
     /// [`apply_change`](Self::apply_change), as [`Semantics::configuration`] declares.
     ///
@@ -554,6 +571,8 @@ pub trait Adapter: Sized + 'static {
         Bytes::new()
     }
 
+    // Outputs, and what became of them.
+
     /// Moves all pending outputs to the end of `outputs`.
     fn drain(&mut self, outputs: &mut Outputs);
 
@@ -565,24 +584,7 @@ pub trait Adapter: Sized + 'static {
     /// not called for a state that came from a snapshot.
     fn applied(&mut self, _index: LogIndex) {}
 
-    /// A digest of the state machine that the implementation has beside the replica's, as of the last
-    /// entry that was [applied](Self::applied); 0 if it has none.
-    fn own_state(&self) -> u128 {
-        0
-    }
-
-    /// Whether a correct peer can have sent the message that was [refused](Self::step) last. If
-    /// not, the simulator reports a violation. Otherwise the refusal has the same effect as a lost
-    /// message.
-    fn excuses_peer(&self) -> bool {
-        true
-    }
-
-    /// Whether the message that was [refused](Self::step) last proves that this server has lost
-    /// entries that it had acknowledged.
-    fn has_lost_entries(&self) -> bool {
-        false
-    }
+    // Snapshots.
 
     /// Handles the message that came with a snapshot of everything up to `last`. The bytes of the
     /// snapshot are already durable here. To install the snapshot, the implementation hands out a
@@ -630,12 +632,20 @@ pub trait Adapter: Sized + 'static {
     /// late, when the implementation no longer leads.
     fn report_snapshot(&mut self, _peer: NodeId, _outcome: SnapshotOutcome) {}
 
+    // What the checks and model checking see.
+
     /// The state in memory, for the checks. The replica itself sets `applied` and `machine_digest`.
     ///
     /// Memory may be ahead of the disk, but never behind it: a write that was handed out is visible
     /// here at once. `commit` is the implementation's own commit index, even if it covers entries
     /// that are not durable here yet.
     fn observe(&self) -> Observation;
+
+    /// A digest of the state machine that the implementation has beside the replica's, as of the last
+    /// entry that was [applied](Self::applied); 0 if it has none.
+    fn own_state(&self) -> u128 {
+        0
+    }
 
     /// A copy for [`Process::fork`](crate::Process::fork). `None` if there is none.
     fn fork(&self) -> Option<Self> {
@@ -672,6 +682,8 @@ pub trait Adapter: Sized + 'static {
         self.log().map(|log| part_behind(&log, index))
     }
 
+    // How messages are shown.
+
     /// Describes a message. `None` if these bytes are not a message. This function is called for
     /// every message, so it must be cheap. If decoding takes long, use
     /// [`Recent`](crate::message::Recent).
@@ -687,4 +699,16 @@ pub trait Adapter: Sized + 'static {
             None => format!("({} bytes)", bytes.len()),
         }
     }
+
+    // Older ways to declare fields of `Semantics`.
+
+    /// The value of [`Semantics::removed_leader_stays`], unless [`semantics`](Self::semantics) is
+    /// overridden. `false` means that [`Tuning::removed_leader_stays`] decides.
+    #[doc(hidden)]
+    const REMOVED_LEADER_STAYS: bool = false;
+
+    /// The value of [`Semantics::steps_down_as_etcd`], unless [`semantics`](Self::semantics) is
+    /// overridden.
+    #[doc(hidden)]
+    const GIVES_UP_AS_ETCD: bool = false;
 }

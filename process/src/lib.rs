@@ -35,16 +35,17 @@ mod transfer;
 mod replica;
 mod wal_store;
 mod storage;
+mod compat;
 
 pub use adapter::{
     Adapter, Boot, Committed, Outputs, Persist, RaftOptions, ReadOutcome, Recovered, Refusal,
     SnapshotOptions, SnapshotSend, StoredSnapshot, Tuning,
 };
+#[doc(hidden)]
+pub use compat::Chance;
 pub use database::{Database, OnDisk};
 pub use log_store::{DiskQueue, LogStore, StoreError, StoreEvent};
 pub use observation::{Description, Observation, Promise, Role};
-#[doc(hidden)]
-pub use process::Choose as Chance;
 pub use process::{
     Choose, ClientId, Context, Control, Input, Label, LocalTime, Outcome, Output, Process, ProgramMistake,
     RequestId, handle,

@@ -6,6 +6,8 @@ use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
+#[doc(hidden)]
+pub use crate::compat::message::*;
 pub use crate::recent::Recent;
 
 /// Encodes a message.
@@ -75,9 +77,6 @@ pub fn kind(name: &str) -> &'static str {
 /// The length of the shortest command: the id of its request alone takes this many bytes. A shorter
 /// sequence of bytes is shown as numbers.
 pub const MIN_COMMAND_BYTES: usize = 16;
-
-#[doc(hidden)]
-pub use render_value as words;
 
 /// Renders a part of a message: fields by name, without `from` and `to`, and long sequences of
 /// bytes as commands.

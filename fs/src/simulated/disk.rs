@@ -9,17 +9,10 @@ use std::{
 
 use super::metadata::Metadata;
 use crate::disk::{Edit, Entry, FileOperation, Image as _, TOP, Tree};
-// Names of the second release. The variants and methods are those of the present types.
-#[doc(hidden)]
-pub use crate::disk::{Naming, Operation, Tree as Names};
 
-// Of the second release. Files have plain numbers.
+// This also imports `Naming` and `Operation`. A private import of them would hide their old paths.
 #[doc(hidden)]
-pub type FileId = u64;
-
-// Of the second release: a path from the root.
-#[doc(hidden)]
-pub type Name = String;
+pub use crate::compat::simulated_disk::*;
 
 /// The files of a simulated server as its process sees them. Each operation has taken effect at
 /// once.
@@ -60,7 +53,8 @@ impl Files {
 
     /// Decides whether the next sync fails, and the next time that the disk writes data back by itself.
     pub fn set_failing(&mut self, sync: bool, write_back: bool) {
-        (self.failures.sync, self.failures.write_back) = (sync, write_back);
+        self.failures.sync = sync;
+        self.failures.write_back = write_back;
     }
 
     /// Whether the process was told that a sync has failed. It may end for that reason.
@@ -80,9 +74,12 @@ impl Files {
     /// Takes the next of the first `count` operations, if there is one that was not taken before.
     #[inline]
     pub fn take_operation(&mut self, count: u64) -> Option<Operation> {
-        let operation = if self.taken < count { self.operations.pop_front() } else { None };
-        self.taken += u64::from(operation.is_some());
-        operation
+        if count <= self.taken {
+            return None;
+        }
+        let operation = self.operations.pop_front()?;
+        self.taken += 1;
+        Some(operation)
     }
 
     pub(super) fn names(&self) -> &Tree {
@@ -164,8 +161,8 @@ impl Files {
         self.operations.push_back(Operation::File(file, operation));
         if fails {
             self.revert(file);
-        } else {
-            self.failures.old.as_mut().map(|old| old.remove(&file));
+        } else if let Some(old) = &mut self.failures.old {
+            old.remove(&file);
         }
         if fails || owes_error {
             self.failures.told = true;

@@ -1,0 +1,6 @@
+//! Names of earlier releases. Each module here is re-exported at its old path.
+
+pub(crate) mod network {
+    #[doc(hidden)]
+    pub use crate::network::connecting_member as caller;
+}

@@ -1,0 +1,16 @@
+//! Names of earlier releases. Each module here is re-exported at its old path.
+
+/// `simulated::disk`, as the second release had it.
+pub(crate) mod simulated_disk {
+    // The variants and methods are those of the present types.
+    #[doc(hidden)]
+    pub use crate::disk::{Naming, Operation, Tree as Names};
+
+    /// Files have plain numbers.
+    #[doc(hidden)]
+    pub type FileId = u64;
+
+    /// A path from the root.
+    #[doc(hidden)]
+    pub type Name = String;
+}
