@@ -13,7 +13,7 @@ use crate::{
     history::{EventNumber, OperationId},
     oracle::{self, Tried},
     part_search::{Narrowed, PartSearch, Round},
-    partition::{self, Part, bare},
+    partition::{self, Part, bare, ended},
     proof,
     reason::reason,
     search::{Allowance, NEVER_STOPPED, Reductions, Searched, Spending, Step, Stuck},
@@ -494,13 +494,6 @@ impl<S: Specification> SecondSearch<'_, '_, S> {
             (Tried::Spent, _) => Some(Confirmation::Nothing),
         }
     }
-}
-
-/// The positions of the operations that had ended by an event.
-pub(crate) fn ended<S: Specification>(part: &Part<'_, S>, last: u32) -> Vec<u32> {
-    let positions = (0..).zip(&part.operations);
-    let ended = positions.filter(|(_, operation)| operation.ended().is_some_and(|end| end <= last));
-    ended.map(|(position, _)| position).collect()
 }
 
 /// Confirms the refutation of a fast path with the search: first with the operations that should

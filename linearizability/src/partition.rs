@@ -176,3 +176,10 @@ impl Groups {
         }
     }
 }
+
+/// The positions of the operations that had ended by an event.
+pub(crate) fn ended<S: Specification>(part: &Part<'_, S>, last: u32) -> Vec<u32> {
+    let positions = (0..).zip(&part.operations);
+    let ended = positions.filter(|(_, operation)| operation.ended().is_some_and(|end| end <= last));
+    ended.map(|(position, _)| position).collect()
+}

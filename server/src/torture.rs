@@ -83,11 +83,8 @@ enum Which {
 }
 
 fn span(text: &str) -> Result<Duration, String> {
-    let units = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000)];
-    let parse =
-        |(unit, milliseconds)| text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(milliseconds);
-    let found = units.into_iter().find_map(parse).map(Duration::from_millis);
-    found.ok_or_else(|| "a time looks like 90s, 30m or 8h".to_owned())
+    // For `humantime`, `M` would be a month.
+    humantime::parse_duration(&text.to_lowercase()).map_err(|_| "a time looks like 90s, 30m or 8h".to_owned())
 }
 
 /// How long a member may take to serve again after all faults are healed.

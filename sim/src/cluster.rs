@@ -15,15 +15,13 @@
 //! server.
 //!
 //! The simulator injects no faults of its own. The [fault injector](crate::fault_injector) or a
-//! scenario does, always through [`Cluster::apply`]. No other function changes a cluster from
-//! outside.
+//! scenario does, always through [`Cluster::apply`].
 //!
 //! `ARCHITECTURE.md` follows a message from one server to another.
 
 pub mod implementation;
 pub mod action;
 pub mod event;
-pub mod story;
 pub mod debugger;
 pub mod cutoff;
 mod panics;
@@ -46,7 +44,7 @@ mod apply;
 mod recording;
 mod copy;
 mod state;
-mod still;
+mod manual;
 
 use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
 
@@ -54,14 +52,18 @@ use serde::Serialize;
 use wavetank_process::{Input, Links, RemovedServer, disk::FileName, raft_core::NodeId};
 
 use crate::{
-    checks::{self, Check, CheckCounters, CheckSet, ObservedServer, Violation},
-    choices::Choices,
-    client::{KvWorkload, Recorder, recorder},
-    disk::{DiskCounters, DiskFault, DiskOptions},
-    network::{InFlight, Network, NetworkCounters},
-    rules::Warnings,
-    shared::Shared,
-    time::{Span, Time},
+    checking::{
+        checks::{self, Check, CheckCounters, CheckSet, ObservedServer, Violation},
+        rules::Warnings,
+    },
+    environment::{
+        choices::Choices,
+        client::{KvWorkload, Recorder, recorder},
+        disk::{DiskCounters, DiskFault, DiskOptions},
+        network::{InFlight, Network, NetworkCounters},
+        shared::Shared,
+        time::{Span, Time},
+    },
 };
 
 use action::{Action, Applied, DiskRequestId, Effect};
@@ -81,11 +83,8 @@ pub(crate) use state::State;
 pub use subject::Subject;
 use world::World;
 
-// Names of the first release.
 #[doc(hidden)]
-pub use self::{
-    Cluster as Tank, ClusterOptions as TankOptions, implementation as program, packet::Packet as Post,
-};
+pub use crate::compat::cluster::*;
 
 /// A simulated cluster.
 pub struct Cluster {
@@ -298,11 +297,6 @@ impl Cluster {
         self.world.violation.as_ref()
     }
 
-    #[doc(hidden)]
-    pub fn cluster(&self) -> &[ObservedServer] {
-        self.servers()
-    }
-
     /// The servers, as the checks see them.
     pub fn servers(&self) -> &[ObservedServer] {
         &self.world.observed
@@ -395,11 +389,6 @@ impl Cluster {
     /// The counters of the requests to a server's disk.
     pub fn disk_counters(&self, position: usize) -> DiskCounters {
         self.simulated.at(position).disk.counters()
-    }
-
-    #[doc(hidden)]
-    pub fn begun_files(&self, server: usize) -> impl Iterator<Item = &FileName> {
-        self.files_with_unsynced_start(server)
     }
 
     /// The files of which only a part of the first sectors may survive a loss of power: the server has

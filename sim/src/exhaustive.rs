@@ -44,7 +44,7 @@ mod worker;
 mod workers;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     iter,
     ops::{ControlFlow, Range},
     sync::{PoisonError, RwLock},
@@ -52,13 +52,13 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use wavetank_process::{StateHasher, raft_core::NodeId};
+use wavetank_process::StateHasher;
 
 pub use crate::cluster::Unrecognised;
 use crate::{
-    checks::Violation,
+    checking::{checks::Violation, names},
     cluster::{Cluster, Entry, Keep, State, cutoff::Cutoff},
-    run::{Subject, Verdict},
+    random::run::Verdict,
 };
 use position::Turn;
 use scope::Interruption;
@@ -67,15 +67,8 @@ use tree::Tree;
 use worker::{Make, Part, Worker};
 use workers::Workers;
 
-/// For programs of the second release. Every server is searched.
 #[doc(hidden)]
-pub fn interchangeable<'a>(
-    _: Cluster,
-    _: impl Fn() -> Subject<'a>,
-    _: &BTreeSet<NodeId>,
-) -> Vec<Vec<NodeId>> {
-    Vec::new()
-}
+pub use crate::compat::exhaustive::*;
 
 /// The kind of step that is a recovery.
 const RECOVER: &str = "recover";
@@ -110,12 +103,17 @@ pub struct Searched {
     /// The states of the present depth that were not visited yet.
     level: Range<u32>,
     /// The states that are new since this was shown last.
-    found: Vec<Found>,
+    found: Vec<SavedState>,
 }
 
-/// A state as it is saved: the state before, the [`Turn`] that led from there, and the two parts of the
-/// [`State`].
-type Found = (u32, (u16, Option<(Interruption, u8)>), u128, Vec<u64>);
+/// A state as it is saved: the number of the state before, the turn that led from there, and the two parts of
+/// the [`State`]. A file has millions of these, so their parts have no names.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct SavedState(u32, SavedTurn, u128, Vec<u64>);
+
+/// The fields of a [`Turn`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct SavedTurn(u16, Option<(Interruption, u8)>);
 
 /// How a search ended.
 #[derive(Clone, Debug)]
@@ -198,7 +196,12 @@ impl Searched {
     /// Adds a state to the tree, if it is new.
     fn add_state(&mut self, tree: &mut Tree, parent: u32, turn: Turn, state: Option<State>) {
         if let Some(State { rest, messages }) = tree.add(parent, turn, state) {
-            self.found.push((parent, (turn.step, turn.interruption), *rest, messages.clone()));
+            self.found.push(SavedState(
+                parent,
+                SavedTurn(turn.step, turn.interruption),
+                *rest,
+                messages.clone(),
+            ));
             self.states = tree.len().into();
         }
     }
@@ -217,7 +220,7 @@ impl Begun {
     /// Adds what was shown next. Returns whether it belongs here.
     #[must_use]
     pub fn add(&mut self, mut next: Searched) -> bool {
-        for (parent, (step, interruption), rest, messages) in next.found.drain(..) {
+        for SavedState(parent, SavedTurn(step, interruption), rest, messages) in next.found.drain(..) {
             // Only the first state names itself.
             if self.tree.len().max(1) <= parent {
                 return false;
@@ -312,7 +315,7 @@ pub fn continue_search(
     searched.checks = (0..64).zip(names).map(|(place, name)| (name, is_exercised(place))).collect();
     // Each recovery is a check of liveness.
     let has_recovered = searched.kinds.last().is_some_and(|(name, times)| name == RECOVER && 0 < *times);
-    searched.checks.insert("Liveness", has_recovered);
+    searched.checks.insert(names::LIVENESS, has_recovered);
     Ok(searched)
 }
 

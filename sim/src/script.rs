@@ -11,12 +11,11 @@
 //!
 //! # To add a step or a condition
 //!
-//! A step is a variant of [`Step`]. It also needs:
+//! A step is a variant of [`Step`]. The compiler then names each place that needs it, such as its action
+//! in `player/action.rs`. If it takes time or several actions, it is a part of `Player::step` instead. It
+//! also needs:
 //!
-//! - its action in `player/action.rs`, or, if it takes time or several actions, its part of
-//!   `Player::step`;
-//! - a line in `transcript.rs`, if random runs use its action;
-//! - an example in its documentation, which messages about mistakes repeat;
+//! - an example in `spelling.rs`, which messages about errors show;
 //! - a case in `wavetank/tests/mistakes.rs`, and one in `wavetank/tests/steps.rs` or a scenario.
 //!
 //! A condition is a variant of [`Condition`], which `scene.rs` evaluates.
@@ -25,6 +24,7 @@ mod names;
 mod scene;
 mod condition;
 mod step;
+mod spelling;
 mod settings;
 mod player;
 mod transcript;
@@ -36,6 +36,7 @@ pub use scene::Instead;
 pub(crate) use scene::Scene;
 pub use settings::ScenarioCluster;
 pub(crate) use settings::unusual_settings;
+pub use spelling::language;
 pub use step::{Change, ClientOperation, Step};
 pub(crate) use transcript::{order, transcript};
 

@@ -31,7 +31,6 @@ mod files;
 mod input;
 mod progress;
 mod interrupt;
-mod hangs;
 mod memory;
 mod determinism;
 mod target;
@@ -109,8 +108,10 @@ enum Subcommands {
     /// Run scenarios
     Run(run::Arguments),
     /// Write scenarios for a bug report, or as tests of another project
+    #[command(visible_alias = "export")]
     Schedule(schedule::Arguments),
     /// Try every run of a small scope
+    #[command(visible_alias = "model-check")]
     Exhaust(exhaust::Arguments),
     /// Show where two runs differ
     Diff(diff::Arguments),

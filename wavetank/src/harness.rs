@@ -168,6 +168,7 @@ mod single;
 mod cluster;
 mod exhaustive;
 mod subcommands;
+mod exam;
 
 use std::{
     collections::BTreeSet,
@@ -180,24 +181,38 @@ use std::{
 };
 
 use wavetank_process::{Adapter, Database, Server, StateMachine, Storage, WalStore};
+use wavetank_sim::{
+    checking::{
+        checks::{Check, MakeCheck},
+        names,
+    },
+    cluster::{
+        Keep, Subject,
+        cutoff::Cutoff,
+        debugger::Breakpoint,
+        event::Event,
+        implementation::{self, Audit, Implementation, Upgrade},
+    },
+    environment::{
+        choices::{Choices, Random},
+        client::{KvWorkload, MakeRecorder, Workload, recorder},
+    },
+    random::{
+        explore::{self, Summary},
+        run::{Report, Verdict},
+        stopwatch::Stopwatch,
+        swarm::{Amount, FaultModel, RunOptions},
+    },
+};
 
 use crate::{
-    checks::{Check, MakeCheck},
-    choices::{Choices, Random},
-    client::{KvWorkload, MakeRecorder, Workload, recorder},
-    cluster::{cutoff::Cutoff, debugger::Breakpoint},
-    event::Event,
-    explore::{self, Summary},
-    implementation::{self, Audit, Implementation, Upgrade},
+    files::scenario,
+    minimize::Account,
+    play::{self, Outcome},
     report,
-    run::{Keep, Report, Subject, Verdict},
-    scenario::{self, Account, Outcome},
-    stopwatch::Stopwatch,
-    swarm::{Amount, FaultModel, RunOptions},
     warning::{Tested, Warning},
 };
 
-pub use crate::cluster::debugger::BreakError;
 pub use cluster::TestCluster;
 pub use directions::DirectionError;
 use directions::Directions;
@@ -205,13 +220,10 @@ pub use failure::{BrokenScenario, FailedRun, Failure, MinimalScenario, Origin, W
 pub use place::Place;
 pub use playable::Playable;
 pub use run::Run;
+pub use wavetank_sim::cluster::debugger::BreakError;
 
-// Names of the first release.
 #[doc(hidden)]
-pub use failure::MinimalScenario as Short;
-
-/// The most lines of a run that a message shows.
-const SHOWN_LINES: usize = 11;
+pub use crate::compat::harness::*;
 
 /// Seconds between two progress messages of a test.
 const PROGRESS_SECONDS: u64 = 10;
@@ -268,7 +280,8 @@ fn announce(line: &str) {
 }
 
 fn announce_warning(warning: &Warning) {
-    announce(&format!("warning: {}\n{}\n", warning.headline(), warning.lines().join("\n")));
+    // In one write, since other tests print at the same time.
+    announce(&warning.lines().iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"));
 }
 
 /// Prints a trace with the numbers of its events.
@@ -321,12 +334,7 @@ impl Harness {
 
     fn without_snapshots(mut self) -> Self {
         self.adapt = for_blocking_without_snapshots;
-        self.faults(FaultModel::default()).allow_idle("SnapshotDurability")
-    }
-
-    #[doc(hidden)]
-    pub fn program(program: Arc<dyn Implementation>) -> Self {
-        Self::implementation(program)
+        self.faults(FaultModel::default()).allow_idle(names::SNAPSHOT_DURABILITY)
     }
 
     /// Tests any implementation whose clients use the operations of the [key-value
@@ -468,7 +476,7 @@ impl Harness {
         self.model.validate()?;
         directions::shrink_time()?;
         match Directions::from_environment()? {
-            Directions::Command(words) => self.obey(words, &place),
+            Directions::Command(words) => self.run_subcommand(words, &place),
             Directions::Scenario(path) if !path.exists() => {
                 Err(Failure::NoScenario { path, folder: env::current_dir().unwrap_or_default() })
             }
@@ -500,7 +508,7 @@ impl Harness {
         let mistaken = |mistake| Failure::Mistake(Box::new(mistake));
         let scenario = scenario::load(path).map_err(mistaken)?;
         let breakpoint = shows_trace.then(Breakpoint::from_environment).transpose()?;
-        let Outcome { verdict, trace, events, .. } = scenario::play(&scenario, self.subject());
+        let Outcome { verdict, trace, events, .. } = play::play(&scenario, self.subject());
         if shows_trace {
             print_trace(&trace);
         }
@@ -513,9 +521,8 @@ impl Harness {
                 return Err(Failure::Unjudged { path: path.to_owned(), reason: unjudged.to_string() });
             }
         };
-        let account = Account::of(violation, trace, events, SHOWN_LINES);
-        let (program, path, place) = (self.program.name().to_owned(), path.to_owned(), place.clone());
-        Err(Failure::Scenario(Box::new(BrokenScenario { program, path, account, place })))
+        let account = Account::of(violation, trace, events);
+        Err(self.broken_scenario(path.to_owned(), account, place))
     }
 
     fn explore(&self, seeds: Range<u64>, place: Place, kept: Option<&Path>) -> Result<Summary, Failure> {
@@ -548,7 +555,8 @@ impl Harness {
 
     /// Runs these seeds, and fails if one of them does.
     fn explore_once(&self, seeds: Range<u64>, place: Place, kept: Option<&Path>) -> Result<Summary, Failure> {
-        let (stopwatch, all) = (Stopwatch::start(), seeds.end - seeds.start);
+        let stopwatch = Stopwatch::start();
+        let all = seeds.end - seeds.start;
         let mut told = 0;
         let summary = explore::explore_runs(
             |seed| self.report(&self.options(seed), seed, Keep::default()),
@@ -558,14 +566,16 @@ impl Harness {
                 let periods = stopwatch.elapsed().as_secs() / PROGRESS_SECONDS;
                 if told < periods {
                     told = periods;
-                    let (name, runs, failed) = (self.program.name(), summary.runs(), summary.failed.len());
+                    let name = self.program.name();
+                    let runs = summary.runs();
+                    let failed = summary.failed.len();
                     announce(&format!("{name}: {runs} of {all} seeds have run, {failed} failed"));
                 }
                 if summary.has_seen_enough() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             },
         );
         match self.problem(&summary) {
-            Some(outcome) => Err(self.tell(outcome, &summary, place, kept)),
+            Some(outcome) => Err(self.rerun_with_trace(outcome, &summary, place, kept)),
             None => Ok(summary),
         }
     }
@@ -645,7 +655,7 @@ impl Harness {
     }
 
     fn report(&self, options: &RunOptions, seed: u64, keep: Keep) -> Report {
-        crate::run::run(options, self.subject(), seed, keep)
+        wavetank_sim::random::run::run(options, self.subject(), seed, keep)
     }
 
     fn subject(&self) -> Subject<'_> {

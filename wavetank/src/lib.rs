@@ -39,9 +39,28 @@
 //! last arm `_ =>` and with `..` for further fields, and build such structs with
 //! `..Default::default()`, and a `raft_core::Config` with `..Config::new(id)`.
 
+mod files;
+mod play;
+mod search;
+mod minimize;
+mod report;
+mod warning;
+mod determinism;
+mod hangs;
+mod exam;
+#[cfg(feature = "cli")]
+mod export;
+pub mod scenario;
+#[cfg(feature = "cli")]
+#[doc(hidden)]
+pub mod command;
+pub mod harness;
+#[cfg(feature = "proptest")]
+pub mod strategies;
+mod compat;
+
 pub use linearizability;
 pub use wavetank_process::{self as process, logging};
-use wavetank_sim::memory;
 pub use wavetank_sim::{checks, client, implementation, swarm};
 
 // What drives the simulator itself. It is documented there.
@@ -51,21 +70,8 @@ pub use wavetank_sim::{
     invariants, kv, members, network, run, shrink, stopwatch, story, time,
 };
 
-// Names of the first release.
 #[doc(hidden)]
-pub use wavetank_sim::{chance, program, storm, tank};
-
-mod files;
-mod report;
-mod warning;
-#[cfg(feature = "cli")]
-#[doc(hidden)]
-pub mod command;
-pub mod harness;
-#[cfg(feature = "proptest")]
-pub mod strategies;
-
-pub use files::scenario;
+pub use compat::root::*;
 // Only the command uses these.
 #[doc(hidden)]
 pub use files::{mistake, page, saved};

@@ -3,19 +3,28 @@
 //! The report fits on one screen. First come the violation and the invariant, then the faults that
 //! the failure needs, and then the steps that lead to it, as far as there is room.
 
+mod line;
+mod legend;
+
 use std::collections::BTreeMap;
 
+pub(crate) use line::{Line, Tone};
+
+use wavetank_sim::{
+    checking::{checks::Violation, invariants},
+    cluster::{ClusterOptions, event::Event},
+    environment::time::Time,
+    random::{
+        fault_injector::FaultCounters,
+        run::{Report, Verdict},
+        swarm::RunOptions,
+    },
+    story::{self, Level},
+};
+
 use crate::{
-    checks::Violation,
-    cluster::ClusterOptions,
-    event::Event,
-    fault_injector::FaultCounters,
-    invariants,
-    run::{Report, Verdict},
-    scenario::Account,
-    story,
-    swarm::RunOptions,
-    time::Time,
+    files::page::Drawing,
+    minimize::{Account, Found, Minimal},
 };
 
 /// About how many lines a report has at most.
@@ -31,17 +40,27 @@ const MAX_MESSAGE_LINES: usize = 9;
 /// The most characters of a text on a single line; the trace has the whole text.
 const MAX_CHARACTERS: usize = 180;
 
+/// The fewest lines for the steps, however long the rest is.
+const MIN_STEP_LINES: usize = 4;
+
+impl Minimal {
+    /// The report of the failure, in about `most` lines.
+    pub(crate) fn report(&self, most: usize) -> Vec<Line> {
+        steps(&self.account, self.found.settings(), most)
+    }
+}
+
 /// The report of a failure with the steps that lead to it, in about `most` lines. `settings` are
 /// the settings of the cluster.
-pub(crate) fn steps(account: &Account, settings: Option<String>, most: usize) -> Vec<String> {
+pub(crate) fn steps(account: &Account, settings: Option<String>, most: usize) -> Vec<Line> {
     let Account { violation, trace, needs, .. } = account;
     let mut report = cause(violation, most);
     // The list may be incomplete: some faults cannot be left out to see whether the run still fails.
     if !needs.is_empty() {
-        report.extend(wrapped(&needed(needs)));
+        report.extend(paragraph(&needed(needs)));
     }
-    report.push(String::new());
-    report.extend(wrapped(&account.heading(settings)));
+    report.push(Line::EMPTY);
+    report.extend(paragraph(&account.heading(settings)));
     add_story(&mut report, violation, trace, most);
     report
 }
@@ -59,49 +78,51 @@ fn needed(needs: &[String]) -> String {
 }
 
 /// The report of a failure that was not reduced to a few steps.
-pub(crate) fn whole(options: &RunOptions, run: &Report, most: usize) -> Vec<String> {
+pub(crate) fn whole(options: &RunOptions, run: &Report, most: usize) -> Vec<Line> {
     let Report { verdict, events, virtual_time, trace, .. } = run;
-    let (mut report, event) = match verdict {
-        Verdict::Fail(violation) => (cause(violation, most), violation.event),
-        Verdict::Pass => (vec!["nothing is wrong".to_owned()], *events),
+    // A run without a violation is told up to its last event.
+    let at_the_end = Violation::new("", *events, String::new());
+    let violation = if let Verdict::Fail(violation) = verdict { violation } else { &at_the_end };
+    let mut report = match verdict {
+        Verdict::Fail(violation) => cause(violation, most),
+        Verdict::Pass => paragraph("nothing is wrong"),
         Verdict::Inconclusive(reason) => {
             let advice = "This proves nothing, so it does not pass. If such runs are acceptable, allow them with `allow_inconclusive`.";
-            ([&shortened(reason), advice].into_iter().flat_map(wrapped).collect(), *events)
+            [paragraph(&shortened(reason)), paragraph(advice)].concat()
         }
     };
     let time = Time::ZERO + *virtual_time;
-    report.extend([String::new(), format!("after event {event}, {time} of virtual time, in this run:")]);
-    report.extend(describe(options, run).iter().flat_map(|line| wrapped(&format!("  {line}"))));
-    let unjudged = Violation::new("", event, String::new());
-    let violation = if let Verdict::Fail(violation) = verdict { violation } else { &unjudged };
+    report.push(Line::EMPTY);
+    report
+        .push(Line::plain(format!("after event {}, {time} of virtual time, in this run:", violation.event)));
+    report.extend(describe(options, run).iter().flat_map(|line| indented(line)));
     let heading = report.len();
     add_story(&mut report, violation, trace, most);
     if heading < report.len() {
-        report.insert(heading, "the last events that led to it:".to_owned());
+        report.insert(heading, Line::plain("the last events that led to it:"));
     }
     report
 }
 
 /// The violation, and the invariant that it breaks.
-fn cause(violation: &Violation, most: usize) -> Vec<String> {
+fn cause(violation: &Violation, most: usize) -> Vec<Line> {
     // The steps end with the message that was sent.
-    let message = violation.message.trim_end().lines().filter(|line| !line.starts_with(story::SENT));
-    let message = message.collect::<Vec<_>>();
+    let message = violation.finding().trim_end().lines().collect::<Vec<_>>();
     let room = MAX_MESSAGE_LINES.min(most / 2 - 2);
-    let told = |lines: &[&str]| {
-        let lines = lines.iter().map(|line| wrapped(&format!("  {}", shortened(line))));
-        lines.flatten().collect::<Vec<_>>()
-    };
+    let shown = |lines: &[&str]| lines.iter().flat_map(|line| indented(&shortened(line))).collect::<Vec<_>>();
     let mut report = if message.len() <= room {
-        told(&message)
+        shown(&message)
     } else {
         // What a program says last, such as its error, matters as much as the beginning.
-        let (begin, end) = (room / 2, message.len() - (room - 1 - room / 2));
-        let left_out = format!("  ({} lines are left out here)", end - begin);
-        [told(&message[..begin]), vec![left_out], told(&message[end..])].concat()
+        let first_lines = room / 2;
+        let last_lines = room - 1 - first_lines;
+        let end = message.len() - last_lines;
+        let left_out = indented(&format!("({} lines are left out here)", end - first_lines));
+        [shown(&message[..first_lines]), left_out, shown(&message[end..])].concat()
     };
-    let invariant = invariants::of(&violation.check).map(|invariant| format!("invariant: {invariant}"));
-    report.extend(invariant.iter().flat_map(|invariant| wrapped(invariant)));
+    if let Some(invariant) = invariants::of(&violation.check) {
+        report.extend(paragraph(&format!("invariant: {invariant}")));
+    }
     report
 }
 
@@ -113,41 +134,27 @@ fn rule(violation: &Violation) -> Option<String> {
 
 /// Adds the events that led to a violation, as far as there is room, and explains the words in
 /// them.
-fn add_story(report: &mut Vec<String>, violation: &Violation, trace: &[Event], most: usize) {
-    let rule = rule(violation).map(|rule| wrapped(&rule)).unwrap_or_default();
-    let tell = |room: usize| {
-        let lines =
-            story::lines(violation, trace, room).into_iter().map(|line| line.text).collect::<Vec<_>>();
-        let words = words(&lines).map(|words| wrapped(&words)).unwrap_or_default();
-        (lines, words)
-    };
-    let room = |words: &[String]| most.saturating_sub(report.len() + words.len() + rule.len()).max(4);
-    let (lines, words) = tell(room(&[]));
-    let (lines, words) = if words.is_empty() { (lines, words) } else { tell(room(&words)) };
-    report.extend(lines.iter().map(|line| cut(&format!("  {line}"), WIDTH)));
-    report.extend(words.into_iter().chain(rule));
+fn add_story(report: &mut Vec<Line>, violation: &Violation, trace: &[Event], most: usize) {
+    let rule = rule(violation).as_deref().map(paragraph).unwrap_or_default();
+    let room = most.saturating_sub(report.len() + rule.len());
+    // The legend depends on the lines, and takes room from them. So they are chosen twice.
+    let (_, first_legend) = story(violation, trace, room);
+    let (lines, legend) = story(violation, trace, room.saturating_sub(first_legend.len()));
+    report.extend([lines, legend, rule].concat());
 }
 
-/// Explains this project's own words, as far as these lines contain them.
-fn words(lines: &[String]) -> Option<String> {
-    let has = |start: &str| lines.iter().any(|line| line.starts_with(start));
-    let known = [
-        (has("settle") && !has("settle_among"), "settle: all messages arrive"),
-        (has("settle_among"), "settle_among: only messages between these servers arrive"),
-        (
-            has("stall("),
-            "stall(n1, 2): the disk of n1 does 2 more of the things it is asked, and then nothing until n1 restarts",
-        ),
-        (has("complete("), "complete(n1, 2): the second open request to the disk of n1 is done"),
-        (has("drop("), "drop: these messages are lost"),
-        (lines.iter().any(|line| line.contains("nth: ")), "nth: 2: the second such message"),
-        (has("wake("), "wake: the server's next timer fires"),
-        (has("recover"), "recover: all faults end, and the cluster has to serve clients again"),
-        (lines.iter().any(|line| line.contains('@')), "1@2: the entry of term 1 at index 2"),
-        (lines.iter().any(|line| line.contains("0@0")), "0@0: no entry"),
-    ];
-    let used = known.into_iter().filter(|(is_used, _)| *is_used).map(|(_, words)| words).collect::<Vec<_>>();
-    (!used.is_empty()).then(|| format!("({})", used.join("; ")))
+/// The events that led to a violation, in about this many lines, and their legend.
+fn story(violation: &Violation, trace: &[Event], room: usize) -> (Vec<Line>, Vec<Line>) {
+    let outline = story::outline(violation, trace, room.max(MIN_STEP_LINES));
+    let legend = legend::of(outline.iter().map(|(_, line)| line));
+    let lines = outline.iter().map(|(level, line)| {
+        let text = cut(&format!("  {}", line.text), WIDTH);
+        match level {
+            Level::Step => Line::strong(text),
+            Level::Consequence => Line::plain(text),
+        }
+    });
+    (lines.collect(), legend.as_deref().map(paragraph).unwrap_or_default())
 }
 
 /// An entry of the trace on a single line, cut to a readable length. Log messages may have several
@@ -162,6 +169,16 @@ fn cut(line: &str, most: usize) -> String {
         Some(_) => text.chars().take(most - 2).chain(" …".chars()).collect(),
         None => text,
     }
+}
+
+/// A text, wrapped.
+pub(crate) fn paragraph(text: &str) -> Vec<Line> {
+    wrapped(text).into_iter().map(Line::plain).collect()
+}
+
+/// A text that stands out, wrapped and indented.
+pub(crate) fn indented(text: &str) -> Vec<Line> {
+    wrapped(&format!("  {text}")).into_iter().map(Line::strong).collect()
 }
 
 /// A text in lines of at most [`WIDTH`] characters, if its words are not longer. All lines are
@@ -183,6 +200,32 @@ pub(crate) fn wrapped_behind(start: &str, text: &str) -> Vec<String> {
         }
     }
     lines
+}
+
+impl<'a> Drawing<'a> {
+    /// A run from its first to its last event.
+    pub(crate) fn of_run(options: &RunOptions, report: &'a Report, command: String) -> Self {
+        let name = "the whole run".to_owned();
+        let mut verdict = report.verdict.clone();
+        if let Verdict::Fail(violation) = &mut verdict {
+            let about_run = describe(options, report).join("\n");
+            violation.message = format!("{}\n{about_run}", violation.message.trim_end());
+        }
+        let members = options.tank.founding_members();
+        Self { name, verdict, members, trace: &report.trace, scenario: None, command }
+    }
+
+    /// What was found when a run was shrunk.
+    pub(crate) fn of_found(found: &'a Found, account: &'a Account, command: String) -> Self {
+        Self {
+            name: "minimal scenario".to_owned(),
+            verdict: Verdict::Fail(account.violation.clone()),
+            members: found.founding_members(),
+            trace: &account.trace,
+            scenario: found.scenario.as_ref(),
+            command,
+        }
+    }
 }
 
 /// A run in two lines: the cluster, and how often each fault took effect.
@@ -219,8 +262,13 @@ fn describe_faults(faults: &BTreeMap<String, FaultCounters>) -> String {
 mod tests {
     use std::iter;
 
+    use wavetank_sim::{checking::checks::About, cluster::event::What};
+
     use super::*;
-    use crate::{checks::About, event::What};
+
+    fn texts(lines: &[Line]) -> Vec<String> {
+        lines.iter().map(Line::to_string).collect()
+    }
 
     fn account(check: &str, message: &str, steps: &[&str]) -> Account {
         let step = |words: &&str| What::Step { words: (*words).to_owned() };
@@ -255,7 +303,9 @@ mod tests {
             .chain(expected.map(str::to_owned))
             .collect::<Vec<_>>();
         assert!(expected.iter().all(|line| line.chars().count() <= WIDTH));
-        assert_eq!(report, expected);
+        assert_eq!(texts(&report), expected);
+        let strong = report.iter().filter(|line| line.tone == Tone::Strong).cloned().collect::<Vec<_>>();
+        assert_eq!(texts(&strong), ["  n2: it took back its vote", "  wake(n1)", "  settle"]);
     }
 
     #[test]
@@ -264,7 +314,7 @@ mod tests {
         let many = (0..90).map(|number| format!("put(key: \"{number}\")")).collect::<Vec<_>>();
         let many = many.iter().map(String::as_str).collect::<Vec<_>>();
         for (message, most) in [("it is wrong", 21), (&message, 21), ("it is wrong", 12), (&message, 12)] {
-            let report = steps(&account("Panic", message, &many), None, most);
+            let report = texts(&steps(&account("Panic", message, &many), None, most));
             assert!((most - 2..=most).contains(&report.len()), "{report:#?}");
             assert_eq!(report.last().unwrap(), "  put(key: \"89\")");
             assert!(report.iter().any(|line| line == "  line 39") || message == "it is wrong", "{report:#?}");

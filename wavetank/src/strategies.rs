@@ -22,14 +22,18 @@ use std::{fmt, num::NonZeroUsize, sync::Arc};
 use proptest::{collection::vec, prelude::*, sample::subsequence};
 pub use wavetank_sim::strategies::{run_options, run_options_for};
 
+use wavetank_sim::{
+    environment::{
+        disk::{Fate, Fates},
+        time::Span,
+    },
+    random::swarm::RunOptions,
+    script::{ClientName, ClientOperation, EndpointName, Messages, ScenarioCluster, Script, Server, Step},
+};
+
 use crate::{
     harness::{Harness, Playable},
-    scenario::{
-        self, ClientName, ClientOperation, EndpointName, Fate, Fates, Messages, ScenarioCluster, Script,
-        Server, Skipping, Step,
-    },
-    swarm::RunOptions,
-    time::Span,
+    play::Skipping,
 };
 
 /// Steps that were chosen without knowing the state of the cluster. [`Harness::play`] skips those that
@@ -40,7 +44,7 @@ pub struct GeneratedScript(pub Script);
 impl fmt::Debug for GeneratedScript {
     /// The steps as a scenario file has them.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let steps = self.0.steps.iter().map(scenario::written).collect::<Vec<_>>();
+        let steps = self.0.steps.iter().map(Step::to_string).collect::<Vec<_>>();
         write!(f, "[{}]", steps.join(", "))
     }
 }

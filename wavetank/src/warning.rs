@@ -6,19 +6,29 @@
 use std::{collections::BTreeMap, slice, sync::Arc, time::Duration};
 
 use serde::Serialize;
-use wavetank_sim::trial;
+use wavetank_sim::{
+    checking::{
+        checks::{MakeCheck, Violation},
+        invariants,
+    },
+    cluster::{
+        ClusterOptions, Keep, Subject,
+        cutoff::Cutoff,
+        event::What,
+        implementation::{self, Implementation},
+    },
+    environment::client::MakeRecorder,
+    random::{
+        explore::{Summary, Warned},
+        run::{self, Report, Verdict},
+        swarm::RunOptions,
+        trial,
+    },
+};
 
 use crate::{
-    checks::{MakeCheck, Violation},
-    client::MakeRecorder,
-    cluster::{ClusterOptions, cutoff::Cutoff},
-    event::What,
-    explore::{Summary, Warned},
-    implementation::{self, Implementation},
-    invariants, report,
-    run::{self, Keep, Report, Subject, Verdict},
-    scenario::{Account, Found, Search},
-    swarm::RunOptions,
+    minimize::{FailingRun, Limit, Minimal, minimize},
+    report::{self, Line, Tone},
 };
 
 /// A rule that runs have broken.
@@ -47,7 +57,7 @@ pub(crate) struct Warning {
     implementation: String,
     /// The report that a failure would have.
     #[serde(skip)]
-    report: Vec<String>,
+    report: Vec<Line>,
 }
 
 /// How many lines a warning has beside its [report](Warning::report).
@@ -91,17 +101,15 @@ impl Warning {
             to_allow,
             declaration: invariants::declaration(rule)?,
             implementation: implementation.to_owned(),
-            report: report::wrapped_behind("  ", &format!("The rule is: {text}")),
+            report: report::indented(&format!("The rule is: {text}")),
         })
     }
 
-    #[cfg(feature = "cli")]
     pub(crate) fn rule(&self) -> &str {
         &self.rule
     }
 
     /// The same warning about these questions of the exam.
-    #[cfg(feature = "cli")]
     pub(crate) fn in_questions(self, questions: &[&str]) -> Self {
         Self {
             runs: questions.len() as u64,
@@ -112,23 +120,23 @@ impl Warning {
 
     fn describe(&mut self, violation: &Violation) {
         violation.message.lines().next().unwrap_or_default().clone_into(&mut self.message);
-        self.report = report::wrapped_behind("  ", &self.message);
+        self.report = report::indented(&self.message);
     }
 
-    fn add_steps(&mut self, found: &Found, mut account: Account) {
-        self.describe(&account.violation);
-        for event in &account.trace {
+    fn add_steps(&mut self, mut minimal: Minimal) {
+        self.describe(&minimal.account.violation);
+        for event in &minimal.account.trace {
             if let What::Step { words } = &event.what {
                 self.steps.push(words.clone());
             }
         }
         // The warning itself says how to allow the rule.
-        account.violation.about.rule = None;
-        self.report = report::steps(&account, found.settings(), report::MAX_LINES - OWN_LINES);
+        minimal.account.violation.about.rule = None;
+        self.report = minimal.report(report::MAX_LINES - OWN_LINES);
     }
 
     /// Which runs have broken which rule.
-    pub(crate) fn headline(&self) -> String {
+    fn headline(&self) -> String {
         let run = match (self.seed, &self.question) {
             (Some(seed), _) => format!("seed {seed}"),
             (None, Some(question)) => format!("question {question}"),
@@ -142,14 +150,15 @@ impl Warning {
         format!("{run} of {} breaks the rule {}{others}", self.implementation, self.rule)
     }
 
-    /// The lines below the headline: what happened, and what to do next.
-    pub(crate) fn lines(&self) -> Vec<String> {
+    /// What happened, what to do next, and an empty line.
+    pub(crate) fn lines(&self) -> Vec<Line> {
+        let headline = Line::new(Tone::Open, "warning", format!(": {}", self.headline()));
         let advice = [
             format!("This fails no run, since the semantics do not declare `{}`.", self.declaration),
             format!("to make it a failure: {}", self.to_fail),
             format!("to allow it:          {}", self.to_allow),
         ];
-        [&self.report[..], &advice].concat()
+        [&[headline], &self.report[..], &advice.map(Line::plain), &[Line::EMPTY]].concat()
     }
 }
 
@@ -202,17 +211,10 @@ impl Tested<'_> {
         let Some((seed, whole, violation)) = &soonest else { return };
         warning.seed = Some(*seed);
         warning.describe(violation);
-        let search = Search {
-            options: &(self.options)(*seed),
-            subject,
-            violation,
-            recording: &whole.recording,
-            runs: u64::MAX,
-            cutoff,
-            lines: report::MAX_LINES,
-        };
-        if let Some((found, account)) = search.run(|_| ()) {
-            warning.add_steps(&found, account);
+        let run =
+            FailingRun { options: &(self.options)(*seed), subject, violation, recording: &whole.recording };
+        if let Some(minimal) = minimize(&run, &Limit::until(u64::MAX, cutoff), &mut |_| ()) {
+            warning.add_steps(minimal);
         }
     }
 }

@@ -102,6 +102,7 @@ designs! {
     entries_leave_before_they_are_written: SendsFirst;
     leaders_append_nothing_by_themselves: WaitsForCommand;
     messages_keep_their_order: NeedsOrder;
+    the_first_term_is_1: BeginsInTermOne;
 }
 
 /// What the names of questions about snapshots contain.

@@ -7,6 +7,8 @@
 mod tree;
 #[path = "tidy/sources.rs"]
 mod sources;
+#[path = "tidy/imports.rs"]
+mod imports;
 #[path = "tidy/scenarios.rs"]
 mod scenarios;
 #[path = "tidy/documents.rs"]
@@ -45,6 +47,11 @@ fn no_path_of_one_machine_is_mentioned() {
 #[test]
 fn every_member_inherits_the_lints() {
     assert_tidy(sources::members_without_lints);
+}
+
+#[test]
+fn modules_are_in_reading_order() {
+    assert_tidy(imports::out_of_order);
 }
 
 #[test]

@@ -27,7 +27,7 @@ use log::Log;
 use program::Program;
 // For the simulator and its command.
 #[doc(hidden)]
-pub use program::{CRASHED_AT, end_programs, hangs, is_any_running, plain_words, stop_waiting_when};
+pub use program::{ProgramCrash, end_programs, hangs, is_any_running, plain_words, stop_waiting_when};
 use raft_core::{
     ConfChange, Configuration, EntryId, HardState, LogIndex, LogSlice, MemberChange, NodeId, Payload,
     SnapshotMeta, SnapshotOutcome, Term,
@@ -107,8 +107,10 @@ impl Piped {
     fn ask(&mut self, question: &Question<'_>) -> Option<String> {
         let program = Rc::clone(&self.program);
         let mut program = program.borrow_mut();
-        let text =
-            program.ask(self.server, question).unwrap_or_else(|error| panic_any(ProgramMistake(error)));
+        let text = match program.ask(self.server, question) {
+            Ok(text) => text,
+            Err(report) => program.fail(report),
+        };
         self.digest = xxh3_128(&[&self.digest.to_le_bytes(), text.as_bytes()].concat());
         let mut answer = Answer::read(text).map_err(|error| format!("this is no answer: {error}"));
         // Only these two answers say what the program's own state machine contains.

@@ -10,12 +10,15 @@ use std::{
     cell::{Cell, RefCell},
     collections::BTreeMap,
     env,
+    panic::panic_any,
     rc::Rc,
     sync::{LazyLock, OnceLock},
     time::Duration,
 };
 
 use raft_core::NodeId;
+
+use wavetank_process::ProgramMistake;
 
 use crate::line::{Answer, Question, Start, shortened};
 use errors::Crash;
@@ -39,8 +42,14 @@ const ORDERLY_END: Duration = Duration::from_millis(500);
 /// How many characters of a line are shown.
 const SHOWN_LINE: usize = 600;
 
-/// In the report of a crash, the place in the program's source follows these words.
-pub const CRASHED_AT: &str = "it crashed at: ";
+/// The payload of the panic for a program that has crashed at a known place in its source.
+#[derive(Debug)]
+pub struct ProgramCrash {
+    /// What happened, and in answer to which question.
+    pub report: String,
+    /// The file and the line.
+    pub place: String,
+}
 
 /// Says whether the run on this thread is to end at once.
 static IS_ABANDONED: OnceLock<fn() -> bool> = OnceLock::new();
@@ -79,6 +88,8 @@ pub(crate) struct Program {
     is_for_runs: bool,
     has_ever_answered: bool,
     was_silent: bool,
+    /// Where in its source the program has crashed, if it has said so.
+    crash_place: Option<String>,
     /// Whether the program has failed. The next run then starts another process.
     is_lost: bool,
 }
@@ -123,6 +134,7 @@ impl Program {
             is_for_runs: false,
             has_ever_answered: false,
             was_silent: false,
+            crash_place: None,
             is_lost: false,
         })
     }
@@ -163,6 +175,14 @@ impl Program {
         match IS_ABANDONED.get() {
             Some(&is_abandoned) if self.is_for_runs => Wait { is_abandoned, ..wait },
             _ => wait,
+        }
+    }
+
+    /// Ends the run, because the program has given no answer.
+    pub(crate) fn fail(&mut self, report: String) -> ! {
+        match self.crash_place.take() {
+            Some(place) => panic_any(ProgramCrash { report, place }),
+            None => panic_any(ProgramMistake(report)),
         }
     }
 
@@ -219,7 +239,8 @@ impl Program {
         if let Some(Crash { error, place }) = self.pipes.errors.crash() {
             what += &format!(": {error}");
             if let Some(place) = place {
-                what += &format!("\n  {CRASHED_AT}{place}");
+                what += &format!("\n  it crashed at: {place}");
+                self.crash_place = Some(place.to_string());
             }
         }
         self.report(&what)

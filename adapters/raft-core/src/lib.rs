@@ -80,6 +80,7 @@ impl Adapter for RaftCore {
     const NAME: &'static str = "raft-core";
     const APPLIES_LATER: bool = true;
     const DRAINS_AT_ONCE: bool = true;
+    // `semantics` says this too. Adapters of earlier releases that wrap this one read it here.
     const GIVES_UP_AS_ETCD: bool = true;
 
     fn semantics(_program: &str) -> Semantics {

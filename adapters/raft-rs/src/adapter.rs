@@ -45,6 +45,7 @@ impl RaftRs {
 impl Adapter for RaftRs {
     const NAME: &'static str = "raft-rs";
     const APPLIES_LATER: bool = true;
+    // `semantics` says this too. Adapters of earlier releases that wrap this one read it here.
     const REMOVED_LEADER_STAYS: bool = true;
     const GIVES_UP_AS_ETCD: bool = true;
 

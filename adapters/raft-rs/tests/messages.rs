@@ -1,6 +1,6 @@
 //! What the adapter makes of bytes, and the faults of the crate below it.
 
-mod faults;
+mod found;
 
 use protobuf::Message as _;
 use raft::eraftpb::{ConfState, Entry, EntryType, Message, MessageType, Snapshot, SnapshotMetadata};

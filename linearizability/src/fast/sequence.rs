@@ -3,8 +3,7 @@
 
 use super::{Decision, with_events};
 use crate::{
-    check::ended,
-    partition::{End, Part},
+    partition::{End, Part, ended},
     specification::{Effect, Specification},
 };
 

@@ -201,7 +201,17 @@ pub fn no_leases() -> ReadError {
 
 /// The objects that a history is about, by its first events.
 pub fn subject(text: &str) -> Subject {
-    let mut subject = Subject::Map;
+    // A scan first reads all lines, to find the loggers. The beginning nearly always suffices.
+    let beginning = text.split_inclusive('\n').take(FIRST_LINES).map(str::len).sum();
+    first_subject(&text[..beginning]).or_else(|| first_subject(text)).unwrap_or(Subject::Map)
+}
+
+/// How many lines are looked at first, to find out what a history is about.
+const FIRST_LINES: usize = 10_000;
+
+/// What the first event that shows it is about.
+fn first_subject(text: &str) -> Option<Subject> {
+    let mut subject = None;
     let mut look = |event: event::Event<'_>| {
         let found = match &*event.function {
             // Actions of the nemesis may have the same names as operations.
@@ -216,7 +226,7 @@ pub fn subject(text: &str) -> Subject {
             }
             _ => Some(Subject::Map),
         };
-        subject = found.unwrap_or(subject);
+        subject = found;
         match found {
             // An error ends the scan, because the subject is now known.
             Some(_) => Err(ReadProblem::expected("nothing more")),

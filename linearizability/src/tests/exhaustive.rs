@@ -24,13 +24,12 @@ use rayon::prelude::*;
 
 use super::workloads::Registers;
 use crate::{
-    check::ended,
     core_operations,
     history::{ClientId, Ending, EventKind, EventNumber, History, OperationId},
     online::{Online, Progress},
     oracle::{self, Tried},
     part_search::{PartSearch, Round},
-    partition::{self, Part},
+    partition::{self, Part, ended},
     problem::NEVER,
     search::{Allowance, NEVER_STOPPED, Reductions},
     specification::{Effect, Keys, Specification},

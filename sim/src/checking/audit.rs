@@ -53,9 +53,11 @@ use wavetank_process::{Process, disk::FileName};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::{
-    disk::{DiskOptions, SectorDisk},
-    members::Members,
-    shared::Fork,
+    checking::members::Members,
+    environment::{
+        disk::{DiskOptions, SectorDisk},
+        shared::Fork,
+    },
 };
 
 /// The content of files at some moment, by name.

@@ -17,7 +17,8 @@
 //! run of an implementation with that bug.
 //!
 //! For a check of your own, implement [`Check`] and pass it to the simulator. To add a built-in
-//! check, implement `BuiltIn` in a file beside the others, and add a line to [`built_in`]. To prove
+//! check, implement `BuiltIn` in a file beside the others, and add a line to [`built_in`], and its name to
+//! [`names`](super::names). To prove
 //! that the check fires, add a Raft that violates the invariant to `wavetank/tests/broken.rs`.
 //! `UPDATE_GOLDEN=1 cargo test --test tidy` then lists the check in `docs/checks.md`.
 //!
@@ -63,7 +64,7 @@ use wavetank_process::{
     raft_core::{LogIndex, LogSlice, NodeId, Term},
 };
 
-use crate::{members::Members, rules::RULES};
+use crate::checking::{members::Members, rules::RULES};
 
 pub use catch_up::CatchUp;
 pub use commit_durability::CommitDurability;
@@ -89,9 +90,8 @@ pub use step_down::StepDown;
 pub use term_origin::TermOrigin;
 pub use votes::Votes;
 
-// Names of the first release.
 #[doc(hidden)]
-pub use self::{ObservedServer as Watched, ViolationDetails as Breach};
+pub use crate::compat::checks::*;
 
 /// A server that a check remembers only to mention it in its messages. For a [search](crate::exhaustive),
 /// states are the same if they differ in nothing else.
@@ -270,6 +270,25 @@ pub struct About {
     /// The [rule](crate::invariants) that is broken, if an implementation may break it on purpose.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rule: Option<String>,
+    /// The message between servers that has broken the invariant, as a trace would show it. It never arrives,
+    /// so no trace does.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sent: Option<String>,
+    /// The panic of a process, if its place in the source is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub panic: Option<Box<Panicked>>,
+}
+
+/// A panic, or the crash of a program in another language.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Panicked {
+    /// What the process said.
+    pub message: String,
+    /// The place in its source.
+    pub place: String,
+    /// Whether the process is a program in another language.
+    pub is_program: bool,
 }
 
 impl About {
@@ -536,6 +555,25 @@ impl Violation {
     pub fn new(check: &str, event: u64, message: String) -> Self {
         Self { check: check.to_owned(), event, message, about: About::default() }
     }
+
+    /// Adds the message between servers that has broken the invariant.
+    pub(crate) fn add_sent(&mut self, sent: String) {
+        self.message += &sent_line(&sent);
+        self.about.sent = Some(sent);
+    }
+
+    /// What was found, without the [message that was sent](About::sent).
+    pub fn finding(&self) -> &str {
+        let line = self.about.sent.as_deref().map(sent_line).unwrap_or_default();
+        self.message.strip_suffix(&line).unwrap_or(&self.message)
+    }
+}
+
+/// Begins the line of a violation's message that has the message with which a server broke the rule.
+pub const SENT: &str = "with this message: ";
+
+fn sent_line(sent: &str) -> String {
+    format!("\n{SENT}{sent}")
 }
 
 impl fmt::Display for Violation {

@@ -5,38 +5,40 @@
 
 use super::checks::built_in;
 pub use super::rules::{RULES, Rule, Warnings, declaration, depends_on_design, find};
+use crate::checking::names;
 
 /// The invariants that the simulator itself checks, without a [`Check`](crate::checks::Check).
 const OTHERS: &[(&str, &str)] = &[
     (
-        "Linearizability",
+        names::LINEARIZABILITY,
         "all answers fit one order, in which each operation takes effect between its request and its answer (paper, §8).",
     ),
     (
-        "Liveness",
+        names::LIVENESS,
         "once all faults are healed, a leader is elected, every client is answered and all logs agree. Members change on request. A leader hands over on request, and is replaced when it crashes (paper, §5.2; dissertation, §3.10, §4).",
     ),
     (
-        "Observation",
+        names::OBSERVATION,
         "`observe` shows what the Raft has in memory, and the disk is never ahead of that. If this fails, `observe` is wrong.",
     ),
-    ("ImpossibleMessage", "no server sends a message that a correct server could not send."),
+    (names::IMPOSSIBLE_MESSAGE, "no server sends a message that a correct server could not send."),
     (
-        "Panic",
+        names::PANIC,
         "a process does not panic, and a program in another language gives valid answers, whatever they receive.",
     ),
-    ("Livelock", "a process does not stay busy so long that virtual time stands still."),
-    ("Flood", "a server sends no faster than the others can receive."),
-    ("Halt", "a process halts only if its disk fails, or if its operator has made a mistake."),
+    (names::LIVELOCK, "a process does not stay busy so long that virtual time stands still."),
+    (names::FLOOD, "a server sends no faster than the others can receive."),
+    (names::HALT, "a process halts only if its disk fails, or if its operator has made a mistake."),
     (
-        "OperatorMistake",
+        names::OPERATOR_MISTAKE,
         "a server refuses to serve after a mistake of its operator, if its implementation declares that it notices this mistake (`Semantics::notices`).",
     ),
 ];
 
 /// The checks that still count after a mistake of an operator. Raft guarantees nothing then. But no
 /// acknowledged operation may be lost, and no server may make others crash.
-const LOSSES: [&str; 4] = ["StateMachineSafety", "Linearizability", "Panic", "OperatorMistake"];
+const LOSSES: [&str; 4] =
+    [names::STATE_MACHINE_SAFETY, names::LINEARIZABILITY, names::PANIC, names::OPERATOR_MISTAKE];
 
 /// Every built-in check with its invariant.
 fn all() -> impl Iterator<Item = (&'static str, &'static str)> {

@@ -16,6 +16,8 @@ use std::collections::BTreeSet;
 
 use wavetank_process::Semantics;
 
+use crate::checking::names;
+
 /// A rule that a correct Raft may break on purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rule {
@@ -33,78 +35,98 @@ const fn rule(name: &'static str, check: &'static str, text: &'static str) -> Ru
 
 /// Every rule.
 pub const RULES: [Rule; 20] = [
-    rule("vote-kept", "Monotonic", "A server keeps its vote until the term ends."),
-    rule("committed-kept", "Monotonic", "A server never rewrites an entry that it knows to be committed."),
-    rule("vote-durable", "Votes", "A crash does not take back a vote that was sent."),
-    rule("written-before-sent", "Promises", "What a message promises is durable before the message leaves."),
+    rule("vote-kept", names::MONOTONIC, "A server keeps its vote until the term ends."),
+    rule(
+        "committed-kept",
+        names::MONOTONIC,
+        "A server never rewrites an entry that it knows to be committed.",
+    ),
+    rule("vote-durable", names::VOTES, "A crash does not take back a vote that was sent."),
+    rule(
+        "written-before-sent",
+        names::PROMISES,
+        "What a message promises is durable before the message leaves.",
+    ),
     rule(
         "term-by-election",
-        "TermOrigin",
+        names::TERM_ORIGIN,
         "A server enters a term only after a server has campaigned in it.",
     ),
     rule(
         "pre-vote-majority",
-        "PreVoteQuorum",
+        names::PRE_VOTE_QUORUM,
         "After a pre-vote, a server campaigns only if a majority granted it.",
     ),
     rule(
         "leadership-kept",
-        "StepDown",
+        names::STEP_DOWN,
         "A leader that hears from a quorum does not step down, unless its disk hangs.",
     ),
     rule(
         "deaf-leader-steps-down",
-        "StepDown",
+        names::STEP_DOWN,
         "With CheckQuorum, a leader that does not hear from a quorum steps down.",
     ),
     rule(
         "heard-leader-followed",
-        "StepDown",
+        names::STEP_DOWN,
         "A server that hears from its leader does not campaign, unless it is told to.",
     ),
     rule(
         "own-term-committed",
-        "CommitTerm",
+        names::COMMIT_TERM,
         "A leader commits entries by counting replicas only if they are of its own term.",
     ),
-    rule("committed-on-majority", "CommitDurability", "A committed entry is on the disks of a majority."),
+    rule(
+        "committed-on-majority",
+        names::COMMIT_DURABILITY,
+        "A committed entry is on the disks of a majority.",
+    ),
     rule(
         "committed-by-new-members",
-        "CommitDurability",
+        names::COMMIT_DURABILITY,
         "A membership change that counts when it is appended needs a majority of the new members to commit.",
     ),
     rule(
         "one-change-at-a-time",
-        "ConfigurationSafety",
+        names::CONFIGURATION_SAFETY,
         "Voters change only after the previous change of voters is committed.",
     ),
     rule(
         "answer-current",
-        "FreshAnswers",
+        names::FRESH_ANSWERS,
         "A server answers only after it has applied everything that was committed when the client asked.",
     ),
     rule(
         "answer-confirmed",
-        "FreshAnswers",
+        names::FRESH_ANSWERS,
         "A server answers only after it has heard from a majority since the client asked.",
     ),
     rule(
         "answer-recent",
-        "FreshAnswers",
+        names::FRESH_ANSWERS,
         "Even with a lease, a server answers only if it has heard from a majority within an election timeout before the client asked.",
     ),
     rule(
         "laggard-served",
-        "CatchUp",
+        names::CATCH_UP,
         "A leader sends entries or a snapshot to each lagging follower that replies.",
     ),
-    rule("old-reply-ignored", "CatchUp", "A leader ignores the replies to its messages of an earlier term."),
+    rule(
+        "old-reply-ignored",
+        names::CATCH_UP,
+        "A leader ignores the replies to its messages of an earlier term.",
+    ),
     rule(
         "snapshot-needed",
-        "CatchUp",
+        names::CATCH_UP,
         "A leader does not keep sending snapshots to a follower that needs none.",
     ),
-    rule("request-answered", "Liveness", "While nothing fails, a leader answers or refuses every request."),
+    rule(
+        "request-answered",
+        names::LIVENESS,
+        "While nothing fails, a leader answers or refuses every request.",
+    ),
 ];
 
 /// Finds a rule by its name.
@@ -165,7 +187,7 @@ pub fn declaration(rule: &str) -> Option<&'static str> {
 /// Whether all rules of this check need a declaration or a design that many correct Rafts lack. Such
 /// a check may have nothing to apply, however many runs there are.
 pub fn depends_on_design(check: &str) -> bool {
-    matches!(check, "StepDown" | "FreshAnswers" | "CatchUp")
+    matches!(check, names::STEP_DOWN | names::FRESH_ANSWERS | names::CATCH_UP)
 }
 
 /// What follows if an implementation breaks a rule.

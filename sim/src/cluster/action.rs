@@ -4,9 +4,12 @@
 //! [`Cluster::apply`](crate::cluster::Cluster::apply) carries out. Events from the event queue are
 //! recorded as actions too, so a list of actions describes a whole run.
 //!
-//! To add an action, add a variant, carry it out in `apply.rs` (or in `server/actions.rs`, if it
-//! concerns a single server), and describe it in [`event`](crate::event). If random runs use the
-//! action, `sim/src/script/transcript.rs` turns it into a step of a script.
+//! To add an action, add a variant. The compiler then names each place that has to know it: how it is
+//! validated, carried out, recorded and traced, and which step of a script it is. So none of these matches
+//! has an arm for all other actions.
+//!
+//! The compiler cannot ask for one thing: a fault that lasts has to end when all faults are healed. For the
+//! network, [`Action::MendAll`] and [`Action::SetNetwork`] do that. For a server, see `run/recovery.rs`.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -15,16 +18,15 @@ use wavetank_process::{
     raft_core::{LogIndex, NodeId, Term},
 };
 
-use crate::{
+use crate::environment::{
     client::ClientOptions,
     disk::{CrashReport, DiskFault, DiskOptions, Fates},
     network::{Endpoint, MessageId, NetworkOptions},
     time::Span,
 };
 
-// Names of the first release.
 #[doc(hidden)]
-pub use self::DiskRequestId as DiskAsked;
+pub use crate::compat::action::*;
 
 /// Something that is done to a cluster from outside.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -327,24 +329,96 @@ pub enum Demand {
 impl Action {
     /// The servers that this action acts on.
     pub fn servers(&self) -> Vec<NodeId> {
-        let server = match *self {
-            Self::Cut { from, to } | Self::Mend { from, to } => return vec![from, to],
-            // Inputs.
-            Self::Deliver(message) | Self::Redeliver(message) => return Vec::from_iter(message.to.server()),
-            Self::DeliverOld { to: server, .. } | Self::Answer { server, .. } => server,
-            Self::Wake(server) | Self::Order { server, .. } => server,
-            // Processes and clocks.
-            Self::Start(server) | Self::ChangeVersion { server, .. } | Self::Abandon(server) => server,
-            Self::Crash(server) | Self::Stop(server) | Self::LosePower { server, .. } => server,
-            Self::Pause(server) | Self::Resume(server) | Self::Busy { server, .. } => server,
-            Self::KeepFault { server, .. } | Self::Skew { server, .. } => server,
-            // Disks.
-            Self::BackUp(server) | Self::Mistake { server, .. } | Self::Correct(server) => server,
-            Self::SetDisk { server, .. } | Self::Stall { server, .. } => server,
-            Self::BreakDisk { server, .. } | Self::MendDisk(server) => server,
-            _ => return Vec::new(),
-        };
-        vec![server]
+        match *self {
+            Self::Cut { from, to } | Self::Mend { from, to } => vec![from, to],
+            Self::Deliver(message) | Self::Redeliver(message) => Vec::from_iter(message.to.server()),
+            Self::DeliverOld { to: server, .. }
+            | Self::Answer { server, .. }
+            | Self::Wake(server)
+            | Self::Start(server)
+            | Self::ChangeVersion { server, .. }
+            | Self::Crash(server)
+            | Self::Stop(server)
+            | Self::LosePower { server, .. }
+            | Self::Abandon(server)
+            | Self::KeepFault { server, .. }
+            | Self::BackUp(server)
+            | Self::Mistake { server, .. }
+            | Self::Correct(server)
+            | Self::Pause(server)
+            | Self::Resume(server)
+            | Self::Order { server, .. }
+            | Self::Skew { server, .. }
+            | Self::SetDisk { server, .. }
+            | Self::BreakDisk { server, .. }
+            | Self::MendDisk(server)
+            | Self::Stall { server, .. }
+            | Self::Busy { server, .. } => vec![server],
+            Self::MendAll
+            | Self::SetNetwork(_)
+            | Self::Drop(_)
+            | Self::Duplicate(_)
+            | Self::Hold(_)
+            | Self::Release(_)
+            | Self::Delay { .. }
+            | Self::Settle
+            | Self::SettleAmong(_)
+            | Self::AddClient(_)
+            | Self::StopClients
+            | Self::Ask { .. }
+            | Self::Retry { .. }
+            | Self::GiveUp(_)
+            | Self::Claim(_) => Vec::new(),
+        }
+    }
+
+    /// Whether a recording has this action.
+    pub(super) fn is_recorded(&self) -> bool {
+        match self {
+            Self::Deliver(_)
+            | Self::DeliverOld { .. }
+            | Self::Redeliver(_)
+            | Self::Answer { .. }
+            | Self::Wake(_)
+            | Self::Start(_)
+            | Self::ChangeVersion { .. }
+            | Self::Crash(_)
+            | Self::Stop(_)
+            | Self::LosePower { .. }
+            | Self::Abandon(_)
+            | Self::BackUp(_)
+            | Self::Mistake { .. }
+            | Self::Correct(_)
+            | Self::Pause(_)
+            | Self::Resume(_)
+            | Self::Order { .. }
+            | Self::SetDisk { .. }
+            | Self::BreakDisk { .. }
+            | Self::MendDisk(_)
+            | Self::Busy { .. }
+            | Self::Settle
+            | Self::SettleAmong(_)
+            | Self::AddClient(_)
+            | Self::StopClients
+            | Self::Ask { .. }
+            | Self::Retry { .. }
+            | Self::GiveUp(_)
+            | Self::Claim(_) => true,
+            // Faults of the network, and what only delays a server. The recorded inputs and clocks show their
+            // effects.
+            Self::Cut { .. }
+            | Self::Mend { .. }
+            | Self::MendAll
+            | Self::SetNetwork(_)
+            | Self::Drop(_)
+            | Self::Duplicate(_)
+            | Self::Hold(_)
+            | Self::Release(_)
+            | Self::Delay { .. }
+            | Self::KeepFault { .. }
+            | Self::Skew { .. }
+            | Self::Stall { .. } => false,
+        }
     }
 }
 

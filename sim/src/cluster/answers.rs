@@ -14,9 +14,11 @@ use wavetank_process::{
 
 use super::per_server::{PerServer, position};
 use crate::{
-    checks::{self, Answer, CheckSet, Found, ObservedServer, Unhashed},
-    members::Members,
-    time::{Span, Time},
+    checking::{
+        checks::{self, Answer, CheckSet, Found, ObservedServer, Unhashed},
+        members::Members,
+    },
+    environment::time::{Span, Time},
 };
 
 /// A vector clock: for each server, how many requests had been sent when that server last had an

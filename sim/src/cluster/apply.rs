@@ -1,16 +1,18 @@
-//! Carries out actions. Nothing else changes a cluster from outside.
+//! Carries out actions. Every fault and every order of an operator comes through here.
 
 use wavetank_process::{Control, Input, branches, raft_core::NodeId};
 
 use super::{Cluster, server::SimulatedServer, world::World};
 use crate::{
-    action::{Action, Applied, Effect, Impossible, possible},
-    disk::DiskOptions,
-    event::What,
+    cluster::{
+        action::{Action, Applied, Effect, Impossible, possible},
+        event::What,
+    },
+    environment::disk::DiskOptions,
 };
 
 impl Cluster {
-    /// Carries out an action. This is the only way to change the cluster from outside.
+    /// Carries out an action.
     ///
     /// # Errors
     /// When the action is impossible.
@@ -47,19 +49,20 @@ impl Cluster {
             _ => (),
         }
         let effect = self.change(&action)?;
-        // Actions on one server or on the clients are recorded. Faults of the network are not, and
-        // neither is what only delays a server: the recorded inputs and clocks show their effects.
-        let delays = matches!(action, Action::Skew { .. } | Action::Stall { .. } | Action::KeepFault { .. });
-        let is_about_clients = matches!(action, Action::AddClient(_) | Action::StopClients);
-        if is_about_clients || (action.servers().len() == 1 && !delays) {
+        if action.is_recorded() {
             self.record(|| action.clone());
         }
         match action {
             // The first start of a server is not an event, and not in the trace.
             Action::Start(server) if self.server(server)?.0.is_new() => (),
             Action::SetDisk { .. } | Action::SetNetwork(_) | Action::AddClient(_) | Action::StopClients => (),
-            Action::Drop(_) | Action::Duplicate(_) | Action::Delay { .. } => self.world.count_event(),
-            Action::Hold(_) | Action::Release(_) => self.world.count_event(),
+            Action::Drop(_)
+            | Action::Duplicate(_)
+            | Action::Hold(_)
+            | Action::Release(_)
+            | Action::Delay { .. } => {
+                self.world.count_event();
+            }
             _ => {
                 self.world.count_event();
                 self.world.note(None, || What::Done { action: action.clone(), effect: effect.clone() });
@@ -109,11 +112,35 @@ impl Cluster {
             Action::Delay { message, by } => self.delay(message, by)?,
             Action::AddClient(ref options) => self.add_client(options.clone()),
             Action::StopClients => self.clients.iter_mut().for_each(|port| port.client.stop()),
-            ref other => {
-                let server = other.servers().first().copied().expect("the others are about one server");
+            Action::Start(server)
+            | Action::ChangeVersion { server, .. }
+            | Action::Crash(server)
+            | Action::Stop(server)
+            | Action::LosePower { server, .. }
+            | Action::BackUp(server)
+            | Action::Correct(server)
+            | Action::Pause(server)
+            | Action::Resume(server)
+            | Action::Skew { server, .. }
+            | Action::SetDisk { server, .. }
+            | Action::BreakDisk { server, .. }
+            | Action::MendDisk(server)
+            | Action::Stall { server, .. }
+            | Action::Busy { server, .. } => {
                 let (server, world) = self.server(server)?;
-                return server.change(world, other);
+                return server.change(world, action);
             }
+            Action::Deliver(_)
+            | Action::DeliverOld { .. }
+            | Action::Redeliver(_)
+            | Action::Answer { .. }
+            | Action::Wake(_)
+            | Action::Settle
+            | Action::SettleAmong(_)
+            | Action::Ask { .. }
+            | Action::Retry { .. }
+            | Action::GiveUp(_)
+            | Action::Claim(_) => unreachable!("`apply` carries out {action:?} at once"),
         }
         Ok(Effect::Done)
     }

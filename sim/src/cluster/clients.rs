@@ -7,10 +7,14 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::{Cluster, Parcel, queue::Scheduled, world::World};
 use crate::{
-    action::{Action, Applied, Effect, Impossible},
-    client::{Client, ClientOptions, Request},
-    event::What,
-    time::Time,
+    cluster::{
+        action::{Action, Applied, Effect, Impossible},
+        event::What,
+    },
+    environment::{
+        client::{Client, ClientOptions, Request},
+        time::Time,
+    },
 };
 
 /// A client, and when it acts next.

@@ -8,7 +8,10 @@ use std::sync::Arc;
 use wavetank_process::raft_core::NodeId;
 
 use super::{Cluster, per_server::PerServer, queue::Queue, world::World};
-use crate::{checks::ObservedServer, choices::Choices, shared::Shared};
+use crate::{
+    checking::checks::ObservedServer,
+    environment::{choices::Choices, shared::Shared},
+};
 
 /// Why a cluster cannot be copied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -68,7 +71,7 @@ impl Cluster {
 
 impl World {
     fn copy(&self, copied: Copied) -> Result<Self, Uncopied> {
-        assert!(self.is_listed, "only a cluster in which a recording is played can be copied");
+        assert!(self.is_manual, "only a cluster in which a recording is played can be copied");
         let is_whole = copied == Copied::All;
         let server = |server: &ObservedServer| match is_whole {
             true => server.fork().ok_or(Uncopied::Auditor(server.id)),

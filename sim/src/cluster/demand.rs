@@ -9,10 +9,13 @@ use wavetank_process::{
 
 use super::{Cluster, Status};
 use crate::{
-    action::{Action, Demand},
-    checks::{self, About, ObservedServer},
-    client::Client,
-    members::listed,
+    checking::{
+        checks::{self, About, ObservedServer},
+        members::listed,
+        names,
+    },
+    cluster::action::{Action, Demand},
+    environment::client::Client,
 };
 
 /// Says in some form what is missing.
@@ -110,7 +113,7 @@ impl Cluster {
             let behind = self.behind(true).filter(|_| is_about_logs);
             let leader = behind.and(checks::leader(self.servers()));
             let about = About::default().servers(behind.into_iter().chain(leader).map(|server| server.id));
-            self.world.violate("Liveness", message, About { rule: rule.map(str::to_owned), ..about });
+            self.world.violate(names::LIVENESS, message, About { rule: rule.map(str::to_owned), ..about });
         }
     }
 

@@ -16,13 +16,20 @@ use wavetank_process::{
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::{
-    action::{Action, Effect, WrongStart},
-    checks::About,
-    disk::{CrashReport, Damage, DiskFault, DiskOperation},
-    members::{Members, listed},
-    network::Endpoint,
-    time::{Span, Time},
+    checking::{
+        checks::About,
+        members::{Members, listed},
+    },
+    cluster::action::{Action, Effect, WrongStart},
+    environment::{
+        disk::{CrashReport, Damage, DiskFault, DiskOperation},
+        network::Endpoint,
+        time::{Span, Time},
+    },
 };
+
+/// Begins the end of a line about a server whose clock is wrong. Traces in JSON have the clock only there.
+pub const OWN_CLOCK: &str = " (by its own clock at ";
 
 /// Something that happened.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -301,7 +308,7 @@ impl fmt::Display for What {
                     None => write!(f, "{server} {} {}, log to {}", now.term, now.role.name(), now.last),
                     Some(before) => write!(f, "{server} {} {}", now.term, changes(before, now).join(", ")),
                 }?;
-                clock.map_or(Ok(()), |clock| write!(f, " (by its own clock at {clock})"))
+                clock.map_or(Ok(()), |clock| write!(f, "{OWN_CLOCK}{clock})"))
             }
             Self::Members { server, members } => write!(f, "{server} has the members {members}"),
             Self::Reached { server, branch } => write!(f, "{server} {}", branch.replace('_', " ")),
@@ -487,7 +494,26 @@ fn write_done(f: &mut fmt::Formatter<'_>, action: &Action, effect: &Effect) -> f
         Action::Mend { from, to } => write!(f, "{from} → {to}: mended"),
         Action::MendAll => f.write_str("every link is whole"),
         // Of other actions, the trace shows only the effects, or nothing.
-        action => write!(f, "{action:?}"),
+        Action::Deliver(_)
+        | Action::DeliverOld { .. }
+        | Action::Redeliver(_)
+        | Action::Answer { .. }
+        | Action::Wake(_)
+        | Action::SetDisk { .. }
+        | Action::SetNetwork(_)
+        | Action::Drop(_)
+        | Action::Duplicate(_)
+        | Action::Hold(_)
+        | Action::Release(_)
+        | Action::Delay { .. }
+        | Action::Settle
+        | Action::SettleAmong(_)
+        | Action::AddClient(_)
+        | Action::StopClients
+        | Action::Ask { .. }
+        | Action::Retry { .. }
+        | Action::GiveUp(_)
+        | Action::Claim(_) => write!(f, "{action:?}"),
     }
 }
 

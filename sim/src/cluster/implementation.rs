@@ -17,16 +17,14 @@ use wavetank_process::{
 use wavetank_raft_core::RaftCore;
 
 use crate::{
-    audit::{Auditor, LogAudit},
-    kv::Kv,
-    time::Span,
+    checking::audit::{Auditor, LogAudit},
+    environment::{kv::Kv, time::Span},
 };
 
 pub use derived::{Upgrade, deviating, enforcing, upgrade};
 
-// Names of the first release.
 #[doc(hidden)]
-pub use self::{Implementation as Program, UnknownImplementation as UnknownProgram};
+pub use crate::compat::implementation::*;
 
 /// An implementation that servers can run. A cluster may mix several.
 pub trait Implementation: Send + Sync {

@@ -7,8 +7,8 @@ use wavetank_process::{
 
 use super::{Cluster, Status, server::SimulatedServer};
 use crate::{
-    action::{Impossible, possible},
-    members::{Members, listed},
+    checking::members::{Members, listed},
+    cluster::action::{Impossible, possible},
 };
 
 impl Cluster {

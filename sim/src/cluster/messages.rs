@@ -7,11 +7,15 @@ use super::{
     server::SimulatedServer,
 };
 use crate::{
-    action::{Action, Applied, Effect, Impossible, possible},
-    event::{Loss, What},
-    network::{Delivery, Endpoint, InFlight, MessageId, NetworkOptions},
-    shared::Shared,
-    time::Span,
+    cluster::{
+        action::{Action, Applied, Effect, Impossible, possible},
+        event::{Loss, What},
+    },
+    environment::{
+        network::{Delivery, Endpoint, InFlight, MessageId, NetworkOptions},
+        shared::Shared,
+        time::Span,
+    },
 };
 
 impl Cluster {
@@ -23,7 +27,7 @@ impl Cluster {
         }
         // A recording has one action for each delivery, and does not tell copies from the original.
         // A script names old messages in another way, and keeps them.
-        let is_recorded = self.world.is_listed && self.world.messages.is_none();
+        let is_recorded = self.world.is_manual && self.world.messages.is_none();
         let (to, is_needed) = (id.to, self.world.keeps_trace() || is_recorded);
         let kept = if is_needed { self.world.network.message(id).cloned() } else { None };
         let before = self.world.network.counters();
@@ -142,7 +146,7 @@ impl Cluster {
         let mut last = None;
         let most = self.world.most_deliveries;
         for _ in 0..most {
-            if self.world.is_listed {
+            if self.world.is_manual {
                 self.answer_all(&is_among);
             } else {
                 self.run_to(self.world.now);
@@ -175,7 +179,7 @@ impl Cluster {
     /// would hold up all later ones. So there, the messages in flight get new latencies too.
     pub(super) fn set_network(&mut self, options: NetworkOptions) {
         self.world.network.set_options(options);
-        if self.world.network.is_ordered() && !self.world.is_listed {
+        if self.world.network.is_ordered() && !self.world.is_manual {
             self.choose_new_latencies();
         }
     }

@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 use wavetank_process::{LastingFault, RaftOptions, raft_core::NodeId};
 
 use crate::{
-    client::ClientOptions, disk::DiskOptions, members::Members, network::NetworkOptions, time::Span,
+    checking::{members::Members, names},
+    environment::{client::ClientOptions, disk::DiskOptions, network::NetworkOptions, time::Span},
 };
 
 /// How a simulated cluster is set up. If any value changes, the same seed gives another run.
@@ -64,7 +65,8 @@ impl ClusterOptions {
     /// answer reads by a lease. If the clocks of some servers run ahead of the others, an answer
     /// may be wrong in any implementation.
     pub fn needs_equal_clocks(&self, check: &str) -> bool {
-        self.raft.tuning.lease_margin_ticks.is_some() && matches!(check, "FreshAnswers" | "Linearizability")
+        self.raft.tuning.lease_margin_ticks.is_some()
+            && matches!(check, names::FRESH_ANSWERS | names::LINEARIZABILITY)
     }
 
     /// How many servers there are.

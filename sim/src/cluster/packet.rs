@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use wavetank_process::{Description, Outcome, RequestId};
 
-use crate::client::Recorder;
+use crate::environment::client::Recorder;
 
 /// What travels on the network.
 #[derive(Clone, Debug, PartialEq, Eq)]

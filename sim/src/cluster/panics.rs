@@ -9,7 +9,10 @@ use std::{
     sync::Once,
 };
 
+use wavetank_pipe::ProgramCrash;
 use wavetank_process::ProgramMistake;
+
+use crate::checking::checks::Panicked;
 
 thread_local! {
     /// The panic of the process that is being called on this thread, if it has panicked.
@@ -17,32 +20,46 @@ thread_local! {
     static CATCHING: Cell<bool> = const { Cell::new(false) };
 }
 
-/// The message of a panic, and its place in the source. A [`ProgramMistake`] has no place.
+/// Why a process has ended.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Panic {
-    words: String,
-    place: Option<String>,
+pub(crate) enum Panic {
+    /// Rust code has panicked.
+    InRust { words: String, place: String },
+    /// A program in another language has crashed, or has broken the protocol.
+    OfProgram { words: String, place: Option<String> },
 }
 
 impl Panic {
     /// Says that `who` has panicked.
     pub(crate) fn told_of(&self, who: impl Display) -> String {
-        let Self { words, place } = self;
-        match place {
-            Some(place) => format!("{words} ({who} panicked at {place})"),
-            None => format!("{who} runs {words}"),
+        match self {
+            Self::InRust { words, place } => format!("{words} ({who} panicked at {place})"),
+            Self::OfProgram { words, .. } => format!("{who} runs {words}"),
         }
+    }
+
+    /// What tells this panic from others; `None` if it has no place.
+    pub(crate) fn details(&self) -> Option<Panicked> {
+        let (words, place) = match self {
+            Self::InRust { words, place } => (words, place),
+            Self::OfProgram { words, place } => (words, place.as_ref()?),
+        };
+        let is_program = matches!(self, Self::OfProgram { .. });
+        Some(Panicked { message: words.clone(), place: place.clone(), is_program })
     }
 
     fn new(payload: &dyn Any, location: Option<&Location<'_>>) -> Self {
         if let Some(ProgramMistake(words)) = payload.downcast_ref() {
-            return Self { words: words.clone(), place: None };
+            return Self::OfProgram { words: words.clone(), place: None };
+        }
+        if let Some(ProgramCrash { report, place }) = payload.downcast_ref() {
+            return Self::OfProgram { words: report.clone(), place: Some(place.clone()) };
         }
         let words = payload.downcast_ref::<&str>().copied();
         let words = words.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
-        Self {
+        Self::InRust {
             words: words.unwrap_or("a panic without a word").to_owned(),
-            place: Some(location.map_or_else(|| "an unknown place".to_owned(), ToString::to_string)),
+            place: location.map_or_else(|| "an unknown place".to_owned(), ToString::to_string),
         }
     }
 }
@@ -83,6 +100,11 @@ mod tests {
         let panic = super::catch(|| panic!("no room for {}", 7)).unwrap_err();
         let told = panic.told_of("n1");
         assert!(told.starts_with("no room for 7 (n1 panicked at ") && told.contains("panics.rs:"), "{told}");
+        assert!(
+            panic
+                .details()
+                .is_some_and(|details| details.message == "no room for 7" && told.contains(&details.place))
+        );
         let mistake = ProgramMistake("./raft: it has ended".to_owned());
         let panic = super::catch(|| panic_any(mistake)).unwrap_err();
         assert_eq!(panic.told_of("n1"), "n1 runs ./raft: it has ended");

@@ -9,10 +9,12 @@ use std::{
 use wavetank_process::raft_core::NodeId;
 
 use crate::{
-    action::DiskRequestId,
-    choices::{Choices, Site, labels},
-    network::MessageId,
-    time::Time,
+    cluster::action::DiskRequestId,
+    environment::{
+        choices::{Choices, Site, labels},
+        network::MessageId,
+        time::Time,
+    },
 };
 
 /// An event to come.

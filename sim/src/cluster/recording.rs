@@ -12,13 +12,17 @@ use wavetank_process::raft_core::NodeId;
 
 use super::{Cluster, ClusterOptions, Entry, Keep};
 use crate::{
-    action::{Action, Applied, Effect, Impossible},
-    checks::Check,
-    choices::{Choices, Given, Random},
-    client::Recorder,
-    implementation::Implementation,
-    network::{MessageId, NetworkOptions},
-    time::Span,
+    checking::checks::Check,
+    cluster::{
+        action::{Action, Applied, Effect, Impossible},
+        implementation::Implementation,
+    },
+    environment::{
+        choices::{Choices, Given, Random},
+        client::Recorder,
+        network::{MessageId, NetworkOptions},
+        time::Span,
+    },
 };
 
 /// Recording.
@@ -32,7 +36,7 @@ impl Cluster {
     /// Adds the choices since the last entry to that entry.
     pub(super) fn record_choices(&mut self) {
         if let Some(last) = self.world.recording.as_mut().and_then(|entries| entries.last_mut())
-            && !self.world.is_listed
+            && !self.world.is_manual
         {
             last.choices.append(&mut self.world.choices.take_noted());
         }
@@ -40,7 +44,7 @@ impl Cluster {
 
     /// Adds an entry, if a recording is kept.
     pub(super) fn record(&mut self, action: impl FnOnce() -> Action) {
-        let Some(entries) = self.world.recording.as_mut().filter(|_| !self.world.is_listed) else { return };
+        let Some(entries) = self.world.recording.as_mut().filter(|_| !self.world.is_manual) else { return };
         let action = action();
         let server = action.servers().first().copied();
         let clock = server.map_or(0, |server| self.simulated[server].look_at_clock(self.world.now));
@@ -64,7 +68,7 @@ impl Cluster {
         let options = ClusterOptions { network: NetworkOptions::default(), ..options };
         let choices = Choices::new(Given::default());
         let mut cluster = Self::switched_off(recorder, options, programs, checks, choices, keep);
-        cluster.world.is_listed = true;
+        cluster.world.is_manual = true;
         cluster
     }
 
@@ -88,7 +92,7 @@ impl Cluster {
     /// flight, and all others are lost. The disks answer all open requests now. All further choices
     /// come from this seed.
     pub(crate) fn go_on(&mut self, under_way: &BTreeSet<MessageId>, seed: u64) {
-        self.world.is_listed = false;
+        self.world.is_manual = false;
         // These choices were not made anew, but given with the recording.
         _ = self.world.choices.take_noted();
         for message in self.world.network.in_flight().map(|message| message.id).collect::<Vec<_>>() {

@@ -25,11 +25,15 @@ use wavetank_process::{
 
 use super::{implementation::Implementation, panics};
 use crate::{
-    audit::{Advance, AuditEntry, AuditSnapshot, Auditor, DurableState, Images},
-    choices::Choices,
-    disk::SectorDisk,
-    members::Members,
-    time::{Span, Time},
+    checking::{
+        audit::{Advance, AuditEntry, AuditSnapshot, Auditor, DurableState, Images},
+        members::Members,
+    },
+    environment::{
+        choices::Choices,
+        disk::SectorDisk,
+        time::{Span, Time},
+    },
 };
 
 /// Reads a server's disk by starting its own implementation on a copy.

@@ -34,15 +34,22 @@ pub use state::Unrecognised;
 
 use super::{ClusterOptions, panics, world::World};
 use crate::{
-    action::{DiskRequestId, Impossible, possible},
-    checks::{About, ObservedServer},
-    clock::Clock,
-    disk::SectorDisk,
-    event::What,
-    implementation::Implementation,
-    invariants,
-    members::Members,
-    time::{Span, Time},
+    checking::{
+        checks::{About, ObservedServer},
+        invariants,
+        members::Members,
+        names,
+    },
+    cluster::{
+        action::{DiskRequestId, Impossible, possible},
+        event::What,
+        implementation::Implementation,
+    },
+    environment::{
+        clock::Clock,
+        disk::SectorDisk,
+        time::{Span, Time},
+    },
 };
 
 /// The state of a server.
@@ -240,6 +247,11 @@ impl SimulatedServer {
     /// Reports a violation by this server.
     fn violate(&self, world: &mut World, check: &str, message: String) {
         world.violate(check, message, About::default().servers([self.id]));
+    }
+
+    fn violate_by(&self, world: &mut World, panic: &panics::Panic) {
+        let about = About { panic: panic.details().map(Box::new), ..About::default() };
+        world.violate(names::PANIC, panic.told_of(self.id), about.servers([self.id]));
     }
 
     /// What the process shows, if there is one and it can show it.

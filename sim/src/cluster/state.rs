@@ -13,7 +13,7 @@ use std::hash::Hash;
 use wavetank_process::{StateHasher, raft_core::NodeId};
 
 use super::{Cluster, Packet, Parcel, Unrecognised};
-use crate::network::{Endpoint, InFlight, MessageId};
+use crate::environment::network::{Endpoint, InFlight, MessageId};
 
 /// A state of a cluster, as digests.
 #[derive(Clone, Debug, PartialEq, Eq)]

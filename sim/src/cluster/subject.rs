@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::implementation::Implementation;
 use crate::{
-    checks::{self, Check, MakeCheck},
-    client::{KvWorkload, MakeRecorder, Recorder, recorder},
+    checking::checks::{self, Check, MakeCheck},
+    environment::client::{KvWorkload, MakeRecorder, Recorder, recorder},
 };
 
 /// What a run tests, and the checks that it uses.

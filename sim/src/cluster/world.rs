@@ -27,15 +27,20 @@ use super::{
     queue::{Queue, Scheduled},
 };
 use crate::{
-    checks::{About, CheckSet, ObservedServer, Violation},
-    choices::Choices,
-    client::Recorder,
-    event::{Event, Fingerprint, Loss, Message, What},
-    invariants,
-    members::Members,
-    network::{DropReason, Endpoint, InFlight, Network, NetworkCounters, Sent},
-    shared::Shared,
-    time::Time,
+    checking::{
+        checks::{About, CheckSet, ObservedServer, Violation},
+        invariants,
+        members::Members,
+        names,
+    },
+    cluster::event::{Event, Fingerprint, Loss, Message, What},
+    environment::{
+        choices::Choices,
+        client::Recorder,
+        network::{DropReason, Endpoint, InFlight, Network, NetworkCounters, Sent},
+        shared::Shared,
+        time::Time,
+    },
 };
 
 /// See the [module's page](self).
@@ -77,7 +82,7 @@ pub(super) struct World {
     pub(super) recording: Option<Vec<Entry>>,
     /// Whether a recording is played: then events come from its list of actions, and not from the
     /// queue.
-    pub(super) is_listed: bool,
+    pub(super) is_manual: bool,
     /// After how many deliveries a cluster counts as one that never settles.
     pub(super) most_deliveries: u64,
     pub(super) tally: Tally,
@@ -134,7 +139,7 @@ impl World {
             fingerprint: Fingerprint::default(),
             trace: keep.trace.then(Vec::new),
             recording: keep.recording.then(Vec::new),
-            is_listed: false,
+            is_manual: false,
             most_deliveries: MAX_DELIVERIES,
             tally: Tally::default(),
             changes_counted: LogIndex(0),
@@ -145,7 +150,7 @@ impl World {
     }
 
     pub(super) fn schedule(&mut self, time: Time, what: Scheduled) {
-        if !self.is_listed {
+        if !self.is_manual {
             self.queue.push(time, what);
         }
     }
@@ -190,7 +195,7 @@ impl World {
     /// linearizable ends the run.
     pub(super) fn check_history(&mut self) {
         if let Some(story) = self.recorder.judge() {
-            self.violate("Linearizability", story, About::default());
+            self.violate(names::LINEARIZABILITY, story, About::default());
         }
     }
 
@@ -243,11 +248,11 @@ impl World {
             self.schedule(due, Scheduled::Arrival(id));
         }
         // While a recording is played, messages stay in flight until an action delivers them.
-        if MAX_UNDER_WAY < self.network.len() && from.server().is_some() && !self.is_listed {
+        if MAX_UNDER_WAY < self.network.len() && from.server().is_some() && !self.is_manual {
             let message = format!(
                 "{MAX_UNDER_WAY} messages are under way, and {from} sends one more: somebody sends faster than anybody can hear"
             );
-            return self.violate("Flood", message, About::default().servers(from.server()));
+            return self.violate(names::FLOOD, message, About::default().servers(from.server()));
         }
         if let (Sent::Dropped(reason), Some(packet)) = (sent, lost) {
             let reason = match reason {

@@ -19,7 +19,7 @@ use std::{
 
 use wavetank_process::Label;
 
-use crate::time::{Span, scale};
+use crate::environment::time::{Span, scale};
 
 mod random;
 mod given;

@@ -40,7 +40,7 @@ use bytes::Bytes;
 use linearizability::OperationId;
 use wavetank_process::{ClientId, Label, Outcome, RequestId, StateHasher, raft_core::NodeId};
 
-use crate::{
+use crate::environment::{
     choices::{Choices, Site, labels},
     time::{Span, Time},
 };
@@ -51,7 +51,7 @@ pub use workload::{KvWorkload, Turn, Workload};
 
 /// Whether the clients of this recorder are those of the key-value store, which can be told only to read.
 pub(crate) fn has_reads(recorder: &dyn Recorder) -> bool {
-    let read = KvWorkload::encode(&crate::kv::Command::Get { key: String::new() });
+    let read = KvWorkload::encode(&crate::environment::kv::Command::Get { key: String::new() });
     recorder.command(&read).is_some()
 }
 

@@ -2,7 +2,7 @@
 
 use wavetank_process::LocalTime;
 
-use crate::time::{Span, Time, scale};
+use crate::environment::time::{Span, Time, scale};
 
 const MILLION: u64 = 1_000_000;
 

@@ -41,7 +41,7 @@ use wavetank_process::{
     fs::disk::{self, Edit, Faults, FileOperation, Operation, Tree},
 };
 
-use crate::{
+use crate::environment::{
     choices::{Choices, Site, labels},
     time::{Span, Time},
 };
@@ -360,8 +360,8 @@ impl SectorDisk {
                 strict == Some(Guarantees::Ext4) && file.content.writes_journal(*is_data_only);
             self.names.sync(number, strict, writes_journal, *is_data_only);
         }
-        let is_listed = number.is_none_or(|number| self.names.is_durable(number));
-        if kind == DiskOperation::Sync && is_listed {
+        let is_manual = number.is_none_or(|number| self.names.is_durable(number));
+        if kind == DiskOperation::Sync && is_manual {
             self.durable_changes += 1;
             self.synced = Some(name.clone());
         }
@@ -483,11 +483,6 @@ impl SectorDisk {
     /// The lengths of the files, in the order of their names.
     pub(crate) fn file_lengths(&self) -> impl Iterator<Item = u64> {
         self.files.values().map(|file| file.content.now.len() as u64)
-    }
-
-    #[doc(hidden)]
-    pub fn begun_files(&self) -> impl Iterator<Item = &FileName> {
-        self.files_with_unsynced_start()
     }
 
     /// The files whose first sectors were written together and not synced, or are being written

@@ -23,7 +23,7 @@ use raft_core::NodeId;
 use serde::{Deserialize, Serialize};
 use wavetank_process::{ClientId, Label};
 
-use crate::{
+use crate::environment::{
     choices::{Choices, Site, labels},
     lookup::Lookup,
     time::{Span, Time},

@@ -5,9 +5,9 @@ use std::hash::Hash;
 use wavetank_process::{Control, StateHasher, raft_core::NodeId};
 
 use super::scope::{Interruption, Scope, power_loss};
-use crate::{
+use crate::cluster::{
+    Cluster, State, Unrecognised,
     action::{Action, Effect},
-    cluster::{Cluster, State, Unrecognised},
 };
 
 /// A cluster, and how often everything in the scope can still happen.

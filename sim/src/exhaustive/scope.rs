@@ -7,10 +7,9 @@ use serde::{Deserialize, Serialize};
 use wavetank_process::{ClientId, Control, Role, raft_core::NodeId};
 
 use crate::{
-    action::Action,
-    checks::ObservedServer,
-    cluster::{Cluster, position},
-    disk::{Fate, Fates},
+    checking::checks::ObservedServer,
+    cluster::{Cluster, action::Action, position},
+    environment::disk::{Fate, Fates},
     script::{Scene, Step},
 };
 

@@ -7,13 +7,16 @@ use std::{
 
 use super::*;
 use crate::{
-    action::Action,
-    choices::Choices,
-    client::{ClientOptions, KvWorkload, Workload as _},
-    cluster::{ClusterOptions, State},
-    implementation::{self, Implementation},
-    run::Subject,
-    time::Time,
+    cluster::{
+        ClusterOptions, State, Subject,
+        action::Action,
+        implementation::{self, Implementation},
+    },
+    environment::{
+        choices::Choices,
+        client::{ClientOptions, KvWorkload, Workload as _},
+        time::Time,
+    },
 };
 use bytes::Bytes;
 use position::Position;
@@ -56,7 +59,7 @@ fn id(server: u64) -> NodeId {
 }
 
 fn put(_: u8) -> Bytes {
-    KvWorkload::encode(&crate::kv::Command::Put { key: "x".to_owned(), value: "1".to_owned() })
+    KvWorkload::encode(&crate::environment::kv::Command::Put { key: "x".to_owned(), value: "1".to_owned() })
 }
 
 fn scope(elections: u8, writes: u8, power_losses: u8) -> Scope {

@@ -5,7 +5,7 @@ use std::{hash::Hash, iter};
 use wavetank_process::StateHasher;
 
 use super::position::Turn;
-use crate::{cluster::State, lookup::Lookup};
+use crate::{cluster::State, environment::lookup::Lookup};
 
 /// See the [module's page](self). States are numbered in the order in which they were found.
 #[derive(Default)]

@@ -10,9 +10,8 @@ use super::{
     tree::Tree,
 };
 use crate::{
-    action::Action,
-    cluster::{Cluster, Keep, State, Unrecognised, cutoff::Cutoff},
-    run::{self, Verdict},
+    cluster::{Cluster, Keep, State, Unrecognised, action::Action, cutoff::Cutoff},
+    random::run::{self, Verdict},
 };
 
 /// What was found from a few states.

@@ -23,12 +23,12 @@ use rayon::prelude::*;
 use serde::Serialize;
 
 use crate::{
-    action::Action,
-    checks::Violation,
-    cluster::{Cluster, cutoff::Cutoff},
-    event::Event,
-    run::{self, Entry, Keep, Run, Subject, Verdict},
-    swarm::RunOptions,
+    checking::{checks::Violation, names},
+    cluster::{Cluster, Entry, Keep, Subject, action::Action, cutoff::Cutoff, event::Event},
+    random::{
+        run::{self, Run, Verdict},
+        swarm::RunOptions,
+    },
 };
 
 /// Where the failing run comes from.
@@ -238,7 +238,7 @@ impl<'a, 'r, S: Fn() -> Subject<'a> + Sync> Failing<'r, S> {
         let all = self.places.last().map_or(kept, |end| end.kept);
         // Only the end of a run shows whether the cluster recovers.
         let until = match self.violation.check.as_str() {
-            "Liveness" => u64::MAX,
+            names::LIVENESS => u64::MAX,
             _ => run.cluster().events() + (all - kept) + MORE_EVENTS,
         };
         while run.cluster().events() < until && run.step() {}
@@ -269,7 +269,7 @@ fn is_same(one: &Violation, other: &Violation) -> bool {
         one.is_empty() || !one.is_disjoint(other)
     }
     let (one_about, other_about) = (&one.about, &other.about);
-    let same_thing = if one.check == "Liveness" {
+    let same_thing = if one.check == names::LIVENESS {
         // It is chance which server falls behind.
         true
     } else if one_about.indexes.is_empty() {
@@ -285,7 +285,7 @@ mod tests {
     use wavetank_process::raft_core::{LogIndex, NodeId, Term};
 
     use super::*;
-    use crate::checks::About;
+    use crate::checking::checks::About;
 
     #[test]
     fn a_failure_is_the_same_if_it_is_about_the_same_entry_or_server_and_term() {

@@ -11,18 +11,21 @@ use rayon::prelude::*;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use crate::{
-    checks::CheckCounters,
-    cluster::cutoff::Cutoff,
-    event::Fingerprint,
-    fault_injector::FaultCounters,
-    implementation::{self, Implementation, UnknownImplementation},
-    invariants,
-    run::{self, Keep, Report, Verdict},
+    checking::{checks::CheckCounters, invariants},
+    cluster::{
+        Keep,
+        cutoff::Cutoff,
+        event::Fingerprint,
+        implementation::{self, Implementation, UnknownImplementation},
+    },
+    random::{
+        fault_injector::FaultCounters,
+        run::{self, Report, Verdict},
+    },
 };
 
-// Names of the first release.
 #[doc(hidden)]
-pub use self::explore_implementation as explore_program;
+pub use crate::compat::explore::*;
 
 /// What a summary keeps of a run.
 #[derive(Clone, Debug, Serialize, Deserialize)]

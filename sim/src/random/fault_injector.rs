@@ -40,23 +40,26 @@ use wavetank_process::{
 };
 
 use crate::{
-    action::{Action, Applied, Effect},
-    choices::{Choices, Site, labels},
-    cluster::{Cluster, Status},
-    disk::DiskCounters,
-    time::{Span, Time},
+    cluster::{
+        Cluster, Status,
+        action::{Action, Applied, Effect},
+    },
+    environment::{
+        choices::{Choices, Site, labels},
+        disk::DiskCounters,
+        time::{Span, Time},
+    },
 };
 use counters::Proof;
 use losses::Predecessor;
 use quiet_period::QuietPeriod;
 use returns::Returning;
 
-pub use crate::model::{Budget, FaultKind};
+pub use crate::random::model::{Budget, FaultKind};
 pub use counters::FaultCounters;
 
-// Names of the first release.
 #[doc(hidden)]
-pub use self::FaultInjector as Storm;
+pub use crate::compat::fault_injector::*;
 
 /// The moment for which a fault waits after its event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -14,7 +14,8 @@
 //! - A fault at a moment, such as a crash, is a line under `faults`. In `strike` of
 //!   `fault_injector.rs`, say which actions begin and end the fault, and what proves that it took
 //!   effect. If no [action](crate::action) has this effect yet, add an action, and the effect
-//!   itself in `sim/src/environment/`.
+//!   itself in `sim/src/environment/`. The compiler asks whether a recording has the action, and which
+//!   [step](crate::script) of a script it is.
 //! - A fault with a rate, such as message loss, is a line under `rates`, and a setting is a line
 //!   under `settings`. `RunOptions::of` puts both into a run's configuration, and
 //!   `swarm/validate.rs` has their limits. A rate also needs a counter in
@@ -32,7 +33,7 @@ use std::ops::RangeInclusive;
 use serde::{Deserialize, Serialize};
 use wavetank_process::LastingFault;
 
-use crate::choices::{Choices, Site, labels};
+use crate::environment::choices::{Choices, Site, labels};
 
 /// How much of something there is in a run. A switch is 1 for on and 0 for off.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -154,11 +155,6 @@ macro_rules! table {
         }
 
         impl FaultModel {
-            #[doc(hidden)]
-            pub fn calm() -> Self {
-                Self::without_faults()
-            }
-
             /// The same clusters without any fault: no message is lost, no server fails or is
             /// busy, and all clocks agree. Start from this to test chosen faults only.
             pub fn without_faults() -> Self {

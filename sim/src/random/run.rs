@@ -19,16 +19,25 @@ use serde::{Deserialize, Serialize};
 use wavetank_process::raft_core::{LogIndex, NodeId};
 
 use crate::{
-    action::{Action, Demand},
-    checks::{CheckCounters, Violation},
-    choices::{Choices, Random},
-    cluster::{Cluster, ClusterOptions, Tally},
-    event::{Event, Fingerprint},
-    fault_injector::{Budget, FaultCounters, FaultInjector},
-    implementation::{self, Implementation, UnknownImplementation},
+    checking::{
+        checks::{CheckCounters, Violation},
+        names,
+    },
+    cluster::{
+        Cluster, ClusterOptions, Tally,
+        action::{Action, Demand},
+        event::{Event, Fingerprint},
+        implementation::{self, Implementation, UnknownImplementation},
+    },
+    environment::{
+        choices::{Choices, Random},
+        time::{Span, Time},
+    },
+    random::{
+        fault_injector::{Budget, FaultCounters, FaultInjector},
+        swarm::RunOptions,
+    },
     script::Player,
-    swarm::RunOptions,
-    time::{Span, Time},
 };
 
 use super::watchdog::WatchedRun;
@@ -37,11 +46,8 @@ pub use crate::cluster::{Entry, Keep, Subject};
 use lasting::Lasting;
 use recovery::Recovery;
 
-// Names of the first release.
 #[doc(hidden)]
-pub use self::{
-    RECOVERY_LIMIT as CALM_LIMIT, SHORT_RECOVERY_LIMIT as SHORT_CALM, check_history as judge_history,
-};
+pub use crate::compat::run::*;
 
 /// The result of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -144,7 +150,7 @@ pub fn run_while(
 /// same inputs. If the last action stops the clients, the fault phase is over, and the usual recovery
 /// phase follows.
 pub fn play(options: &RunOptions, subject: Subject<'_>, recording: &[Entry], keep: Keep) -> Report {
-    play_on(Player::listed(&options.tank, subject, keep), options, recording, RECOVERY_LIMIT)
+    play_on(Player::for_recording(&options.tank, subject, keep), options, recording, RECOVERY_LIMIT)
 }
 
 /// Like [`play`], with this player, and with this limit for the recovery phase.
@@ -204,18 +210,9 @@ pub fn recover_with(cluster: Cluster, limit: u64, changes: bool, transfers: bool
 /// has ended.
 pub(crate) fn recovery_options(cluster: &ClusterOptions, changes: bool, transfers: bool) -> RunOptions {
     let mut options = scripted(Vec::new(), cluster.clone());
-    (options.faults.changes, options.faults.transfers) = (changes.into(), transfers.into());
+    options.faults.changes = changes.into();
+    options.faults.transfers = transfers.into();
     options
-}
-
-/// Heals all faults. Returns whether the cluster gets stuck before it serves clients again and all
-/// members have the same log. This takes a small part of the time of [`recover`].
-pub fn gets_stuck(cluster: Cluster) -> bool {
-    let options = recovery_options(cluster.options(), false, false);
-    let mut run = Run::recovering(cluster, options, RECOVERY_LIMIT, 0);
-    // After that, the leader has to go on for a while.
-    while !matches!(run.stage, Stage::Rest { .. }) && run.step() {}
-    run.cluster.violation().is_some()
 }
 
 /// What scenarios use in place of a planned number of events. Their limit is [`EVENT_LIMIT`] times
@@ -291,7 +288,7 @@ impl Run {
         subject: Subject<'_>,
         (done, left): (&[Entry], &[Entry]),
     ) -> Self {
-        let mut player = Player::listed(&options.tank, subject.brief(), Keep::default());
+        let mut player = Player::for_recording(&options.tank, subject.brief(), Keep::default());
         // Entries that can no longer be carried out are skipped, as in `play`.
         _ = player.repeat(done);
         let mut cluster = player.into_cluster();
@@ -316,9 +313,14 @@ impl Run {
         self.injector.plan_anew(&self.options.faults, &self.cluster, Choices::new(Random::new(seed)));
     }
 
+    /// Whether time passes, in which the cluster has to stay as it is.
+    pub(crate) fn is_resting(&self) -> bool {
+        matches!(self.stage, Stage::Rest { .. })
+    }
+
     /// A run that begins its recovery phase, in which all choices come from this seed. The cluster
     /// comes from a recording or a scenario.
-    fn recovering(mut cluster: Cluster, options: RunOptions, limit: u64, seed: u64) -> Self {
+    pub(crate) fn recovering(mut cluster: Cluster, options: RunOptions, limit: u64, seed: u64) -> Self {
         cluster.go_on(&BTreeSet::new(), seed);
         let mut run = Self::without_faults(cluster, options, limit);
         run.begin_recovery();
@@ -329,11 +331,6 @@ impl Run {
     fn without_faults(cluster: Cluster, options: RunOptions, limit: u64) -> Self {
         let injector = FaultInjector::without_faults(&options.faults, &cluster);
         Self::of(options, cluster, injector, limit)
-    }
-
-    #[doc(hidden)]
-    pub fn tank(&self) -> &Cluster {
-        self.cluster()
     }
 
     /// The cluster.
@@ -416,7 +413,7 @@ impl Run {
             (None, None) => verdict_of(&self.cluster),
         };
         let is_checked = match &verdict {
-            Verdict::Fail(violation) => violation.check == "Liveness",
+            Verdict::Fail(violation) => violation.check == names::LIVENESS,
             Verdict::Pass | Verdict::Inconclusive(_) => self.stage == Stage::Over,
         };
         let mut faults = self.injector.counters(&self.cluster);
@@ -447,7 +444,7 @@ pub fn check_history(cluster: &Cluster) -> Verdict {
         linearizability::Verdict::Linearizable { .. } => Verdict::Pass,
         linearizability::Verdict::Violation(violation) => {
             let story = cluster.recorder().explain(&violation);
-            Verdict::Fail(Violation::new("Linearizability", cluster.shown_events(), story))
+            Verdict::Fail(Violation::new(names::LINEARIZABILITY, cluster.shown_events(), story))
         }
         unknown @ linearizability::Verdict::Unknown {
             reason: UnknownReason::Contradiction { .. }, ..
@@ -473,11 +470,11 @@ fn report(
         non_trivial: u64::from(asked && could_fail),
     };
     let moved = cluster.servers().iter().any(|m| m.observation.is_some_and(|o| LogIndex(1) < o.commit));
-    checks.insert("Liveness".to_owned(), count(is_checked_for_liveness, moved));
+    checks.insert(names::LIVENESS.to_owned(), count(is_checked_for_liveness, moved));
     checks.extend(cluster.moments().map(|(moment, is_reached)| (moment.to_owned(), count(true, is_reached))));
     let (evaluations, non_trivial) = cluster.recorder().judged();
     let linearizability = CheckCounters { evaluations, non_trivial };
-    checks.insert("Linearizability".to_owned(), linearizability);
+    checks.insert(names::LINEARIZABILITY.to_owned(), linearizability);
     let trace = cluster.take_trace();
     let history = if trace.is_empty() { None } else { cluster.recorder().write() };
     Report {

@@ -30,10 +30,12 @@ use std::sync::Arc;
 use proptest::{prelude::*, sample::select};
 
 use crate::{
-    choices::{Choices, Random},
-    implementation::Implementation,
-    model::ChosenAmounts,
-    swarm::{Amount, FaultModel, RunOptions},
+    cluster::implementation::Implementation,
+    environment::choices::{Choices, Random},
+    random::{
+        model::ChosenAmounts,
+        swarm::{Amount, FaultModel, RunOptions},
+    },
 };
 
 /// Configurations of whole runs. They name no implementation, because the harness has one.

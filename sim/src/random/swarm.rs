@@ -12,19 +12,22 @@ use serde::{Deserialize, Serialize};
 use wavetank_process::{LastingFault, Links, RaftOptions, Semantics, SnapshotOptions, Tuning, Writes};
 
 use crate::{
-    choices::Choices,
-    client::ClientOptions,
-    cluster::ClusterOptions,
-    disk::{DiskOptions, FailedSyncs, FileSystem},
-    fault_injector::Budget,
-    implementation::Implementation,
-    model::{ChosenAmounts, DRIFT, READERS, THINK, choose_share},
-    network::{NetworkOptions, Priorities},
+    cluster::{ClusterOptions, implementation::Implementation},
+    environment::{
+        choices::Choices,
+        client::ClientOptions,
+        disk::{DiskOptions, FailedSyncs, FileSystem},
+        network::{NetworkOptions, Priorities},
+        time::Span,
+    },
+    random::{
+        fault_injector::Budget,
+        model::{ChosenAmounts, DRIFT, READERS, THINK, choose_share},
+    },
     script::{ScenarioCluster, unusual_settings},
-    time::Span,
 };
 
-pub use crate::model::{Amount, FaultModel};
+pub use crate::random::model::{Amount, FaultModel};
 pub use validate::MAX_SPAN;
 pub use validate::Unrunnable;
 
@@ -66,19 +69,9 @@ impl fmt::Debug for RunOptions {
 }
 
 impl RunOptions {
-    #[doc(hidden)]
-    pub fn draw(program: &dyn Implementation, choices: &mut Choices) -> Self {
-        Self::choose(program, choices)
-    }
-
     /// Chooses the configuration of a run of this implementation from the default model.
     pub fn choose(program: &dyn Implementation, choices: &mut Choices) -> Self {
         Self::choose_from(&FaultModel::default(), program, choices)
-    }
-
-    #[doc(hidden)]
-    pub fn draw_from(model: &FaultModel, program: &dyn Implementation, choices: &mut Choices) -> Self {
-        Self::choose_from(model, program, choices)
     }
 
     /// Chooses the configuration of a run of this implementation.
@@ -290,7 +283,7 @@ mod tests {
     use wavetank_raft_core::RaftCore;
 
     use super::*;
-    use crate::{choices::Random, implementation};
+    use crate::{cluster::implementation, environment::choices::Random};
 
     fn draws(model: &FaultModel) -> Vec<RunOptions> {
         let core = implementation::replica::<RaftCore>();

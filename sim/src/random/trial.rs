@@ -19,12 +19,18 @@ use wavetank_process::{
 
 use super::{run::RECOVERY_LIMIT, watchdog::WatchedRun};
 use crate::{
-    action::{Action, Effect},
-    choices::{Choices, Random},
-    client::{ClientOptions, has_reads},
-    cluster::{Cluster, ClusterOptions, Keep, Subject, position},
-    disk::DiskOptions,
-    time::Span,
+    checking::names,
+    cluster::{
+        Cluster, ClusterOptions, Keep, Subject,
+        action::{Action, Effect},
+        position,
+    },
+    environment::{
+        choices::{Choices, Random},
+        client::{ClientOptions, has_reads},
+        disk::DiskOptions,
+        time::Span,
+    },
 };
 
 /// A part of Raft that a correct implementation may lack.
@@ -49,10 +55,10 @@ impl Feature {
     /// The feature without which the fault or the check of this name is always idle.
     pub fn needed_by(name: &str) -> Option<Self> {
         match name {
-            "change" | "ConfigurationSafety" => Some(Self::MembershipChanges),
+            "change" | names::CONFIGURATION_SAFETY => Some(Self::MembershipChanges),
             "transfer" => Some(Self::LeadershipTransfers),
-            "PreVoteQuorum" => Some(Self::PreVotes),
-            "SnapshotDurability" => Some(Self::Snapshots),
+            names::PRE_VOTE_QUORUM => Some(Self::PreVotes),
+            names::SNAPSHOT_DURABILITY => Some(Self::Snapshots),
             _ => None,
         }
     }
@@ -255,7 +261,7 @@ mod tests {
     use wavetank_raft_core::RaftCore;
 
     use super::*;
-    use crate::implementation;
+    use crate::cluster::implementation;
 
     #[test]
     fn the_core_has_every_feature_but_leases_unless_it_is_told_to_use_them() {

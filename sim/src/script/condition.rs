@@ -6,7 +6,7 @@ use super::{
     ClientName, EndpointName, RoleName, Server,
     scene::{Evaluation, Instead, Scene},
 };
-use crate::{checks::ObservedServer, client::Status as Operation, cluster::Status};
+use crate::{checking::checks::ObservedServer, cluster::Status, environment::client::Status as Operation};
 
 /// A condition on the cluster at one moment. "The server" is the one that the condition names
 /// first.

@@ -136,6 +136,11 @@ const KINDS: &[&str] = &[
     "Reply",
 ];
 
+/// Further kinds of messages of `raft-core`. They are read without quotes too, but written with them, so that
+/// earlier versions can read the file.
+const FURTHER_KINDS: &[&str] =
+    &["SnapshotChunk", "SnapshotChunkReply", "Propose", "ReadIndex", "ReadIndexReply", "TransferLeader"];
+
 /// A kind of message, by its name. If an implementation has its own kinds, a file gives their names
 /// in quotes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -150,7 +155,7 @@ impl<'de> Deserialize<'de> for Kind {
         if written.starts_with('"') {
             return ron::from_str(written).map(Self).map_err(de::Error::custom);
         }
-        match KINDS.iter().find(|kind| **kind == written) {
+        match KINDS.iter().chain(FURTHER_KINDS).find(|kind| **kind == written) {
             Some(kind) => Ok(Self((*kind).to_owned())),
             None => Err(de::Error::unknown_variant(written, KINDS)),
         }

@@ -9,13 +9,18 @@ use wavetank_process::{Role, disk::FileName};
 
 use super::{Instead, Messages, ScenarioCluster, Scene, Server, Step};
 use crate::{
-    action::{Action, Applied, Effect, Impossible},
-    choices::{Choices, Given},
-    cluster::{Cluster, ClusterOptions, Entry, Keep, Subject, position},
-    disk::DiskFault,
-    event::What,
-    network::MessageId,
-    time::{Span, Time},
+    cluster::{
+        Cluster, ClusterOptions, Entry, Keep, Subject,
+        action::{Action, Applied, Effect, Impossible},
+        event::What,
+        position,
+    },
+    environment::{
+        choices::{Choices, Given},
+        disk::DiskFault,
+        network::MessageId,
+        time::{Span, Time},
+    },
 };
 
 /// Why a script stops.
@@ -56,13 +61,24 @@ const MAX_TIMERS: u64 = 100;
 /// apart, to keep the order of their requests.
 const MOMENT: Span = Span::from_nanos(1_000);
 
+/// A fault that waits for its moment.
+#[derive(Debug)]
+struct Injected {
+    /// The position of the server.
+    server: usize,
+    /// The fault of its disk; `None` if its state machine is to be busy.
+    fault: Option<DiskFault>,
+    /// The number of the step.
+    step: usize,
+}
+
 /// A cluster, and what a script has done to it so far. Steps are numbered from 0 in the order in which they
 /// were tried.
 #[derive(Debug)]
 pub struct Player {
     pub(super) cluster: Cluster,
-    /// Whether [time stands still](ScenarioCluster::by_hand).
-    is_by_hand: bool,
+    /// Whether the script has [manual scheduling](ScenarioCluster::by_hand).
+    is_manual: bool,
     /// Whether a step that finds no message fails without listing the mailboxes.
     pub(crate) is_brief: bool,
     /// With more events, the servers send messages without end.
@@ -74,10 +90,8 @@ pub struct Player {
     refusal: Option<(usize, String)>,
     /// Whether a server has refused what the last step asked for.
     was_refused: bool,
-    /// Injected disk faults: the position of the server, the fault, and the number of the step.
-    ordered: Vec<(usize, DiskFault, usize)>,
-    /// State machines that were told to be busy: the position of the server, and the number of the step.
-    busy: Vec<(usize, usize)>,
+    /// The faults that have to take effect before the script ends.
+    injected: Vec<Injected>,
     /// Whether steps are taken together, so that nothing happens between them.
     together: bool,
     /// The random choices of the next step.
@@ -96,11 +110,13 @@ impl Player {
         Subject { programs, recorder, checks }: Subject<'_>,
         keep: Keep,
     ) -> Self {
-        let (options, keep) = (cluster.cluster_options(), Keep { messages: true, ..keep });
+        let options = cluster.cluster_options();
+        // `redeliver` needs the messages that are gone.
+        let keep = Keep { messages: true, ..keep };
         let choices = Choices::new(Given::new(cluster.by_hand.as_deref().unwrap_or_default()));
         let started = Cluster::of(recorder, options, files, programs, checks, choices, keep);
         let mut player = Self::of(started, cluster.by_hand.is_some());
-        if player.is_by_hand {
+        if player.is_manual {
             player.cluster.stop_time();
         }
         player.settle_moment();
@@ -108,23 +124,22 @@ impl Player {
     }
 
     /// A player for a [recording](Self::repeat). Its servers are off.
-    pub(crate) fn listed(options: &ClusterOptions, subject: Subject<'_>, keep: Keep) -> Self {
+    pub(crate) fn for_recording(options: &ClusterOptions, subject: Subject<'_>, keep: Keep) -> Self {
         let Subject { programs, recorder, checks } = subject;
         Self::of(Cluster::listed(recorder, options.clone(), programs, checks, keep), true)
     }
 
-    fn of(cluster: Cluster, is_by_hand: bool) -> Self {
+    fn of(cluster: Cluster, is_manual: bool) -> Self {
         Self {
             cluster,
-            is_by_hand,
+            is_manual,
             is_brief: false,
             most_events: MAX_EVENTS,
             number: 0,
             last_crashed: None,
             refusal: None,
             was_refused: false,
-            ordered: Vec::new(),
-            busy: Vec::new(),
+            injected: Vec::new(),
             together: false,
             choices: Vec::new(),
             recovery: None,
@@ -168,7 +183,8 @@ impl Player {
         let played = self.step(step);
         self.settle_moment();
         // Choices are for one step.
-        if !matches!(step, Step::Choose(_)) && !mem::take(&mut self.choices).is_empty() {
+        if !matches!(step, Step::Choose(_)) && !self.choices.is_empty() {
+            self.choices.clear();
             self.cluster.choose(&[]);
         }
         self.number += 1;
@@ -187,10 +203,14 @@ impl Player {
     pub(crate) fn repeat(&mut self, recording: &[Entry]) -> Result<usize, Impossible> {
         let mut lost = 0;
         for entry in recording {
-            match self.cluster.play(entry) {
-                _ if self.cluster.violation().is_some() => break,
+            let applied = self.cluster.play(entry);
+            if self.cluster.violation().is_some() {
+                break;
+            }
+            match applied {
+                Ok(_) => (),
                 Err(endless @ Impossible::NeverSettles(_)) => return Err(endless),
-                applied => lost += usize::from(applied.is_err()),
+                Err(_) => lost += 1,
             }
             self.recovery = entry.recovery_seed();
         }
@@ -199,9 +219,11 @@ impl Player {
 
     /// The number of a step that has injected a fault which has not taken effect.
     pub fn idle_fault(&self) -> Option<usize> {
-        let waiting = self.ordered.iter().find(|(at, fault, _)| self.cluster.disk_fault_waits(*at, *fault));
-        let not_busy = self.busy.iter().find(|(at, _)| self.cluster.will_be_busy(*at));
-        waiting.map(|(.., step)| *step).or(not_busy.map(|(_, step)| *step))
+        let waits = |injected: &&Injected| match injected.fault {
+            Some(fault) => self.cluster.disk_fault_waits(injected.server, fault),
+            None => self.cluster.will_be_busy(injected.server),
+        };
+        self.injected.iter().find(waits).map(|injected| injected.step)
     }
 
     /// Whether a step moves the clock of one server alone.
@@ -219,9 +241,7 @@ impl Player {
     /// Takes a step, which is an action, several actions, or time that passes.
     fn step(&mut self, step: &Step) -> Played {
         match step {
-            Step::RunUntil { .. } | Step::Stall(..) | Step::Slow(..) | Step::Delay { .. }
-                if self.is_by_hand =>
-            {
+            _ if self.is_manual && step.needs_automatic_scheduling() => {
                 possible(false, "nothing happens by itself in a cluster that is played `by_hand`")
             }
             Step::Deliver(messages) => self.each(messages, Action::Deliver),
@@ -235,7 +255,9 @@ impl Player {
                 self.each(&messages, |message| Action::Delay { message, by: *by })
             }
             Step::Wake(server) => {
-                self.scene().clock_to_timer(*server)?.map_or(Ok(()), |skew| self.act(skew))?;
+                if let Some(skew) = self.scene().clock_to_timer(*server)? {
+                    self.act(skew)?;
+                }
                 self.act(Action::Wake(self.scene().id(*server)?))
             }
             Step::Choose(choices) => {
@@ -244,7 +266,7 @@ impl Player {
                 Ok(())
             }
             // Time passes, but nothing happens by itself.
-            &Step::RunFor(forward) if self.is_by_hand => {
+            &Step::RunFor(forward) if self.is_manual => {
                 self.cluster.ids().try_for_each(|server| self.act(Action::Skew { server, forward, ppm: 0 }))
             }
             Step::Partition(groups) => {
@@ -259,7 +281,9 @@ impl Player {
             }
             Step::RunFor(span) => {
                 let until = self.cluster.now() + *span;
-                self.pass(until, |_| false).map(|()| self.cluster.run_to(until))
+                self.pass(until, |_| false)?;
+                self.cluster.run_to(until);
+                Ok(())
             }
             Step::RunUntil { condition, within } => {
                 self.pass(self.cluster.now() + *within, |scene| condition.evaluate(scene).is_ok())?;
@@ -273,28 +297,38 @@ impl Player {
                 Ok(())
             }
             Step::Expect(condition) => condition.evaluate(&self.scene()).map_err(Failure::Expectation),
-            step => {
-                let is_reached = self.is_reached(step);
-                let may_be_refused = matches!(step, Step::Change(change) if change.even_if_refused);
-                match self.act(self.scene().action(step)?) {
-                    Err(Failure::Step(_)) if is_reached => self.skipped.push(self.number),
-                    Err(Failure::Step(_)) if may_be_refused && self.refusal.is_some() => (),
-                    played => return played,
-                }
+            step => self.single_action(step),
+        }
+    }
+
+    /// Takes a step that is one action.
+    fn single_action(&mut self, step: &Step) -> Played {
+        let is_reached = self.is_reached(step);
+        let may_be_refused = matches!(step, Step::Change(change) if change.even_if_refused);
+        match self.act(self.scene().action(step)?) {
+            Err(Failure::Step(_)) if is_reached => {
+                self.skipped.push(self.number);
                 Ok(())
             }
+            Err(Failure::Step(_)) if may_be_refused && self.refusal.is_some() => Ok(()),
+            played => played,
         }
     }
 
     /// Lets time pass for one server alone until it begins an election. `None` if it does not.
     pub fn wait_for_election(&mut self, server: Server) -> Option<()> {
         let position = self.scene().find(server).ok()?;
-        let state = |cluster: &Cluster| cluster.servers()[position].observation.map(|it| (it.role, it.term));
-        let before = state(&self.cluster);
+        let role_and_term = |cluster: &Cluster| {
+            let observation = cluster.servers()[position].observation?;
+            Some((observation.role, observation.term))
+        };
+        let before = role_and_term(&self.cluster);
         for _ in 0..MAX_TIMERS {
             self.step(&Step::Wake(server)).ok()?;
             self.settle_moment();
-            if state(&self.cluster).is_some_and(|now| now.0 != Role::Follower && Some(now) != before) {
+            let now = role_and_term(&self.cluster);
+            // A candidate that campaigns again has a new term.
+            if now != before && now.is_some_and(|(role, _)| role != Role::Follower) {
                 return Some(());
             }
         }
@@ -307,9 +341,15 @@ impl Player {
         match action {
             Action::Order { .. } => self.refusal = None,
             Action::BreakDisk { server, fault } => {
-                self.ordered.push((position(server), fault, self.number));
+                self.injected.push(Injected {
+                    server: position(server),
+                    fault: Some(fault),
+                    step: self.number,
+                });
             }
-            Action::Busy { server, .. } => self.busy.push((position(server), self.number)),
+            Action::Busy { server, .. } => {
+                self.injected.push(Injected { server: position(server), fault: None, step: self.number });
+            }
             Action::Crash(server) | Action::Stop(server) | Action::LosePower { server, .. } => {
                 self.last_crashed = Some(position(server));
             }
@@ -325,7 +365,7 @@ impl Player {
     }
 
     fn apply(&mut self, action: Action) -> Applied {
-        if !self.is_by_hand {
+        if !self.is_manual {
             return self.cluster.apply(action);
         }
         // Before a timer fires, only the clock moves.
@@ -354,7 +394,7 @@ impl Player {
 
     /// Lets everything happen that takes no time, unless steps are being taken together.
     fn settle_moment(&mut self) {
-        if self.together || self.is_by_hand {
+        if self.together || self.is_manual {
             return;
         }
         let now = self.cluster.now();
@@ -368,9 +408,11 @@ impl Player {
 
     /// Lets time pass until a goal is reached, at most until `until`.
     fn pass(&mut self, until: Time, goal: impl Fn(&Scene<'_>) -> bool) -> Played {
-        let (most, last_crashed, refusal) = (self.most_events, self.last_crashed, self.refusal.as_ref());
-        let is_over =
-            |cluster: &Cluster| most < cluster.events() || goal(&Scene { cluster, last_crashed, refusal });
+        let most = self.most_events;
+        let is_over = |cluster: &Cluster| {
+            let scene = Scene { cluster, last_crashed: self.last_crashed, refusal: self.refusal.as_ref() };
+            most < cluster.events() || goal(&scene)
+        };
         self.cluster.run_until(until, is_over);
         if self.cluster.events() <= most {
             return Ok(());

@@ -4,12 +4,13 @@ use wavetank_process::{Observation, Role, raft_core::NodeId};
 
 use super::{ClientName, RoleName, Server};
 use crate::{
-    action::Demand,
-    audit::DurableState,
-    checks::ObservedServer,
-    client::{Recorder, Status as Operation},
-    cluster::{Cluster, Status},
-    members::{Members, Servers, listed},
+    checking::{
+        audit::DurableState,
+        checks::ObservedServer,
+        members::{Members, Servers, listed},
+    },
+    cluster::{Cluster, Status, action::Demand},
+    environment::client::{Recorder, Status as Operation},
 };
 
 /// What a condition can depend on: the cluster, and what the script has done so far.
@@ -56,11 +57,13 @@ impl<'a> Scene<'a> {
     /// The position of a server in the cluster, or why there is no such server.
     pub(super) fn find(&self, server: Server) -> Result<usize, Instead> {
         let servers = self.cluster.servers();
-        let follows = |m: &ObservedServer| m.observation.is_some_and(|o| o.role == Role::Follower);
+        let follows =
+            |server: &ObservedServer| server.observation.is_some_and(|shown| shown.role == Role::Follower);
         match server {
-            Server::Number(number) => {
-                servers.iter().position(|m| m.id.number() == number).ok_or("there is no such server")
-            }
+            Server::Number(number) => servers
+                .iter()
+                .position(|server| server.id.number() == number)
+                .ok_or("there is no such server"),
             Server::Leader => self.cluster.leader().ok_or("there is no leader"),
             Server::Follower => servers.iter().position(follows).ok_or("there is no follower"),
             Server::LastCrashed => self.last_crashed.ok_or("no server has crashed"),
@@ -117,7 +120,7 @@ impl Scene<'_> {
     /// Whether a server has voted for this candidate, or for none.
     pub(super) fn has_voted(&self, server: Server, candidate: Option<Server>) -> Evaluation {
         let (id, shown) = self.observation(server)?;
-        let expected = candidate.map(|candidate| self.server(candidate)).transpose()?.map(|m| m.id);
+        let expected = candidate.map(|candidate| self.server(candidate)).transpose()?.map(|server| server.id);
         equal(shown.vote, expected, |vote| match vote {
             Some(vote) => format!("{id} has voted for {vote} in {}", shown.term),
             None => format!("{id} has voted for nobody in {}", shown.term),
@@ -154,7 +157,8 @@ impl Scene<'_> {
 
     /// Whether a server refused the last request for a change, for this reason.
     pub(super) fn has_refused(&self, server: Server, expected: &str) -> Evaluation {
-        let (id, position) = (self.server(server)?.id, self.find(server)?);
+        let id = self.server(server)?.id;
+        let position = self.find(server)?;
         let refusal = self.refusal.filter(|(by, _)| *by == position).map(|(_, reason)| reason.as_str());
         equal(refusal, Some(expected), |refusal| match refusal {
             Some(reason) => format!("{id} has refused: {reason}"),
@@ -215,7 +219,8 @@ impl Scene<'_> {
         expected: impl FnOnce(Option<&Operation>, &dyn Recorder) -> bool,
     ) -> Evaluation {
         let client = self.cluster.client(self.place(name)?);
-        let (id, status) = (client.id(), client.status());
+        let id = client.id();
+        let status = client.status();
         if expected(status, self.cluster.recorder()) {
             return Ok(());
         }

@@ -5,11 +5,13 @@ use serde_json::Value;
 use wavetank_process::{LastingFault, RaftOptions, SnapshotOptions, Tuning};
 
 use crate::{
-    client::ClientOptions,
     cluster::ClusterOptions,
-    disk::{DiskOptions, FileSystem, Guarantees},
-    network::NetworkOptions,
-    time::Span,
+    environment::{
+        client::ClientOptions,
+        disk::{DiskOptions, FileSystem, Guarantees},
+        network::NetworkOptions,
+        time::Span,
+    },
 };
 
 /// The cluster of a scenario. Every setting has a default.
@@ -48,7 +50,7 @@ pub struct ScenarioCluster {
     /// The fault that a minority of the servers has when `recover` has healed all others, and keeps to
     /// the end.
     pub lasting_fault: Option<LastingFault>,
-    /// With this setting, time stands still: disks answer and timers fire only in the steps
+    /// Manual scheduling. With this setting, time stands still: disks answer and timers fire only in the steps
     /// `complete`, `wake`, `settle` and `settle_among`. So every run can be written down. The numbers
     /// are the random [choices](super::Step::Choose) at the start.
     pub by_hand: Option<Vec<u64>>,
@@ -102,7 +104,6 @@ impl ScenarioCluster {
 
     /// The simulator's options for this cluster. Its clients start no operations of their own.
     pub fn cluster_options(&self) -> ClusterOptions {
-        let (strict, file_system) = (self.strict_disks, self.file_system);
         let client =
             ClientOptions { operations: 0, timeout: self.client_timeout, ..ClientOptions::default() };
         ClusterOptions {
@@ -126,8 +127,8 @@ impl ScenarioCluster {
                 ..NetworkOptions::default()
             },
             disk: DiskOptions {
-                strict,
-                file_system,
+                strict: self.strict_disks,
+                file_system: self.file_system,
                 reorder: self.by_hand.is_some(),
                 ..DiskOptions::default()
             },
@@ -138,6 +139,14 @@ impl ScenarioCluster {
     }
 }
 
+/// A setting of a cluster, in the JSON of the cluster.
+struct Setting {
+    /// Where it is, as a JSON pointer.
+    path: String,
+    value: Value,
+    default: Value,
+}
+
 /// Settings that differ from the defaults.
 impl ScenarioCluster {
     /// These settings as text; `None` if there are none.
@@ -145,40 +154,47 @@ impl ScenarioCluster {
         unusual_settings(self)
     }
 
-    /// Each of these settings: its path in the JSON of the cluster, its value, and its default.
-    fn unusual(&self) -> Vec<(String, Value, Value)> {
-        let mut left = vec![(String::new(), self.as_value(), Self::default().as_value())];
+    /// Each of these settings. They are taken from JSON, so that a new setting needs no line here.
+    fn unusual(&self) -> Vec<Setting> {
+        let whole =
+            Setting { path: String::new(), value: self.as_value(), default: Self::default().as_value() };
+        let mut left = vec![whole];
         let mut unusual = Vec::new();
-        while let Some((path, value, usual)) = left.pop() {
-            match (value, &usual) {
-                (Value::Object(fields), Value::Object(_)) => left.extend(
-                    fields
-                        .into_iter()
-                        .map(|(name, value)| (format!("{path}/{name}"), value, usual[name].clone())),
-                ),
-                (value, _) if value != usual => unusual.push((path, value, usual)),
-                _ => (),
+        while let Some(setting) = left.pop() {
+            if let (Value::Object(fields), Value::Object(_)) = (&setting.value, &setting.default) {
+                for (name, value) in fields {
+                    let path = format!("{}/{name}", setting.path);
+                    left.push(Setting { path, value: value.clone(), default: setting.default[name].clone() });
+                }
+            } else if setting.value != setting.default {
+                unusual.push(setting);
             }
         }
         unusual
     }
 
-    /// How many of these settings there are, and the sum of their numbers. With lower limits, fewer steps
-    /// are needed.
+    /// How many of these settings there are, and the sum of their numbers.
     pub(crate) fn weight(&self) -> (usize, u64) {
         let unusual = self.unusual();
-        let numbers = unusual.iter().filter_map(|(_, value, _)| value.as_u64());
+        let numbers = unusual.iter().filter_map(|setting| setting.value.as_u64());
         (unusual.len(), numbers.fold(0, u64::saturating_add))
     }
 
     /// The cluster with one more setting at its default, or at a smaller number. `below` picks a number
     /// below a bound.
     pub(crate) fn more_usual(&self, below: &mut dyn FnMut(usize) -> usize) -> Option<Self> {
-        let (unusual, mut all) = (self.unusual(), self.as_value());
-        let (path, value, usual) = unusual.get(below(unusual.len()))?;
-        let smaller = value.as_u64().map(|number| [1, number / 2, number - number.div_ceil(8)][below(3)]);
-        *all.pointer_mut(path)? =
-            smaller.filter(|_| below(2) == 0).map_or_else(|| usual.clone(), Value::from);
+        let unusual = self.unusual();
+        let setting = unusual.get(below(unusual.len()))?;
+        let mut value = setting.default.clone();
+        if let Some(number) = setting.value.as_u64() {
+            let candidates = [1, number / 2, number - number.div_ceil(8)];
+            let smaller = candidates[below(candidates.len())];
+            if below(2) == 0 {
+                value = smaller.into();
+            }
+        }
+        let mut all = self.as_value();
+        *all.pointer_mut(&setting.path)? = value;
         serde_json::from_value(all).ok()
     }
 

@@ -6,10 +6,12 @@ use serde::{Deserialize, Serialize};
 
 use super::{ClientName, Condition, EndpointName, Kind, Messages, Server, TransitionName, names::from_one};
 use crate::{
-    action::WrongStart,
-    disk::{Damage, DiskOperation, Fates},
-    kv::Command,
-    time::Span,
+    cluster::action::WrongStart,
+    environment::{
+        disk::{Damage, DiskOperation, Fates},
+        kv::Command,
+        time::Span,
+    },
 };
 
 const fn leader() -> Server {
@@ -349,14 +351,6 @@ pub struct ClientOperation {
 }
 
 impl Step {
-    /// An example of the step with this name, if possible one with arguments. The examples stand in
-    /// backticks in the documentation above.
-    pub fn example(name: &str) -> Option<&'static str> {
-        let examples = include_str!("step.rs").split('`').skip(1).step_by(2);
-        let examples = examples.filter(|example| example.split('(').next() == Some(name));
-        examples.min_by_key(|example| !example.contains('('))
-    }
-
     /// The operation of a client, if this step is one, and its command, if it has the fields that belong to
     /// the step.
     pub fn operation(&self) -> Option<(&ClientOperation, Option<Command>)> {
@@ -394,45 +388,144 @@ impl Step {
         }
     }
 
+    /// The length of time that the step names.
+    pub fn duration(&self) -> Option<Span> {
+        match self {
+            Self::Delay { by: span, .. }
+            | Self::Slow(_, span)
+            | Self::Skew { forward: span, .. }
+            | Self::RunFor(span)
+            | Self::RunUntil { within: span, .. } => Some(*span),
+            Self::Campaign(..)
+            | Self::Transfer { .. }
+            | Self::ForgetLeader(..)
+            | Self::Unreachable { .. }
+            | Self::Update { .. }
+            | Self::Change(..)
+            | Self::Leave(..)
+            | Self::Snapshot(..)
+            | Self::Compact(..)
+            | Self::Deliver(..)
+            | Self::Redeliver(..)
+            | Self::Drop(..)
+            | Self::Duplicate(..)
+            | Self::Hold(..)
+            | Self::Release(..)
+            | Self::Partition(..)
+            | Self::Cut { .. }
+            | Self::Mend { .. }
+            | Self::Heal
+            | Self::Crash(..)
+            | Self::Stop(..)
+            | Self::LosePower(..)
+            | Self::Restart(..)
+            | Self::ChangeVersion(..)
+            | Self::Abandon(..)
+            | Self::BackUp(..)
+            | Self::Mistake(..)
+            | Self::Correct(..)
+            | Self::Pause(..)
+            | Self::Resume(..)
+            | Self::Wake(..)
+            | Self::Stall(..)
+            | Self::Complete(..)
+            | Self::Busy(..)
+            | Self::Fail(..)
+            | Self::Fill(..)
+            | Self::Tear(..)
+            | Self::Rot(..)
+            | Self::MendDisk(..)
+            | Self::Put(..)
+            | Self::Get(..)
+            | Self::Cas(..)
+            | Self::Append(..)
+            | Self::Ask { .. }
+            | Self::Retry { .. }
+            | Self::Choose(..)
+            | Self::Together(..)
+            | Self::Settle
+            | Self::SettleAmong(..)
+            | Self::Recover
+            | Self::Expect(..) => None,
+        }
+    }
+
+    /// Whether the step has an effect only if things happen by themselves as time passes.
+    pub(super) fn needs_automatic_scheduling(&self) -> bool {
+        let moves_clocks = matches!(self, Self::Skew { .. } | Self::RunFor(_));
+        matches!(self, Self::Stall(..)) || (self.duration().is_some() && !moves_clocks)
+    }
+
     /// Whether `together` allows this step.
     pub fn is_momentary(&self) -> bool {
-        let settles = matches!(self, Self::Settle | Self::SettleAmong(_));
-        !settles && !matches!(self, Self::RunFor(_) | Self::RunUntil { .. } | Self::Recover | Self::Expect(_))
+        !matches!(
+            self,
+            Self::RunFor(_)
+                | Self::RunUntil { .. }
+                | Self::Settle
+                | Self::SettleAmong(_)
+                | Self::Recover
+                | Self::Expect(_)
+        )
     }
 
     /// Every server and client that the step names.
     pub fn endpoints(&self) -> Vec<EndpointName> {
-        let (mut servers, mut clients) = (Vec::new(), Vec::new());
-        self.clone().for_each_name(&mut |server| servers.push(*server), &mut |client| clients.push(*client));
-        let conditions = self.all().into_iter().flat_map(|step| match step {
-            Self::RunUntil { condition, .. } | Self::Expect(condition) => condition.endpoints(),
-            _ => Vec::new(),
-        });
-        let clients = clients.into_iter().map(EndpointName::Client);
-        clients.chain(servers.into_iter().map(EndpointName::Server)).chain(conditions).collect()
+        // The visitors may change names, so they get a copy.
+        let mut step = self.clone();
+        let mut endpoints = Vec::new();
+        step.for_each_client(&mut |client| endpoints.push(EndpointName::Client(*client)));
+        step.for_each_server(&mut |server| endpoints.push(EndpointName::Server(*server)));
+        for step in self.all() {
+            if let Self::RunUntil { condition, .. } | Self::Expect(condition) = step {
+                endpoints.extend(condition.endpoints());
+            }
+        }
+        endpoints
     }
 
-    /// Calls a function for the name of every server and client, which may change it. Names in
-    /// conditions are left out.
-    pub(crate) fn for_each_name(
+    /// Calls a function for the name of every server, which may change it. Names in conditions are left out.
+    pub(crate) fn for_each_server(&mut self, visit: &mut dyn FnMut(&mut Server)) {
+        self.for_each_name(visit, &mut |_| ());
+    }
+
+    /// The same for clients.
+    pub(crate) fn for_each_client(&mut self, visit: &mut dyn FnMut(&mut ClientName)) {
+        self.for_each_name(&mut |_| (), visit);
+    }
+
+    fn for_each_name(
         &mut self,
         server: &mut dyn FnMut(&mut Server),
         client: &mut dyn FnMut(&mut ClientName),
     ) {
         match self {
-            // Orders of an operator.
-            Self::Campaign(name) | Self::ForgetLeader(name) | Self::Leave(name) => server(name),
-            Self::Snapshot(name) | Self::Compact(name) | Self::BackUp(name) => server(name),
-            // Processes.
-            Self::Crash(name) | Self::Stop(name) | Self::LosePower(name, _) => server(name),
-            Self::Restart(name) | Self::ChangeVersion(name, _) | Self::Abandon(name) => server(name),
-            Self::Pause(name) | Self::Resume(name) | Self::Busy(name, _) => server(name),
-            // Clocks.
-            Self::Wake(name) | Self::Skew { server: name, .. } => server(name),
-            // Disks.
-            Self::Stall(name, _) | Self::Complete(name, _) | Self::Slow(name, _) => server(name),
-            Self::Fail(name, _) | Self::Fill(name) | Self::Tear(name, _) => server(name),
-            Self::Rot(name, _) | Self::MendDisk(name) | Self::Correct(name) => server(name),
+            Self::Campaign(name)
+            | Self::ForgetLeader(name)
+            | Self::Leave(name)
+            | Self::Snapshot(name)
+            | Self::Compact(name)
+            | Self::Crash(name)
+            | Self::Stop(name)
+            | Self::LosePower(name, _)
+            | Self::Restart(name)
+            | Self::ChangeVersion(name, _)
+            | Self::Abandon(name)
+            | Self::BackUp(name)
+            | Self::Correct(name)
+            | Self::Pause(name)
+            | Self::Resume(name)
+            | Self::Wake(name)
+            | Self::Stall(name, _)
+            | Self::Complete(name, _)
+            | Self::Busy(name, _)
+            | Self::Slow(name, _)
+            | Self::Skew { server: name, .. }
+            | Self::Fail(name, _)
+            | Self::Fill(name)
+            | Self::Tear(name, _)
+            | Self::Rot(name, _)
+            | Self::MendDisk(name) => server(name),
             Self::Change(Change { to, add, learn, remove, .. }) => {
                 server(to);
                 [add, learn, remove].into_iter().flatten().for_each(server);
@@ -442,9 +535,13 @@ impl Step {
                 server(member);
                 [add, learn, remove].into_iter().flatten().for_each(server);
             }
-            Self::Unreachable { to, server: other } => [to, other].into_iter().for_each(server),
-            Self::Transfer { from, to } => [from, to].into_iter().for_each(server),
-            Self::Cut { from, to } | Self::Mend { from, to } => [from, to].into_iter().for_each(server),
+            Self::Unreachable { to: first, server: second }
+            | Self::Transfer { from: first, to: second }
+            | Self::Cut { from: first, to: second }
+            | Self::Mend { from: first, to: second } => {
+                server(first);
+                server(second);
+            }
             Self::Mistake(name, mistake) => {
                 server(name);
                 mistake.names().iter_mut().for_each(server);
@@ -475,8 +572,13 @@ impl Step {
                 server(to);
             }
             Self::Together(steps) => steps.iter_mut().for_each(|step| step.for_each_name(server, client)),
-            Self::RunUntil { .. } | Self::Expect(_) => (),
-            Self::Choose(_) | Self::Heal | Self::RunFor(_) | Self::Settle | Self::Recover => (),
+            Self::Heal
+            | Self::Choose(_)
+            | Self::RunFor(_)
+            | Self::RunUntil { .. }
+            | Self::Settle
+            | Self::Recover
+            | Self::Expect(_) => (),
         }
     }
 }

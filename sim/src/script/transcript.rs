@@ -1,4 +1,4 @@
-//! Writes a recording as a script that is played [by hand](ScenarioCluster::by_hand).
+//! Writes a recording as a script with [manual scheduling](ScenarioCluster::by_hand).
 //!
 //! Each entry becomes the step that names it in the script's own cluster, and is taken there at once. So
 //! the script goes exactly as the run did.
@@ -16,87 +16,133 @@ use super::{
     Server, Step, TransitionName,
 };
 use crate::{
-    action::Action,
-    client::Recorder,
-    clock::Clock,
-    cluster::{ClusterOptions, Entry, Keep, Packet, Subject, position},
-    disk::{DiskFault, Fate, Fates},
-    kv::Command,
-    network::{Endpoint, InFlight, MessageId},
-    time::Span,
+    cluster::{ClusterOptions, Entry, Keep, Packet, Subject, action::Action, position},
+    environment::{
+        client::Recorder,
+        clock::Clock,
+        disk::{DiskFault, Fate, Fates},
+        kv::Command,
+        network::{Endpoint, InFlight, MessageId},
+        time::Span,
+    },
 };
 
 /// The script for a recording. With `equal_clocks`, all clocks advance together and do not drift, so the
 /// script may go another way than the run.
 pub(crate) fn transcript(
     options: &ClusterOptions,
-    done: &[Entry],
+    recording: &[Entry],
     subject: Subject<'_>,
     equal_clocks: bool,
 ) -> Script {
-    let begins = |entry: &&Entry| matches!(entry.action, Action::Start(_) | Action::AddClient(_));
-    let (beginning, rest) = done.split_at(done.iter().take_while(begins).count());
-    let start = |server| beginning.iter().find(|entry| entry.action == Action::Start(server));
-    let servers = (1..=options.servers()).filter_map(NodeId::new);
-    let usual = servers.clone().find_map(start);
-    let starts = servers.clone().filter_map(|server| start(server).or(usual));
-    let by_hand = Some(starts.flat_map(|entry| entry.choices.clone()).collect());
-    let clients = done.iter().filter(|entry| matches!(entry.action, Action::AddClient(_))).count() as u64;
-    let cluster = ScenarioCluster { clients, by_hand, ..ScenarioCluster::of(options) };
-    let player = Player::new(&cluster, &[], subject, Keep::default());
-    let mut transcript = Transcript { player, steps: Vec::new() };
+    // A recording begins with the servers that start at once, and with the clients.
+    let begins = |input: &&Entry| matches!(input.action, Action::Start(_) | Action::AddClient(_));
+    let (beginning, inputs) = recording.split_at(recording.iter().take_while(begins).count());
+    let servers = (1..=options.servers()).filter_map(NodeId::new).collect::<Vec<_>>();
+    let clients = recording.iter().filter(|input| matches!(input.action, Action::AddClient(_))).count();
+    let cluster = ScenarioCluster {
+        clients: clients as u64,
+        by_hand: Some(first_choices(&servers, beginning)),
+        ..ScenarioCluster::of(options)
+    };
+    let mut transcript = Transcript {
+        player: Player::new(&cluster, &[], subject, Keep::default()),
+        steps: Vec::new(),
+        options,
+        clocks: vec![0; servers.len()],
+        equal_clocks,
+    };
     // At the beginning of a script all servers are up. In a run, some may start later, or never.
-    for server in servers.clone().filter(|server| start(*server).is_none()) {
-        transcript.take(Step::Crash(named(server)));
+    for server in servers {
+        if start_of(server, beginning).is_none() {
+            transcript.take(Step::Crash(named(server)));
+        }
     }
-    let mut clocks = vec![0; servers.count()];
-    for (place, entry) in (1..).zip(rest) {
-        transcript.player.cluster.renumber(entry.event);
-        if let Some(server) = entry.action.servers().first().copied()
-            && let Some(clock) = clocks.get_mut(position(server))
-        {
-            *clock += entry.clock;
-            if let Action::Skew { forward, .. } = entry.action {
-                *clock += forward.as_nanos();
-            }
-            let drift = options.drift_ppm.get(position(server)).filter(|_| equal_clocks);
-            let shown = drift.map_or(*clock, |ppm| Clock::drifting(*ppm).when(LocalTime(*clock)).0);
-            transcript.move_clock(server, Span::from_nanos(shown), &entry.action, equal_clocks);
-        }
-        // Only the end of a script can be a recovery.
-        let is_taken = |step: &Step| *step != Step::Recover || place == rest.len();
-        let Some(step) = transcript.step(&entry.action).filter(is_taken) else { continue };
-        if !entry.choices.is_empty() {
-            transcript.take(Step::Choose(entry.choices.clone()));
-        }
-        transcript.take(step);
+    for (place, input) in inputs.iter().enumerate() {
+        transcript.write(input, place + 1 == inputs.len());
     }
     Script { cluster, steps: transcript.steps }
 }
 
-/// A script while it is written.
-struct Transcript {
-    player: Player,
-    steps: Vec<Step>,
+fn start_of(server: NodeId, beginning: &[Entry]) -> Option<&Entry> {
+    beginning.iter().find(|input| input.action == Action::Start(server))
 }
 
-impl Transcript {
+/// The random choices with which all servers start. One that starts later in the run still draws in the
+/// script, so it gets the choices of another one.
+fn first_choices(servers: &[NodeId], beginning: &[Entry]) -> Vec<u64> {
+    let any_start = servers.iter().find_map(|server| start_of(*server, beginning));
+    let starts = servers.iter().filter_map(|server| start_of(*server, beginning).or(any_start));
+    starts.flat_map(|start| start.choices.clone()).collect()
+}
+
+/// A script while it is written.
+struct Transcript<'o> {
+    player: Player,
+    steps: Vec<Step>,
+    options: &'o ClusterOptions,
+    /// What the clock of each server showed in the run, in nanoseconds.
+    clocks: Vec<u64>,
+    equal_clocks: bool,
+}
+
+impl Transcript<'_> {
+    /// Adds the steps for one input of the run.
+    fn write(&mut self, input: &Entry, is_last: bool) {
+        self.player.cluster.renumber(input.event);
+        if let Some(&server) = input.action.servers().first()
+            && let Some(shown) = self.clock_at(server, input)
+        {
+            self.move_clock(server, shown, &input.action);
+        }
+        let Some(step) = self.step(&input.action) else { return };
+        // Only the end of a script can be a recovery.
+        if step == Step::Recover && !is_last {
+            return;
+        }
+        if !input.choices.is_empty() {
+            self.take(Step::Choose(input.choices.clone()));
+        }
+        self.take(step);
+    }
+
+    /// What the clock of a server has to show at this input.
+    fn clock_at(&mut self, server: NodeId, input: &Entry) -> Option<Span> {
+        let clock = self.clocks.get_mut(position(server))?;
+        *clock += input.clock;
+        if let Action::Skew { forward, .. } = input.action {
+            *clock += forward.as_nanos();
+        }
+        let shown = match self.options.drift_ppm.get(position(server)) {
+            // Equal clocks show the virtual time at which the drifting clock showed this.
+            Some(ppm) if self.equal_clocks => Clock::drifting(*ppm).when(LocalTime(*clock)).0,
+            Some(_) | None => *clock,
+        };
+        Some(Span::from_nanos(shown))
+    }
+
     /// Takes a step, and adds it to the script if it was possible.
     fn take(&mut self, step: Step) {
-        let is_over = self.player.cluster.violation().is_some();
-        if !is_over && (self.player.take(&step).is_ok() || self.player.cluster.violation().is_some()) {
+        if self.player.cluster.violation().is_some() {
+            return;
+        }
+        // A step that finds the violation ends early, and has still been taken.
+        if self.player.take(&step).is_ok() || self.player.cluster.violation().is_some() {
             self.steps.push(step);
         }
     }
 
     /// Moves the clock of a server, or all clocks, to what it showed at this action of the run.
-    fn move_clock(&mut self, server: NodeId, shown: Span, action: &Action, equal_clocks: bool) {
+    fn move_clock(&mut self, server: NodeId, shown: Span, action: &Action) {
         let forward = shown.saturating_sub(self.player.cluster.last_clock(server));
         // Before a timer fires, the clock moves by itself.
-        let timer = self.player.cluster.until_timer(position(server));
-        let by_itself = timer.filter(|_| matches!(action, Action::Wake(_))).unwrap_or_default();
-        if equal_clocks && Span::ZERO < by_itself.max(forward) {
-            self.take(Step::RunFor(by_itself.max(forward)));
+        let by_itself = match action {
+            Action::Wake(_) => self.player.cluster.until_timer(position(server)).unwrap_or_default(),
+            _ => Span::ZERO,
+        };
+        let passed = by_itself.max(forward);
+        if self.equal_clocks && Span::ZERO < passed {
+            self.take(Step::RunFor(passed));
         } else if by_itself < forward {
             self.take(Step::Skew { server: named(server), ppm: None, forward });
         }
@@ -112,7 +158,9 @@ impl Transcript {
                     cluster.messages().iter().filter(|old| (old.from, old.to) == (from.into(), to.into()));
                 self.deliver(on_link.map(|old| old.id).rfind(|id| id.event <= event)?)?
             }
-            Action::Answer { server, request } if position(server) < cluster.servers().len() => {
+            Action::Answer { server, request } => {
+                // A file may name a server that the cluster does not have.
+                cluster.servers().get(position(server))?;
                 let place = cluster.open_requests(server).iter().position(|open| *open == request)?;
                 Step::Complete(named(server), NonZeroUsize::new(place + 1)?)
             }
@@ -157,7 +205,18 @@ impl Transcript {
             },
             Action::MendDisk(server) => Step::MendDisk(named(server)),
             Action::StopClients => Step::Recover,
-            _ => return None,
+            // These only decide when inputs arrive. The order of the steps and the clocks show that.
+            Action::Skew { .. }
+            | Action::Stall { .. }
+            | Action::SetDisk { .. }
+            | Action::SetNetwork(_)
+            | Action::Delay { .. } => return None,
+            // A recording has the delivery itself.
+            Action::Redeliver(_) => return None,
+            // The clients of a script are there from its beginning, and give up when they ask again.
+            Action::AddClient(_) | Action::GiveUp(_) => return None,
+            // `recover` does these.
+            Action::KeepFault { .. } | Action::Claim(_) => return None,
         })
     }
 
@@ -169,9 +228,12 @@ impl Transcript {
 
     /// The step that delivers a message, for the first time or again.
     fn deliver(&self, id: MessageId) -> Option<Step> {
-        let old = self.player.cluster.messages();
-        let again = || Some(name_among(old.iter(), old.iter().rfind(|old| old.id == id.original())?));
-        self.waiting(id).map(Step::Deliver).or_else(|| again().map(Step::Redeliver))
+        if let Some(waiting) = self.waiting(id) {
+            return Some(Step::Deliver(waiting));
+        }
+        let sent = self.player.cluster.messages();
+        let old = sent.iter().rfind(|old| old.id == id.original())?;
+        Some(Step::Redeliver(name_among(sent.iter(), old)))
     }
 }
 
@@ -181,13 +243,23 @@ fn name_among<'m>(
     all: impl Iterator<Item = &'m InFlight<Packet>>,
     InFlight { id, from, to, payload, .. }: &InFlight<Packet>,
 ) -> Messages {
-    let on_link = all.skip_while(|it| it.id != *id).filter(|it| (it.from, it.to) == (*from, *to));
-    let nth_last = NonZeroUsize::new(on_link.filter(|it| it.payload.kind() == payload.kind()).count());
-    let [from, to] = [*from, *to].map(|end| match end {
-        Endpoint::Server(server) => Some(EndpointName::Server(named(server))),
-        Endpoint::Client(client) => Some(EndpointName::Client(ClientName(client.0))),
-    });
-    Messages { kind: Some(Kind(payload.kind().to_owned())), from, to, nth: None, nth_last }
+    let from_this_one = all.skip_while(|other| other.id != *id);
+    let on_link = from_this_one.filter(|other| other.from == *from && other.to == *to);
+    let alike = on_link.filter(|other| other.payload.kind() == payload.kind());
+    Messages {
+        kind: Some(Kind(payload.kind().to_owned())),
+        from: Some(endpoint(*from)),
+        to: Some(endpoint(*to)),
+        nth: None,
+        nth_last: NonZeroUsize::new(alike.count()),
+    }
+}
+
+fn endpoint(endpoint: Endpoint) -> EndpointName {
+    match endpoint {
+        Endpoint::Server(server) => EndpointName::Server(named(server)),
+        Endpoint::Client(client) => EndpointName::Client(ClientName(client.0)),
+    }
 }
 
 fn named(server: NodeId) -> Server {
@@ -203,47 +275,56 @@ pub(crate) fn order(server: NodeId, control: &Control) -> Option<Step> {
         Control::ForgetLeader => Step::ForgetLeader(server),
         Control::Unreachable(peer) => Step::Unreachable { to: server, server: named(*peer) },
         Control::Change(change) if *change == ConfChange::leave_joint() => Step::Leave(server),
-        Control::Change(change) => {
-            let (mut lists, mut seen) = ([const { Vec::new() }; 4], BTreeSet::new());
-            // A step names each server once. The last change counts.
-            for change in change.changes.iter().rev() {
-                let (list, server) = match *change {
-                    MemberChange::AddVoter(server) => (0, server),
-                    MemberChange::AddLearner(server) => (1, server),
-                    MemberChange::Remove(server) => (2, server),
-                    MemberChange::Update(server) => (3, server),
-                };
-                if seen.insert(server) {
-                    lists[list].insert(0, named(server));
-                }
-            }
-            let [add, learn, remove, mut update] = lists;
-            // An update changes no members, so it matters less than a transition, which `update` lacks.
-            if let Some(updated) = update.pop().filter(|_| change.transition != Transition::JointExplicit) {
-                return Some(Step::Update { to: server, server: updated, add, learn, remove });
-            }
-            if add.is_empty() && learn.is_empty() && remove.is_empty() {
-                return None;
-            }
-            // Several changes of one server need a joint configuration, although only one is named.
-            let is_repeated = 1 < change.changes.len() && seen.len() == 1;
-            let transition = match change.transition {
-                Transition::Automatic if is_repeated => TransitionName::Implicit,
-                Transition::Automatic => TransitionName::Automatic,
-                Transition::JointImplicit => TransitionName::Implicit,
-                Transition::JointExplicit => TransitionName::Explicit,
-            };
-            Step::Change(Change { to: server, add, learn, remove, transition, even_if_refused: false })
-        }
+        Control::Change(change) => membership_change(server, change)?,
         Control::Snapshot => Step::Snapshot(server),
         Control::Compact => Step::Compact(server),
     })
 }
 
+/// The step that asks a server for a membership change.
+fn membership_change(to: Server, ConfChange { changes, transition, .. }: &ConfChange) -> Option<Step> {
+    let mut add = Vec::new();
+    let mut learn = Vec::new();
+    let mut remove = Vec::new();
+    let mut update = Vec::new();
+    // A step names each server once. The last change counts.
+    let mut seen = BTreeSet::new();
+    for change in changes.iter().rev() {
+        let (list, server) = match *change {
+            MemberChange::AddVoter(server) => (&mut add, server),
+            MemberChange::AddLearner(server) => (&mut learn, server),
+            MemberChange::Remove(server) => (&mut remove, server),
+            MemberChange::Update(server) => (&mut update, server),
+        };
+        if seen.insert(server) {
+            list.insert(0, named(server));
+        }
+    }
+    // An update changes no members, so it matters less than a transition, which `update` lacks.
+    if let Some(server) = update.pop()
+        && *transition != Transition::JointExplicit
+    {
+        return Some(Step::Update { to, server, add, learn, remove });
+    }
+    if add.is_empty() && learn.is_empty() && remove.is_empty() {
+        return None;
+    }
+    // Several changes of one server need a joint configuration, although only one is named.
+    let is_repeated = 1 < changes.len() && seen.len() == 1;
+    let transition = match transition {
+        Transition::Automatic if is_repeated => TransitionName::Implicit,
+        Transition::Automatic => TransitionName::Automatic,
+        Transition::JointImplicit => TransitionName::Implicit,
+        Transition::JointExplicit => TransitionName::Explicit,
+    };
+    Some(Step::Change(Change { to, add, learn, remove, transition, even_if_refused: false }))
+}
+
 /// The step for a client's operation: one of the key-value store if possible, otherwise `ask` with
 /// the text of its workload.
 fn ask(recorder: &dyn Recorder, client: ClientId, bytes: &Bytes, to: NodeId) -> Option<Step> {
-    let (client, to) = (ClientName(client.0), named(to));
+    let client = ClientName(client.0);
+    let to = named(to);
     let operation = |key, expected, value| ClientOperation { client, to, key, expected, value };
     Some(match recorder.command(bytes) {
         Some(Command::Get { key }) => Step::Get(operation(key, None, None)),
@@ -252,6 +333,7 @@ fn ask(recorder: &dyn Recorder, client: ClientId, bytes: &Bytes, to: NodeId) -> 
         Some(Command::Cas { key, expected, value }) => Step::Cas(operation(key, expected, Some(value))),
         _ => {
             let words = recorder.request(bytes).ok()?;
+            // If the workload cannot read its own words, the step has the bytes as hexadecimal digits.
             let understood = recorder.parse(&words).is_ok_and(|parsed| parsed == bytes);
             let digits = || bytes.iter().map(|byte| format!("{byte:02x}")).collect();
             Step::Ask { client, to, command: if understood { words } else { digits() } }

@@ -11,22 +11,20 @@ use std::{
     time::Duration,
 };
 
-use crate::{
-    linearizability::{
-        Budget, History, Report, Specification, check_until,
-        formats::{
-            ReadError, Subject, etcd,
-            jepsen::{self, Recording},
-            json_lines,
-        },
-        key_value, of_strings,
-        printable::printable,
-        specifications::{etcd::Etcd, key_value::KeyValue, lock, mutex, queue, set},
-    },
-    stopwatch::Stopwatch,
-};
 use clap::{Args, ValueEnum};
+use linearizability::{
+    Budget, History, Report, Specification, check_until,
+    formats::{
+        ReadError, Subject, etcd,
+        jepsen::{self, Recording},
+        json_lines,
+    },
+    key_value, of_strings,
+    printable::printable,
+    specifications::{etcd::Etcd, key_value::KeyValue, lock, mutex, queue, set},
+};
 use serde::de::DeserializeOwned;
+use wavetank_sim::random::stopwatch::Stopwatch;
 
 use super::{
     duration::parse_duration,

@@ -6,32 +6,15 @@ use std::{
     thread,
 };
 
-use crate::{
-    checks::Violation,
-    cluster::debugger::BREAK,
-    run::{Report, Verdict},
-};
 use serde::Deserialize;
 use serde_json::Value;
+use wavetank_sim::{
+    checking::{checks::Violation, names},
+    cluster::debugger::BREAK,
+    random::run::Report,
+};
 
 use super::mistake::Mistake;
-
-/// The name of the check that fails if a run is not the same every time.
-pub(super) const CHECK: &str = "Determinism";
-
-/// Why runs differ, and what to do.
-pub(super) const CAUSES: &str = "\
-The Raft draws random numbers without the `seed` that it is given, reads a clock, or depends on the
-order of a hash map. No failure can be repeated or shrunk until everything follows from its input.";
-
-/// The violation of a run that was another one the second time. `verdict` is that of the first time.
-pub(super) fn unrepeatable(title: &str, verdict: &Verdict) -> Violation {
-    let mut message = format!("{title} is not the same run twice\n{CAUSES}");
-    if let Verdict::Fail(Violation { check, message: found, .. }) = verdict {
-        message += &format!("\nOnce it violated {check}: {}", found.lines().next().unwrap_or_default());
-    }
-    Violation::new(CHECK, 0, message)
-}
 
 /// The parts of a run that are compared.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -54,10 +37,13 @@ impl From<&Report> for Record {
     }
 }
 
-/// Whether a line of a trace must be the same every time. Within a text the quotes would be
-/// escaped, so this finds only the field.
+/// Whether a line of a trace in JSON must be the same every time.
 fn decides(line: &str) -> bool {
-    !line.contains(r#""kind":"logged""#)
+    #[derive(Deserialize)]
+    struct Kind<'l> {
+        kind: &'l str,
+    }
+    !matches!(serde_json::from_str(line), Ok(Kind { kind: "logged" }))
 }
 
 /// Runs `wavetank replay TARGET` in another process, and reads its output.
@@ -78,7 +64,7 @@ pub(super) fn replay_elsewhere(target: &str, implementation: Option<&str>) -> Re
     let _input = second.stdin.take();
     let told = second.wait_with_output().map_err(|error| problem(error.to_string()))?;
     let text = String::from_utf8(told.stdout).map_err(|error| problem(error.to_string()))?;
-    let mut trace: Vec<_> = text.lines().map(str::to_owned).filter(|line| decides(line)).collect();
+    let mut trace: Vec<_> = text.lines().filter(|line| decides(line)).map(str::to_owned).collect();
     let last = trace.pop().unwrap_or_default();
     let record = serde_json::from_str::<Record>(&last).map_err(|error| {
         problem(format!("{error}; it said: {}", String::from_utf8_lossy(&told.stderr).trim()))
@@ -107,7 +93,7 @@ pub(super) fn difference(here: &Record, there: &Record, place: &str) -> Option<V
              a state differs that no trace shows",
             here.hash, there.hash
         );
-        return Some(Violation::new(CHECK, event.min(other), message));
+        return Some(Violation::new(names::DETERMINISM, event.min(other), message));
     };
     let told = |record: &Record| match record.trace.get(line) {
         Some(line) => (event(line), line.clone()),
@@ -118,7 +104,7 @@ pub(super) fn difference(here: &Record, there: &Record, place: &str) -> Option<V
     let line = line + 1;
     let message =
         format!("line {line} of the trace is different {place}:\n  once: {first}\n  then: {second}");
-    Some(Violation::new(CHECK, event, message))
+    Some(Violation::new(names::DETERMINISM, event, message))
 }
 
 /// The event number of a line.
@@ -128,13 +114,16 @@ fn event(line: &str) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::{
-        event::{Event, What},
+    use wavetank_process::{
         logging::{Level, Line},
-        process::raft_core::NodeId,
-        time::Time,
+        raft_core::NodeId,
     };
+    use wavetank_sim::{
+        cluster::event::{Event, What},
+        environment::time::Time,
+    };
+
+    use super::*;
 
     fn record(hash: &str, texts: &[&str]) -> Record {
         let line = |(event, text): (u64, &&str)| format!(r#"{{"event":{event},"text":"{text}"}}"#);

@@ -8,17 +8,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::{
-    files::{
-        io::MAX_RUN_BYTES,
-        page::{self, Side},
-    },
-    run::Keep,
+use crate::files::{
+    io::MAX_RUN_BYTES,
+    page::{self, Side},
 };
 use clap::Args;
 use committed::Committed;
 use serde::Serialize;
 use serde_json::Value;
+use wavetank_sim::cluster::{Keep, event::OWN_CLOCK};
 
 use super::{
     exit::Exit,
@@ -235,7 +233,7 @@ impl Run {
             let part = parts.last_mut().expect("there is one");
             let text = line["text"].as_str().unwrap_or_default();
             // Saved runs do not record clock faults.
-            let text = text.split(" (by its own clock").next().unwrap_or_default();
+            let text = text.split(OWN_CLOCK).next().unwrap_or_default();
             part.lines.push(text);
             part.event = line["event"].as_u64().unwrap_or_default();
             part.known.extend(if by_steps {

@@ -11,6 +11,10 @@ use std::{
 
 use clap::Args;
 use kept::Journal;
+use wavetank_sim::{
+    exhaustive::{Ending, Searched},
+    random::{memory::MemoryLimit, run::Verdict, stopwatch::Stopwatch},
+};
 
 use super::{
     duration::parse_duration,
@@ -24,17 +28,14 @@ use super::{
     progress::Progress,
     render::{self, Object, count, number},
     run::scenario_files,
-    shrink::{self, Limit},
+    shrink::{self, Shown},
     style::{FAILED, OPEN, PASSED},
     target::Target,
 };
 use crate::{
-    exhaustive::{Ending, Searched},
-    memory::MemoryLimit,
-    run::Verdict,
-    saved::SavedRun,
-    scenario::{self, Unsearched},
-    stopwatch::Stopwatch,
+    files::saved::SavedRun,
+    minimize::Limit,
+    search::{self, Unsearched},
 };
 
 /// Try every run of a small scope
@@ -148,19 +149,22 @@ fn search(
             });
         }
     }
-    let (mut written, mut ended_early) = (None, false);
+    let mut written = None;
+    let mut ended_early = false;
     if let Ending::Violation { violation, recording } = &searched.ending {
         let path = shrink::usual_path(folder.unwrap_or(Path::new(FOLDER)), &violation.check, &target);
         let target = target.with_recording(recording.clone());
         let left = arguments.until.map_or(Duration::MAX, |until| until.saturating_sub(wall));
         let cutoff = interrupt.cutoff(Some(left.clamp(MIN_SHRINK_TIME, shrink::USUAL_TIME)));
+        let limit = Limit::until(shrink::USUAL_RUNS, &cutoff);
         if let Some(whole) = target.record(&cutoff)?
-            && let Some((found, account)) = shrink::find(&target, &whole, Limit::USUAL, &cutoff)
+            && let Some(minimal) = shrink::with_progress(&target, &whole, &limit, Shown::Progress)
         {
             if !arguments.json {
-                shrink::print(&found, &account, output);
+                shrink::print(&minimal, output);
             }
-            (written, ended_early) = (Some(shrink::write(&path, &found)), found.ended_early);
+            written = Some(shrink::write(&path, &minimal.found));
+            ended_early = minimal.found.ended_early;
         } else {
             // There is no time for a scenario, but the way to the violation must not be lost.
             let saved = SavedRun { hash: None, options: target.options.clone(), done: recording.clone() };
@@ -227,7 +231,7 @@ fn visit(
         let reason = reasons.into_iter().find(|(ends, _)| *ends).map(|(_, reason)| reason.to_owned());
         memory.excess().or(reason).map_or(ControlFlow::Continue(()), ControlFlow::Break)
     };
-    match cutoff.enter(|| scenario::continue_search(begun, scenario, || target.subject(), go_on)) {
+    match cutoff.enter(|| search::continue_search(begun, scenario, || target.subject(), go_on)) {
         Ok(searched) => Ok(Ok((searched, elapsed(), kept))),
         Err(Unsearched::Failed(verdict)) => Ok(Err(verdict)),
         Err(Unsearched::Mistake(mistake)) => Err(Mistake::Scenario(*mistake)),

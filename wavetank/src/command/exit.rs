@@ -1,6 +1,6 @@
 //! The outcomes of the command, and their exit codes.
 
-use crate::run::Verdict;
+use wavetank_sim::random::run::Verdict;
 
 /// An outcome. If there are several, the greatest counts, so a violation is never hidden.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

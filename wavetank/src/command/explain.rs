@@ -2,7 +2,8 @@
 
 use std::{ops::ControlFlow, time::Duration};
 
-use crate::{
+use clap::Args;
+use wavetank_sim::random::{
     explain::{
         self, Explained, Jump, Point,
         mended::{self, Frequency},
@@ -11,7 +12,6 @@ use crate::{
     run::Verdict,
     stopwatch::Stopwatch,
 };
-use clap::Args;
 
 use super::{
     duration::parse_duration,

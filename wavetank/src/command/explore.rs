@@ -13,17 +13,19 @@ use std::{
     time::Duration,
 };
 
-use crate::{
-    explore::{Outcome, Summary, explore_runs},
-    implementation::Implementation,
-    run::Verdict,
-    stopwatch::Stopwatch,
-    warning::{Tested, Warning},
-};
+use crate::warning::{Tested, Warning};
 use clap::Args;
 use groups::{First, ShrinkTime};
 use kept::Journal;
 use runner::Runner;
+use wavetank_sim::{
+    cluster::implementation::Implementation,
+    random::{
+        explore::{Outcome, Summary, explore_runs},
+        run::Verdict,
+        stopwatch::Stopwatch,
+    },
+};
 
 use super::{
     duration::parse_duration,

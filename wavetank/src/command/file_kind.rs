@@ -55,7 +55,7 @@ mod tests {
     #[test]
     fn the_kind_of_a_file_is_told_by_what_nothing_else_has() {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios");
-        for path in crate::scenario::files_in(folder.as_ref()).unwrap() {
+        for path in crate::files::scenario::files_in(folder.as_ref()).unwrap() {
             let text = std::fs::read_to_string(path).unwrap();
             assert_eq!(FileKind::guess(&text), Some(FileKind::Scenario), "{text}");
         }

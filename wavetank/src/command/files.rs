@@ -17,7 +17,7 @@ use clap::{
 };
 
 use super::mistake::Mistake;
-use crate::{files::io, saved};
+use crate::files::{io, saved};
 
 /// The default folder for scenarios that show bugs. It is created when it is needed.
 pub(super) const FOLDER: &str = "found";

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use crate::linearizability::formats::{etcd, jepsen, json_lines};
 use clap::ValueEnum;
+use linearizability::formats::{etcd, jepsen, json_lines};
 
 /// The formats of histories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

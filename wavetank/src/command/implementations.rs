@@ -3,16 +3,21 @@
 
 use std::{borrow::Cow, cell::RefCell, env, io::Write as _, path::Path, sync::Arc};
 
-use crate::{
-    checks::MakeCheck,
-    choices::{Choices, Random},
-    client::{KvWorkload, MakeRecorder, recorder},
-    cluster::Keep,
-    implementation::{self, Implementation},
-    invariants,
-    linearizability::printable::printable,
-    run::{self, Report, Subject},
-    swarm::{FaultModel, RunOptions},
+use linearizability::printable::printable;
+use wavetank_sim::{
+    checking::{checks::MakeCheck, invariants},
+    cluster::{
+        Keep, Subject,
+        implementation::{self, Implementation},
+    },
+    environment::{
+        choices::{Choices, Random},
+        client::{KvWorkload, MakeRecorder, recorder},
+    },
+    random::{
+        run::{self, Report},
+        swarm::{FaultModel, RunOptions},
+    },
 };
 
 use super::{

@@ -10,9 +10,9 @@ use clap::{
     builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
     error::ErrorKind,
 };
+use wavetank_sim::cluster::implementation;
 
 use super::{files::WrittenFile, implementations, programs};
-use crate::implementation;
 
 /// Parses the name of an implementation, or the command line of one in [another
 /// process](crate::implementation::piped).

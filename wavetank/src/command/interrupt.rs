@@ -19,8 +19,9 @@ use std::{
 
 use signal_hook::{consts, iterator::Signals, low_level};
 
+use wavetank_sim::{cluster::cutoff::Cutoff, random::stopwatch::Stopwatch};
+
 use super::mistake::Mistake;
-use crate::{cluster::cutoff::Cutoff, stopwatch::Stopwatch};
 
 /// The signals that end a command.
 const SIGNALS: &[c_int] = &[

@@ -16,11 +16,12 @@ use std::{
     time::Duration,
 };
 
-use crate::{
+use signal_hook::{consts::SIGABRT, flag};
+
+use wavetank_sim::random::{
     memory::MemoryLimit,
     run::{self, Verdict},
 };
-use signal_hook::{consts::SIGABRT, flag};
 
 use super::{exit::Exit, mistake::Mistake, render::Object};
 

@@ -5,8 +5,8 @@ use std::{
     time::Duration,
 };
 
-use crate::explore::Summary;
 use clap::Args;
+use wavetank_sim::random::explore::Summary;
 
 use super::{
     duration::parse_limit,

@@ -5,10 +5,13 @@ use std::{
     path::Path,
 };
 
-use crate::{
-    cluster::debugger::BreakError, implementation::UnknownImplementation,
-    linearizability::printable::printable, mistake::plainly, saved, scenario, swarm::Unrunnable,
+use linearizability::printable::printable;
+use wavetank_sim::{
+    cluster::{debugger::BreakError, implementation::UnknownImplementation},
+    random::swarm::Unrunnable,
 };
+
+use crate::files::{mistake::plainly, saved};
 
 use super::{
     file_kind::FileKind,
@@ -23,7 +26,7 @@ pub(super) enum Mistake {
     NoScope { path: String },
     /// A scenario has a mistake, which includes its place.
     #[error("{0}")]
-    Scenario(scenario::Mistake),
+    Scenario(crate::files::mistake::Mistake),
     /// A file is not a saved run, or one that cannot run. The mistake includes its place.
     #[error("{0}")]
     Saved(saved::Mistake),

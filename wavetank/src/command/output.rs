@@ -12,18 +12,17 @@ use std::{
 
 use anstream::AutoStream;
 use clap::builder::styling::Style;
+use linearizability::printable::{is_obeyed, printable};
 use serde::Serialize;
 use serde_json::ser::{Formatter, Serializer};
 
+use super::style;
 use super::{
     exit::Exit,
     mistake::Mistake,
     style::{HINT, write_styled},
 };
-use crate::{
-    linearizability::printable::{is_obeyed, printable},
-    mistake::plainly,
-};
+use crate::{files::mistake::plainly, report::Line};
 
 /// Standard output.
 pub(super) struct Output {
@@ -69,6 +68,13 @@ impl Output {
     /// Writes a line whose first part has a style.
     pub(super) fn styled(&mut self, style: Style, marked: impl fmt::Display, rest: impl fmt::Display) {
         self.attempt(|sink| write_styled(sink, style, marked, rest));
+    }
+
+    /// Writes the lines of a report, each in the colour of its tone.
+    pub(super) fn report(&mut self, lines: &[Line]) {
+        for Line { tone, marked, rest } in lines {
+            self.styled(style::of(*tone), marked, rest);
+        }
     }
 
     /// Writes a shell script unchanged. It contains nothing from files.

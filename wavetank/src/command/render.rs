@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
-use crate::{
-    event::{Event, What},
-    run::Verdict,
-    warning::Warning,
-};
+use crate::warning::Warning;
 use clap::builder::styling::Style;
 use indicatif::HumanCount;
 use serde::{Serialize, Serializer};
 use serde_json::value::{RawValue, to_raw_value};
+use wavetank_sim::{
+    checking::checks::{About, Violation},
+    cluster::event::{Event, What},
+    random::run::Verdict,
+};
 
 use super::{
     exit::Exit,
@@ -50,7 +51,13 @@ impl Object {
     pub(super) fn with_verdict(self, verdict: &Verdict) -> Self {
         match verdict {
             Verdict::Pass => self.with("verdict", "pass"),
-            Verdict::Fail(violation) => self.with("verdict", "fail").with("violation", violation),
+            Verdict::Fail(violation) => {
+                // The fields that are left out are for reports. The message has both.
+                let About { servers, terms, indexes, rule, sent: _, panic: _ } = violation.about.clone();
+                let about = About { servers, terms, indexes, rule, ..About::default() };
+                let violation = Violation { about, ..violation.clone() };
+                self.with("verdict", "fail").with("violation", violation)
+            }
             Verdict::Inconclusive(reason) => self.with("verdict", "inconclusive").with("reason", reason),
         }
     }
@@ -136,9 +143,7 @@ pub(super) fn rate(count: u64, duration: Duration) -> u64 {
 /// Writes warnings, each with an empty line after it.
 pub(super) fn warnings(output: &mut Output, warnings: &[Warning]) {
     for warning in warnings {
-        output.styled(OPEN, "warning", format_args!(": {}", warning.headline()));
-        warning.lines().iter().for_each(|line| output.line(line));
-        output.line("");
+        output.report(&warning.lines());
     }
 }
 

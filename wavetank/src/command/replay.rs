@@ -3,16 +3,20 @@
 use std::{path::PathBuf, time::Duration};
 
 use crate::{
-    checks::Violation,
-    cluster::{Tally, debugger::Breakpoint},
-    linearizability::OutcomeCounts,
-    page::{self, Drawing},
-    run::{Keep, Report, Verdict},
-    saved::SavedRun,
-    scenario::{Account, Found},
+    files::{
+        page::{self, Drawing},
+        saved::SavedRun,
+    },
+    minimize::{Limit, Minimal},
     warning::Warning,
 };
 use clap::Args;
+use linearizability::OutcomeCounts;
+use wavetank_sim::{
+    checking::checks::Violation,
+    cluster::{Keep, Tally, debugger::Breakpoint},
+    random::run::{Report, Verdict},
+};
 
 use super::{
     determinism::{self, Record},
@@ -106,11 +110,12 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
             if difference.is_none() && (arguments.html.is_some() || !(arguments.json || arguments.trace)) =>
         {
             let cutoff = Interrupt::watch()?.cutoff(arguments.until.or(Some(shrink::USUAL_TIME)));
-            let mut short = shrink::find(&target, &report, shrink::Limit::USUAL, &cutoff);
-            if let Some((found, account)) = &mut short {
-                found.add_needs(account, || target.subject(), &cutoff);
-            }
-            short
+            shrink::with_progress(
+                &target,
+                &report,
+                &Limit::until(shrink::USUAL_RUNS, &cutoff),
+                shrink::Shown::Progress,
+            )
         }
         _ => None,
     };
@@ -173,10 +178,11 @@ pub(super) fn verdict_of(target: &Target, report: &Report, difference: Option<&V
 }
 
 /// The HTML page with the run. If the run fails, the page opens with the shrunk run.
-fn draw(arguments: &Arguments, target: &Target, report: &Report, short: Option<&(Found, Account)>) -> String {
+fn draw(arguments: &Arguments, target: &Target, report: &Report, short: Option<&Minimal>) -> String {
     let given = &arguments.given;
     let whole = Drawing::of_run(&target.options, report, given.command("replay"));
-    let short = short.map(|(found, account)| Drawing::of_found(found, account, given.command("shrink")));
+    let short =
+        short.map(|Minimal { found, account }| Drawing::of_found(found, account, given.command("shrink")));
     page::page(&target.title(), &short.into_iter().chain([whole]).collect::<Vec<_>>())
 }
 
@@ -197,7 +203,7 @@ struct Replayed<'a> {
     verdict: Verdict,
     warnings: Vec<Warning>,
     /// The shrunk run, if the run fails and there is no other explanation.
-    short: Option<(Found, Account)>,
+    short: Option<Minimal>,
     /// Whether the run was the same every time, if this was checked.
     deterministic: Option<bool>,
     /// Whether the run was saved to a file.
@@ -292,11 +298,11 @@ impl Replayed<'_> {
 
     fn print_violation(&self, violation: &Violation, output: &mut Output) {
         match &self.short {
-            Some((found, account)) => {
+            Some(minimal) => {
                 output.lines(violation);
                 output.line("");
                 output.line("a shorter run that fails in the same way:");
-                shrink::print(found, account, output);
+                shrink::print(minimal, output);
                 output.line("");
                 let command = self.arguments.given.command("shrink");
                 output.hint(format_args!("to keep this as a scenario: {command}"));

@@ -6,14 +6,20 @@ use std::{
 };
 
 use crate::{
-    files::io,
-    mistake::Place,
-    page::{self, Drawing, Row},
-    run::{Keep, Report, Verdict},
-    scenario::{self, Outcome, Scenario},
+    files::{
+        io,
+        mistake::Place,
+        page::{self, Drawing, Row},
+        scenario::{self, Scenario},
+    },
+    play::{self, Outcome},
 };
 use clap::Args;
 use serde::Serialize;
+use wavetank_sim::{
+    cluster::Keep,
+    random::run::{Report, Verdict},
+};
 
 use super::{
     exit::{Exit, exit_codes},
@@ -127,7 +133,7 @@ fn draw<'p>(path: &Path, all: &'p [Played], implementation: &str) -> Result<(), 
 
 impl Counts {
     /// Counts a scenario, and returns its outcome.
-    fn add(&mut self, verdict: &Result<Verdict, scenario::Mistake>) -> Exit {
+    fn add(&mut self, verdict: &Result<Verdict, crate::files::mistake::Mistake>) -> Exit {
         self.scenarios += 1;
         *match verdict {
             Ok(Verdict::Pass) => &mut self.passed,
@@ -189,14 +195,15 @@ impl Played {
         let source = match io::read(path, io::MAX_RUN_BYTES) {
             Ok(source) => source,
             Err(error) => {
-                let outcome = Outcome::refused(scenario::Mistake::unreadable(file.clone(), &error));
+                let outcome =
+                    Outcome::refused(crate::files::mistake::Mistake::unreadable(file.clone(), &error));
                 return Self { file, name, target: None, outcome };
             }
         };
         let target = Target::in_text(&file, &source, implementation, FileKind::Scenario);
         let played = target.and_then(|target| {
             let outcome = match target.scenario() {
-                Some(scenario) => scenario::play(scenario, target.subject()),
+                Some(scenario) => play::play(scenario, target.subject()),
                 None => {
                     let report = target.play(Keep { trace: true, ..Keep::default() })?;
                     let verdict = Ok(replay::verdict_of(&target, &report, None));
@@ -209,7 +216,13 @@ impl Played {
         let (target, outcome) = played.unwrap_or_else(|mistake| {
             let mistake = match mistake {
                 Mistake::Saved(mistake) | Mistake::Scenario(mistake) => mistake,
-                other => scenario::Mistake::new(&file, &source, Place::whole(&source), other.in_a_line(), ""),
+                other => crate::files::mistake::Mistake::new(
+                    &file,
+                    &source,
+                    Place::whole(&source),
+                    other.in_a_line(),
+                    "",
+                ),
             };
             (None, Outcome::refused(mistake))
         });

@@ -12,17 +12,18 @@ use super::{
     mistake::Mistake,
     output::Output,
     run::scenario_files,
+    style::{OPEN, write_styled},
     target::Target,
 };
 use crate::{
+    export::{self, Gap, Schedule, Written},
     files::io::MAX_RUN_BYTES,
-    scenario::schedule::{self, Schedule},
 };
 
 /// Write scenarios for a bug report, or as tests of another project
 ///
-/// Plays each scenario, and writes what happens in numbered sentences, or as a test that runs without wavetank. Comments name the
-/// steps that such a test cannot take.
+/// Plays each scenario, and writes what happens in numbered sentences, or as a test that runs without wavetank. If such a test
+/// cannot take a step, a warning names it. The result is then inconclusive, unless only restarts at the end are left out.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
@@ -55,6 +56,17 @@ enum Form {
     RaftRs,
 }
 
+impl Form {
+    /// The implementation that behaves as the library of this form does.
+    fn alike(self) -> Option<&'static str> {
+        match self {
+            Self::Sentences => None,
+            Self::EtcdRaft => Some("raft-core"),
+            Self::RaftRs => Some("raft-rs"),
+        }
+    }
+}
+
 /// Writes scenarios.
 ///
 /// # Errors
@@ -80,12 +92,35 @@ pub(super) fn schedule(arguments: &Arguments, output: &mut Output) -> Result<Exi
             let which = "to write its bug down, name the Raft that has it with --implementation";
             _ = writeln!(anstream::stderr(), "{}: {check} is not violated here; {which}", target.name);
         }
+        // What a test expects is what this implementation has done.
+        if let Some(alike) = arguments.form.alike().filter(|alike| *alike != target.implementation()) {
+            let doubt = format!(
+                ": {path}: the library may send other messages than {}. If the test fails, try --implementation {alike}",
+                target.implementation()
+            );
+            _ = write_styled(&mut anstream::stderr(), OPEN, "warning", doubt);
+        }
         schedules.push(schedule);
     }
-    output.lines(match arguments.form {
-        Form::Sentences => schedules.iter().map(Schedule::sentences).collect::<Vec<_>>().join("\n"),
-        Form::EtcdRaft => schedules.iter().map(Schedule::interaction).collect(),
-        Form::RaftRs => schedule::raft_rs(&schedules),
-    });
-    Ok(Exit::Passed)
+    let Written { text, gaps } = match arguments.form {
+        Form::Sentences => {
+            let texts = schedules.iter().map(Schedule::sentences).collect::<Vec<_>>();
+            Written { text: texts.join("\n"), gaps: Vec::new() }
+        }
+        // There is exactly one.
+        Form::EtcdRaft => schedules[0].interaction(),
+        Form::RaftRs => export::raft_rs(&schedules),
+    };
+    output.lines(text);
+    output.flush();
+    for Gap { path, explanation, .. } in &gaps {
+        _ = write_styled(&mut anstream::stderr(), OPEN, "warning", format_args!(": {path}: {explanation}"));
+    }
+    if gaps.iter().all(|gap| gap.is_harmless) {
+        return Ok(Exit::Passed);
+    }
+    let advice =
+        ": such a test does not show what its scenario does. Take it as a draft, or report the sentences";
+    _ = write_styled(&mut anstream::stderr(), OPEN, "inconclusive", advice);
+    Ok(Exit::Inconclusive)
 }

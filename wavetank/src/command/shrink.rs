@@ -7,18 +7,25 @@ use std::{
 };
 
 use crate::{
-    checks::Violation,
-    cluster::cutoff::Cutoff,
-    implementation,
-    page::{self, Drawing},
-    report,
-    run::{Report, Verdict},
-    saved::SavedRun,
-    scenario::{self, Account, Found, Script, Search},
-    shrink,
-    stopwatch::Stopwatch,
+    files::{
+        page::{self, Drawing},
+        saved::SavedRun,
+        scenario,
+    },
+    minimize::{FailingRun, Found, Limit, Minimal, minimize},
+    play, report,
 };
 use clap::Args;
+use wavetank_sim::{
+    checking::{checks::Violation, names},
+    cluster::{cutoff::Cutoff, implementation},
+    random::{
+        run::{Report, Verdict},
+        shrink,
+        stopwatch::Stopwatch,
+    },
+    script::Script,
+};
 
 use super::{
     duration::parse_duration,
@@ -31,7 +38,7 @@ use super::{
     output::Output,
     progress::Progress,
     render::{self, Object, count, number},
-    style::{FAILED, HEADING},
+    style::FAILED,
     target::{Given, Target},
 };
 
@@ -72,23 +79,18 @@ pub(super) struct Arguments {
 }
 
 /// The default number of runs. It is enough for nearly every failure.
-const USUAL_RUNS: u64 = 200_000;
+pub(super) const USUAL_RUNS: u64 = 200_000;
 
-/// Limits for shrinking a run.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Limit {
-    pub(super) runs: u64,
-    /// Whether the fewest steps so far are shown from time to time.
-    pub(super) previews: bool,
+/// What is shown while a run is shrunk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Shown {
+    Progress,
+    /// Also the fewest steps so far, from time to time.
+    Previews,
 }
 
 /// The time limit for shrinking when the user waits for other results, as in `explore`.
 pub(super) const USUAL_TIME: Duration = Duration::from_secs(30);
-
-impl Limit {
-    /// The limits when the user waits for other results.
-    pub(super) const USUAL: Self = Self { runs: USUAL_RUNS, previews: false };
-}
 
 /// The time before the fewest steps so far are shown, and before fewer ones are.
 const PREVIEW_INTERVAL: Duration = Duration::from_secs(5);
@@ -96,8 +98,8 @@ const PREVIEW_INTERVAL: Duration = Duration::from_secs(5);
 /// How long after the cutoff an earlier scenario may still be played.
 const TIME_FOR_EARLIER: Duration = Duration::from_millis(300);
 
-/// The most lines of an explanation on a terminal.
-const SHOWN_LINES: usize = 40;
+/// A preview has fewer steps than this.
+const PREVIEW_STEPS: usize = 40;
 
 /// Shrinks a run, and prints the result.
 ///
@@ -117,21 +119,23 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let Verdict::Fail(violation) = &whole.verdict else {
         return Ok(render::no_failure("shrink", &target.title(), &whole.verdict, arguments.json, output));
     };
-    let limit = Limit { runs: arguments.runs, previews: !arguments.json };
-    let Some((found, mut account)) = find(&target, &whole, limit, &cutoff) else {
+    let limit = Limit::until(arguments.runs, &cutoff);
+    let shown = if arguments.json { Shown::Progress } else { Shown::Previews };
+    let Some(minimal) = with_progress(&target, &whole, &limit, shown) else {
         let ended = cutoff.is_due().then(|| interrupt.reason());
         print_unshrunk(arguments, &target, &whole, violation, ended, output);
         return Ok(Exit::of(&whole.verdict));
     };
+    let Minimal { found, account } = &minimal;
     let path =
         arguments.save.clone().unwrap_or_else(|| usual_path(Path::new(FOLDER), &violation.check, &target));
     let shorter = match arguments.save {
-        None => steps_of_shorter(&path, &target, &found, violation, &cutoff),
+        None => steps_of_shorter(&path, &target, found, violation, &cutoff),
         Some(_) => None,
     };
-    let written = if shorter.is_none() { write(&path, &found) } else { Ok(path.display().to_string()) };
+    let written = if shorter.is_none() { write(&path, found) } else { Ok(path.display().to_string()) };
     let drawn = arguments.html.as_ref().map_or(Ok(()), |path| {
-        let drawing = Drawing::of_found(&found, &account, arguments.given.command("shrink"));
+        let drawing = Drawing::of_found(found, account, arguments.given.command("shrink"));
         files::write_text(path, &page::page(&target.title(), &[drawing]))
     });
     let verdict = Verdict::Fail(account.violation.clone());
@@ -150,9 +154,8 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
             .with("ended_early", found.ended_early);
         output.json(&line);
     } else {
-        found.add_needs(&mut account, || target.subject(), &cutoff);
-        print(&found, &account, output);
-        print_file(&found, &target, &whole, written.as_ref().ok(), output);
+        print(&minimal, output);
+        print_file(found, &target, &whole, written.as_ref().ok(), output);
         if let Some(steps) = shorter {
             let steps = count(steps as u64, "step");
             output.line(format_args!(
@@ -185,7 +188,7 @@ fn print_unshrunk(
     if let Some(reason) = ended {
         return output.line(format_args!("the search ended early, before it had a scenario: {reason}"));
     }
-    let is_chance = violation.check == "Liveness";
+    let is_chance = violation.check == names::LIVENESS;
     output.line(match is_chance {
         true => {
             "this run cannot be shrunk: a shortened run recovers from its faults anew, and then it succeeds. So the failure depends on \
@@ -218,7 +221,7 @@ fn steps_of_shorter(
         return None;
     }
     let still_fails = || {
-        let verdict = scenario::play(&present, target.subject()).verdict;
+        let verdict = play::play(&present, target.subject()).verdict;
         matches!(verdict, Ok(Verdict::Fail(again)) if again.check == violation.check)
     };
     // Without time to play it, the shorter scenario is kept.
@@ -239,7 +242,7 @@ pub(super) fn write(path: &Path, found: &Found) -> Result<String, Mistake> {
     let text = match &found.scenario {
         Some(scenario) => scenario.source().to_owned(),
         None => {
-            let (options, done) = (found.shrunk.options.clone(), found.shrunk.done.clone());
+            let shrink::Shrunk { options, done, .. } = found.shrunk.clone();
             SavedRun { hash: None, options, done }.to_text()
         }
     };
@@ -251,84 +254,68 @@ pub(super) fn write(path: &Path, found: &Found) -> Result<String, Mistake> {
 /// answers are wrong. The violation already shows them, and shrinking would start the process anew
 /// for each of many runs.
 fn is_wrong_from_the_start(target: &Target, whole: &Report) -> bool {
-    let breaks_off = matches!(&whole.verdict, Verdict::Fail(violation) if violation.check == "Panic");
+    let breaks_off = matches!(&whole.verdict, Verdict::Fail(violation) if violation.check == names::PANIC);
     let is_piped = target.options.programs.iter().any(|name| implementation::is_piped(name));
     breaks_off && is_piped && whole.tally.elections == 0
 }
 
 /// Shrinks a failing run within a limit. Returns `None` if the run does not fail when it is played
 /// from its list of actions, if nothing can be left out, or if it is cut off before it has a result.
-pub(super) fn find(
-    target: &Target,
-    whole: &Report,
-    limit: Limit,
-    cutoff: &Cutoff,
-) -> Option<(Found, Account)> {
+pub(super) fn with_progress(target: &Target, whole: &Report, limit: &Limit, shown: Shown) -> Option<Minimal> {
     let Verdict::Fail(violation) = &whole.verdict else { return None };
-    if cutoff.is_due() || is_wrong_from_the_start(target, whole) {
+    if limit.cutoff.is_due() || is_wrong_from_the_start(target, whole) {
         return None;
     }
     let stopwatch = Stopwatch::start();
     let mut progress = Progress::up_to(limit.runs, "runs");
-    let (mut shown, mut next) = (SHOWN_LINES, PREVIEW_INTERVAL);
-    let show = |shrink::Progress { runs, left, script, .. }: shrink::Progress<'_>| {
+    let mut previewed_steps = PREVIEW_STEPS;
+    let mut next_preview = PREVIEW_INTERVAL;
+    let show = &mut |shrink::Progress { runs, left, script, .. }: shrink::Progress<'_>| {
         let found =
             format!("{} violates {}, now in {}", target.name, violation.check, count(left as u64, "step"));
         let elapsed = stopwatch.elapsed();
         progress.update(runs, &found, elapsed);
+        let is_due = shown == Shown::Previews && left < previewed_steps && next_preview <= elapsed;
         if let Some(script) = script
-            .filter(|_| limit.previews && left < shown && next <= elapsed)
-            .filter(|script| script.has_names())
+            && is_due
+            && script.has_names()
         {
-            (shown, next) = (left, elapsed + PREVIEW_INTERVAL);
+            previewed_steps = left;
+            next_preview = elapsed + PREVIEW_INTERVAL;
             // If standard error is closed, the preview is dropped.
             progress.aside(|| _ = io::stderr().write_all(preview(script).as_bytes()));
         }
     };
-    let search = Search {
+    let run = FailingRun {
         options: &target.options,
         subject: &|| target.subject(),
         violation,
         recording: &whole.recording,
-        runs: limit.runs,
-        cutoff,
-        lines: SHOWN_LINES,
     };
-    search.run(show)
+    minimize(&run, limit, show)
 }
 
 /// The fewest steps so far, while the search goes on.
 fn preview(Script { cluster, steps }: &Script) -> String {
     let cluster = cluster.settings().map(|settings| format!(", in a cluster {settings}")).unwrap_or_default();
-    let lines = steps
-        .iter()
-        .map(|step| format!("{}\n", report::shortened(&format!("  {}", scenario::written(step)))));
+    let lines = steps.iter().map(|step| format!("{}\n", report::shortened(&format!("  {step}"))));
     format!("the fewest steps so far{cluster}:\n{}", lines.collect::<String>())
 }
 
 /// Prints the violation, and how it came about.
-pub(super) fn print(found: &Found, account: &Account, output: &mut Output) {
-    output.styled(FAILED, format_args!("{} is violated", account.violation.check), "");
-    let room = report::MAX_LINES - usize::from(found.ended_early);
-    print_report(&report::steps(account, found.settings(), room), output);
-    if found.ended_early {
+pub(super) fn print(minimal: &Minimal, output: &mut Output) {
+    output.styled(FAILED, format_args!("{} is violated", minimal.account.violation.check), "");
+    let ended_early = minimal.found.ended_early;
+    output.report(&minimal.report(report::MAX_LINES - usize::from(ended_early)));
+    if ended_early {
         output.line("the search ended early: with more time or runs, `shrink` may find fewer steps");
-    }
-}
-
-/// Prints a [report](report), with its steps highlighted.
-pub(super) fn print_report(report: &[String], output: &mut Output) {
-    for line in report {
-        match line.starts_with("  ") && !line.starts_with("   ") {
-            true => output.styled(HEADING, line, ""),
-            false => output.line(line),
-        }
     }
 }
 
 /// Prints what can be done with the file.
 fn print_file(found: &Found, target: &Target, whole: &Report, path: Option<&String>, output: &mut Output) {
-    let (runs, done) = (count(found.runs, "run"), number(whole.recording.len() as u64));
+    let runs = count(found.runs, "run");
+    let done = number(whole.recording.len() as u64);
     let steps = count(found.steps() as u64, "step");
     output.line("");
     output.line(format_args!("{steps} instead of {done} inputs, found in {runs}"));

@@ -6,8 +6,9 @@ use std::{
 };
 
 use clap::builder::styling::{AnsiColor, Style};
+use linearizability::printable::printable;
 
-use crate::linearizability::printable::printable;
+use crate::report::Tone;
 
 /// A check passed.
 pub(super) const PASSED: Style = AnsiColor::Green.on_default().bold();
@@ -23,6 +24,18 @@ pub(super) const HINT: Style = AnsiColor::Cyan.on_default().bold();
 pub(super) const HEADING: Style = Style::new().bold();
 /// What a process logged. It is dimmed, so that events stand out.
 pub(super) const LOGGED: Style = Style::new().dimmed();
+
+/// The style for a line of a report.
+pub(super) fn of(tone: Tone) -> Style {
+    match tone {
+        Tone::Plain => Style::new(),
+        Tone::Strong => HEADING,
+        Tone::Passed => PASSED,
+        Tone::Failed => FAILED,
+        Tone::Open => OPEN,
+        Tone::Hint => HINT,
+    }
+}
 
 /// Writes a line whose first part has a style.
 pub(super) fn write_styled(

@@ -3,18 +3,25 @@
 use std::{io::Write as _, path::Path, sync::Arc};
 
 use crate::{
-    cluster::cutoff::Cutoff,
-    explain::Origin,
-    files::io::MAX_RUN_BYTES,
-    implementation::Implementation,
-    linearizability::printable::printable,
-    mistake::Place,
-    run::{self, Entry, Keep, Report, Subject, Verdict},
-    saved::SavedRun,
-    scenario::{self, Scenario},
-    swarm::RunOptions,
+    files::{
+        io::MAX_RUN_BYTES,
+        mistake::Place,
+        saved::SavedRun,
+        scenario::{self, Scenario},
+    },
+    play,
 };
 use clap::Args;
+use linearizability::printable::printable;
+use wavetank_sim::{
+    checking::names,
+    cluster::{Entry, Keep, Subject, cutoff::Cutoff, implementation::Implementation},
+    random::{
+        explain::Origin,
+        run::{self, Report, Verdict},
+        swarm::RunOptions,
+    },
+};
 
 use super::{
     file_kind::FileKind,
@@ -119,7 +126,7 @@ impl Target {
         };
         let in_file = |name: &str, problem: String, advice: &str| {
             let place = Place::find(text, Place::whole(text), name);
-            let mistake = scenario::Mistake::new(path, text, place, problem, advice);
+            let mistake = crate::files::mistake::Mistake::new(path, text, place, problem, advice);
             if kind == FileKind::Scenario { Mistake::Scenario(mistake) } else { Mistake::Saved(mistake) }
         };
         for name in options.programs.iter().filter(|_| implementation.is_none()) {
@@ -141,9 +148,7 @@ impl Target {
         Ok(match &self.source {
             Source::Seed(seed) => run::run(&self.options, subject, *seed, keep),
             Source::File(saved) => saved.replay(subject, keep)?,
-            Source::Scenario(scenario) => {
-                scenario::replay(scenario, subject, keep).map_err(Mistake::Scenario)?
-            }
+            Source::Scenario(scenario) => play::replay(scenario, subject, keep).map_err(Mistake::Scenario)?,
         })
     }
 
@@ -165,7 +170,7 @@ impl Target {
         }
         self.assert_listable()?;
         let report = self.play(Keep { recording: true, ..Keep::default() })?;
-        if matches!(&report.verdict, Verdict::Fail(violation) if violation.check == "Expectation") {
+        if matches!(&report.verdict, Verdict::Fail(violation) if violation.check == names::EXPECTATION) {
             return Err(self.unlisted(
                 "fails by its own expectation, and only the violation of a check can be shrunk or explained",
             ));

@@ -6,12 +6,12 @@ mod brackets;
 use std::{fmt, io};
 
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
+use linearizability::printable::printable;
 use ron::{
     Error,
     error::{Position, SpannedError},
 };
 
-use crate::linearizability::printable::printable;
 pub(crate) use wording::choice;
 
 /// A place in a file: a range of bytes.

@@ -8,18 +8,18 @@
 
 use serde::Serialize;
 use serde_json::Value;
-
-use super::scenario::{Account, Found, Pieces, Scenario};
-use crate::{
-    checks::{About, Violation},
-    event::{Event, What},
-    invariants,
-    members::Members,
-    report,
-    run::{Report, Verdict},
+use wavetank_sim::{
+    checking::{
+        checks::{About, Violation},
+        invariants,
+        members::Members,
+    },
+    cluster::event::{Event, What},
+    random::run::Verdict,
     story,
-    swarm::RunOptions,
 };
+
+use super::scenario::{Pieces, Scenario};
 
 /// A run to be drawn.
 #[derive(Clone, Debug)]
@@ -36,26 +36,6 @@ pub struct Drawing<'a> {
     pub scenario: Option<&'a Scenario>,
     /// The command that repeats the run.
     pub command: String,
-}
-
-impl<'a> Drawing<'a> {
-    /// A run from its first to its last event.
-    pub(crate) fn of_run(options: &RunOptions, report: &'a Report, command: String) -> Self {
-        let (name, mut verdict) = ("the whole run".to_owned(), report.verdict.clone());
-        if let Verdict::Fail(violation) = &mut verdict {
-            let about_run = report::describe(options, report).join("\n");
-            violation.message = format!("{}\n{about_run}", violation.message.trim_end());
-        }
-        let members = options.tank.founding_members();
-        Self { name, verdict, members, trace: &report.trace, scenario: None, command }
-    }
-
-    /// What was found when a run was shrunk.
-    pub(crate) fn of_found(found: &'a Found, account: &'a Account, command: String) -> Self {
-        let (name, verdict) = ("minimal scenario".to_owned(), Verdict::Fail(account.violation.clone()));
-        let (members, scenario) = (found.founding_members(), found.scenario.as_ref());
-        Self { name, verdict, members, trace: &account.trace, scenario, command }
-    }
 }
 
 /// One of many runs, for a page that begins with a table.

@@ -25,15 +25,17 @@
 
 use ron::ser::PrettyConfig;
 use serde::{Deserialize, Serialize};
-
-pub use crate::mistake::Mistake;
-
-use crate::{
-    cluster::MAX_EVENT,
-    mistake::Place,
-    run::{self, Entry, Keep, Report, Subject},
-    swarm::{RunOptions, Unrunnable},
+use wavetank_sim::{
+    cluster::{Entry, Keep, MAX_EVENT, Subject},
+    random::{
+        run::{self, Report},
+        swarm::{RunOptions, Unrunnable},
+    },
 };
+
+pub use crate::files::mistake::Mistake;
+
+use crate::files::mistake::Place;
 
 /// A run in a file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -1,120 +1,29 @@
-//! Scenario files: scripted runs that show one thing each.
-//!
-//! A file has these parts:
-//!
-//! - `story`: what the scenario shows;
-//! - `cluster`: the [cluster](Cluster) that it needs;
-//! - `given`: what the servers have [on their disks](Given) at the beginning, if anything;
-//! - `script`: the [steps](Step). An `expect` among them must hold, or the scenario fails;
-//! - `may`: what can happen after the script, if `wavetank exhaust` is to try [every
-//!   run](crate::exhaustive) from there.
-//!
-//! Nothing happens except what the script says. There are no random faults, disks answer at once,
-//! and messages wait in mailboxes until a step delivers them by name or lets time pass.
-//!
-//! ```
-//! # let programs = [wavetank::implementation::built_in().remove(0)];
-//! let file = r#"
-//! Scenario(
-//!     story: "A server campaigns, and leads as soon as a majority has voted for it.",
-//!     cluster: (voters: 3, pre_vote: false),
-//!     script: [
-//!         campaign(n1),
-//!         deliver(kind: RequestVote, to: n2),
-//!         deliver(kind: RequestVoteReply, from: n2),
-//!         expect(leader(n1)),
-//!         expect(role(n3, follower)),
-//!     ],
-//! )
-//! "#;
-//! let scenario = wavetank::scenario::parse("election.ron", file).map_err(|mistake| println!("{mistake}")).unwrap();
-//! let outcome = wavetank::scenario::play(&scenario, wavetank::run::Subject::new(&programs));
-//! assert_eq!(outcome.verdict, Ok(wavetank::run::Verdict::Pass));
-//! ```
-//!
-//! # Scenarios of bugs
-//!
-//! When a run fails, its [minimal scenario](find) can be written to a file. Such a file expects
-//! nothing itself. `breaks` names the check that failed, and the scenario passes once no check
-//! fails. `implementation` names what was tested. The command plays the file on this, unless
-//! `--implementation` names another one. Its `script` holds steps that a correct implementation can take as well. Steps that only
-//! the bug made possible follow under `then`; those that cannot be taken are skipped.
-//!
-//! # The language
-//!
-//! Files are written in [RON](https://docs.rs/ron). Steps, conditions, settings and names are in
-//! `snake_case`; only the [kinds](Kind) of messages are spelt as in the Raft paper, such as
-//! `RequestVote`. Servers are `n1` to `n9`, or `leader`, `follower` and `last_crashed`, which are
-//! resolved when the step is taken. Clients are `c1` to `c9`. Durations are texts: `"150ms"`. A
-//! comment before a step appears in the trace.
-//!
-//! [`Step`] lists the steps and [`Condition`] what can be expected. These rules apply:
-//!
-//! - `deliver`, `drop`, `duplicate`, `hold`, `release` and `delay` act on *all* matching messages,
-//!   in the order in which they were sent; `nth` picks one. Except in `delay`, `nth_last` counts from
-//!   the end. Messages that a step causes are not among them, so a conversation takes several steps.
-//! - Time passes only in `run_for` and `run_until`. Disks answer at once, within the step. After
-//!   `slow`, each request takes the given time, and to make something durable takes two requests, a
-//!   write and a sync.
-//! - Beside its `voters`, a cluster may have `learners`, which get the log but have no vote, and
-//!   `spares`, which can be added later. `change` changes the members. A removed server keeps
-//!   running.
-//! - `settle` delivers all messages, and those that they cause. `run_for("0s")` does nothing.
-//! - A client has one open request. The next `put` makes an unanswered request time out, and the
-//!   outcome of that request stays unknown.
-//! - A step without an effect, such as a `heal` when no link is cut, is a [`Mistake`] in the
-//!   script. So no script passes by accident. If the cluster has already reached the goal of a
-//!   step, as with a `transfer` to the current leader, the step is skipped and reported.
-//! - An injected disk fault must take effect before the script ends, and so must `busy`.
-//! - With [`by_hand`](ScenarioCluster::by_hand) in `cluster`, disks answer and timers fire only when
-//!   a step says so. wavetank writes such a scenario if a failure depends on their order.
+//! Reads scenario files. [The public module](crate::scenario) describes their language.
 
-mod examples;
-mod given;
-mod text;
-mod validate;
-mod play;
+pub(crate) mod given;
+pub(crate) mod text;
 mod may;
-mod found;
+mod validate;
 mod in_test;
-#[cfg(feature = "cli")]
-pub(crate) mod schedule;
 
 use std::{
     fs,
     path::{Path, PathBuf},
 };
 
-use ron::{extensions::Extensions, value::RawValue};
+use ron::value::RawValue;
 use serde::{Deserialize, Serialize};
-#[doc(inline)]
-pub use wavetank_sim::script::{
-    Change, ClientName, ClientOperation, Condition, EndpointName, Kind, Messages, RoleName, ScenarioCluster,
-    Script, Server, Step, TransitionName,
+use wavetank_sim::{
+    checking::members::Members,
+    script::{ScenarioCluster, Script, Step, language},
 };
 
-pub use crate::disk::{Fate, Fates};
-pub use crate::mistake::Mistake;
-pub(crate) use found::Search;
-pub use found::{Account, Found, Stage, find};
 pub use given::Given;
-pub(crate) use in_test::{Skipping, take_in_test};
 use may::May;
-pub use may::{Unsearched, continue_search, search};
-#[cfg(feature = "cli")]
-pub(crate) use play::examine_with_warnings;
-#[cfg(feature = "cli")]
-pub(crate) use play::replay;
-pub use play::{Outcome, examine, play, play_expecting, play_negated};
-pub(crate) use text::written;
 
-use crate::{files::io, members::Members, mistake::Place};
-
-// Names of the first release.
-#[doc(hidden)]
-pub use self::{
-    ClientOperation as Call, EndpointName as Party, ScenarioCluster as Cluster,
-    play::play_expecting as play_claiming,
+use super::{
+    io,
+    mistake::{Mistake, Place},
 };
 
 /// A scenario that was read and validated.
@@ -131,8 +40,8 @@ pub struct Scenario {
     /// Implementations that have made the mistake, each with a link.
     seen: Vec<String>,
     breaks: Option<(String, Place)>,
-    script: Vec<Scripted>,
-    then: Vec<Scripted>,
+    pub(crate) script: Vec<Scripted>,
+    pub(crate) then: Vec<Scripted>,
     /// What can happen after the script, in an exhaustive search.
     may: Option<(May, Place)>,
     /// Whether `recover` changes the members.
@@ -143,11 +52,11 @@ pub struct Scenario {
 
 /// A step, and its place in the file.
 #[derive(Clone, Debug)]
-struct Scripted {
-    step: Step,
-    place: Place,
+pub(crate) struct Scripted {
+    pub(crate) step: Step,
+    pub(crate) place: Place,
     /// The comment before the step, which the trace shows.
-    remark: String,
+    pub(crate) remark: String,
 }
 
 /// A scenario file whose steps are not parsed yet. Each is parsed by itself, so that a mistake is
@@ -229,7 +138,12 @@ impl Scenario {
     }
 
     /// A mistake at this place of the file.
-    fn mistake(&self, place: Place, title: impl Into<String>, expected: impl Into<String>) -> Mistake {
+    pub(crate) fn mistake(
+        &self,
+        place: Place,
+        title: impl Into<String>,
+        expected: impl Into<String>,
+    ) -> Mistake {
         Mistake::new(&self.path, &self.source, place, title, expected)
     }
 
@@ -239,8 +153,8 @@ impl Scenario {
     }
 
     /// The scenario's configuration, as a run of these implementations.
-    pub(crate) fn run_options(&self, programs: Vec<String>) -> crate::swarm::RunOptions {
-        let mut options = crate::run::scripted(programs, self.cluster.cluster_options());
+    pub(crate) fn run_options(&self, programs: Vec<String>) -> wavetank_sim::random::swarm::RunOptions {
+        let mut options = wavetank_sim::random::run::scripted(programs, self.cluster.cluster_options());
         options.faults.changes = self.recovers_with_changes.into();
         options.faults.transfers = self.recovers_with_transfers.into();
         options
@@ -260,7 +174,7 @@ impl Scenario {
     }
 
     /// The cluster, and the steps of `script` and `then`.
-    fn whole_script(&self) -> Script {
+    pub(crate) fn whole_script(&self) -> Script {
         let steps = self.script.iter().chain(&self.then).map(|scripted| scripted.step.clone());
         Script { cluster: self.cluster.clone(), steps: steps.collect() }
     }
@@ -326,10 +240,13 @@ pub(crate) fn load_script(path: &Path) -> Result<Scenario, Mistake> {
     }
 }
 
-/// The RON options with which scenarios are read and written.
-fn language() -> ron::Options {
-    ron::Options::default()
-        .with_default_extension(Extensions::IMPLICIT_SOME | Extensions::UNWRAP_VARIANT_NEWTYPES)
+/// Adds an example of a step to an error in it. `source` is what the file has.
+fn with_example(source: &str, mistake: Mistake) -> Mistake {
+    let first_word = source.split(|letter: char| !letter.is_alphanumeric() && letter != '_').next();
+    match first_word.and_then(Step::example) {
+        Some(example) => mistake.with(&format!("write it like `{example}`")),
+        None => mistake,
+    }
 }
 
 /// The implementation in the first line of a file that was written before there was a field for it.
@@ -363,7 +280,7 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
     let scripted = |raw: &RawValue| {
         let (place, remark) = Place::of(source, raw.get_ron());
         let text = place.text(source);
-        let step = options.from_str(text).map_err(|error| examples::add(text, mistake(place, error)))?;
+        let step = options.from_str(text).map_err(|error| with_example(text, mistake(place, error)))?;
         Ok(Scripted { step, place, remark })
     };
     let [script, then] =

@@ -6,19 +6,20 @@
 use std::time::Duration;
 
 use wavetank_process::Observation;
-use wavetank_sim::script::Player;
+use wavetank_sim::{
+    cluster::{Cluster, Keep, event::What},
+    environment::{
+        client::Status,
+        disk::{Fate, Fates},
+        time::Span,
+    },
+    script::{
+        ClientName, ClientOperation, EndpointName, Messages, Player, ScenarioCluster, Script, Server, Step,
+    },
+};
 
 use super::{Failure, Harness, Place, Playable, Run, run};
-use crate::{
-    client::Status,
-    cluster::{Cluster, Keep},
-    event::What,
-    scenario::{
-        self, ClientName, ClientOperation, EndpointName, Fate, Fates, Messages, Scenario, ScenarioCluster,
-        Script, Server, Step,
-    },
-    time::Span,
-};
+use crate::{files::scenario::Scenario, play};
 
 /// A cluster in which only the steps of a test happen. Messages wait until a step delivers them or lets
 /// time pass. Servers are numbered from 1.
@@ -170,7 +171,7 @@ impl TestCluster {
     }
 
     #[track_caller]
-    fn take_all(&mut self, steps: Result<Scenario, scenario::Mistake>) -> &mut Self {
+    fn take_all(&mut self, steps: Result<Scenario, crate::files::mistake::Mistake>) -> &mut Self {
         let steps = match steps {
             Ok(steps) => steps,
             Err(mistake) => panic!("{mistake}"),
@@ -180,8 +181,8 @@ impl TestCluster {
         for step in steps.steps() {
             assert!(*step != Step::Recover, "`recover` ends a run: call the method `recover` for it");
             self.script.steps.push(step.clone());
-            self.player.heading(What::Step { words: scenario::written(step) });
-            let is_taken = scenario::take_in_test(&mut self.player, step).is_ok();
+            self.player.heading(What::Step { words: step.to_string() });
+            let is_taken = play::take_in_test(&mut self.player, step).is_ok();
             if !is_taken || self.player.cluster().violation().is_some() {
                 self.fail();
             }

@@ -5,15 +5,18 @@
 //! feature for it.
 
 use wavetank_process::LastingFault;
-use wavetank_sim::trial::Feature;
+use wavetank_sim::{
+    checking::invariants,
+    random::{
+        explore::Summary,
+        fault_injector::FaultKind,
+        swarm::{Amount, FaultModel},
+        trial::Feature,
+    },
+};
 
 use super::{Failure, Harness, announce};
-use crate::{
-    explore::Summary,
-    fault_injector::FaultKind,
-    invariants, mistake,
-    swarm::{Amount, FaultModel},
-};
+use crate::files::mistake;
 
 /// The idle checks and faults that a test does not allow, by their reason.
 #[derive(Default)]

@@ -6,15 +6,21 @@ use std::{
     path::Path,
 };
 
-use super::{
-    BrokenScenario, Failure, Harness, PROGRESS_SECONDS, Place, SHOWN_LINES, WrittenFile, directions, place,
-};
-use crate::{
+use wavetank_sim::{
+    cluster::Keep,
     exhaustive::{Ending, Searched},
-    memory::MemoryLimit,
-    run::{self, Keep, Verdict},
-    scenario::{self, Account, Found, Scenario, Unsearched},
-    stopwatch::Stopwatch,
+    random::{
+        memory::MemoryLimit,
+        run::{self, Verdict},
+        stopwatch::Stopwatch,
+    },
+};
+
+use super::{Failure, Harness, PROGRESS_SECONDS, Place, WrittenFile, directions, place};
+use crate::{
+    files::scenario::{self, Scenario},
+    minimize::{Account, Found, Minimal},
+    search::{self, Unsearched},
 };
 
 impl Harness {
@@ -55,9 +61,11 @@ impl Harness {
         let unsearched = |reason| Failure::Unsearched { path: path.to_owned(), reason };
         let scenario =
             scenario::load(path).map_err(|mistake| unsearched(Unsearched::Mistake(Box::new(mistake))))?;
-        let (stopwatch, name, memory) = (Stopwatch::start(), self.program.name(), MemoryLimit::find());
+        let stopwatch = Stopwatch::start();
+        let name = self.program.name();
+        let memory = MemoryLimit::find();
         let mut told = 0;
-        let searched = scenario::search(
+        let searched = search::search(
             &scenario,
             || self.subject(),
             |searched| {
@@ -86,9 +94,9 @@ impl Harness {
         };
         let options = scope.run_options(vec![self.program.name().to_owned()]);
         let time = directions::shrink_time().unwrap_or_default();
-        let short = self.shrink(&options, &violation, &recording, time);
+        let short = self.shrink(&options, &violation, &recording, &super::reduce::limit(time));
         let mut path = Path::new(scope.path()).to_owned();
-        if let Some((Found { scenario: Some(scenario), .. }, account)) = &short {
+        if let Some(Minimal { found: Found { scenario: Some(scenario), .. }, account }) = &short {
             let folder = self.directory.clone().unwrap_or_else(place::usual_directory);
             let name = format!("{}-{}.ron", place.plain_name(), account.violation.check.to_lowercase());
             if let WrittenFile::Written(written) = WrittenFile::write(folder.join(name), scenario.source()) {
@@ -98,10 +106,9 @@ impl Harness {
         let whole = || {
             let keep = Keep { trace: true, ..Keep::default() };
             let report = run::play(&options, self.subject(), &recording, keep);
-            Account::of(violation, report.trace, report.events, SHOWN_LINES)
+            Account::of(violation, report.trace, report.events)
         };
-        let account = short.map_or_else(whole, |(_, account)| account);
-        let program = self.program.name().to_owned();
-        Failure::Scenario(Box::new(BrokenScenario { program, path, account, place }))
+        let account = short.map_or_else(whole, |minimal| minimal.account);
+        self.broken_scenario(path, account, &place)
     }
 }

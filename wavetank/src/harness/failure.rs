@@ -7,21 +7,28 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use wavetank_sim::{
+    checking::{checks::Violation, names},
+    cluster::{debugger::BreakError, event::Fingerprint},
+    random::{
+        run::{Report, Verdict},
+        swarm::{RunOptions, Unrunnable},
+    },
+};
+
 use super::{
     directions::{DirectionError, SHRINK, shrink_time},
     place::{self, Place},
 };
 use crate::{
-    checks::Violation,
-    cluster::debugger::BreakError,
-    event::Fingerprint,
-    files::io,
-    mistake::Mistake,
-    page::{self, Drawing},
+    files::{
+        io,
+        mistake::Mistake,
+        page::{self, Drawing},
+    },
+    minimize::{Account, Found},
     report,
-    run::{Report, Verdict},
-    scenario::{Account, Found, Unsearched},
-    swarm::{RunOptions, Unrunnable},
+    search::Unsearched,
 };
 
 /// Why a test failed.
@@ -118,8 +125,8 @@ pub enum Failure {
     },
     /// Every single run was inconclusive.
     #[error(
-        "all {runs} runs were inconclusive: nothing was judged, though each for itself is allowed.\n\
-         Allow less with `allow_inconclusive`, and see what a run says for itself."
+        "all {runs} runs were inconclusive: no run reached a verdict.\n\
+         Narrow `allow_inconclusive`, or replay a seed to see why."
     )]
     NothingJudged {
         /// How many runs.
@@ -170,12 +177,12 @@ fn idle(checks: &[String], faults: &[String], runs: u64) -> String {
 /// The usual reason why a check is idle.
 fn idle_reason(check: &str) -> Option<&'static str> {
     Some(match check {
-        "ConfigurationSafety" => {
+        names::CONFIGURATION_SAFETY => {
             "no members changed. If the Raft has neither PreVote nor CheckQuorum, its adapter declares \
              `RemovedServer::SwitchedOff` in its `semantics`"
         }
-        "PreVoteQuorum" => "no server campaigned after a pre-vote",
-        "SnapshotDurability" => "no snapshot was taken",
+        names::PRE_VOTE_QUORUM => "no server campaigned after a pre-vote",
+        names::SNAPSHOT_DURABILITY => "no snapshot was taken",
         _ => return None,
     })
 }
@@ -238,7 +245,7 @@ impl fmt::Display for BrokenScenario {
     }
 }
 
-fn write_lines(f: &mut fmt::Formatter<'_>, lines: &[String]) -> fmt::Result {
+fn write_lines(f: &mut fmt::Formatter<'_>, lines: &[report::Line]) -> fmt::Result {
     lines.iter().try_for_each(|line| writeln!(f, "{line}"))
 }
 

@@ -2,7 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::scenario::{self, Mistake, Scenario, ScenarioCluster, Script, Skipping, Step};
+use wavetank_sim::script::{ScenarioCluster, Script, Step};
+
+use crate::{
+    files::{
+        mistake::Mistake,
+        scenario::{self, Scenario},
+    },
+    play::Skipping,
+};
 
 /// What [`Harness::play`](super::Harness::play) plays. These convert into it:
 ///

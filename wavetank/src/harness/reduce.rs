@@ -1,30 +1,37 @@
 //! From a failing seed to its [`Failure`]: the run is repeated with its trace, shrunk, and written to
 //! files.
 
-use std::{cell::RefCell, path::Path, time::Duration};
+use std::{
+    cell::RefCell,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use wavetank_sim::{
+    checking::checks::Violation,
+    cluster::{Entry, Keep, cutoff::Cutoff},
+    random::{
+        explore::{self, Summary},
+        run::Report,
+        swarm::RunOptions,
+    },
+};
 
 use super::{
-    FailedRun, Failure, Harness, MinimalScenario, Origin, Place, SHOWN_LINES, WrittenFile, directions, place,
+    BrokenScenario, FailedRun, Failure, Harness, MinimalScenario, Origin, Place, WrittenFile, directions,
+    place,
 };
-use crate::{
-    checks::Violation,
-    cluster::cutoff::Cutoff,
-    explore::{self, Summary},
-    run::{Entry, Keep, Report},
-    scenario::{Account, Found, Search},
-    stopwatch::Stopwatch,
-    swarm::RunOptions,
-};
+use crate::minimize::{ACCOUNT_LINES, Account, FailingRun, Limit, Minimal, minimize};
 
 thread_local! {
     /// The last result of [`Harness::shrink_once`] in this test. A test that proptest repeats has a new
     /// harness each time.
-    static SHRUNK: RefCell<Option<(Found, Account)>> = const { RefCell::new(None) };
+    static SHRUNK: RefCell<Option<Minimal>> = const { RefCell::new(None) };
 }
 
 impl Harness {
     /// Runs the seed of a failed or inconclusive run again, to get its trace.
-    pub(super) fn tell(
+    pub(super) fn rerun_with_trace(
         &self,
         outcome: &explore::Outcome,
         summary: &Summary,
@@ -68,13 +75,13 @@ impl Harness {
             page_file: WrittenFile::None,
         };
         if let Some(violation) = failed.violation().filter(|_| !time.is_zero()) {
-            failed.short = self.shorten(&failed, violation, kept, time);
+            failed.short = self.minimal_scenario(&failed, violation, kept, time);
         }
         Failure::Run(Box::new(failed.written_to(self.directory.as_deref())))
     }
 
     /// Shrinks a failing run within this time, and writes the result to a file as a scenario.
-    fn shorten(
+    fn minimal_scenario(
         &self,
         failed: &FailedRun,
         violation: &Violation,
@@ -84,15 +91,18 @@ impl Harness {
         let FailedRun { options, seed, place, .. } = failed;
         let kept = kept.filter(|_| self.directory.is_none());
         let shrink = || {
-            let (name, check, seconds) = (self.program.name(), &violation.check, time.as_secs());
+            let name = self.program.name();
+            let check = &violation.check;
+            let seconds = time.as_secs();
             eprintln!("seed {seed} of {name} violates {check}; shrinking it, for {seconds} seconds at most");
-            let stopwatch = Stopwatch::start();
+            let limit = limit(time);
             let keep = Keep { recording: true, ..Keep::default() };
-            let whole = Cutoff::after(time).apply(|| self.report(options, *seed, keep))?.recording;
-            self.shrink(options, violation, &whole, time.saturating_sub(stopwatch.elapsed()))
+            let whole = limit.cutoff.apply(|| self.report(options, *seed, keep))?;
+            self.shrink(options, violation, &whole.recording, &limit)
         };
         let is_generated = failed.origin == Origin::Given;
-        let (found, account) = if is_generated { self.shrink_once(violation, shrink)? } else { shrink()? };
+        let Minimal { found, account } =
+            if is_generated { self.shrink_once(violation, shrink)? } else { shrink()? };
         let file = found.scenario.as_ref().map_or(WrittenFile::None, |scenario| {
             let name = match kept {
                 Some(_) => format!("{}-{seed}.ron", violation.check.to_lowercase()),
@@ -110,11 +120,11 @@ impl Harness {
     pub(super) fn shrink_once(
         &self,
         violation: &Violation,
-        shrink: impl FnOnce() -> Option<(Found, Account)>,
-    ) -> Option<(Found, Account)> {
+        shrink: impl FnOnce() -> Option<Minimal>,
+    ) -> Option<Minimal> {
         // The same thread may have tested another implementation before.
-        let is_still_shown = |(found, _): &(Found, Account)| {
-            let again = found.describe(self.subject(), SHOWN_LINES);
+        let is_still_shown = |minimal: &Minimal| {
+            let again = minimal.found.describe(self.subject(), ACCOUNT_LINES);
             again.is_some_and(|again| cause(&again.violation) == cause(violation))
         };
         let shrunk = SHRUNK.take().filter(is_still_shown).or_else(shrink);
@@ -122,28 +132,31 @@ impl Harness {
         shrunk
     }
 
-    /// Shrinks a run that violates this check within this time, and describes the result.
+    /// Shrinks a run of this test.
     pub(super) fn shrink(
         &self,
         options: &RunOptions,
         violation: &Violation,
         recording: &[Entry],
-        time: Duration,
-    ) -> Option<(Found, Account)> {
-        let end = Cutoff::after(time);
-        // The last tenth of the time is for finding out which faults the failure needs.
-        let cutoff = &Cutoff::after(time / 10 * 9);
-        let subject = &|| self.subject();
-        let search =
-            Search { options, subject, violation, recording, runs: u64::MAX, cutoff, lines: SHOWN_LINES };
-        let (found, mut account) = search.run(|_| ())?;
-        found.add_needs(&mut account, subject, &end);
-        Some((found, account))
+        limit: &Limit,
+    ) -> Option<Minimal> {
+        let run = FailingRun { options, subject: &|| self.subject(), violation, recording };
+        minimize(&run, limit, &mut |_| ())
+    }
+
+    /// The failure of the scenario in this file.
+    pub(super) fn broken_scenario(&self, path: PathBuf, account: Account, place: &Place) -> Failure {
+        let program = self.program.name().to_owned();
+        Failure::Scenario(Box::new(BrokenScenario { program, path, account, place: place.clone() }))
     }
 }
 
+/// The limit of a test for shrinking: any number of runs, within this time.
+pub(super) fn limit(time: Duration) -> Limit {
+    Limit::within(u64::MAX, time, &Cutoff::NEVER)
+}
+
 /// What tells the violations of two bugs apart: the check, the rule, and the place of a panic.
-fn cause(violation: &Violation) -> (&str, Option<&str>, Option<&str>) {
-    let place = violation.message.rsplit_once(" panicked at ").and_then(|(_, place)| place.lines().next());
-    (&violation.check, violation.about.rule.as_deref(), place)
+fn cause(Violation { check, about, .. }: &Violation) -> (&str, Option<&str>, Option<&str>) {
+    (check, about.rule.as_deref(), about.panic.as_ref().map(|panic| &*panic.place))
 }

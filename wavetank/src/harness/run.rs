@@ -5,11 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::{
-    event::{Event, What},
-    scenario::Scenario,
-    time::Time,
+use wavetank_sim::{
+    cluster::event::{Event, What},
+    environment::time::Time,
 };
+
+use crate::files::scenario::Scenario;
 
 /// A run that has passed all checks. [`Harness::play`](super::Harness::play) and
 /// [`Harness::replay`](super::Harness::replay) return it.

@@ -5,21 +5,25 @@
 
 use std::{cell::RefCell, collections::BTreeSet, path::Path};
 
-use wavetank_sim::trial::Feature;
+use wavetank_sim::{
+    checking::{checks::Violation, invariants::Warnings},
+    cluster::{ClusterOptions, Keep},
+    random::{
+        run::{Report, Verdict},
+        swarm::RunOptions,
+        trial::Feature,
+    },
+};
 
 use super::{
-    BrokenScenario, Failure, Harness, Origin, Place, Playable, Run, SHOWN_LINES, WrittenFile,
-    announce_warning,
+    Failure, Harness, Origin, Place, Playable, Run, WrittenFile, announce_warning,
     directions::{self, Directions},
     place,
 };
 use crate::{
-    checks::Violation,
-    cluster::ClusterOptions,
-    invariants::Warnings,
-    run::{Keep, Report, Verdict},
-    scenario::{self, Account, Scenario, Skipping},
-    swarm::RunOptions,
+    files::scenario::{self, Scenario},
+    minimize::{Account, Minimal},
+    play::Skipping,
     warning::Warning,
 };
 
@@ -80,7 +84,8 @@ impl Harness {
     pub fn play_folder(&self, folder: impl AsRef<Path>) -> Vec<Run> {
         let folder = folder.as_ref();
         let unread = |reason| Failure::Folder { folder: folder.to_owned(), reason };
-        let paths = scenario::files_in(folder).map_err(|error| unread(crate::mistake::plainly(&error)));
+        let paths =
+            scenario::files_in(folder).map_err(|error| unread(crate::files::mistake::plainly(&error)));
         let paths = passed(paths);
         if paths.is_empty() {
             return passed(Err(unread("it has no file that ends with .ron".to_owned())));
@@ -173,7 +178,7 @@ impl Harness {
         }
         match report.verdict {
             Verdict::Fail(violation) => {
-                let account = Account::of(violation, report.trace, report.events, SHOWN_LINES);
+                let account = Account::of(violation, report.trace, report.events);
                 Err(self.broken(&scenario, script.skipping, account, place))
             }
             accepted if self.is_accepted(&accepted) => {
@@ -202,18 +207,17 @@ impl Harness {
                 path = written;
             }
         }
-        let program = self.program.name().to_owned();
-        Failure::Scenario(Box::new(BrokenScenario { program, path, account, place: place.clone() }))
+        self.broken_scenario(path, account, place)
     }
 
     /// A minimal scenario for a generated script, and its account.
     fn shrink_generated(&self, scenario: &Scenario, violation: &Violation) -> Option<(Scenario, Account)> {
-        let (found, account) = self.shrink_once(violation, || {
+        let Minimal { found, account } = self.shrink_once(violation, || {
             let keep = Keep { recording: true, ..Keep::default() };
             let whole = scenario.play_in_test(self.subject(), Skipping::Impossible, keep).ok()?;
             let options = scenario.run_options(vec![self.program.name().to_owned()]);
             let time = directions::shrink_time().ok().filter(|time| !time.is_zero())?;
-            self.shrink(&options, violation, &whole.recording, time)
+            self.shrink(&options, violation, &whole.recording, &super::reduce::limit(time))
         })?;
         Some((found.scenario?, account))
     }

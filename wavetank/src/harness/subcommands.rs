@@ -1,7 +1,7 @@
 //! The subcommands of `wavetank` for what a [`Harness`] tests.
 
 #[cfg(feature = "cli")]
-use super::{Arc, Directions, Path, env};
+use super::{Arc, Path, env};
 use super::{Failure, Harness, Place, Summary};
 
 impl Harness {
@@ -21,26 +21,6 @@ impl Harness {
         crate::command::main_for(self.implementations(name, true))
     }
 
-    /// Asks which famous mistakes the implementation makes, and prints the answers. This is the
-    /// subcommand `exam` of the `wavetank` command, without its random runs: [`run`](Self::run) has
-    /// them.
-    ///
-    /// # Panics
-    /// When the implementation makes one of these mistakes or sends messages without end, or no
-    /// question could be decided.
-    #[cfg(feature = "cli")]
-    #[track_caller]
-    pub fn exam(&self) {
-        let words = match Directions::from_environment() {
-            Ok(Directions::Command(words)) => words,
-            Ok(_) => "exam --until 0".to_owned(),
-            Err(error) => panic!("{error}"),
-        };
-        if let Err(failure) = self.obey(words, &Place::here()) {
-            panic!("{failure}");
-        }
-    }
-
     /// The tested implementation first, then the built-in ones.
     #[cfg(feature = "cli")]
     fn implementations(&self, command: String, is_program: bool) -> crate::command::Implementations {
@@ -56,7 +36,7 @@ impl Harness {
     }
 
     /// Runs a subcommand of `wavetank` on the tested implementation.
-    pub(super) fn obey(&self, words: String, place: &Place) -> Result<Summary, Failure> {
+    pub(super) fn run_subcommand(&self, words: String, place: &Place) -> Result<Summary, Failure> {
         #[cfg(feature = "cli")]
         return {
             eprintln!("here `wavetank VERB` stands for: {}", place.subcommand("VERB"));

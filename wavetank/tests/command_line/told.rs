@@ -39,8 +39,10 @@ fn a_scenario_is_written_for_a_bug_report_and_as_tests() {
     schedule("sentences")
         .says("1. n1 is told to campaign.\n2. All messages arrive, and all answers. n1 leads term 1.")
         .says("n1 gets the command \"put x=1\"");
-    schedule("etcd-raft").says("\npropose 1 put_x_1\n----\nok\n").says("# Not possible here: n3 crashes.");
-    schedule("raft-rs").says("#[test]\nfn written() {").says("    cluster.stop(3);\n");
+    schedule("etcd-raft").says("\npropose 1 put_x_1\n----\nok\n").says("# n3 crashes.");
+    schedule("raft-rs").says("#[test]\nfn scenario_written() {").says("    cluster.stop(3);\n");
+    let paused = scenario("paused.ron", "pause(n3)");
+    wavetank(&["export", &paused, "--as", "etcd-raft"]).exited(3).complains("cannot do this: n3 pauses");
     let saved = path("written-saved.ron");
     wavetank(&["replay", "3", "--save", &saved]).exited(0);
     wavetank(&["schedule", &saved]).exited(2).complains("is a saved run");

@@ -122,7 +122,7 @@ impl Raft {
             options: boot.options.clone(),
             role: Role::Follower,
             leader: None,
-            term: recovered.hard_state.term(),
+            term: recovered.hard_state.term().max(Term((variant.design == Design::BeginsInTermOne).into())),
             vote: recovered.hard_state.vote(),
             log: Vec::new(),
             configurations: vec![(LogIndex(0), founding.expect("no server votes and learns"))],

@@ -24,11 +24,13 @@ pub(crate) enum Design {
     /// A follower replaces everything behind the first entry of a message, even by the same entries. That is right only because no
     /// message overtakes another.
     NeedsOrder,
+    /// With an empty disk it is in term 1, which it does not write.
+    BeginsInTermOne,
 }
 
 impl Design {
     /// All there are.
-    pub(crate) const ALL: [Self; 9] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::Plain,
         Self::WritesFirst,
         Self::ForgetsCommit,
@@ -38,6 +40,7 @@ impl Design {
         Self::SendsFirst,
         Self::WaitsForCommand,
         Self::NeedsOrder,
+        Self::BeginsInTermOne,
     ];
 
     /// The same as an adapter declares it.
@@ -48,7 +51,8 @@ impl Design {
             | Self::ForgetsCommit
             | Self::VotesForLeader
             | Self::SendsFirst
-            | Self::WaitsForCommand => plain,
+            | Self::WaitsForCommand
+            | Self::BeginsInTermOne => plain,
             Self::WritesFirst => Semantics { writes: Writes::BeforeNextInput, ..plain },
             Self::Unprotected => Semantics { removed_server: RemovedServer::SwitchedOff, ..plain },
             Self::NeedsOrder => Semantics { links: Links::Ordered, ..plain },

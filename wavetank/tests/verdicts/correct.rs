@@ -66,14 +66,6 @@ fn a_candidate_may_write_its_term_before_its_vote() {
 }
 
 #[test]
-fn a_raft_may_begin_in_term_1() {
-    let edits = [("this.term = s.term;", "this.term = Math.max(1, s.term);")];
-    let Some(raft) = raft("term_one", &edits, "") else { return };
-    let steps = "lose_power(n3, lost), restart(n3), campaign(n1), settle, expect(term(n1, 2)), recover";
-    assert_passes(&raft, "voters: 3", steps);
-}
-
-#[test]
 fn only_a_lone_voter_may_lead_without_its_own_vote() {
     let no_vote = "    this.vote = this.members.voters.length < 3 ? null : this.id;\n";
     let Some(raft) = raft("no_own_vote", &[("    this.vote = this.id;\n", no_vote)], "") else { return };

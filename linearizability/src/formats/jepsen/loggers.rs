@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{
     super::{
         edn::{self, Value},
-        words::{KINDS, event_in},
+        words::{KINDS, Words, event_in},
     },
     event::{Event, Process},
     scan::{begins_event, map_in, take_value},
@@ -135,10 +135,10 @@ fn logged(line: &str) -> Option<(&str, &str)> {
     if begins_with_event(line) {
         return None;
     }
-    let words = line.split_whitespace().take(MAX_WORDS);
+    let words = Words::of(line).take(MAX_WORDS);
     // What comes after a keyword, a map or a quote is data.
     let words = words.take_while(|word| !word.starts_with([':', '{', '"']));
-    let mut names = words.filter(|word| word.contains('.')).filter_map(|word| {
+    let mut names = words.filter(|word| word.as_bytes().contains(&b'.')).filter_map(|word| {
         let name = undecorated(word);
         let end = word.as_ptr().addr() - line.as_ptr().addr() + word.len();
         let message = line[end..].trim_start_matches([' ', '\t', '-']);
@@ -191,7 +191,12 @@ fn is_event(message: &str) -> bool {
 }
 
 fn begins_with_event(line: &str) -> bool {
-    event_in(line) == Some(line.trim_start())
+    // Three words decide, and lines may be long.
+    let line = line.trim_start();
+    let end = Words::of(line)
+        .nth(2)
+        .map_or(line.len(), |third| third.as_ptr().addr() - line.as_ptr().addr() + third.len());
+    event_in(&line[..end]) == Some(&line[..end])
 }
 
 fn begins_with_map(line: &str) -> bool {

@@ -10,7 +10,7 @@ use std::{
 
 use wavetank_process::raft_core::{ConfChange, Configuration, LogIndex};
 
-use crate::{
+use crate::checking::{
     audit::{AuditSnapshot, DurableState},
     members::Members,
 };
@@ -109,7 +109,7 @@ mod tests {
     use wavetank_process::raft_core::MemberChange;
 
     use super::*;
-    use crate::checks::testing::{change, node};
+    use crate::checking::checks::testing::{change, node};
 
     #[test]
     fn a_change_counts_from_the_event_that_appends_it_until_one_that_removes_it() {

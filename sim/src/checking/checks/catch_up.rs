@@ -11,6 +11,7 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
+use crate::checking::names;
 
 /// If a member replies but lacks entries of its leader's log, the leader sends this member entries
 /// or a snapshot, not only heartbeats. A leader that no longer has these entries, and has no
@@ -208,7 +209,7 @@ fn lag(leader: &ObservedServer, member: NodeId, cluster: &[ObservedServer]) -> O
 }
 
 impl BuiltIn for CatchUp {
-    const NAME: &str = "CatchUp";
+    const NAME: &str = names::CATCH_UP;
     const INVARIANT: &str = "a leader keeps sending entries or a snapshot until a lagging follower has caught up, and then stops. Only replies of its own term tell it what a follower holds (paper, §5.3).";
     const WANTS: &[FactKind] = &[FactKind::Received, FactKind::Sent, FactKind::Changed];
 
@@ -245,8 +246,10 @@ mod tests {
     };
 
     use super::*;
-    use crate::checks::testing::{change, cluster, compacted, node, observation, reconfigured};
-    use crate::time::Span;
+    use crate::{
+        checking::checks::testing::{change, cluster, compacted, node, observation, reconfigured},
+        environment::time::Span,
+    };
 
     fn message(kind: &'static str) -> Description {
         Description { kind, term: Term(1), promise: Promise::None }

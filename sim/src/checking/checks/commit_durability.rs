@@ -11,9 +11,10 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Fact, Finding, ObservedServer};
-use crate::{
+use crate::checking::{
     audit::AuditEntry,
     members::{Members, listed},
+    names,
 };
 
 /// The latest committed entry, and everything before it, is on the disks of a majority, in a log or
@@ -182,7 +183,7 @@ fn replaced_after(committed: LogIndex, server: &ObservedServer, now: &Observatio
 }
 
 impl BuiltIn for CommitDurability {
-    const NAME: &str = "CommitDurability";
+    const NAME: &str = names::COMMIT_DURABILITY;
     const INVARIANT: &str = "a committed entry is on the disks of a majority (paper, §5.3). A leader counts itself only once its own disk has the entry.";
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
@@ -211,7 +212,7 @@ mod tests {
     use wavetank_process::raft_core::{EntryId, MemberChange};
 
     use super::*;
-    use crate::checks::testing::{
+    use crate::checking::checks::testing::{
         change, cluster, committed_to, compacted, durable, node, observation, reconfigured,
     };
 

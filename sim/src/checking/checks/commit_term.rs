@@ -8,6 +8,7 @@
 use wavetank_process::{Observation, Role};
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
+use crate::checking::names;
 
 /// The entry at a leader's new commit index is of its own term.
 #[derive(Clone, Debug, Hash)]
@@ -53,7 +54,7 @@ fn evaluate(
 }
 
 impl BuiltIn for CommitTerm {
-    const NAME: &str = "CommitTerm";
+    const NAME: &str = names::COMMIT_TERM;
     const INVARIANT: &str = "a leader commits entries by counting replicas only if they are of its own term (paper, §5.4.2, Figure 8).";
     const WANTS: &[FactKind] = &[FactKind::Changed];
 
@@ -70,7 +71,7 @@ mod tests {
     use wavetank_process::raft_core::LogIndex;
 
     use super::*;
-    use crate::checks::testing::{cluster, durable, observation};
+    use crate::checking::checks::testing::{cluster, durable, observation};
 
     fn moved(role: Role, from: u64, to: u64) -> Finding {
         let mut cluster = cluster(3);

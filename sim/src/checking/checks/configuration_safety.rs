@@ -11,7 +11,10 @@ use std::sync::Arc;
 use wavetank_process::{Observation, Role, Writes, raft_core::LogIndex};
 
 use super::{BuiltIn, Configurations, Fact, FactKind, Finding, Mentioned, ObservedServer};
-use crate::members::{Members, Servers};
+use crate::checking::{
+    members::{Members, Servers},
+    names,
+};
 
 /// Three invariants:
 ///
@@ -167,7 +170,7 @@ fn is_held_by_quorum(
 }
 
 impl BuiltIn for ConfigurationSafety {
-    const NAME: &str = "ConfigurationSafety";
+    const NAME: &str = names::CONFIGURATION_SAFETY;
     const INVARIANT: &str = "the members are those that the log says. When they change, old and new majorities overlap (paper, §6; dissertation, §4.1).";
     const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Recovered];
 
@@ -222,7 +225,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::checks::testing::{change, cluster, compacted, node, observation, reconfigured};
+    use crate::checking::checks::testing::{change, cluster, compacted, node, observation, reconfigured};
 
     fn shown(applied: u64) -> Observation {
         let applied = LogIndex(applied);

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use wavetank_process::raft_core::{Configuration, LogIndex};
 
-use crate::{audit::DurableState, members::Members};
+use crate::checking::{audit::DurableState, members::Members};
 
 /// The configurations that have been in force on one server since it booted, each with its first
 /// index.
@@ -89,7 +89,7 @@ mod tests {
     use wavetank_process::raft_core::{EntryId, MemberChange};
 
     use super::*;
-    use crate::{
+    use crate::checking::{
         audit::AuditSnapshot,
         checks::testing::{change, node},
     };

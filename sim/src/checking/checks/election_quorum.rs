@@ -14,7 +14,7 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
-use crate::members::listed;
+use crate::checking::{members::listed, names};
 
 /// When a server begins to lead, it has received votes in that term from a majority of its
 /// configuration, and in a joint configuration from a majority of each half. A server whose
@@ -95,7 +95,7 @@ impl ElectionQuorum {
 }
 
 impl BuiltIn for ElectionQuorum {
-    const NAME: &str = "ElectionQuorum";
+    const NAME: &str = names::ELECTION_QUORUM;
     const INVARIANT: &str = "the leader of a term got the votes of a majority in that term (paper, §5.2). A vote counts if its message names the candidate: `votes_for`, in Rust `Promise::Vote`.";
     const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Received];
 
@@ -119,7 +119,7 @@ mod tests {
     use wavetank_process::raft_core::LogIndex;
 
     use super::*;
-    use crate::checks::testing::{cluster, joint_change, node, observation, reconfigured, vote};
+    use crate::checking::checks::testing::{cluster, joint_change, node, observation, reconfigured, vote};
 
     /// The finding when n1, one of five servers, leads term 3 after it has received these votes,
     /// each as (voter, term, candidate). Only messages of the first `readable` servers can be
@@ -185,7 +185,7 @@ mod tests {
         assert!(matches!(elected(&[4, 6], 2), Finding::Violated(_)), "of the incoming half only");
     }
 
-    fn cluster_of_five() -> crate::checks::Configurations {
+    fn cluster_of_five() -> crate::checking::checks::Configurations {
         cluster(5).remove(0).configurations
     }
 }

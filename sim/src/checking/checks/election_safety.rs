@@ -8,6 +8,7 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
+use crate::checking::names;
 
 /// A term has at most one leader during the whole run. A leader whose term is not durable yet does
 /// not count: a lone voter may lead a term, lose power, and forget it. The check `Promises` makes
@@ -18,7 +19,7 @@ pub struct ElectionSafety {
 }
 
 impl BuiltIn for ElectionSafety {
-    const NAME: &str = "ElectionSafety";
+    const NAME: &str = names::ELECTION_SAFETY;
     const INVARIANT: &str = "a term has at most one leader (paper, Figure 3).";
     const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Unchanged, FactKind::Recovered];
 
@@ -53,7 +54,7 @@ mod tests {
     use wavetank_process::Role;
 
     use super::*;
-    use crate::checks::testing::{cluster, durable, observation};
+    use crate::checking::checks::testing::{cluster, durable, observation};
 
     #[test]
     fn two_leaders_of_one_term_are_a_violation_even_if_the_first_is_gone() {

@@ -12,7 +12,7 @@ use wavetank_process::{
 };
 
 use super::{Answer, BuiltIn, Fact, FactKind, Finding, ObservedServer};
-use crate::members::Members;
+use crate::checking::{members::Members, names};
 
 /// Two rules for each answer, whether it answers a read or a write:
 ///
@@ -33,7 +33,7 @@ pub struct FreshAnswers;
 const LATEST: usize = 3;
 
 impl BuiltIn for FreshAnswers {
-    const NAME: &str = "FreshAnswers";
+    const NAME: &str = names::FRESH_ANSWERS;
     const INVARIANT: &str = "an answer reflects everything that was committed when the client asked, and the server has heard from a majority since then (dissertation, §6.4).";
     const WANTS: &[FactKind] = &[];
 
@@ -147,7 +147,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::{
+    use crate::checking::{
         checks::testing::{cluster, node, observation},
         members::Members,
     };

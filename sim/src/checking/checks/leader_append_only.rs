@@ -9,6 +9,7 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Fact, Finding, ObservedServer};
+use crate::checking::names;
 
 /// While a server leads a term, its log only grows at the end, both in memory and in what it writes
 /// to its disk.
@@ -49,7 +50,7 @@ impl LeaderAppendOnly {
 }
 
 impl BuiltIn for LeaderAppendOnly {
-    const NAME: &str = "LeaderAppendOnly";
+    const NAME: &str = names::LEADER_APPEND_ONLY;
     const INVARIANT: &str = "a leader never overwrites or removes entries of its own log (paper, Figure 3).";
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
@@ -76,7 +77,7 @@ mod tests {
     use wavetank_process::raft_core::EntryId;
 
     use super::*;
-    use crate::checks::testing::{cluster, durable, observation};
+    use crate::checking::checks::testing::{cluster, durable, observation};
 
     fn leader(term: u64, last: EntryId) -> Observation {
         Observation { last, ..observation(Role::Leader, term) }

@@ -8,7 +8,10 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
-use crate::audit::{AuditEntry, DurableState};
+use crate::checking::{
+    audit::{AuditEntry, DurableState},
+    names,
+};
 
 /// A new leader holds everything that was committed in earlier terms, in its log or in a snapshot.
 ///
@@ -84,7 +87,7 @@ impl LeaderCompleteness {
 }
 
 impl BuiltIn for LeaderCompleteness {
-    const NAME: &str = "LeaderCompleteness";
+    const NAME: &str = names::LEADER_COMPLETENESS;
     const INVARIANT: &str = "every later leader has all committed entries (paper, Figure 3, §5.4).";
     const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Unchanged, FactKind::Recovered];
 
@@ -112,7 +115,7 @@ mod tests {
     use wavetank_process::{Observation, raft_core::EntryId};
 
     use super::*;
-    use crate::checks::testing::{cluster, compacted, durable, observation};
+    use crate::checking::checks::testing::{cluster, compacted, durable, observation};
 
     #[test]
     fn a_leader_that_lacks_a_committed_entry_is_a_violation() {

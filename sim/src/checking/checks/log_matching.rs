@@ -6,6 +6,7 @@ use litemap::LiteMap;
 use wavetank_process::raft_core::{EntryId, LogIndex, NodeId, Term};
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
+use crate::checking::names;
 
 /// Entries with the same index and term are equal, and so are the terms of the entries before them.
 /// By induction along the log, this implies Log Matching. This has to hold for every entry that was
@@ -36,7 +37,7 @@ struct Seen {
 }
 
 impl BuiltIn for LogMatching {
-    const NAME: &str = "LogMatching";
+    const NAME: &str = names::LOG_MATCHING;
     const INVARIANT: &str = "logs that share an entry are the same up to that entry (paper, Figure 3).";
     const WANTS: &[FactKind] = &[FactKind::Wrote, FactKind::Crashed];
 
@@ -111,7 +112,7 @@ impl BuiltIn for LogMatching {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::testing::{cluster, compacted, durable, durable_entries};
+    use crate::checking::checks::testing::{cluster, compacted, durable, durable_entries};
 
     const WROTE: Fact<'_> = Fact::Wrote { kept: None };
 

@@ -9,6 +9,7 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Fact, Finding, ObservedServer, leader_of};
+use crate::checking::names;
 
 /// Terms, commit indexes and applied indexes never decrease, and no server replaces an entry that
 /// it knows to be committed (§3.6.2). A server keeps its vote until the term ends. There is one
@@ -58,7 +59,7 @@ impl Monotonic {
 }
 
 impl BuiltIn for Monotonic {
-    const NAME: &str = "Monotonic";
+    const NAME: &str = names::MONOTONIC;
     const INVARIANT: &str = "a server keeps its vote until the term ends; otherwise a term could have two leaders. It also keeps the entries that it has acknowledged. Terms and commit indexes only grow (paper, Figure 2, §5.2).";
     const WANTS_IDLE_SERVERS: bool = true;
 
@@ -159,7 +160,7 @@ mod tests {
     use wavetank_process::{Role, raft_core::EntryId};
 
     use super::*;
-    use crate::checks::testing::{acknowledgement, cluster, durable, node, observation};
+    use crate::checking::checks::testing::{acknowledgement, cluster, durable, node, observation};
 
     fn finding(before: &Observation, now: &Observation) -> Finding {
         Monotonic::default().check(&Fact::Observed { before, now }, 0, &cluster(1))

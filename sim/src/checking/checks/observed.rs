@@ -13,10 +13,11 @@ use super::{
     configurations::Configurations,
 };
 use crate::{
-    audit::{Auditor, DurableState},
-    members::Members,
-    shared::Shared,
-    time::Span,
+    checking::{
+        audit::{Auditor, DurableState},
+        members::Members,
+    },
+    environment::{shared::Shared, time::Span},
 };
 
 /// An auditor that copies of a cluster share until it reads more.

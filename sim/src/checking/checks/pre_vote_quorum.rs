@@ -12,7 +12,7 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Fact, Finding, ObservedServer};
-use crate::members::listed;
+use crate::checking::{members::listed, names};
 
 /// A pre-candidate becomes a candidate only after a majority of its configuration, itself included,
 /// has answered since its pre-vote began.
@@ -129,7 +129,7 @@ impl PreVoteQuorum {
 }
 
 impl BuiltIn for PreVoteQuorum {
-    const NAME: &str = "PreVoteQuorum";
+    const NAME: &str = names::PRE_VOTE_QUORUM;
     const INVARIANT: &str =
         "after a pre-vote, a server campaigns only if a majority has just granted it (dissertation, §9.6).";
     const WANTS_IDLE_SERVERS: bool = true;
@@ -153,7 +153,7 @@ mod tests {
     use wavetank_process::Promise;
 
     use super::*;
-    use crate::{
+    use crate::checking::{
         checks::{
             Configurations,
             testing::{cluster, node, observation},

@@ -13,7 +13,7 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, leader_of};
-use crate::audit::DurableState;
+use crate::checking::{audit::DurableState, names};
 
 /// A vote or an acknowledgement leaves a server only when a loss of power can no longer make the
 /// server forget it. An acknowledged log is the same as the leader's log, unless the leader
@@ -22,7 +22,7 @@ use crate::audit::DurableState;
 pub struct Promises;
 
 impl BuiltIn for Promises {
-    const NAME: &str = "Promises";
+    const NAME: &str = names::PROMISES;
     const INVARIANT: &str =
         "what a message promises is true, and durable before the message leaves (paper, Figure 2).";
     const WANTS: &[FactKind] = &[FactKind::Sent];
@@ -116,7 +116,9 @@ mod tests {
     use wavetank_process::{Description, raft_core::EntryId};
 
     use super::*;
-    use crate::checks::testing::{acknowledgement, cluster, compacted, durable, node, observation, vote};
+    use crate::checking::checks::testing::{
+        acknowledgement, cluster, compacted, durable, node, observation, vote,
+    };
 
     fn sent(message: &Description, disk: (u64, Option<u64>, &[u64])) -> Finding {
         let mut cluster = cluster(3);

@@ -3,7 +3,10 @@
 use wavetank_process::raft_core::{EntryId, LogIndex, LogSlice, NodeId, Term};
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
-use crate::audit::{AuditEntry, DurableState};
+use crate::checking::{
+    audit::{AuditEntry, DurableState},
+    names,
+};
 
 /// The term, the vote and every entry of a recovered process equal what an auditor reads on its
 /// disk, and its state machine starts from the snapshot there. If a process cannot show its log,
@@ -12,7 +15,7 @@ use crate::audit::{AuditEntry, DurableState};
 pub struct Recovery;
 
 impl BuiltIn for Recovery {
-    const NAME: &str = "Recovery";
+    const NAME: &str = names::RECOVERY;
     const INVARIANT: &str = "a restarted server knows exactly what its disk holds (paper, Figure 2).";
     const WANTS: &[FactKind] = &[FactKind::Recovered];
 
@@ -86,7 +89,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::checks::testing::{cluster, compacted, durable, durable_entries, node, observation};
+    use crate::checking::checks::testing::{cluster, compacted, durable, durable_entries, node, observation};
 
     #[test]
     fn recovering_anything_else_than_the_disk_holds_is_a_violation() {

@@ -7,7 +7,7 @@ use wavetank_process::StateHasher;
 use super::{
     Answer, Check, CheckCounters, Fact, FactKind, Finding, ObservedServer, ViolationDetails, built_in,
 };
-use crate::rules::{Consequence, Warnings};
+use crate::checking::rules::{Consequence, Warnings};
 
 /// A violation, with the name of the check that found it.
 pub(crate) type Found = (&'static str, Box<ViolationDetails>);

@@ -6,6 +6,7 @@
 //! entry at that index, and the restored state machine with those of other servers at that index.
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
+use crate::checking::names;
 
 /// If the log on a disk names a snapshot, the disk holds that snapshot, whole. Otherwise a
 /// restarted process would have neither the entries nor the state that they lead to.
@@ -13,7 +14,7 @@ use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
 pub struct SnapshotDurability;
 
 impl BuiltIn for SnapshotDurability {
-    const NAME: &str = "SnapshotDurability";
+    const NAME: &str = names::SNAPSHOT_DURABILITY;
     const INVARIANT: &str = "first a snapshot becomes durable, then the log names it, and then the entries that it covers are removed (dissertation, §5.1).";
     const WANTS: &[FactKind] = &[FactKind::Persisted, FactKind::Crashed];
 
@@ -38,7 +39,7 @@ mod tests {
     use wavetank_process::raft_core::EntryId;
 
     use super::*;
-    use crate::checks::testing::{cluster, compacted, durable};
+    use crate::checking::checks::testing::{cluster, compacted, durable};
 
     #[test]
     fn naming_a_snapshot_that_is_not_there_is_a_violation() {

@@ -8,7 +8,7 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Fact, FactKind, Finding, Mentioned, ObservedServer};
-use crate::audit::AuditEntry;
+use crate::checking::{audit::AuditEntry, names};
 
 /// Committed entries are the same on all servers for the whole run. Servers with the same applied
 /// index have equal state machines.
@@ -125,7 +125,7 @@ impl StateMachineSafety {
 }
 
 impl BuiltIn for StateMachineSafety {
-    const NAME: &str = "StateMachineSafety";
+    const NAME: &str = names::STATE_MACHINE_SAFETY;
     const INVARIANT: &str = "servers never apply different entries at the same index, and the same entries give the same state (paper, Figure 3).";
     const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Recovered];
 
@@ -158,7 +158,7 @@ mod tests {
     use wavetank_process::{Role, raft_core::EntryId};
 
     use super::*;
-    use crate::checks::testing::{cluster, compacted, durable, observation};
+    use crate::checking::checks::testing::{cluster, compacted, durable, observation};
 
     fn committed(index: u64) -> Observation {
         Observation { commit: LogIndex(index), ..observation(Role::Follower, 9) }

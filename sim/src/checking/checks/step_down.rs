@@ -17,7 +17,10 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, Unhashed};
-use crate::{members::Members, time::Span};
+use crate::{
+    checking::{members::Members, names},
+    environment::time::Span,
+};
 
 /// Three rules for implementations that [declare
 /// them](wavetank_process::Semantics::steps_down_as_etcd):
@@ -273,7 +276,7 @@ impl StepDown {
 }
 
 impl BuiltIn for StepDown {
-    const NAME: &str = "StepDown";
+    const NAME: &str = names::STEP_DOWN;
     const INVARIANT: &str = "within its term, a leader steps down if no quorum has replied for an election timeout (dissertation, §6.2), or if its disk hangs, and for no other reason. A server that hears from its leader does not campaign (paper, §5.2).";
     const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Received, FactKind::Sent, FactKind::Crashed];
 
@@ -350,7 +353,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::checks::testing::{acknowledgement, cluster, node, observation};
+    use crate::checking::checks::testing::{acknowledgement, cluster, node, observation};
 
     /// The finding when n1, one of three servers, steps down in t3 at 100 ms, and has heard from n2
     /// at `heard_at` ms, in `term`.

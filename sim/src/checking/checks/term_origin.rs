@@ -12,6 +12,7 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
+use crate::checking::names;
 
 /// A server that enters a term campaigns in it, or another server has done so before. The term that
 /// a process recovers from its disk is accepted as it is.
@@ -43,7 +44,7 @@ fn wins_alone(server: &ObservedServer, term: Term) -> bool {
 }
 
 impl BuiltIn for TermOrigin {
-    const NAME: &str = "TermOrigin";
+    const NAME: &str = names::TERM_ORIGIN;
     const INVARIANT: &str = "a term begins when a server campaigns in it (paper, §5.1).";
     const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Recovered, FactKind::Sent];
 
@@ -73,7 +74,7 @@ impl BuiltIn for TermOrigin {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::testing::{acknowledgement, cluster, node, observation, vote};
+    use crate::checking::checks::testing::{acknowledgement, cluster, node, observation, vote};
 
     fn enters(check: &mut TermOrigin, position: usize, term: u64, vote: Option<u64>) -> Finding {
         let (before, now) = (observation(Role::Follower, term - 1), observation(Role::Follower, term));

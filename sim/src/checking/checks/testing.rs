@@ -9,9 +9,11 @@ use wavetank_process::{
 
 use super::{ObservedServer, SharedAuditor};
 use crate::{
-    audit::{Advance, AuditEntry, AuditSnapshot, Auditor, DurableState, Images},
-    members::Members,
-    time::Span,
+    checking::{
+        audit::{Advance, AuditEntry, AuditSnapshot, Auditor, DurableState, Images},
+        members::Members,
+    },
+    environment::time::Span,
 };
 
 /// An auditor that returns the state that a test has given it.

@@ -9,6 +9,7 @@ use wavetank_process::{
 };
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, leader_of};
+use crate::checking::names;
 
 /// A server sends one vote in a term, and that vote survives every crash. There is one exception:
 /// some implementations record the leader of the term as their vote, and grant its late request.
@@ -43,7 +44,7 @@ impl Votes {
 }
 
 impl BuiltIn for Votes {
-    const NAME: &str = "Votes";
+    const NAME: &str = names::VOTES;
     const INVARIANT: &str =
         "a server votes once in a term, and a crash does not take the vote back (paper, §5.2).";
     const WANTS: &[FactKind] = &[FactKind::Sent, FactKind::Crashed];
@@ -74,7 +75,7 @@ impl BuiltIn for Votes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::testing::{cluster, durable, node, vote};
+    use crate::checking::checks::testing::{cluster, durable, node, vote};
 
     #[test]
     fn a_second_vote_in_a_term_is_a_violation() {

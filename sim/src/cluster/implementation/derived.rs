@@ -10,7 +10,7 @@ use std::{
 use wavetank_process::{Boot, Description, LastingFault, Process, Recovered, Semantics, disk::FileName};
 
 use super::{Audit, Implementation};
-use crate::{invariants, time::Span};
+use crate::{checking::invariants, environment::time::Span};
 
 /// In which directions servers change their version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

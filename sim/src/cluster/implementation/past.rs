@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use wavetank_process::{DiskQueue, LogStore, Persist, Recovered, StoreEvent, disk::FileName};
 
-use crate::{
+use crate::environment::{
     choices::Choices,
     disk::{DiskOptions, SectorDisk},
     time::Time,
@@ -50,7 +50,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::audit::LogAudit;
+    use crate::checking::audit::LogAudit;
 
     #[test]
     fn a_past_is_on_the_disk_as_an_independent_reader_finds_it() {

@@ -6,13 +6,17 @@ use wavetank_process::{Input, Output, branches, disk::FileName};
 
 use super::{BLOCKING, SimulatedServer, Status, Unfinished};
 use crate::{
-    action::{Action, Applied, Effect, Impossible, possible},
-    checks::Fact,
-    choices::Choices,
-    cluster::world::World,
-    disk::{Crash, DiskFault, Fates},
-    event::{Loss, What},
-    network::InFlight,
+    checking::checks::Fact,
+    cluster::{
+        action::{Action, Applied, Effect, Impossible, possible},
+        event::{Loss, What},
+        world::World,
+    },
+    environment::{
+        choices::Choices,
+        disk::{Crash, DiskFault, Fates},
+        network::InFlight,
+    },
 };
 
 impl SimulatedServer {
@@ -140,7 +144,7 @@ impl SimulatedServer {
         if let Err(panic) = closed
             && !self.files.borrow().has_failed()
         {
-            self.violate(world, "Panic", panic.told_of(self.id));
+            self.violate_by(world, &panic);
         }
         self.switch_off(world, Crash::Process)
     }

@@ -11,12 +11,13 @@ use wavetank_process::{
 
 use super::SimulatedServer;
 use crate::{
-    audit::{Advance, Auditor, Images},
-    checks::{Fact, SharedAuditor},
-    cluster::{self_audit::SelfAudit, world::World},
-    disk::{self, SectorDisk},
-    event::What,
-    implementation::Audit,
+    checking::{
+        audit::{Advance, Auditor, Images},
+        checks::{Fact, SharedAuditor},
+        names,
+    },
+    cluster::{event::What, implementation::Audit, self_audit::SelfAudit, world::World},
+    environment::disk::{self, SectorDisk},
 };
 
 /// The files that a process has written, one of them just now.
@@ -106,7 +107,7 @@ impl SimulatedServer {
                     self.id,
                     file.as_str()
                 );
-                self.violate(world, "Recovery", message);
+                self.violate(world, names::RECOVERY, message);
             }
         }
     }
@@ -151,7 +152,7 @@ impl SimulatedServer {
     fn check_legibility(&self, world: &mut World, illegible: Option<&str>, happened: &str) {
         if let Some(reason) = illegible {
             let message = format!("if {} {happened}, it could not start again: {reason}", self.id);
-            self.violate(world, "Recovery", message);
+            self.violate(world, names::RECOVERY, message);
         }
     }
 

@@ -3,7 +3,7 @@
 use std::{cell::RefCell, rc::Rc, sync::Arc};
 
 use super::SimulatedServer;
-use crate::shared::Fork;
+use crate::environment::shared::Fork;
 
 impl Fork for SimulatedServer {
     /// A copy. `None` if the process cannot be copied.

@@ -11,7 +11,7 @@ use super::{
     SimulatedServer,
     panics::{self, Panic},
 };
-use crate::disk::DiskFault;
+use crate::environment::disk::DiskFault;
 
 impl SimulatedServer {
     /// Injects a disk fault. `false` if the disk already has this fault.

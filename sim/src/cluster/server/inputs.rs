@@ -13,14 +13,23 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::{BLOCKING, SimulatedServer, Status, Unfinished, panics};
 use crate::{
-    action::{DiskRequestId, Impossible, possible},
-    checks::{About, Fact},
-    choices::{Choices, Site},
-    cluster::{Parcel, cutoff, queue::Scheduled, world::World},
-    event::What,
-    network::Endpoint,
-    story::SENT,
-    time::Time,
+    checking::{
+        checks::{About, Fact},
+        names,
+    },
+    cluster::{
+        Parcel,
+        action::{DiskRequestId, Impossible, possible},
+        cutoff,
+        event::What,
+        queue::Scheduled,
+        world::World,
+    },
+    environment::{
+        choices::{Choices, Site},
+        network::Endpoint,
+        time::Time,
+    },
 };
 
 /// If a process gets more inputs than this at one reading of its clock, virtual time stands still.
@@ -72,7 +81,7 @@ impl SimulatedServer {
                 self.id,
                 Time(now.0)
             );
-            return self.violate(world, "Livelock", message);
+            return self.violate(world, names::LIVELOCK, message);
         }
         if cutoff::has_come() {
             return self.violate(world, cutoff::CHECK, "the run was ended early".to_owned());
@@ -99,7 +108,7 @@ impl SimulatedServer {
             Ok(()) if self.unfinished.is_some() && self.program.keeps_state() => self.observe(world),
             Ok(()) if self.unfinished.is_some() => (),
             Ok(()) => self.finish(world),
-            Err(panic) => self.violate(world, "Panic", panic.told_of(self.id)),
+            Err(panic) => self.violate_by(world, &panic),
         }
     }
 
@@ -163,7 +172,11 @@ impl SimulatedServer {
                 world.note(None, || What::Refused { server, from: Some(from), reason: reason.clone() });
                 if is_impossible {
                     let message = format!("{server} refuses a message of {from}: {reason}");
-                    world.violate("ImpossibleMessage", message, About::default().servers([server, from]));
+                    world.violate(
+                        names::IMPOSSIBLE_MESSAGE,
+                        message,
+                        About::default().servers([server, from]),
+                    );
                 }
             }
             Output::Reached { branch } => {
@@ -190,9 +203,8 @@ impl SimulatedServer {
                 let was_right = world.violation.is_none();
                 self.check(world, &Fact::Sent { to, message });
                 if let Some(violation) = world.violation.as_mut().filter(|_| was_right) {
-                    // This message never arrives, so no trace shows it.
                     let words = self.program.render(&bytes);
-                    violation.message += &format!("\n{SENT}{} → {to}  {words}", self.id);
+                    violation.add_sent(format!("{} → {to}  {words}", self.id));
                 }
             }
             None => {
@@ -215,7 +227,7 @@ impl SimulatedServer {
         world.tally.noticed_mistakes += u64::from(is_mistaken);
         world.note(None, || What::Halted { server, reason: reason.clone() });
         if self.disk.is_sound() && !is_mistaken {
-            self.violate(world, "Halt", format!("{server} gave up, but its disk is sound: {reason}"));
+            self.violate(world, names::HALT, format!("{server} gave up, but its disk is sound: {reason}"));
         }
     }
 }

@@ -7,10 +7,12 @@ use wavetank_process::{
 
 use super::SimulatedServer;
 use crate::{
-    audit::{AuditEntry, DurableState},
-    cluster::world::World,
-    event::{EntryWords, What},
-    implementation::Implementation,
+    checking::audit::{AuditEntry, DurableState},
+    cluster::{
+        event::{EntryWords, What},
+        implementation::Implementation,
+        world::World,
+    },
 };
 
 /// The logs of a server as far as the trace has shown them.

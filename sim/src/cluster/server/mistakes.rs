@@ -17,10 +17,13 @@ use wavetank_process::{OperatorMistake, raft_core::NodeId};
 
 use super::SimulatedServer;
 use crate::{
-    action::{Impossible, WrongStart, possible},
-    checks::ObservedServer,
-    cluster::{Cluster, world::World},
-    disk::SectorDisk,
+    checking::{checks::ObservedServer, names},
+    cluster::{
+        Cluster,
+        action::{Impossible, WrongStart, possible},
+        world::World,
+    },
+    environment::disk::SectorDisk,
 };
 
 /// The disk and the founding members that a server had before its operator made a mistake.
@@ -120,7 +123,7 @@ impl SimulatedServer {
                 "{id} was started with {}, and takes part. Its implementation declares that it notices this: it must refuse to serve",
                 words(*mistake)
             );
-            self.violate(world, "OperatorMistake", message);
+            self.violate(world, names::OPERATOR_MISTAKE, message);
         }
     }
 }

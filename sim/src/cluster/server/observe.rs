@@ -10,15 +10,18 @@ use wavetank_process::{
 
 use super::SimulatedServer;
 use crate::{
-    audit::{Auditor, DurableState},
-    checks::{Configurations, Fact, Found, ObservedServer, ViolationDetails},
+    checking::{
+        audit::{Auditor, DurableState},
+        checks::{Configurations, Fact, Found, ObservedServer, ViolationDetails},
+        names,
+    },
     cluster::{
+        event::{self, What},
         panics,
         per_server::position,
         world::{World, excuses},
     },
-    event::{self, What},
-    time::Time,
+    environment::time::Time,
 };
 
 /// Once in this many events, the whole state of a process goes into the fingerprint. To compute the
@@ -120,7 +123,7 @@ impl SimulatedServer {
             let before = std::mem::replace(shown, now);
             self.trace_state(world, Some(before), now);
         }
-        if check == "StateMachineSafety" {
+        if check == names::STATE_MACHINE_SAFETY {
             let interrupted = self.interrupted.as_ref();
             message.extend(interrupted.map(|words| format!("; {} crashed before it {words}", self.id)));
             message.extend(world.contents.difference.take().map(|difference| format!(": {difference}")));
@@ -152,7 +155,7 @@ impl SimulatedServer {
             };
             let (shown, written) = (state(now.term, now.vote), state(*term, *vote));
             let message = format!("{} shows {shown}, and has already written {written}", self.id);
-            self.violate(world, "Observation", message);
+            self.violate(world, names::OBSERVATION, message);
         }
     }
 }

@@ -6,10 +6,12 @@ use wavetank_process::{Description, Input, raft_core::NodeId};
 
 use super::{SimulatedServer, Unfinished};
 use crate::{
-    checks::Fact,
-    choices::{Choices, Site, labels},
+    checking::checks::Fact,
     cluster::world::World,
-    time::Span,
+    environment::{
+        choices::{Choices, Site, labels},
+        time::Span,
+    },
 };
 
 impl SimulatedServer {

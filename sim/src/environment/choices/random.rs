@@ -7,7 +7,7 @@ use rand_chacha::{
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use super::{Site, Source};
-use crate::lookup::Lookup;
+use crate::environment::lookup::Lookup;
 
 /// The version of the mapping from seeds to choices. Two builds with the same version make the same
 /// choices:
@@ -70,7 +70,7 @@ mod tests {
     use wavetank_process::Label;
 
     use super::*;
-    use crate::choices::labels;
+    use crate::environment::choices::labels;
 
     const LINK: Site = Site { label: labels::NET_LATENCY, subject: [1, 2] };
 

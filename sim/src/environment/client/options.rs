@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use wavetank_process::raft_core::NodeId;
 
-use crate::time::Span;
+use crate::environment::time::Span;
 
 /// Options of a client: its operations and its timeouts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -14,7 +14,7 @@ use linearizability::{
 use wavetank_process::{ClientId, StateHasher};
 
 use super::{Turn, Workload};
-use crate::{kv::Command, shared::Fork, time::Time};
+use crate::environment::{kv::Command, shared::Fork, time::Time};
 
 /// Chooses what clients ask for, records the answers, and checks their history.
 pub trait Recorder {

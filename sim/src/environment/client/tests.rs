@@ -5,7 +5,7 @@ use linearizability::{
 };
 
 use super::{recorder::Recorded, *};
-use crate::{
+use crate::environment::{
     choices::Random,
     kv::{self, Command, KeyValue, Reply},
 };

@@ -14,7 +14,7 @@ use linearizability::{History, Specification, formats::json_lines};
 use wavetank_process::{ClientId, Label};
 
 use super::options::ClientOptions;
-use crate::{
+use crate::environment::{
     choices::{Choices, Site, labels},
     kv::{self, Command, KeyValue, Reply},
 };

@@ -9,7 +9,7 @@ use wavetank_process::{
 };
 
 use super::{DiskOptions, FailedSyncs, File, SectorDisk};
-use crate::{
+use crate::environment::{
     choices::{Choices, Site, labels},
     time::Time,
 };

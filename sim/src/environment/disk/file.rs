@@ -9,7 +9,7 @@ use wavetank_process::{
 };
 
 use super::{DiskCounters, MAX_FILE_BYTES, SECTOR_BYTES, power_loss::PowerLoss};
-use crate::{
+use crate::environment::{
     choices::labels,
     time::{Span, Time},
 };

@@ -4,7 +4,7 @@ use ron::value::RawValue;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, de::IntoDeserializer as _};
 
 use super::{BLOCK_BYTES, CrashReport, DiskOptions, SECTOR_BYTES};
-use crate::choices::{Choices, Site, labels};
+use crate::environment::choices::{Choices, Site, labels};
 use wavetank_process::{
     Label,
     fs::disk::{Decide, Extent, overwrite},

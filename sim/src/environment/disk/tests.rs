@@ -3,7 +3,7 @@
 mod blocking;
 
 use super::*;
-use crate::choices::{Random, Source};
+use crate::environment::choices::{Random, Source};
 
 const SERVER: u64 = 1;
 const UNSYNCED: Site = Site::of(labels::DISK_UNSYNCED, SERVER);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::choices::Random;
+use crate::environment::choices::Random;
 
 fn server(number: u64) -> Endpoint {
     Endpoint::Server(NodeId::new(number).unwrap())

@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use serde::Serialize;
 
-use crate::{
+use crate::random::{
     explore::{Summary, explore_runs},
     run::{Report, Verdict},
 };

@@ -2,7 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{action::Action, cluster::Cluster, disk::DiskCounters};
+use crate::{
+    cluster::{Cluster, action::Action},
+    environment::disk::DiskCounters,
+};
 
 /// How often a fault was planned, was injected, and took effect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

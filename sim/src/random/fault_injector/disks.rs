@@ -29,13 +29,13 @@ use wavetank_process::raft_core::NodeId;
 
 use super::{Fault, FaultInjector, FaultKind, Lasting, Proof};
 use crate::{
-    action::Action,
-    checks::ObservedServer,
-    choices::{Choices, Site, labels},
-    cluster::{Cluster, Status},
-    disk::{Damage, DiskFault, DiskOperation, DiskOptions, SECTOR_BYTES},
-    members::Members,
-    time::Span,
+    checking::{checks::ObservedServer, members::Members},
+    cluster::{Cluster, Status, action::Action},
+    environment::{
+        choices::{Choices, Site, labels},
+        disk::{Damage, DiskFault, DiskOperation, DiskOptions, SECTOR_BYTES},
+        time::Span,
+    },
 };
 
 const SITE: Site = Site::global(labels::FAULT_DISK);

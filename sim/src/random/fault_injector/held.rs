@@ -5,10 +5,11 @@ use wavetank_process::raft_core::NodeId;
 
 use super::{Fault, FaultInjector, FaultKind, Lasting, Proof};
 use crate::{
-    action::Action,
-    choices::{Choices, Site, labels},
-    cluster::{Cluster, Packet},
-    network::{Endpoint, InFlight, MessageId},
+    cluster::{Cluster, Packet, action::Action},
+    environment::{
+        choices::{Choices, Site, labels},
+        network::{Endpoint, InFlight, MessageId},
+    },
 };
 
 /// How many messages are held at a time.

@@ -10,10 +10,11 @@ use wavetank_process::raft_core::{LogIndex, NodeId};
 
 use super::{FaultInjector, FaultKind, Phase, returns::links};
 use crate::{
-    action::Action,
-    choices::{Site, labels},
-    cluster::{Cluster, Status, position},
-    time::Time,
+    cluster::{Cluster, Status, action::Action, position},
+    environment::{
+        choices::{Site, labels},
+        time::Time,
+    },
 };
 
 /// A leader that was cut off to make the others elect a new one.

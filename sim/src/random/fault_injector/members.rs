@@ -13,11 +13,12 @@ use wavetank_process::{
 
 use super::{Fault, FaultInjector, FaultKind, Lasting, Proof};
 use crate::{
-    action::{Action, Effect},
-    checks::ObservedServer,
-    choices::{Choices, Site, labels},
-    cluster::{Cluster, Status},
-    members::Members,
+    checking::{checks::ObservedServer, members::Members},
+    cluster::{
+        Cluster, Status,
+        action::{Action, Effect},
+    },
+    environment::choices::{Choices, Site, labels},
 };
 
 /// How many servers a change concerns at most.
@@ -82,11 +83,6 @@ fn replace(lost: NodeId, leader: usize, cluster: &mut Cluster) -> bool {
 const JOINING: u64 = 20;
 
 impl FaultInjector {
-    #[doc(hidden)]
-    pub fn calm(&mut self, cluster: &mut Cluster) {
-        self.end_faults(cluster);
-    }
-
     /// Asks for a change of members, unless a lost member has to be replaced first. Until then, any
     /// other change could leave no quorum.
     pub(super) fn change_members(&mut self, cluster: &Cluster) -> Option<Fault> {

@@ -8,9 +8,11 @@ use wavetank_process::{OperatorMistake, raft_core::NodeId};
 
 use super::{Fault, FaultInjector, FaultKind, Lasting, Proof};
 use crate::{
-    action::{Action, WrongStart},
-    choices::{Choices, Site, labels},
-    cluster::Cluster,
+    cluster::{
+        Cluster,
+        action::{Action, WrongStart},
+    },
+    environment::choices::{Choices, Site, labels},
 };
 
 /// A server has refused to serve.

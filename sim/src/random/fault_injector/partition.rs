@@ -2,9 +2,8 @@
 
 use super::{Fault, Proof};
 use crate::{
-    action::Action,
-    choices::{Choices, Site, labels},
-    cluster::Cluster,
+    cluster::{Cluster, action::Action},
+    environment::choices::{Choices, Site, labels},
 };
 
 /// Links between servers, by their positions in the cluster.

@@ -6,7 +6,7 @@
 
 use wavetank_process::raft_core::LogIndex;
 
-use crate::{cluster::Cluster, time::Time};
+use crate::{cluster::Cluster, environment::time::Time};
 
 /// Most clusters recover within this many of the longest election timeouts.
 const LONG: u64 = 8;

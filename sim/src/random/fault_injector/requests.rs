@@ -19,9 +19,8 @@ use wavetank_process::{Control, Role, raft_core::NodeId};
 
 use super::{Fault, FaultKind};
 use crate::{
-    action::Action,
-    choices::{Choices, Site, labels},
-    cluster::Cluster,
+    cluster::{Cluster, action::Action},
+    environment::choices::{Choices, Site, labels},
 };
 
 /// Chooses the requests that follow this fault.

@@ -10,10 +10,11 @@ use wavetank_process::{Control, raft_core::NodeId};
 
 use super::{Fault, FaultInjector, FaultKind, Lasting, Proof};
 use crate::{
-    action::Action,
-    choices::{Site, labels},
-    cluster::Cluster,
-    time::Span,
+    cluster::{Cluster, action::Action},
+    environment::{
+        choices::{Site, labels},
+        time::Span,
+    },
 };
 
 /// How many messages are held at a time.

@@ -12,13 +12,17 @@ use wavetank_process::{
 
 use super::{Run, Stage};
 use crate::{
-    action::{Action, Demand, Effect},
-    client::ClientOptions,
-    cluster::Cluster,
-    disk::DiskOptions,
-    fault_injector::FaultCounters,
-    network::NetworkOptions,
-    time::{Span, Time},
+    cluster::{
+        Cluster,
+        action::{Action, Demand, Effect},
+    },
+    environment::{
+        client::ClientOptions,
+        disk::DiskOptions,
+        network::NetworkOptions,
+        time::{Span, Time},
+    },
+    random::fault_injector::FaultCounters,
 };
 
 /// For how long a fault that comes and goes is there, then not, and so on, in quarters of the longest

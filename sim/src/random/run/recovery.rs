@@ -12,12 +12,14 @@ use wavetank_process::{
 
 use super::{Run, Stage};
 use crate::{
-    action::{Action, Applied, Demand, Effect},
-    client::{self, ClientOptions},
-    disk::DiskOptions,
-    members::Members,
-    network::NetworkOptions,
-    time::{Span, Time},
+    checking::members::Members,
+    cluster::action::{Action, Applied, Demand, Effect},
+    environment::{
+        client::{self, ClientOptions},
+        disk::DiskOptions,
+        network::NetworkOptions,
+        time::{Span, Time},
+    },
 };
 
 /// Begins a step of the recovery phase, and says what the run then waits for. `None` if the step

@@ -2,52 +2,68 @@
 
 use std::ops::Range;
 
-use rand_chacha::{
-    ChaCha8Rng,
-    rand_core::{Rng, SeedableRng},
-};
-
+use super::rng::Rng;
 use crate::{
+    environment::time::Span,
     script::{EndpointName, Messages, Script, Server, Step},
-    time::Span,
 };
-
-/// The random decisions of a search. They are the same each time.
-pub(super) struct Dice(ChaCha8Rng);
-
-impl Dice {
-    pub(super) fn new() -> Self {
-        Self(ChaCha8Rng::seed_from_u64(0))
-    }
-
-    /// A number below `bound`, or 0.
-    pub(super) fn below(&mut self, bound: usize) -> usize {
-        (self.0.next_u64() % bound.max(1) as u64) as usize
-    }
-
-    pub(super) fn coin(&mut self) -> bool {
-        self.below(2) == 0
-    }
-
-    pub(super) fn pick<T: Clone>(&mut self, all: &[T]) -> Option<T> {
-        all.get(self.below(all.len())).cloned()
-    }
-}
 
 /// A part of a script that is to be edited.
 pub(super) struct Part<'p> {
     pub(super) script: &'p Script,
     pub(super) range: Range<usize>,
-    pub(super) dice: &'p mut Dice,
+    pub(super) rng: &'p mut Rng,
 }
+
+/// The kinds of steps that an edit may add. None stops a server or breaks a disk: the implementation need
+/// not tolerate that, unless the run had it.
+#[derive(Clone, Copy)]
+enum NewStep {
+    Settle,
+    Campaign,
+    Wake,
+    Skew,
+    RunFor,
+    Deliver,
+    Drop,
+    Isolate,
+    Snapshot,
+    /// A step that the script has elsewhere.
+    Copy,
+}
+
+/// Each kind with its weight.
+const NEW_STEPS: [(NewStep, usize); 10] = [
+    (NewStep::Settle, 3),
+    (NewStep::Campaign, 2),
+    (NewStep::Wake, 1),
+    (NewStep::Skew, 1),
+    (NewStep::RunFor, 1),
+    (NewStep::Deliver, 1),
+    (NewStep::Drop, 1),
+    (NewStep::Isolate, 1),
+    (NewStep::Snapshot, 1),
+    (NewStep::Copy, 1),
+];
+
+/// The most servers that are drawn for a `settle_among`.
+const MOST_SETTLING: usize = 4;
+
+/// The shortest random time is this fraction of an election timeout.
+const SHORTEST_FRACTION: u64 = 16;
+
+/// It is doubled up to this many times, which makes four election timeouts.
+const MOST_DOUBLINGS: usize = 6;
 
 impl<'p> Part<'p> {
     /// A part with at most this many steps, and about half as many at least.
-    pub(super) fn random(script: &'p Script, most: usize, dice: &'p mut Dice) -> Self {
-        let (all, size) = (script.steps.len(), most.max(1) - dice.below(most.div_ceil(2)));
+    pub(super) fn random(script: &'p Script, most: usize, rng: &'p mut Rng) -> Self {
+        let steps = script.steps.len();
+        let size = most.max(1) - rng.below(most.div_ceil(2));
         // A part may reach beyond either end, so that all steps are as likely to be in it.
-        let end = 1 + dice.below(all + size - 1);
-        Self { script, range: end.saturating_sub(size).min(all)..end.min(all), dice }
+        let end = 1 + rng.below(steps + size - 1);
+        let start = end.saturating_sub(size);
+        Self { script, range: start.min(steps)..end.min(steps), rng }
     }
 
     pub(super) fn steps(&self) -> &'p [Step] {
@@ -56,26 +72,35 @@ impl<'p> Part<'p> {
 
     /// The script with these steps instead of the part.
     pub(super) fn replaced(&self, instead: impl IntoIterator<Item = Step>) -> Script {
-        let (Script { steps, cluster }, Range { start, end }) = (self.script, &self.range);
-        let steps = steps[..*start].iter().cloned().chain(instead).chain(steps[*end..].iter().cloned());
-        Script { steps: steps.collect(), cluster: cluster.clone() }
+        let mut steps = self.script.steps[..self.range.start].to_vec();
+        steps.extend(instead);
+        steps.extend_from_slice(&self.script.steps[self.range.end..]);
+        Script { steps, cluster: self.script.cluster.clone() }
     }
 
-    pub(super) fn server(&mut self) -> Server {
-        Server::Number(1 + self.dice.below(self.script.cluster.servers() as usize) as u64)
+    pub(super) fn random_server(&mut self) -> Server {
+        let servers = self.script.cluster.servers() as usize;
+        Server::Number(1 + self.rng.below(servers) as u64)
     }
 
-    /// From a sixteenth of an election timeout to four of them.
-    pub(super) fn time(&mut self) -> Span {
+    pub(super) fn random_time(&mut self) -> Span {
         let timeout = self.script.cluster.cluster_options().longest_election_timeout();
-        rounded(Span::from_nanos((timeout.as_nanos() / 16) << self.dice.below(7)))
+        let shortest = timeout.as_nanos() / SHORTEST_FRACTION;
+        let doublings = self.rng.below(MOST_DOUBLINGS + 1);
+        rounded(Span::from_nanos(shortest << doublings))
     }
 
-    /// All messages arrive, or those among random servers, or among those that get inputs in the part.
-    pub(super) fn settle(&mut self) -> Step {
-        let named = match self.dice.below(3) {
+    /// A step that lets messages arrive.
+    pub(super) fn random_settle(&mut self) -> Step {
+        let named = match self.rng.below(3) {
+            // All messages.
             0 => Vec::new(),
-            1 => (0..=self.dice.below(4)).map(|_| EndpointName::Server(self.server())).collect(),
+            // Those among random servers.
+            1 => {
+                let count = 1 + self.rng.below(MOST_SETTLING);
+                (0..count).map(|_| EndpointName::Server(self.random_server())).collect()
+            }
+            // Those among the servers that get inputs in the part.
             _ => self.steps().iter().filter(|step| is_input(step)).flat_map(Step::endpoints).collect(),
         };
         let all = (1..=self.script.cluster.servers()).map(Server::Number);
@@ -83,36 +108,46 @@ impl<'p> Part<'p> {
         if among.is_empty() { Step::Settle } else { Step::SettleAmong(among) }
     }
 
-    /// A plain step, or one that the script has elsewhere. No plain step stops a server or breaks a disk:
-    /// the implementation need not endure that, unless the run had it.
-    pub(super) fn word(&mut self) -> Option<Step> {
-        let server = self.server();
-        let end = Some(EndpointName::Server(server));
-        let (from, to) = if self.dice.coin() { (end, None) } else { (None, end) };
-        Some(match self.dice.below(13) {
-            0..3 => self.settle(),
-            3 | 4 => Step::Campaign(server),
-            5 => Step::Wake(server),
-            6 => Step::Skew { server, ppm: None, forward: self.time() },
-            7 => Step::RunFor(self.time()),
-            8 => Step::Deliver(Messages { from, to, ..Messages::default() }),
-            9 => Step::Drop(Messages { from, to, ..Messages::default() }),
-            10 => Step::Partition(vec![vec![server]]),
-            11 => Step::Snapshot(server),
-            _ => self.dice.pick(&self.script.steps).filter(|step| !destroys(step))?,
+    /// A plain step, or one that the script has elsewhere.
+    pub(super) fn random_step(&mut self) -> Option<Step> {
+        let server = self.random_server();
+        let endpoint = Some(EndpointName::Server(server));
+        let messages = if self.rng.coin() {
+            Messages { from: endpoint, ..Messages::default() }
+        } else {
+            Messages { to: endpoint, ..Messages::default() }
+        };
+        Some(match self.rng.weighted(&NEW_STEPS) {
+            NewStep::Settle => self.random_settle(),
+            NewStep::Campaign => Step::Campaign(server),
+            NewStep::Wake => Step::Wake(server),
+            NewStep::Skew => Step::Skew { server, ppm: None, forward: self.random_time() },
+            NewStep::RunFor => Step::RunFor(self.random_time()),
+            NewStep::Deliver => Step::Deliver(messages),
+            NewStep::Drop => Step::Drop(messages),
+            NewStep::Isolate => Step::Partition(vec![vec![server]]),
+            NewStep::Snapshot => Step::Snapshot(server),
+            NewStep::Copy => self.rng.pick(&self.script.steps).filter(|step| !destroys(step))?,
         })
     }
 }
 
-/// Whether a step destroys durable data. No Raft endures that on more servers than a run allows.
+/// Whether a step destroys durable data. No Raft tolerates that on more servers than a run allows.
 pub(super) fn destroys(step: &Step) -> bool {
     matches!(step, Step::Rot(..) | Step::Mistake(..))
 }
 
 /// Whether `settle` can stand for a step.
 pub(super) fn is_input(step: &Step) -> bool {
-    use Step::{Choose, Complete, Deliver, Redeliver, Settle, SettleAmong};
-    matches!(step, Deliver(_) | Redeliver(_) | Complete(..) | Choose(_) | Settle | SettleAmong(_))
+    matches!(
+        step,
+        Step::Deliver(_)
+            | Step::Redeliver(_)
+            | Step::Complete(..)
+            | Step::Choose(_)
+            | Step::Settle
+            | Step::SettleAmong(_)
+    )
 }
 
 /// The time in tens of milliseconds, rounded up.

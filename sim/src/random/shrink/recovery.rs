@@ -1,49 +1,122 @@
-//! Writes out what `recover` does at the end of a script, as far as the failure needs it.
-//!
-//! `recover` also asks for changes of members and hands the leadership over. If the cluster fails
-//! because of that, a reader of the script should see these orders as steps of their own.
+//! Failures in the recovery phase, which is no part of a recording or a script, and has random choices of
+//! its own.
 
 use wavetank_process::{Control, raft_core::NodeId};
 
-use super::sought::{Sought, played};
+use super::oracle::{Oracle, end_of_faults, played};
 use crate::{
-    action::{Action, Effect},
-    event::{Event, What},
-    run::{self, Keep},
+    checking::names,
+    cluster::{
+        Entry, Keep,
+        action::{Action, Effect},
+        event::{Event, What},
+    },
+    random::run::{self, Report},
     script::{Script, Server, Step, order},
 };
 
-/// The same script with the orders of `recover` written out as steps before it. `None` if the
-/// script does not fail because of these orders.
-pub(super) fn written_out(script: &Script, sought: &Sought<'_, '_>) -> Option<Script> {
-    let (_, before) = script.steps.split_last().filter(|(last, _)| **last == Step::Recover)?;
-    // The events of the recovery phase, and whether the script fails.
-    let recover = |changes: bool, transfers: bool| {
-        let player = played(script, (sought.subject)(), Keep { trace: true, ..Keep::default() });
-        let from = player.cluster().trace().len();
-        let options = run::recovery_options(player.cluster().options(), changes, transfers);
-        let mut report = run::conclude(player, options, sought.recovery_limit);
-        (report.trace.split_off(from), sought.is_met(&report.verdict))
+/// How many other ends of the faults are tried, if a violation of liveness does not occur again.
+const OTHER_ENDS: usize = 32;
+
+/// They are spread over this many times the inputs of the phase with faults.
+const LATEST_END: usize = 3;
+
+/// How many recoveries are tried after each end.
+const RECOVERIES: u64 = 4;
+
+/// The recordings from which a search may begin, the run's own first.
+///
+/// A run that is played again recovers with other random choices, and a violation of liveness may depend
+/// on them. So several choices are tried, and the recovery begins earlier or later than it did.
+pub(super) fn variants<'r>(recording: &'r [Entry], check: &str) -> Box<dyn Iterator<Item = Vec<Entry>> + 'r> {
+    let Some(own_end) = end_of_faults(recording).filter(|_| check == names::LIVENESS) else {
+        return Box::new([recording.to_vec()].into_iter());
     };
-    let orders = recover(true, true).0.iter().filter_map(order_in).collect::<Vec<_>>();
-    let is_change = |control: &Control| matches!(control, Control::Change(_));
-    let matters = [false, true].map(|changes| {
-        orders.iter().any(|(_, control)| is_change(control) == changes) && !recover(!changes, changes).1
-    });
-    let orders = orders.iter().filter(|(_, control)| matters[usize::from(is_change(control))]);
-    let steps = orders.clone().filter_map(|(server, control)| order(*server, control));
-    let steps = steps.flat_map(|step| [step, Step::Settle]).collect::<Vec<_>>();
-    let (leader, _) = orders.clone().next()?;
+    let latest_end = recording.len().min(LATEST_END * own_end);
+    let other_ends = (1..=OTHER_ENDS).map(move |nth| latest_end * nth / OTHER_ENDS);
+    let ends = [own_end].into_iter().chain(other_ends);
+    let stop = &recording[own_end];
+    Box::new(
+        ends.flat_map(move |end| (0..RECOVERIES).map(move |seed| recovering(recording, end, stop, seed))),
+    )
+}
+
+/// The recording up to `end`, and then `stop`, which begins the recovery. Seed 0 keeps the choices of `stop`.
+fn recovering(recording: &[Entry], end: usize, stop: &Entry, seed: u64) -> Vec<Entry> {
+    // Beyond its own end of the faults, the recording has the marks of a recovery.
+    let is_input = |entry: &&Entry| !matches!(entry.action, Action::StopClients | Action::Claim(_));
+    let mut inputs = recording[..end].iter().filter(is_input).cloned().collect::<Vec<_>>();
+    let mut stop = stop.clone();
+    stop.event = recording[end.min(recording.len() - 1)].event;
+    if seed != 0 {
+        stop.choices = vec![seed];
+    }
+    inputs.push(stop);
+    inputs
+}
+
+/// Which orders of an operator a recovery phase has.
+#[derive(Clone, Copy)]
+struct Orders {
+    /// Membership changes.
+    changes: bool,
+    /// Leadership transfers.
+    transfers: bool,
+}
+
+/// The same script with the orders of `recover` written out as steps before it. `None` if the script does
+/// not fail because of these orders.
+///
+/// `recover` also changes the members and transfers the leadership. If the cluster fails because of that,
+/// a reader of the script should see it.
+pub(super) fn written_out(script: &Script, oracle: &Oracle<'_, '_>) -> Option<Script> {
+    let (Step::Recover, before) = script.steps.split_last()? else { return None };
+    let orders = needed_orders(script, oracle);
+    let (leader, _) = orders.first()?;
+    let mut steps = Vec::new();
+    for step in orders.iter().filter_map(|(server, control)| order(*server, control)) {
+        steps.extend([step, Step::Settle]);
+    }
     // The script may have no leader yet.
     let election = [Step::Campaign(Server::Number(leader.number())), Step::Settle];
-    [&[][..], &election].into_iter().find_map(|election| {
-        let steps = [before, election, &steps, &[Step::Recover]].concat();
-        Some(Script { cluster: script.cluster.clone(), steps }).filter(|longer| sought.needs(longer))
-    })
+    let without_election = [before, &steps, &[Step::Recover]].concat();
+    let with_election = [before, &election, &steps, &[Step::Recover]].concat();
+    let scripts =
+        [without_election, with_election].map(|steps| Script { cluster: script.cluster.clone(), steps });
+    scripts.into_iter().find(|longer| oracle.fails_as_written(longer))
+}
+
+/// The orders in the recovery phase of a script, of the kinds without which it does not fail.
+fn needed_orders(script: &Script, oracle: &Oracle<'_, '_>) -> Vec<(NodeId, Control)> {
+    let whole = recovery(script, Orders { changes: true, transfers: true }, oracle);
+    let mut orders = whole.trace.iter().filter_map(order_in).collect::<Vec<_>>();
+    let is_change = |(_, control): &(NodeId, Control)| matches!(control, Control::Change(_));
+    let fails_with = |orders| oracle.accepts(&recovery(script, orders, oracle).verdict);
+    if !orders.iter().all(is_change) && fails_with(Orders { changes: true, transfers: false }) {
+        orders.retain(is_change);
+    }
+    if orders.iter().any(is_change) && fails_with(Orders { changes: false, transfers: true }) {
+        orders.retain(|order| !is_change(order));
+    }
+    orders
+}
+
+/// The report of a script, with only the events of its recovery phase.
+fn recovery(script: &Script, orders: Orders, oracle: &Oracle<'_, '_>) -> Report {
+    let player = played(script, (oracle.subject)(), Keep { trace: true, ..Keep::default() });
+    let events_before = player.cluster().trace().len();
+    let options = run::recovery_options(player.cluster().options(), orders.changes, orders.transfers);
+    let mut report = run::conclude(player, options, oracle.recovery_limit);
+    report.trace.drain(..events_before);
+    report
 }
 
 /// What a server was told to do in this event.
 fn order_in(event: &Event) -> Option<(NodeId, Control)> {
-    let What::Done { action: Action::Order { server, control }, effect } = &event.what else { return None };
-    (*effect == Effect::Done).then(|| (*server, control.clone()))
+    match &event.what {
+        What::Done { action: Action::Order { server, control }, effect: Effect::Done } => {
+            Some((*server, control.clone()))
+        }
+        _ => None,
+    }
 }

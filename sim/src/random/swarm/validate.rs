@@ -10,8 +10,9 @@ use wavetank_process::RaftOptions;
 
 use super::{FaultModel, RunOptions, promises_progress};
 use crate::{
-    action::Action, choices::Choices, client::ClientOptions, cluster::ClusterOptions, model::ChosenAmounts,
-    network::NetworkOptions, time::Span,
+    cluster::{ClusterOptions, action::Action},
+    environment::{choices::Choices, client::ClientOptions, network::NetworkOptions, time::Span},
+    random::model::ChosenAmounts,
 };
 
 /// An option that makes no sense.
@@ -165,7 +166,42 @@ impl Action {
                 within("disk.latency_min", options.latency_min, Span::ZERO, MAX_SPAN)?;
                 within("disk.latency_mean", options.latency_mean, Span::ZERO, MAX_SPAN)
             }
-            _ => Ok(()),
+            Self::Deliver(..)
+            | Self::DeliverOld { .. }
+            | Self::Redeliver(..)
+            | Self::Answer { .. }
+            | Self::Wake(..)
+            | Self::Start(..)
+            | Self::ChangeVersion { .. }
+            | Self::Crash(..)
+            | Self::Stop(..)
+            | Self::LosePower { .. }
+            | Self::Abandon(..)
+            | Self::KeepFault { .. }
+            | Self::BackUp(..)
+            | Self::Mistake { .. }
+            | Self::Correct(..)
+            | Self::Pause(..)
+            | Self::Resume(..)
+            | Self::Order { .. }
+            | Self::BreakDisk { .. }
+            | Self::MendDisk(..)
+            | Self::Stall { .. }
+            | Self::Busy { .. }
+            | Self::Cut { .. }
+            | Self::Mend { .. }
+            | Self::MendAll
+            | Self::Drop(..)
+            | Self::Duplicate(..)
+            | Self::Hold(..)
+            | Self::Release(..)
+            | Self::Settle
+            | Self::SettleAmong(..)
+            | Self::StopClients
+            | Self::Ask { .. }
+            | Self::Retry { .. }
+            | Self::GiveUp(..)
+            | Self::Claim(..) => Ok(()),
         }
     }
 }
@@ -242,7 +278,7 @@ impl FaultModel {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{fault_injector::Budget, swarm::Amount};
+    use crate::random::{fault_injector::Budget, swarm::Amount};
 
     type Change = fn(&mut RunOptions);
 

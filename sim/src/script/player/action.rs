@@ -9,13 +9,18 @@ use wavetank_process::{
 
 use super::{Failure, possible};
 use crate::{
-    action::{Action, Impossible},
-    client::{KvWorkload, Workload},
-    cluster::{Packet, position},
-    disk::{DiskFault, DiskOptions},
-    network::{Endpoint, InFlight, MessageId},
+    cluster::{
+        Packet,
+        action::{Action, Impossible},
+        position,
+    },
+    environment::{
+        client::{KvWorkload, Workload},
+        disk::{DiskFault, DiskOptions},
+        network::{Endpoint, InFlight, MessageId},
+        time::Span,
+    },
     script::{Change, ClientName, EndpointName, Messages, Scene, Server, Step, TransitionName},
-    time::Span,
 };
 
 impl Scene<'_> {
@@ -33,13 +38,13 @@ impl Scene<'_> {
             Step::Transfer { from, to } => order(from, Control::Transfer(id(to)?))?,
             Step::ForgetLeader(server) => order(server, Control::ForgetLeader)?,
             Step::Update { to, server, add, learn, remove } => {
-                let mut changes = self.changes([add, learn, remove])?;
+                let mut changes = self.changes(add, learn, remove)?;
                 changes.push(MemberChange::Update(id(server)?));
                 order(to, Control::Change(ConfChange { changes, ..ConfChange::default() }))?
             }
             Step::Unreachable { to, server } => order(to, Control::Unreachable(id(server)?))?,
             Step::Change(Change { to, add, learn, remove, transition, .. }) => {
-                let changes = self.changes([add, learn, remove])?;
+                let changes = self.changes(add, learn, remove)?;
                 let transition = match transition {
                     TransitionName::Automatic => Transition::Automatic,
                     TransitionName::Implicit => Transition::JointImplicit,
@@ -52,7 +57,8 @@ impl Scene<'_> {
             Step::Compact(server) => order(server, Control::Compact)?,
             Step::Cut { from, to } => Action::Cut { from: id(from)?, to: id(to)? },
             Step::Mend { from, to } => {
-                let (from, to) = (id(from)?, id(to)?);
+                let from = id(from)?;
+                let to = id(to)?;
                 possible(self.cluster.network().is_cut(from.into(), to.into()), "this link is whole")?;
                 Action::Mend { from, to }
             }
@@ -106,13 +112,27 @@ impl Scene<'_> {
                 Action::Ask { client: ClientId(client.0), command, to: id(to)? }
             }
             Step::Retry { client, to } => Action::Retry { client: ClientId(client.0), to: id(to)? },
-            step => {
+            Step::Put(_) | Step::Get(_) | Step::Cas(_) | Step::Append(_) => {
                 let Some((operation, Some(command))) = step.operation() else {
-                    unreachable!("{step:?} is no single action, or did not pass the validation")
+                    unreachable!("{step:?} did not pass the validation")
                 };
-                let (client, command) = (ClientId(operation.client.0), KvWorkload::encode(&command));
-                Action::Ask { client, command, to: id(&operation.to)? }
+                let client = ClientId(operation.client.0);
+                Action::Ask { client, command: KvWorkload::encode(&command), to: id(&operation.to)? }
             }
+            Step::Deliver(_)
+            | Step::Drop(_)
+            | Step::Duplicate(_)
+            | Step::Hold(_)
+            | Step::Release(_)
+            | Step::Delay { .. }
+            | Step::Partition(_)
+            | Step::Wake(_)
+            | Step::Choose(_)
+            | Step::Together(_)
+            | Step::RunFor(_)
+            | Step::RunUntil { .. }
+            | Step::Recover
+            | Step::Expect(_) => unreachable!("{step:?} is no single action: `Player::step` takes it"),
         })
     }
 
@@ -132,16 +152,30 @@ impl Scene<'_> {
         let forward = self.cluster.until_timer(position);
         let forward =
             forward.ok_or_else(|| Failure::Step("it is not running, or waits for no moment".to_owned()))?;
-        let (server, ppm) = (self.id(server)?, self.cluster.drift_ppm(position));
-        Ok((forward != Span::ZERO).then_some(Action::Skew { server, forward, ppm }))
+        if forward == Span::ZERO {
+            return Ok(None);
+        }
+        Ok(Some(Action::Skew { server: self.id(server)?, forward, ppm: self.cluster.drift_ppm(position) }))
     }
 
     /// The changes that make these servers voters, learners and no members.
-    fn changes(&self, lists: [&Vec<Server>; 3]) -> Result<Vec<MemberChange>, Failure> {
-        let kinds = [MemberChange::AddVoter, MemberChange::AddLearner, MemberChange::Remove];
-        let all =
-            kinds.iter().zip(lists).flat_map(|(kind, servers)| servers.iter().map(move |it| (kind, it)));
-        all.map(|(kind, server)| Ok(kind(self.id(*server)?))).collect()
+    fn changes(
+        &self,
+        add: &[Server],
+        learn: &[Server],
+        remove: &[Server],
+    ) -> Result<Vec<MemberChange>, Failure> {
+        let mut changes = Vec::new();
+        for server in add {
+            changes.push(MemberChange::AddVoter(self.id(*server)?));
+        }
+        for server in learn {
+            changes.push(MemberChange::AddLearner(self.id(*server)?));
+        }
+        for server in remove {
+            changes.push(MemberChange::Remove(self.id(*server)?));
+        }
+        Ok(changes)
     }
 
     /// The actions that cut all intact links between servers of different groups.
@@ -172,12 +206,15 @@ impl Scene<'_> {
             Some(EndpointName::Client(ClientName(number))) => Ok(Some(ClientId(number).into())),
             None => Ok(None),
         };
-        let (from, to) = (end(messages.from)?, end(messages.to)?);
-        let on_link =
-            all.filter(|it| from.is_none_or(|from| it.from == from) && to.is_none_or(|to| it.to == to));
-        let fitting =
-            on_link.filter(|it| messages.kind.as_ref().is_none_or(|kind| it.payload.kind() == kind.0));
-        Ok(messages.among(&fitting.map(|it| it.id).collect::<Vec<_>>()).unwrap_or_default().to_vec())
+        let from = end(messages.from)?;
+        let to = end(messages.to)?;
+        let fits = |message: &&InFlight<Packet>| {
+            from.is_none_or(|from| message.from == from)
+                && to.is_none_or(|to| message.to == to)
+                && messages.kind.as_ref().is_none_or(|kind| message.payload.kind() == kind.0)
+        };
+        let fitting = all.filter(fits).map(|message| message.id).collect::<Vec<_>>();
+        Ok(messages.among(&fitting).unwrap_or_default().to_vec())
     }
 
     /// Why an action is impossible. If the servers send each other messages without end, it says

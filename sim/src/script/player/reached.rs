@@ -7,7 +7,10 @@
 use wavetank_process::raft_core::LogIndex;
 
 use super::Player;
-use crate::{client::Status, disk::DiskFault, script::Step};
+use crate::{
+    environment::{client::Status, disk::DiskFault},
+    script::Step,
+};
 
 impl Player {
     /// Whether the cluster is already in the state to which this step leads.
@@ -16,7 +19,7 @@ impl Player {
         match *step {
             Step::Campaign(server) | Step::Transfer { to: server, .. } => scene.leads(server).is_ok(),
             Step::Retry { client, .. } => {
-                scene.came_out(client, |it, _| matches!(it, Some(Status::Done(_)))).is_ok()
+                scene.came_out(client, |status, _| matches!(status, Some(Status::Done(_)))).is_ok()
             }
             Step::Snapshot(server) => scene.find(server).is_ok_and(|position| self.has_snapshot(position)),
             Step::MendDisk(server) => scene.find(server).is_ok_and(|position| self.has_failed(position)),
@@ -35,11 +38,12 @@ impl Player {
     /// Whether all failures that were injected into a disk have happened, and no other fault is
     /// active there.
     fn has_failed(&self, position: usize) -> bool {
-        let mut ordered = self.ordered.iter().filter(|(server, ..)| *server == position).peekable();
+        let of_server = self.injected.iter().filter(|injected| injected.server == position);
+        let faults = of_server.filter_map(|injected| injected.fault).collect::<Vec<_>>();
         let has_happened = |fault: DiskFault| {
             matches!(fault, DiskFault::Fail(_) | DiskFault::Tear { .. })
                 && !self.cluster.disk_fault_waits(position, fault)
         };
-        ordered.peek().is_some() && ordered.all(|(_, fault, _)| has_happened(*fault))
+        !faults.is_empty() && faults.into_iter().all(has_happened)
     }
 }

@@ -2,10 +2,9 @@
 
 use super::*;
 use crate::{
-    choices::{Choices, Random},
-    cluster::Cluster,
-    implementation, run,
-    swarm::RunOptions,
+    cluster::{Cluster, implementation},
+    environment::choices::{Choices, Random},
+    random::{run, swarm::RunOptions},
 };
 
 /// The same entry with its change of members as a step says it: in the order of the step, each server once.
@@ -19,14 +18,16 @@ fn as_scripted(cluster: &Cluster, entry: &Entry) -> Entry {
 fn a_script_by_hand_goes_exactly_as_the_run() {
     let core = [implementation::built_in().remove(0)];
     let subject = || Subject::new(&core);
-    let (mut compared, keep) = (0, Keep { recording: true, ..Keep::default() });
+    let keep = Keep { recording: true, ..Keep::default() };
+    let mut skipped = Vec::new();
     for seed in 0..40 {
         let options = RunOptions::choose(&*core[0], &mut Choices::new(Random::new(seed)));
         let done = run::run(&options, subject(), seed, keep).recording;
         let done = &done[..done.iter().position(|entry| entry.action == Action::StopClients).unwrap()];
-        let mut run = Player::listed(&options.tank, subject(), Keep::default()).into_cluster();
+        let mut run = Player::for_recording(&options.tank, subject(), Keep::default()).into_cluster();
         // If a run names a server twice in a change of members, it may go on otherwise.
         if done.iter().any(|entry| run.play(&as_scripted(&run, entry)).is_err()) {
+            skipped.push(seed);
             continue;
         }
         let Script { cluster, steps } = transcript(&options.tank, done, subject(), false);
@@ -39,9 +40,8 @@ fn a_script_by_hand_goes_exactly_as_the_run() {
                 .collect::<Vec<_>>()
         };
         assert_eq!(states(player.cluster()), states(&run), "seed {seed}");
-        compared += 1;
     }
-    assert!(30 < compared, "{compared}");
+    assert!(skipped.len() < 10, "too many seeds were not compared: {skipped:?}");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::{path::Path, sync::atomic::Ordering};
 
-use crate::linearizability::{
+use linearizability::{
     Confirmation, OperationId, Precision, Report, Specification, UnknownReason, Verdict, Violation,
     formats::{CUT_OFF, LeftOut, NOT_FROM_WRITER, Order, jepsen::Recording},
     html,

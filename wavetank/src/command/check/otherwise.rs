@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use crate::linearizability::{
+use linearizability::{
     Ending, History, Verdict,
     formats::{
         Order,

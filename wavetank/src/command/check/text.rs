@@ -2,10 +2,9 @@
 
 use std::path::Path;
 
-use crate::{
-    files::{io, text},
-    linearizability::formats::{jepsen, json_lines},
-};
+use linearizability::formats::{jepsen, json_lines};
+
+use crate::files::{io, text};
 
 use super::super::mistake::Mistake;
 

@@ -4,11 +4,10 @@
 //! `pre_vote`, it would differ in the first election, long before its bug. So both are compared with
 //! the value that describes them both.
 
+use wavetank_sim::script::ScenarioCluster;
+
 use super::{Run, agreement, comparable};
-use crate::{
-    command::{mistake::Mistake, target::Target},
-    scenario::ScenarioCluster,
-};
+use crate::command::{mistake::Mistake, target::Target};
 
 /// A setting that is on or off.
 struct Switch {

@@ -5,14 +5,12 @@ use std::{path::Path, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
+use wavetank_sim::exhaustive::{Begun, Searched};
 
-use crate::{
-    command::{
-        journal::{self, CHANGED},
-        mistake::Mistake,
-        target::Target,
-    },
-    exhaustive::{Begun, Searched},
+use crate::command::{
+    journal::{self, CHANGED},
+    mistake::Mistake,
+    target::Target,
 };
 
 /// The name of the file in its folder.

@@ -3,36 +3,42 @@
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
+    mem::{Discriminant, discriminant},
     path::Path,
     time::Duration,
 };
 
 use crate::{
-    checks::Violation,
-    cluster::cutoff::Cutoff,
-    explore::Outcome,
-    report,
-    run::{Keep, Report, Verdict},
-    scenario::{Account, Found},
-    stopwatch::Stopwatch,
-    swarm::RunOptions,
+    command::{
+        duration::parse_limit,
+        implementations,
+        interrupt::Interrupt,
+        mistake::Mistake,
+        output::Output,
+        render::{count, number},
+        shrink::{self, Shown},
+        style::{FAILED, HEADING},
+        target::Target,
+    },
+    determinism,
+    minimize::{Found, Kind, Limit, Minimal},
+    report::{self, Line},
 };
 use clap::Args;
 use serde::Serialize;
+use wavetank_sim::{
+    checking::names,
+    cluster::{Keep, action::Action, cutoff::Cutoff},
+    random::{
+        explore::Outcome,
+        run::{Report, Verdict},
+        stopwatch::Stopwatch,
+        swarm::RunOptions,
+    },
+    script::Step,
+};
 
 use super::first_line;
-use crate::command::{
-    determinism,
-    duration::parse_limit,
-    implementations,
-    interrupt::Interrupt,
-    mistake::Mistake,
-    output::Output,
-    render::{count, number},
-    shrink::{self, Limit},
-    style::{FAILED, HEADING},
-    target::Target,
-};
 
 /// How many failures of a kind are shrunk, if the scenarios of the first ones stay long.
 const TRIED: usize = 3;
@@ -90,13 +96,12 @@ pub(in crate::command) struct Group {
     details: String,
     /// The shrunk run, if there is one.
     #[serde(skip)]
-    found: Option<(Found, Account)>,
+    minimal: Option<Minimal>,
     /// If there is none, the whole run, for the group that is reported in full.
     #[serde(skip)]
     whole: Option<(RunOptions, Report)>,
-    /// The steps without their names and numbers, in which equal failures may differ.
     #[serde(skip)]
-    shape: String,
+    shape: Shape,
     /// The command that shows the run event by event, or reduces it further.
     #[serde(skip)]
     command: String,
@@ -105,34 +110,31 @@ pub(in crate::command) struct Group {
     pub(super) unwritten: Option<Mistake>,
 }
 
-/// What a violation is like: its check, and how its message begins, without names and numbers. It
-/// is chance which condition of liveness fails first.
-pub(in crate::command) fn kind(violation: &Violation) -> (&str, String) {
-    let is_word = |word: &&str| !word.contains(|letter: char| letter.is_ascii_digit());
-    let words =
-        |text: &str, most| text.split_whitespace().filter(is_word).take(most).collect::<Vec<_>>().join(" ");
-    let message = &*violation.message;
-    let like = match (&*violation.check, message.rsplit_once(" panicked at ")) {
-        ("Liveness" | "Linearizability", _) => String::new(),
-        // The place in the source tells one panic from another.
-        ("Panic", Some((_, place))) => place.lines().next().unwrap_or_default().to_owned(),
-        ("Panic", None) => {
-            let mut lines = message.lines();
-            let first = lines.next().unwrap_or_default();
-            // What a program in another language did wrong comes after its command line.
-            let what = first.split_once(": ").map_or(first, |(_, what)| what);
-            let place = lines.find_map(|line| line.trim_start().strip_prefix(wavetank_pipe::CRASHED_AT));
-            words(what, usize::MAX) + place.unwrap_or_default()
+/// What a minimal run does, without the names and numbers in which equal failures may differ.
+#[derive(Debug, Default, PartialEq, Eq)]
+enum Shape {
+    /// The run was not shrunk.
+    #[default]
+    Unknown,
+    /// The names of the steps of a scenario.
+    Steps(Vec<&'static str>),
+    /// The kinds of the inputs of a saved run.
+    Inputs(Vec<Discriminant<Action>>),
+}
+
+impl Shape {
+    fn of(found: &Found) -> Self {
+        match &found.scenario {
+            Some(scenario) => Self::Steps(scenario.whole_script().steps.iter().map(Step::name).collect()),
+            None => Self::Inputs(found.shrunk.done.iter().map(|input| discriminant(&input.action)).collect()),
         }
-        _ => words(message, 4),
-    };
-    (&violation.check, like)
+    }
 }
 
 /// Whether a check sees only the consequences of a mistake. Another check may report the mistake
 /// itself.
 fn is_consequence(check: &str) -> bool {
-    matches!(check, "Liveness" | "Linearizability" | "Panic")
+    matches!(check, names::LIVENESS | names::LINEARIZABILITY | names::PANIC)
 }
 
 /// Groups the failures, and shrinks the shortest run of each group. `are_told` says whether the
@@ -151,23 +153,21 @@ pub(in crate::command) fn groups(
     let mut kinds = BTreeMap::<_, Vec<&Outcome>>::new();
     for outcome in failed {
         if let Verdict::Fail(violation) = &outcome.verdict {
-            kinds.entry(kind(violation)).or_default().push(outcome);
+            kinds.entry(Kind::of(violation)).or_default().push(outcome);
         }
     }
     let mut kinds = kinds.into_iter().collect::<Vec<_>>();
     // A run that cannot be repeated makes all other failures doubtful.
-    kinds.sort_by_key(|((check, _), outcomes)| {
-        (*check != determinism::CHECK, is_consequence(check), Reverse(outcomes.len()))
+    kinds.sort_by_key(|(Kind { check, .. }, outcomes)| {
+        (*check != names::DETERMINISM, is_consequence(check), Reverse(outcomes.len()))
     });
     let stopwatch = Stopwatch::start();
     // Without shrinking, runs are still repeated for their reports.
     let end = interrupt.cutoff(Some(if time.is_zero() { shrink::USUAL_TIME } else { time }));
-    // The last tenth is for the faults that the first group needs.
-    let search = time / 10 * 9;
     let mut groups = Vec::new();
-    for (place, ((check, _), mut outcomes)) in kinds.iter().cloned().enumerate() {
+    for (place, (Kind { check, .. }, mut outcomes)) in kinds.iter().cloned().enumerate() {
         // The first group is reported in full, so it gets the most time.
-        let left = search.saturating_sub(stopwatch.elapsed());
+        let left = time.saturating_sub(stopwatch.elapsed());
         let until = stopwatch.elapsed() + if place + 1 < kinds.len() { left / 2 } else { left };
         outcomes.sort_by_key(|outcome| (outcome.events, outcome.seed));
         let mut best = None::<Group>;
@@ -177,7 +177,7 @@ pub(in crate::command) fn groups(
             if best.as_ref().is_some_and(|best| best.steps <= FEW_STEPS || share.is_zero()) {
                 break;
             }
-            if end.is_due() || check == determinism::CHECK {
+            if end.is_due() || check == names::DETERMINISM {
                 best = best.or_else(|| Some(Group::unshrunk(implementation, check, outcome)));
                 break;
             }
@@ -193,8 +193,8 @@ pub(in crate::command) fn groups(
         }
         groups.extend(best.map(|best| Group { others: outcomes.len() as u64 - best.seeds, ..best }));
     }
-    if let Some(first) = groups.first_mut().filter(|first| are_told && first.check != determinism::CHECK) {
-        first.look_closer(implementation, &end)?;
+    if let Some(first) = groups.first_mut().filter(|first| are_told && first.check != names::DETERMINISM) {
+        first.add_whole_run(implementation, &end)?;
     }
     Ok(groups)
 }
@@ -202,9 +202,10 @@ pub(in crate::command) fn groups(
 impl Group {
     /// A failure of which nothing is known but its verdict.
     fn unshrunk(implementation: &str, check: &str, outcome: &Outcome) -> Self {
-        let (command, flag) = (implementations::command(), implementations::flag(implementation));
+        let command = implementations::command();
+        let flag = implementations::flag(implementation);
         let command = match check {
-            determinism::CHECK => format!(
+            names::DETERMINISM => format!(
                 "to see where the runs differ: {command} replay {} {flag} --check-determinism",
                 outcome.seed
             ),
@@ -230,29 +231,26 @@ impl Group {
         (self.file.is_none(), self.steps)
     }
 
-    /// Finds out what only the report of this group says.
-    fn look_closer(&mut self, implementation: &str, cutoff: &Cutoff) -> Result<(), Mistake> {
-        let target = Target::find(&self.seed.to_string(), Some(implementation))?;
-        match &mut self.found {
-            Some((found, account)) => found.add_needs(account, || target.subject(), cutoff),
-            None => {
-                let whole =
-                    cutoff.apply(|| target.play(Keep { trace: true, ..Keep::default() })).transpose()?;
-                let whole = whole.filter(|whole| matches!(whole.verdict, Verdict::Fail(_)));
-                self.whole = whole.map(|whole| (target.options, whole));
-            }
+    /// Repeats the run with its trace, if the report of this group has no shrunk run to show.
+    fn add_whole_run(&mut self, implementation: &str, cutoff: &Cutoff) -> Result<(), Mistake> {
+        if self.minimal.is_some() {
+            return Ok(());
         }
+        let target = Target::find(&self.seed.to_string(), Some(implementation))?;
+        let whole = cutoff.apply(|| target.play(Keep { trace: true, ..Keep::default() })).transpose()?;
+        let whole = whole.filter(|whole| matches!(whole.verdict, Verdict::Fail(_)));
+        self.whole = whole.map(|whole| (target.options, whole));
         Ok(())
     }
 
     /// The report of this group, in about `most` lines at most.
-    fn report(&self, most: usize) -> Vec<String> {
-        match (&self.found, &self.whole) {
-            (Some((found, account)), _) => report::steps(account, found.settings(), most),
+    fn report(&self, most: usize) -> Vec<Line> {
+        match (&self.minimal, &self.whole) {
+            (Some(minimal), _) => minimal.report(most),
             (None, Some((options, whole))) => report::whole(options, whole, most),
             (None, None) => {
                 let lines = self.details.lines().take(most / 2);
-                lines.map(|line| report::shortened(&format!("   {line}"))).collect()
+                lines.map(|line| Line::plain(report::shortened(&format!("   {line}")))).collect()
             }
         }
     }
@@ -267,7 +265,7 @@ fn group(
     time: Duration,
     end: &Cutoff,
 ) -> Result<Group, Mistake> {
-    let cutoff = end.or(&Cutoff::after(time));
+    let limit = Limit::within(RUNS, time, end);
     let target = Target::find(&outcome.seed.to_string(), Some(implementation))?;
     let Some(whole) = target.record(end)? else { return Ok(Group::unshrunk(implementation, check, outcome)) };
     if whole.hash != outcome.hash && !matches!(whole.verdict, Verdict::Fail(_)) {
@@ -275,19 +273,20 @@ fn group(
         group.details = format!("{}\n{ANOTHER_RUN}\n{}", group.message, determinism::CAUSES);
         return Ok(group);
     }
-    let (command, flag) = (implementations::command(), implementations::flag(implementation));
+    let command = implementations::command();
+    let flag = implementations::flag(implementation);
     let steps = whole.recording.len();
     let mut group = Group { steps, ..Group::unshrunk(implementation, check, outcome) };
-    let Some((found, account)) = shrink::find(&target, &whole, Limit { runs: RUNS, ..Limit::USUAL }, &cutoff)
-    else {
-        group.ended_early = !time.is_zero() && cutoff.is_due();
+    let Some(minimal) = shrink::with_progress(&target, &whole, &limit, Shown::Progress) else {
+        group.ended_early = !time.is_zero() && limit.cutoff.is_due();
         return Ok(group);
     };
-    (group.steps, group.ended_early) = (found.steps(), found.ended_early);
+    let Minimal { found, account } = &minimal;
+    group.steps = found.steps();
+    group.ended_early = found.ended_early;
     group.message = account.violation.message.lines().next().unwrap_or_default().to_owned();
-    let steps = account.lines.iter().filter(|line| !line.starts_with(' '));
-    group.shape = steps.map(|line| line.split('(').next().unwrap_or(line)).collect::<Vec<_>>().join(" ");
-    match shrink::write(&shrink::usual_path(folder, check, &target), &found) {
+    group.shape = Shape::of(found);
+    match shrink::write(&shrink::usual_path(folder, check, &target), found) {
         Ok(path) => {
             let subcommand = if found.scenario.is_some() { "run" } else { "replay" };
             group.command = format!("to see every event: {command} {subcommand} {path} {flag} --trace");
@@ -298,7 +297,7 @@ fn group(
     if found.ended_early && MANY_STEPS < group.steps {
         group.command = format!("for fewer steps: {command} shrink {} {flag}", outcome.seed);
     }
-    group.found = Some((found, account));
+    group.minimal = Some(minimal);
     Ok(group)
 }
 
@@ -335,7 +334,7 @@ pub(super) fn print(implementation: &str, groups: &[Group], output: &mut Output)
     };
     output.styled(FAILED, format_args!("seed {seed} of {implementation} violates {check}"), alike);
     let room = report::MAX_LINES - 2 * others.len().min(MAX_LISTED);
-    shrink::print_report(&first.report(room), output);
+    output.report(&first.report(room));
     output.line(format_args!("{}{command}", if first.ended_early { "the search ended early; " } else { "" }));
     output.line("");
     print_others(others, output);
@@ -359,26 +358,4 @@ fn print_others(others: &[Group], output: &mut Output) {
         output.line(report::shortened(&format!("  and {more}; --json has all details")));
     }
     output.line("");
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn failures_are_alike_if_they_differ_only_in_names_and_numbers() {
-        let violation = |check: &str, message: &str| Violation::new(check, 1, message.to_owned());
-        let is_alike = |check: &str, [one, other]: [&str; 2]| {
-            kind(&violation(check, one)) == kind(&violation(check, other))
-        };
-        let places = ["x (n1 panicked at src/a.rs:3:5)", "x (n1 panicked at src/b.rs:7:9)"];
-        assert!(!is_alike("Panic", places));
-        assert!(is_alike(
-            "Panic",
-            ["7 < 8 (n1 panicked at src/a.rs:3:5)", "5 < 6 (n2 panicked at src/a.rs:3:5)"]
-        ));
-        assert!(is_alike("Liveness", ["there is no leader", "c1 waits for an answer"]));
-        assert!(is_alike("Votes", ["n1 took back its vote in t3", "n2 took back its vote in t5"]));
-        assert!(!is_alike("Votes", ["n1 took back its vote in t3", "n1 voted twice in t3"]));
-    }
 }

@@ -10,14 +10,11 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use wavetank_sim::random::{explore::Summary, run::Report};
 
-use crate::{
-    command::{
-        journal::{self, CHANGED, problem},
-        mistake::Mistake,
-    },
-    explore::Summary,
-    run::Report,
+use crate::command::{
+    journal::{self, CHANGED, problem},
+    mistake::Mistake,
 };
 
 /// The name of the file in its folder.

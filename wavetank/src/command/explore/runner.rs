@@ -10,12 +10,12 @@ use std::{
     },
 };
 
-use crate::{
-    cluster::cutoff::Cutoff,
-    command::{determinism, hangs::Hangs, implementations::Implementations},
-    implementation::Implementation,
-    run::{Report, Verdict},
+use wavetank_sim::{
+    cluster::{cutoff::Cutoff, implementation::Implementation},
+    random::run::{Report, Verdict},
 };
+
+use crate::{command::implementations::Implementations, determinism, hangs::Hangs};
 
 /// This many seeds at the beginning are run twice. So is every seed that fails.
 const REPEATED_SEEDS: u64 = 3;

@@ -2,24 +2,29 @@
 
 use std::{sync::Arc, time::Duration};
 
+use wavetank_sim::{
+    checking::{checks::CheckCounters, invariants, names},
+    cluster::implementation::{Audit, Implementation},
+    random::{
+        explore::{Outcome, Richness, Summary},
+        fault_injector::FaultCounters,
+    },
+};
+
 use crate::{
-    checks::CheckCounters,
-    explore::{Outcome, Richness, Summary},
-    fault_injector::FaultCounters,
-    implementation::{Audit, Implementation},
-    invariants, report,
+    command::{
+        implementations,
+        output::Output,
+        render::{self, Object, count, number},
+        style::{FAILED, HEADING, OPEN, PASSED},
+    },
+    report,
     warning::Warning,
 };
 
 use super::{
     Exploration, first_line,
     groups::{self, Group},
-};
-use crate::command::{
-    implementations,
-    output::Output,
-    render::{self, Object, count, number},
-    style::{FAILED, HEADING, OPEN, PASSED},
 };
 
 /// The most runs of one kind that are listed.
@@ -163,9 +168,9 @@ fn lacks(summary: &Summary, name: &str) -> bool {
     match name {
         // All orders to hand over were refused.
         "transfer" => 0 < faults[name].fired && !branches.contains_key("transfer_accepted"),
-        "PreVoteQuorum" => checks[name].evaluations == 0,
-        "ConfigurationSafety" => *changes == 0,
-        "SnapshotDurability" => !branches.contains_key("snapshot_taken"),
+        names::PRE_VOTE_QUORUM => checks[name].evaluations == 0,
+        names::CONFIGURATION_SAFETY => *changes == 0,
+        names::SNAPSHOT_DURABILITY => !branches.contains_key("snapshot_taken"),
         _ => invariants::depends_on_design(name),
     }
 }

@@ -9,8 +9,13 @@ use wavetank_process::{
     raft_core::{Entry, EntryId, HardState, LogIndex, LogSlice, NodeId, Payload, Term},
 };
 
-use super::{EndpointName, Mistake, Scenario, Server};
-use crate::implementation::Implementation;
+use wavetank_sim::{
+    cluster::implementation::Implementation,
+    script::{EndpointName, Server},
+};
+
+use super::Scenario;
+use crate::files::mistake::Mistake;
 
 /// The latest term in which a server can begin.
 const MAX_TERMS: u64 = 1_000_000_000;
@@ -76,7 +81,7 @@ impl Given {
 }
 
 /// The files on the servers' disks when a scenario begins.
-pub(super) fn files(
+pub(crate) fn files(
     scenario: &Scenario,
     programs: &[Arc<dyn Implementation>],
 ) -> Result<Vec<BTreeMap<FileName, Vec<u8>>>, Mistake> {

@@ -1,29 +1,15 @@
-//! Scenarios as a [test](crate::harness::Harness::play) plays them.
+//! Scenarios as a [test](crate::harness::Harness::play) reads them.
 //!
-//! They differ from those of the command in three ways. They need not expect anything, and may be
-//! bare steps. They get the settings of the test. And they suit any Raft, even one that cannot be told
-//! to campaign.
+//! Unlike those of the command, they need not expect anything, may be bare steps, and get the settings of
+//! the test.
 
-use wavetank_sim::script::{Failure, MAX_NAMED, Played, Player};
-
-use super::{
-    EndpointName, Mistake, Scenario, ScenarioCluster, Script, Scripted, Server, Step, parse_script, play,
-    written,
-};
-use crate::{
-    mistake::Place,
-    run::{Keep, Report, Subject},
-    swarm::{Amount, FaultModel},
+use wavetank_sim::{
+    random::swarm::{Amount, FaultModel},
+    script::{EndpointName, MAX_NAMED, ScenarioCluster, Script, Server, Step},
 };
 
-/// What becomes of a step that cannot be taken.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Skipping {
-    /// It is a mistake in the script.
-    Never,
-    /// It is skipped, because the script was generated without knowing the state of the cluster.
-    Impossible,
-}
+use super::{Scenario, parse_script};
+use crate::files::mistake::{Mistake, Place};
 
 /// The name that mistakes show for a script that has no file.
 const NO_FILE: &str = "script";
@@ -58,7 +44,7 @@ impl Scenario {
             let title = format!("a step names the server or client {number}: expected 1 to {MAX_NAMED}");
             return Err(Mistake::new(NO_FILE, "", Place::whole(""), title, ""));
         }
-        let lines = steps.iter().map(|step| format!("    {},", written(step))).collect::<Vec<_>>();
+        let lines = steps.iter().map(|step| format!("    {step},")).collect::<Vec<_>>();
         Self::of_steps(cluster, &lines.join("\n"))
     }
 
@@ -106,28 +92,6 @@ impl Scenario {
         self.recovers_with_transfers = model.transfers != Amount::NONE;
         self
     }
-
-    /// Plays the scenario.
-    ///
-    /// # Errors
-    /// When the script has a mistake, such as a step that cannot be taken.
-    pub(crate) fn play_in_test(
-        &self,
-        subject: Subject<'_>,
-        skipping: Skipping,
-        keep: Keep,
-    ) -> Result<Report, Mistake> {
-        let take = |player: &mut Player, _, Scripted { step, .. }: &Scripted| match skipping {
-            Skipping::Never => take_in_test(player, step),
-            // A refused campaign is skipped too. Time for one server alone would break a correct lease.
-            Skipping::Impossible => match player.take(step) {
-                Err(Failure::Step(_)) => Ok(()),
-                played => played,
-            },
-        };
-        let (played, _, report) = self.play_whole(play::player(self, subject, keep)?, &take);
-        played.map(|()| report)
-    }
 }
 
 /// The amount of a model that is nearest to a value.
@@ -138,16 +102,6 @@ fn nearest(value: u64, amount: &Amount) -> u64 {
         Amount::OneOf(amounts) => amounts.clone(),
     };
     candidates.into_iter().min_by_key(|candidate| candidate.abs_diff(value)).unwrap_or(value)
-}
-
-/// Takes a step. If a server refuses to campaign on request, time passes for it alone until it does.
-pub(crate) fn take_in_test(player: &mut Player, step: &Step) -> Played {
-    match (player.take(step), step) {
-        (Err(refused), Step::Campaign(server)) if player.was_refused() => {
-            player.wait_for_election(*server).ok_or(refused)
-        }
-        (played, _) => played,
-    }
 }
 
 #[cfg(test)]

@@ -1,20 +1,19 @@
-//! What can happen after a script, and the exhaustive search of everything that follows.
-
-use std::ops::ControlFlow;
+//! The part `may` of a scope: what can happen after its script.
 
 use ron::value::RawValue;
 use serde::Deserialize;
 use wavetank_process::ClientId;
-
-use super::{Mistake, Scenario, Step, language, play::set_up, text};
-use crate::{
-    client::{KvWorkload, Workload as _},
-    cluster::cutoff::Cutoff,
-    exhaustive::{self, Begun, Possibility, Scope, Searched, Unrecognised},
-    kv::Command,
-    mistake::Place,
-    run::{Keep, Subject, Verdict},
+use wavetank_sim::{
+    environment::{
+        client::{KvWorkload, Workload as _},
+        kv::Command,
+    },
+    exhaustive::{Possibility, Scope},
+    script::{Step, language},
 };
+
+use super::Scenario;
+use crate::files::mistake::{Mistake, Place};
 
 /// What can happen after a script. The numbers say how often each thing can happen in a run.
 /// Messages arrive in every order, or never.
@@ -125,7 +124,7 @@ impl Scenario {
             Possibility::drop(may.drop),
             Possibility::overtake(may.overtake),
         ];
-        let steps = may.steps.iter().map(|step| Possibility::step(text::written(step), step.clone()));
+        let steps = may.steps.iter().map(|step| Possibility::step(step.to_string(), step.clone()));
         let options = options.into_iter().filter(|possibility| 0 < possibility.times).chain(steps).collect();
         Some(Scope {
             options,
@@ -137,59 +136,4 @@ impl Scenario {
             every_order: false,
         })
     }
-}
-
-/// Why a scenario was not searched.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum Unsearched {
-    /// The file has no part `may`.
-    #[error("it does not say what may happen, as in `may: (campaign: 2)`")]
-    NoScope,
-    /// A step of the script cannot be taken.
-    #[error("{0}")]
-    Mistake(Box<Mistake>),
-    /// The script ends the run.
-    #[error("the script fails before the search begins: {0}")]
-    Failed(Box<Verdict>),
-    /// A part of the cluster does not say what its state is.
-    #[error(transparent)]
-    Unrecognised(#[from] Unrecognised),
-}
-
-/// Plays the script of a scenario, and then tries [every run](crate::exhaustive) that its part `may`
-/// allows. `go_on` is called from time to time with the results so far, and may end the search.
-///
-/// # Errors
-/// When the search cannot begin.
-pub fn search<'a>(
-    scenario: &Scenario,
-    subject: impl Fn() -> Subject<'a> + Sync,
-    go_on: impl FnMut(&Searched) -> ControlFlow<String>,
-) -> Result<Searched, Unsearched> {
-    continue_search(Begun::default(), scenario, subject, go_on)
-}
-
-/// Goes on with a [`search`] that was [begun](Begun) before.
-///
-/// # Errors
-/// As in [`search`].
-pub fn continue_search<'a>(
-    begun: Begun,
-    scenario: &Scenario,
-    subject: impl Fn() -> Subject<'a> + Sync,
-    go_on: impl FnMut(&Searched) -> ControlFlow<String>,
-) -> Result<Searched, Unsearched> {
-    let scope = scenario.scope().ok_or(Unsearched::NoScope)?;
-    // The search needs the same beginning each time, so the script is never cut off.
-    let begin = |keep| Cutoff::NEVER.enter(|| set_up(scenario, subject(), keep));
-    // The script goes the same way each time, so it can fail only now.
-    begin(Keep::default())
-        .map_err(|mistake| Unsearched::Mistake(Box::new(mistake)))?
-        .map_err(|verdict| Unsearched::Failed(Box::new(verdict)))?;
-    let make = |keep| match begin(keep) {
-        Ok(Ok(cluster)) => cluster,
-        Ok(Err(_)) | Err(_) => unreachable!("the same script has been played before"),
-    };
-    Ok(exhaustive::continue_search(begun, make, scope, go_on)?)
 }

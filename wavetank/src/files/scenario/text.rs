@@ -1,13 +1,15 @@
 //! Writes scenarios as text.
 
-use ron::ser::PrettyConfig;
+use wavetank_sim::{
+    checking::invariants,
+    script::{Script, Step},
+};
 
-use super::{Scenario, Script, Step, language, parse};
-use crate::invariants;
+use super::{Scenario, parse};
 
 /// The scenario of a script that `breaks` a check. The steps from the position `then` on follow under `then`.
 /// `None` if [`parse`] refuses it.
-pub(super) fn scenario(
+pub(crate) fn scenario(
     story: &str,
     implementation: Option<&str>,
     breaks: &str,
@@ -16,7 +18,7 @@ pub(super) fn scenario(
 ) -> Option<Scenario> {
     let breaks = if invariants::of(breaks).is_some() { breaks.to_owned() } else { format!("{breaks:?}") };
     let list = |steps: &[Step]| {
-        let lines = steps.iter().map(|step| format!("        {},\n", written(step)));
+        let lines = steps.iter().map(|step| format!("        {step},\n"));
         (!steps.is_empty()).then(|| format!("[\n{}    ]", lines.collect::<String>()))
     };
     let fields = [
@@ -29,10 +31,4 @@ pub(super) fn scenario(
     ];
     let lines = fields.into_iter().filter_map(|(name, value)| Some(format!("    {name}: {},\n", value?)));
     parse("found.ron", &format!("Scenario(\n{})\n", lines.collect::<String>())).ok()
-}
-
-/// A step as text on one line.
-pub(crate) fn written(step: &Step) -> String {
-    let on_one_line = PrettyConfig::new().compact_structs(true).compact_arrays(true);
-    language().to_string_pretty(step, on_one_line).expect("every step can be written")
 }

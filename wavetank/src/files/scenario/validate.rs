@@ -1,18 +1,14 @@
 //! Validates a scenario before it is played: its settings can run, its names exist, and it expects
 //! something.
 
-use wavetank_sim::script::MAX_NAMED;
+use wavetank_sim::{
+    checking::invariants,
+    random::swarm::MAX_SPAN,
+    script::{ClientName, EndpointName, MAX_NAMED, ScenarioCluster, Server, Step},
+};
 
-use super::{
-    ClientName, EndpointName, Mistake, Scenario, ScenarioCluster, Scripted, Server, Step, may::may_happen,
-    text,
-};
-use crate::{
-    invariants,
-    mistake::{Place, choice},
-    story,
-    swarm::MAX_SPAN,
-};
+use super::{Scenario, Scripted, may::may_happen};
+use crate::files::mistake::{Mistake, Place, choice};
 
 /// Finds the first mistake in a scenario.
 pub(super) fn validate(scenario: &Scenario) -> Result<(), Mistake> {
@@ -184,14 +180,7 @@ impl Scenario {
 
     /// Whether a step's duration is short enough to be counted in ticks.
     fn validate_span(&self, step: &Step, place: Place) -> Result<(), Mistake> {
-        let span = match step {
-            Step::Delay { by: span, .. }
-            | Step::Slow(_, span)
-            | Step::Skew { forward: span, .. }
-            | Step::RunFor(span)
-            | Step::RunUntil { within: span, .. } => *span,
-            _ => return Ok(()),
-        };
+        let Some(span) = step.duration() else { return Ok(()) };
         let expected = format!("expected {MAX_SPAN} at most");
         self.require(span <= MAX_SPAN, place, format!("{span} is too long"), expected)
     }
@@ -207,7 +196,7 @@ impl Scenario {
         if place.text(&self.source).starts_with('"') || invariants::of(check).is_some() {
             return Ok(());
         }
-        let checks = story::checks().collect::<Vec<_>>();
+        let checks = invariants::checks().collect::<Vec<_>>();
         Err(self.mistake(*place, format!("there is no check `{check}`"), choice(check, &checks)))
     }
 
@@ -228,9 +217,7 @@ impl Scenario {
         }
         for step in &may.steps {
             self.validate_endpoints(step.endpoints(), *place)?;
-            let written = text::written(step);
-            let name = written.split('(').next().unwrap_or_default();
-            let place = &Place::find(&self.source, *place, name);
+            let place = &Place::find(&self.source, *place, step.name());
             self.validate_operation(step, *place)?;
             self.validate_change(step, *place)?;
             let expected = "expected an order of an operator such as `transfer`, `change` or `snapshot`, or a request of a client";

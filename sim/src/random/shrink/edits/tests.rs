@@ -1,0 +1,176 @@
+//! Each edit, with a script before and after it. Edits are random, so a test looks at the results of
+//! many draws.
+
+use std::ops::Range;
+
+use super::*;
+
+const DRAWS: usize = 2_000;
+
+/// A script of three voters.
+fn script(steps: &[&str]) -> Script {
+    let steps = steps.iter().map(|step| step.parse().unwrap_or_else(|error| panic!("{step}: {error}")));
+    Script { cluster: ScenarioCluster::default(), steps: steps.collect() }
+}
+
+/// The same script with other settings.
+fn with(mut script: Script, change: fn(&mut ScenarioCluster)) -> Script {
+    change(&mut script.cluster);
+    script
+}
+
+/// The different scripts that an edit makes of this part.
+fn results(edit: Edit, before: &Script, range: Range<usize>) -> Vec<Script> {
+    let mut rng = Rng::new();
+    let mut results = Vec::new();
+    for _ in 0..DRAWS {
+        let result = edit(&mut Part { script: before, range: range.clone(), rng: &mut rng });
+        if let Some(result) = result.filter(|result| !results.contains(result)) {
+            results.push(result);
+        }
+    }
+    results
+}
+
+#[track_caller]
+fn assert_among(results: &[Script], after: &Script) {
+    assert!(results.contains(after), "{after:?} is not among {} results", results.len());
+}
+
+#[track_caller]
+fn assert_exactly(results: &[Script], after: &[Script]) {
+    after.iter().for_each(|after| assert_among(results, after));
+    assert_eq!(results.len(), after.len(), "{results:#?}");
+}
+
+#[test]
+fn a_part_is_left_out_and_its_time_may_pass_later() {
+    let before = script(&["campaign(n1)", r#"run_for("10ms")"#, "crash(n2)", r#"run_for("20ms")"#]);
+    let after =
+        [script(&["campaign(n1)", r#"run_for("20ms")"#]), script(&["campaign(n1)", r#"run_for("30ms")"#])];
+    assert_exactly(&results(left_out, &before, 1..3), &after);
+}
+
+#[test]
+fn a_part_is_thinned_by_time_by_server_or_by_kind() {
+    let before = script(&["choose([3])", "wake(n1)", "crash(n1)", "crash(n2)"]);
+    let results = results(thinned, &before, 0..4);
+    assert_among(&results, &script(&["crash(n1)", "crash(n2)"]));
+    assert_among(&results, &script(&["crash(n2)"]));
+    assert_among(&results, &script(&["choose([3])", "wake(n1)"]));
+}
+
+#[test]
+fn single_inputs_become_settle() {
+    let before = script(&["wake(n1)", "deliver(from: n1, to: n2)", "complete(n2, 1)", r#"get(key: "x")"#]);
+    let results = results(settled, &before, 0..4);
+    assert_among(&results, &script(&["wake(n1)", "settle", r#"get(key: "x")"#, "settle"]));
+    assert_among(&results, &script(&["wake(n1)", "settle_among([n1, n2])"]));
+    assert_among(&results, &script(&["settle", "campaign(n1)", "settle"]));
+}
+
+#[test]
+fn a_part_becomes_one_plain_step() {
+    let before = script(&["wake(n1)", "wake(n1)", "deliver(to: n2)", "crash(n1)"]);
+    let results = results(as_one_step, &before, 0..3);
+    assert_among(&results, &script(&["campaign(n1)", "crash(n1)"]));
+    assert_among(&results, &script(&["campaign(n1)", "settle", "crash(n1)"]));
+    assert!(results.iter().all(|after| after.steps.len() <= 3));
+}
+
+#[test]
+fn another_step_comes_before_a_part_or_replaces_its_first() {
+    let before = script(&["rot(n1, bit(4))", "wake(n2)", "settle"]);
+    let results = results(with_another_step, &before, 1..3);
+    assert_among(&results, &script(&["rot(n1, bit(4))", "snapshot(n3)", "wake(n2)", "settle"]));
+    assert_among(&results, &script(&["rot(n1, bit(4))", "snapshot(n3)", "settle"]));
+    assert!(results.iter().all(|after| !after.steps[1..].iter().any(destroys)));
+}
+
+#[test]
+fn a_step_is_said_in_a_simpler_way() {
+    for (before, after) in [
+        ("deliver(to: n2, nth_last: 2)", &["deliver(to: n2)", "settle"][..]),
+        ("redeliver(to: n2, nth_last: 2)", &["redeliver(to: n2)", "deliver(to: n2, nth_last: 2)"]),
+        ("complete(n1, 3)", &["complete(n1, 1)", "complete(n1, 2)"]),
+        (r#"run_for("13ms")"#, &[r#"run_for("20ms")"#]),
+        ("wake(n2)", &["campaign(n2)"]),
+        ("lose_power(n2, lost)", &["crash(n2)"]),
+        (r#"cas(key: "x", expected: "1", value: "2")"#, &[r#"put(key: "x", value: "2")"#]),
+        (r#"put(key: "x", value: "abcd")"#, &[r#"put(key: "x", value: "xx")"#]),
+        ("change(add: [n3], transition: explicit)", &["change(add: [n3])"]),
+        ("heal", &[]),
+    ] {
+        let after = after.iter().map(|step| script(&[step])).collect::<Vec<_>>();
+        assert_exactly(&results(with_a_simpler_step, &script(&[before]), 0..1), &after);
+    }
+}
+
+#[test]
+fn one_long_value_stands_for_many_writes() {
+    let before = script(&[r#"put(key: "x", value: "1")"#, "settle", r#"put(key: "y", value: "2")"#, "heal"]);
+    let long = |bytes| script(&[&format!(r#"put(key: "x", value: "{}")"#, "x".repeat(bytes)), "heal"]);
+    let after = [32, 64, 128, 256, 512, 1_024, 2_048].map(long);
+    assert_exactly(&results(with_a_long_value, &before, 0..3), &after);
+}
+
+#[test]
+fn a_wait_replaces_the_end() {
+    let before = script(&["campaign(n1)", "wake(n1)", "wake(n2)", "settle"]);
+    let results = results(with_a_wait, &before, 1..2);
+    assert_among(&results, &script(&["campaign(n1)", r#"run_for("5s")"#]));
+    assert_among(&results, &script(&["campaign(n1)", "drop()", r#"run_for("5s")"#]));
+    assert_among(&results, &script(&["campaign(n1)", "partition([[n3]])", r#"run_for("5s")"#]));
+}
+
+#[test]
+fn a_part_is_moved() {
+    let before = script(&["crash(n1)", "restart(n1)", "settle"]);
+    let after = [before.clone(), script(&["settle", "crash(n1)", "restart(n1)"])];
+    assert_exactly(&results(moved, &before, 0..2), &after);
+}
+
+#[test]
+fn two_servers_change_their_places_unless_data_is_destroyed() {
+    let before = script(&["cut(from: n1, to: n2)", "crash(n1)", "rot(n1, bit(4))"]);
+    let after = script(&["cut(from: n2, to: n1)", "crash(n1)", "rot(n1, bit(4))"]);
+    assert_among(&results(with_swapped_servers, &before, 0..1), &after);
+    assert_exactly(&results(with_swapped_servers, &before, 0..3), &[]);
+}
+
+#[test]
+fn a_client_asks_the_right_server_at_once() {
+    let before = script(&[r#"get(to: n1, key: "x")"#, "settle", "retry(to: n2)", "heal"]);
+    let after = script(&["settle", r#"get(to: n2, key: "x")"#, "heal"]);
+    assert_exactly(&results(asked_once, &before, 1..2), &[after]);
+}
+
+#[test]
+fn disks_and_timers_work_by_themselves() {
+    let skew = r#"skew(server: n1, forward: "1s")"#;
+    let before = with(script(&["choose([2])", skew, "settle"]), |cluster| cluster.by_hand = Some(vec![1]));
+    let results = results(with_automatic_scheduling, &before, 2..3);
+    assert_among(&results, &script(&["settle"]));
+    assert_among(&results, &script(&[skew, "settle"]));
+    assert_among(&results, &script(&["stall(n2, 0)", "settle"]));
+    assert!(results.iter().all(|after| after.cluster.by_hand.is_none()));
+}
+
+#[test]
+fn a_server_is_left_out_and_those_after_it_move_up() {
+    let before = script(&["crash(n2)", "settle_among([n2, n3])", "change(remove: [n2])", "campaign(n3)"]);
+    let after = with(script(&["settle_among([n2])", "campaign(n2)"]), |cluster| cluster.voters = 2);
+    assert_among(&results(without_a_server, &before, 0..1), &after);
+}
+
+#[test]
+fn settings_go_back_to_their_defaults() {
+    let before = with(script(&["settle"]), |cluster| {
+        cluster.heartbeat_ticks = 4;
+        cluster.max_inflight_messages = 2;
+    });
+    let results = results(in_a_plainer_cluster, &before, 0..1);
+    assert_among(&results, &script(&["settle"]));
+    assert_among(&results, &with(script(&["settle"]), |cluster| cluster.heartbeat_ticks = 4));
+    assert_among(&results, &with(before, |cluster| cluster.pre_vote = false));
+}

@@ -1,0 +1,326 @@
+//! Asks the questions of the exam, and decides what each answer says about the implementation.
+
+use std::collections::BTreeMap;
+
+use rayon::prelude::*;
+use wavetank_sim::{
+    checking::{checks::Violation, invariants::Warnings, names},
+    cluster::{
+        ClusterOptions, Subject,
+        cutoff::Cutoff,
+        event::{Event, Fingerprint},
+    },
+    random::{
+        run::Verdict,
+        swarm::{Amount, FaultModel},
+    },
+    script::Step,
+};
+
+use super::catalogue::Question;
+use crate::{
+    determinism,
+    files::{mistake::Cause, scenario::Scenario},
+    hangs::{Hangs, MAX_HANGS},
+    minimize::Kind,
+    play::{self, examine_with_warnings},
+    warning::Warning,
+};
+
+/// The result of a question.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Grade {
+    Passed,
+    Failed(Violation),
+    /// The question says nothing about the implementation. The text has the details.
+    Open(Open, String),
+}
+
+/// Why a question says nothing about the implementation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Open {
+    /// The implementation took another course than the question needs.
+    NotReached,
+    /// The implementation refused what the question asks for.
+    NotSupported,
+    /// The servers send messages without end, so the question was stopped.
+    Endless,
+    /// The exam ended early.
+    NotAsked,
+}
+
+impl Open {
+    pub(super) fn words(self) -> &'static str {
+        match self {
+            Self::NotReached => "not reached",
+            Self::NotSupported => "not supported",
+            Self::Endless => "endless",
+            Self::NotAsked => "not asked",
+        }
+    }
+}
+
+/// A question, and how the implementation did.
+#[derive(Clone, Debug)]
+pub(crate) struct Answer {
+    pub(crate) question: Question,
+    pub(super) grade: Grade,
+    pub(super) trace: Vec<Event>,
+    pub(super) events: u64,
+    hash: Fingerprint,
+    /// Whether the question was asked twice, and the two runs differed.
+    pub(crate) is_unrepeatable: bool,
+    warnings: Warnings,
+}
+
+impl Answer {
+    /// The answer to a question that was not played.
+    fn unplayed(question: &Question, open: Open, why: &str) -> Self {
+        Self {
+            question: question.clone(),
+            grade: Grade::Open(open, why.to_owned()),
+            trace: Vec::new(),
+            events: 0,
+            hash: Fingerprint::default(),
+            is_unrepeatable: false,
+            warnings: Warnings::default(),
+        }
+    }
+
+    pub(super) fn violation(&self) -> Option<&Violation> {
+        if let Grade::Failed(violation) = &self.grade { Some(violation) } else { None }
+    }
+
+    /// The details, if the question is open for this reason.
+    pub(super) fn reason(&self, wanted: Open) -> Option<&str> {
+        match &self.grade {
+            Grade::Open(open, why) if *open == wanted => Some(why),
+            _ => None,
+        }
+    }
+
+    #[cfg(feature = "cli")]
+    pub(crate) fn verdict(&self) -> Verdict {
+        match &self.grade {
+            Grade::Passed => Verdict::Pass,
+            Grade::Failed(violation) => Verdict::Fail(violation.clone()),
+            Grade::Open(open, why) => Verdict::Inconclusive(format!("{}: {why}", open.words())),
+        }
+    }
+
+    pub(crate) fn breaks(&self, rule: &str) -> bool {
+        self.warnings.rules().any(|broken| broken == rule)
+    }
+}
+
+/// The result of a whole exam. The greatest one of its questions counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Outcome {
+    Passed,
+    Inconclusive,
+    Failed,
+}
+
+impl Outcome {
+    pub(crate) fn of(answers: &[Answer]) -> Self {
+        let outcomes = answers.iter().filter_map(|answer| match answer.grade {
+            Grade::Passed => Some(Self::Passed),
+            Grade::Failed(_) => Some(Self::Failed),
+            Grade::Open(Open::Endless | Open::NotAsked, _) => Some(Self::Inconclusive),
+            // What was not reached says nothing, unless nothing was.
+            Grade::Open(Open::NotReached | Open::NotSupported, _) => None,
+        });
+        outcomes.max().unwrap_or(Self::Inconclusive)
+    }
+}
+
+/// What watches over an exam.
+pub(crate) struct Supervisor<'s> {
+    /// Ends the exam early, as a signal does.
+    pub(crate) cutoff: Cutoff,
+    /// Says why that cutoff is due.
+    pub(crate) reason: &'s (dyn Fn() -> &'static str + Sync),
+    pub(crate) hangs: Hangs,
+    /// Is called after each question.
+    pub(crate) progress: &'s (dyn Fn(&Question) + Sync),
+}
+
+impl Default for Supervisor<'_> {
+    /// Only a program that hangs ends the exam.
+    fn default() -> Self {
+        Self { cutoff: Cutoff::NEVER, reason: &|| "", hangs: Hangs::default(), progress: &|_| () }
+    }
+}
+
+impl Supervisor<'_> {
+    /// Due when no more questions are asked.
+    pub(crate) fn end(&self) -> Cutoff {
+        self.cutoff.or(&self.hangs.cutoff())
+    }
+
+    fn why_ended(&self) -> String {
+        if self.hangs.are_too_many() {
+            return format!("the program has hung in {MAX_HANGS} questions");
+        }
+        (self.reason)().to_owned()
+    }
+}
+
+/// This many questions in which time passes are asked twice, to see whether the runs are the same. So is
+/// every question that fails.
+const REPEATED_QUESTIONS: usize = 5;
+
+/// The implementation that takes the exam.
+pub(crate) struct Candidate<'c, 'a> {
+    pub(crate) subject: &'c (dyn Fn() -> Subject<'a> + Sync),
+    /// The faults that it is tested with. Questions about others are left out.
+    pub(crate) model: &'c FaultModel,
+}
+
+impl Candidate<'_, '_> {
+    /// Answers questions, on all threads.
+    pub(crate) fn answer(&self, questions: &[Question], supervisor: &Supervisor<'_>) -> Vec<Answer> {
+        // Random numbers show in timeouts.
+        let takes_time =
+            |step: &Step| matches!(step, Step::RunFor(_) | Step::RunUntil { .. } | Step::Recover);
+        let timed = questions.iter().filter(|question| question.scenario.steps().any(takes_time));
+        let repeated = timed.take(REPEATED_QUESTIONS).map(Question::name).collect::<Vec<_>>();
+        let answer = |question: &Question| {
+            let answer = self.answer_surely(question, repeated.contains(&question.name()), supervisor);
+            answer.unwrap_or_else(|| Answer::unplayed(question, Open::NotAsked, &supervisor.why_ended()))
+        };
+        questions.par_iter().map(answer).collect()
+    }
+
+    /// Answers a question, and once more if it fails or `is_repeated`. `None` if the exam has ended.
+    fn answer_surely(
+        &self,
+        question: &Question,
+        is_repeated: bool,
+        supervisor: &Supervisor<'_>,
+    ) -> Option<Answer> {
+        let end = supervisor.end();
+        let play = || end.apply(|| self.answer_once(question));
+        let (answer, has_hung) = supervisor.hangs.watch(|| format!("question {}", question.name()), play);
+        let mut answer = answer?;
+        let fails = answer.violation().is_some();
+        if !has_hung && (fails || is_repeated) {
+            if is_repeated {
+                // What a program draws when it starts differs only in another process.
+                wavetank_pipe::end_programs();
+            }
+            answer.is_unrepeatable = play().is_some_and(|again| again.hash != answer.hash);
+        }
+        if answer.is_unrepeatable && !fails {
+            answer.grade = Grade::Failed(determinism::unrepeatable(question.name(), &Verdict::Pass));
+        }
+        (supervisor.progress)(question);
+        Some(answer)
+    }
+
+    fn answer_once(&self, question: &Question) -> Answer {
+        let subject = (self.subject)();
+        if let Some(why) = left_out(&question.scenario, self.model, subject.programs[0].members_change()) {
+            return Answer::unplayed(question, Open::NotSupported, why);
+        }
+        let (play::Outcome { verdict, trace, events, hash, .. }, warnings) =
+            examine_with_warnings(&question.scenario, subject);
+        let grade = match verdict {
+            Ok(Verdict::Pass) => Grade::Passed,
+            Ok(Verdict::Fail(violation)) => Grade::Failed(violation),
+            Ok(Verdict::Inconclusive(why)) => Grade::Open(Open::NotReached, why),
+            Err(mistake) => {
+                let open = match mistake.cause {
+                    Cause::Endless => Open::Endless,
+                    Cause::Refusal => Open::NotSupported,
+                    Cause::File => Open::NotReached,
+                };
+                Grade::Open(open, mistake.expected().to_owned())
+            }
+        };
+        Answer { question: question.clone(), grade, trace, events, hash, is_unrepeatable: false, warnings }
+    }
+
+    /// The rules that were broken without failing a question.
+    pub(crate) fn warnings(&self, answers: &[Answer]) -> Vec<Warning> {
+        let rules = answers.iter().flat_map(|answer| answer.warnings.rules());
+        let with_questions = |warning: Warning| {
+            let broken = answers.iter().filter(|answer| answer.breaks(warning.rule()));
+            let questions = broken.map(|answer| answer.question.name()).collect::<Vec<_>>();
+            warning.in_questions(&questions)
+        };
+        let warnings = Warning::of_run(rules, self.subject, &ClusterOptions::default());
+        warnings.into_iter().map(with_questions).collect()
+    }
+}
+
+/// Why a question is left out: the implementation has declared that it cannot do this, or the test's
+/// fault model says so.
+fn left_out(question: &Scenario, model: &FaultModel, members_change: bool) -> Option<&'static str> {
+    let asks = |is: fn(&Step) -> bool| question.steps().any(is);
+    let FaultModel { changes, snapshot_every_entries, snapshot_every_bytes, .. } = model;
+    if asks(|step| matches!(step, Step::Change(_))) {
+        if !members_change {
+            return Some("its members never change");
+        }
+        if *changes == Amount::NONE {
+            return Some("the test's fault model has no changes of members");
+        }
+    }
+    let takes_none =
+        [snapshot_every_entries, snapshot_every_bytes].iter().all(|every| **every == Amount::NONE);
+    let is_asked = asks(|step| matches!(step, Step::Snapshot(_)));
+    (takes_none && is_asked).then_some("the test's fault model has no snapshots")
+}
+
+/// Checks that notice the same mistakes. Which of them fires first depends on the design of a Raft, and
+/// on what it declares.
+const RELATED_CHECKS: [&[&str]; 4] = [
+    &[names::FRESH_ANSWERS, names::LINEARIZABILITY],
+    &[names::CATCH_UP, names::STEP_DOWN, names::LIVENESS],
+    &[names::ELECTION_QUORUM, names::ELECTION_SAFETY, names::VOTES],
+    &[
+        names::COMMIT_DURABILITY,
+        names::COMMIT_TERM,
+        names::LEADER_COMPLETENESS,
+        names::LOG_MATCHING,
+        names::STATE_MACHINE_SAFETY,
+    ],
+];
+
+fn are_related(one: &str, other: &str) -> bool {
+    RELATED_CHECKS.iter().any(|checks| checks.contains(&one) && checks.contains(&other))
+}
+
+/// The questions that have failed, grouped by how: by their check and, for a crash, by which one it is.
+pub(super) struct Failures<'a>(pub(super) BTreeMap<Kind<'a>, Vec<&'a Answer>>);
+
+impl<'a> Failures<'a> {
+    pub(super) fn of(answers: &'a [Answer]) -> Self {
+        let mut failures = BTreeMap::<_, Vec<_>>::new();
+        for answer in answers {
+            if let Some(violation) = answer.violation() {
+                failures.entry(kind(violation)).or_default().push(answer);
+            }
+        }
+        Self(failures)
+    }
+
+    /// Whether a question has failed by the bug that it asks for.
+    pub(super) fn has_own_bug(&self, answer: &Answer) -> bool {
+        let Some(violation) = answer.violation() else { return false };
+        let check = &*violation.check;
+        let alike = &self.0[&kind(violation)];
+        if answer.question.scenario.breaks() == Some(check) {
+            // The same crash in several questions is not the one that a single question expects.
+            return check != names::PANIC || alike.len() == 1;
+        }
+        // A related check counts, unless another question explains the failure better.
+        let is_related = |breaks: &str| breaks != check && are_related(breaks, check);
+        alike.iter().all(|other| other.question.scenario.breaks().is_some_and(is_related))
+    }
+}
+
+fn kind(violation: &Violation) -> Kind<'_> {
+    if violation.check == names::PANIC { Kind::of(violation) } else { Kind::of_check(&violation.check) }
+}

@@ -1,0 +1,118 @@
+//! Writes a scenario for the maintainers of a Raft: as numbered sentences, and as tests of two
+//! projects.
+//!
+//! The scenario is played, and a [listener] notes what was done to the servers as [acts](act::Act). Each
+//! form then writes these acts in its own words.
+//!
+//! Invariant: a test never leaves out an act silently. It would then fail on a correct library, or pass on
+//! a broken one. What a form cannot express is a [`Gap`], and the user is told.
+
+mod act;
+mod listener;
+mod conversation;
+mod sentences;
+mod interaction;
+mod raft_rs;
+
+use std::collections::BTreeMap;
+
+use wavetank_process::{
+    Tuning,
+    raft_core::{EntryId, NodeId},
+};
+use wavetank_sim::{
+    checking::checks::Violation, cluster::Subject, random::run::Verdict, script::ScenarioCluster,
+};
+
+use act::{Done, Letter, State};
+pub(crate) use raft_rs::file as raft_rs;
+
+use crate::{
+    files::{mistake::Mistake, scenario::Scenario},
+    play::play,
+    report,
+};
+
+/// What happened when a scenario was played.
+#[derive(Debug)]
+pub(crate) struct Schedule {
+    scenario: Scenario,
+    acts: Vec<Done>,
+    /// Every message between servers, in the order in which they were sent.
+    letters: Vec<Letter>,
+    /// The states of the servers before the first step, and after each.
+    states: Vec<BTreeMap<NodeId, State>>,
+    /// The commands of clients, by the entries that hold them.
+    commands: BTreeMap<EntryId, String>,
+    violation: Option<Violation>,
+}
+
+/// A scenario in one form.
+#[derive(Debug)]
+pub(crate) struct Written {
+    pub(crate) text: String,
+    pub(crate) gaps: Vec<Gap>,
+}
+
+/// Something that a test does not have, or in which a library is known to differ.
+#[derive(Debug)]
+pub(crate) struct Gap {
+    /// The scenario's file.
+    pub(crate) path: String,
+    pub(crate) explanation: String,
+    /// Whether the test still shows what the scenario does.
+    pub(crate) is_harmless: bool,
+}
+
+impl Schedule {
+    /// Plays a scenario, and lists what was done.
+    ///
+    /// # Errors
+    /// When the script has a mistake.
+    pub(crate) fn of<'p>(scenario: &Scenario, subject: impl Fn() -> Subject<'p>) -> Result<Self, Mistake> {
+        let violation = match play(scenario, subject()).verdict? {
+            Verdict::Fail(violation) => Some(violation),
+            Verdict::Pass | Verdict::Inconclusive(_) => None,
+        };
+        let listener::Heard { acts, letters, states, commands } = listener::hear(scenario, subject())?;
+        let acts = conversation::without_idle_heartbeats(acts, &letters);
+        Ok(Self { scenario: scenario.clone(), acts, letters, states, commands, violation })
+    }
+
+    /// The check that the scenario's file names, if this implementation does not violate it.
+    pub(crate) fn missing_violation(&self) -> Option<&str> {
+        self.scenario.breaks().filter(|_| self.violation.is_none())
+    }
+
+    /// Whether the cluster has a setting under `tuning` that a test does not have.
+    fn has_tuning(&self) -> bool {
+        let tuning = Tuning {
+            // The libraries always forward. If the scenario does not, no request is proposed at a follower.
+            forward_requests: false,
+            // They replace such changes anyway, and a refusal is a gap of its own.
+            replace_unfit_changes: false,
+            // Both tests have this setting.
+            removed_leader_stays: false,
+            ..self.scenario.cluster().tuning.clone()
+        };
+        tuning != ScenarioCluster::default().tuning
+    }
+
+    fn gap(&self, explanation: String) -> Gap {
+        Gap { path: self.scenario.path().to_owned(), explanation, is_harmless: false }
+    }
+}
+
+/// The numbers of these servers, with a separator between them.
+fn numbers<'s>(servers: impl IntoIterator<Item = &'s NodeId>, separator: &str) -> String {
+    servers.into_iter().map(|server| server.number().to_string()).collect::<Vec<_>>().join(separator)
+}
+
+/// A text as lines of comments.
+fn commented(mark: &str, text: &str) -> String {
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    report::wrapped_behind(&format!("{mark} "), &text).join("\n") + "\n"
+}
+
+#[cfg(test)]
+mod tests;

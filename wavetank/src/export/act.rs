@@ -1,0 +1,194 @@
+//! What is done to the servers of a scenario, in terms that any Raft library has.
+
+use std::collections::BTreeMap;
+
+use wavetank_process::{
+    Observation,
+    raft_core::{ConfChange, EntryId, LogIndex, MemberChange, NodeId, Term},
+};
+use wavetank_sim::{
+    checking::members::Members,
+    cluster::{action::Action, event::Loss},
+};
+
+/// Something that is done to a cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Act {
+    /// An order, a fault or a restart. An election that a timer starts is an order, too.
+    Do(Action),
+    /// A server gets a client's command, and appends it or forwards it to the leader.
+    Propose(NodeId, String),
+    /// A server gets a client's read, and has it confirmed.
+    Read(NodeId),
+    /// A server gets a client's request, and its Raft does nothing about it.
+    Ignore(NodeId, String),
+    /// The letter with this number arrives.
+    Deliver(usize),
+    /// The letter with this number is lost.
+    Lose(usize, Loss),
+    /// Messages arrive until none is under way.
+    Settle,
+    /// The heartbeat timer of a leader fires.
+    Beat(NodeId),
+    /// For an election timeout, a server has not heard from its leader.
+    Miss(NodeId),
+    /// Links are cut, each from one server to another.
+    Cut(Vec<(NodeId, NodeId)>),
+    /// A leader that does not hear from a quorum steps down.
+    StepDown(NodeId),
+    /// A server discards its entries up to this index.
+    Compact(NodeId, LogIndex),
+    /// All faults are healed, and time passes.
+    Recover,
+    /// What only sentences can say.
+    Other,
+}
+
+/// An act, and what is known about it.
+#[derive(Clone, Debug)]
+pub(super) struct Done {
+    pub(super) act: Act,
+    /// The number of its event.
+    pub(super) event: u64,
+    /// The step of the scenario that it comes from. Steps count from 1, and 0 is the beginning.
+    pub(super) step: usize,
+    /// The act, or the content of its message, as a trace shows it. It is only ever shown.
+    pub(super) words: String,
+    /// The servers that lead from then on, and their terms.
+    pub(super) leaders: Vec<(NodeId, Term)>,
+    /// What the servers show after the act.
+    pub(super) shown: BTreeMap<NodeId, Observation>,
+}
+
+/// A message between servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Letter {
+    pub(super) from: NodeId,
+    pub(super) to: NodeId,
+    pub(super) kind: Kind,
+    /// The event in which it was sent.
+    pub(super) sent: u64,
+    /// The event in which it arrived or was lost, if it has.
+    pub(super) ended: Option<u64>,
+}
+
+impl Letter {
+    /// Whether it is under way when this event is over.
+    pub(super) fn waits_after(&self, event: u64) -> bool {
+        self.sent <= event && self.ended.is_none_or(|ended| event < ended)
+    }
+
+    /// Whether it belongs to the sending of a snapshot.
+    pub(super) fn is_snapshot(&self) -> bool {
+        self.kind == Kind::Snapshot
+    }
+}
+
+/// A server at the end of a step. If it is down, this is what it was last.
+#[derive(Clone, Debug)]
+pub(super) struct State {
+    pub(super) shown: Observation,
+    pub(super) is_up: bool,
+    /// The members that it has applied.
+    pub(super) members: Members,
+    /// `None` if its disk cannot be read.
+    pub(super) log: Option<Log>,
+}
+
+/// The log of a server.
+#[derive(Clone, Debug)]
+pub(super) struct Log {
+    /// The entry before the first one.
+    pub(super) base: EntryId,
+    pub(super) entries: Vec<EntryId>,
+    /// The membership changes among them.
+    pub(super) changes: BTreeMap<LogIndex, ConfChange>,
+}
+
+/// The kinds of messages between servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Kind {
+    PreVote,
+    PreVoteReply,
+    Vote,
+    VoteReply,
+    Append,
+    AppendReply,
+    Heartbeat,
+    HeartbeatReply,
+    TimeoutNow,
+    /// A snapshot, or a chunk of one.
+    Snapshot,
+    /// The answer to a chunk. The libraries have no chunks.
+    ChunkReply,
+    Propose,
+    ReadIndex,
+    ReadIndexReply,
+    TransferLeader,
+    /// A kind that only the tested implementation has.
+    Unknown,
+}
+
+/// The names of a kind in `raft.proto` of etcd's raft, and in `eraftpb.proto` of TiKV's.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Names {
+    pub(super) in_etcd: &'static str,
+    pub(super) in_raft_rs: &'static str,
+}
+
+impl Kind {
+    /// The kind that an implementation [describes](wavetank_process::Description::kind) with this name.
+    pub(super) fn of(name: &str) -> Self {
+        match name {
+            "RequestPreVote" => Self::PreVote,
+            "RequestPreVoteReply" => Self::PreVoteReply,
+            "RequestVote" => Self::Vote,
+            "RequestVoteReply" => Self::VoteReply,
+            "AppendEntries" => Self::Append,
+            "AppendEntriesReply" => Self::AppendReply,
+            "Heartbeat" => Self::Heartbeat,
+            "HeartbeatReply" => Self::HeartbeatReply,
+            "TimeoutNow" => Self::TimeoutNow,
+            "InstallSnapshot" | "SnapshotChunk" => Self::Snapshot,
+            "SnapshotChunkReply" => Self::ChunkReply,
+            "Propose" => Self::Propose,
+            "ReadIndex" => Self::ReadIndex,
+            "ReadIndexReply" => Self::ReadIndexReply,
+            "TransferLeader" => Self::TransferLeader,
+            _ => Self::Unknown,
+        }
+    }
+
+    /// `None` for a kind that the libraries do not have.
+    pub(super) fn names(self) -> Option<Names> {
+        let (in_etcd, in_raft_rs) = match self {
+            Self::PreVote => ("MsgPreVote", "MsgRequestPreVote"),
+            Self::PreVoteReply => ("MsgPreVoteResp", "MsgRequestPreVoteResponse"),
+            Self::Vote => ("MsgVote", "MsgRequestVote"),
+            Self::VoteReply => ("MsgVoteResp", "MsgRequestVoteResponse"),
+            Self::Append => ("MsgApp", "MsgAppend"),
+            Self::AppendReply => ("MsgAppResp", "MsgAppendResponse"),
+            Self::Heartbeat => ("MsgHeartbeat", "MsgHeartbeat"),
+            Self::HeartbeatReply => ("MsgHeartbeatResp", "MsgHeartbeatResponse"),
+            Self::TimeoutNow => ("MsgTimeoutNow", "MsgTimeoutNow"),
+            Self::Snapshot => ("MsgSnap", "MsgSnapshot"),
+            Self::Propose => ("MsgProp", "MsgPropose"),
+            Self::ReadIndex => ("MsgReadIndex", "MsgReadIndex"),
+            Self::ReadIndexReply => ("MsgReadIndexResp", "MsgReadIndexResp"),
+            Self::TransferLeader => ("MsgTransferLeader", "MsgTransferLeader"),
+            Self::ChunkReply | Self::Unknown => return None,
+        };
+        Some(Names { in_etcd, in_raft_rs })
+    }
+}
+
+/// A membership change as the tests of both libraries write it: `v1 l2 r3 u4`.
+pub(super) fn short_change(change: &ConfChange) -> String {
+    let changes = change.changes.iter().map(|change| match change {
+        MemberChange::AddVoter(server) => format!("v{}", server.number()),
+        MemberChange::AddLearner(server) => format!("l{}", server.number()),
+        MemberChange::Remove(server) => format!("r{}", server.number()),
+        MemberChange::Update(server) => format!("u{}", server.number()),
+    });
+    changes.collect::<Vec<_>>().join(" ")
+}

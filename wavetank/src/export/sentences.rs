@@ -1,0 +1,80 @@
+//! A scenario as numbered sentences, for a bug report.
+
+use wavetank_process::raft_core::NodeId;
+
+use super::{
+    Schedule,
+    act::{Act, Done, Letter},
+    conversation,
+};
+
+impl Schedule {
+    /// The scenario as numbered sentences.
+    pub(crate) fn sentences(&self) -> String {
+        let mut text = format!("{}\n\n{}\n\n", self.scenario.name().replace('_', " "), self.scenario.story());
+        let members = self.scenario.founding_members();
+        let is_spare =
+            |server: &NodeId| !members.incoming.contains(server) && !members.learners.contains(server);
+        let spares =
+            (1..=self.scenario.cluster().servers()).filter_map(NodeId::new).filter(is_spare).collect();
+        for (kind, servers) in
+            [("voters", &members.incoming), ("learners", &members.learners), ("no members yet", &spares)]
+        {
+            let names = servers.iter().map(NodeId::to_string).collect::<Vec<_>>();
+            if !names.is_empty() {
+                text += &format!("{kind}: {}\n", names.join(", "));
+            }
+        }
+        text += "t1: term 1, 1@2: the entry of term 1 at index 2\n\n";
+        for (number, done) in (1..).zip(conversation::settled(&self.acts, &self.letters)) {
+            text += &format!("{number}. {}.{}\n", capitalised(self.sentence(&done)), new_leaders(&done));
+        }
+        if let Some(violation) = &self.violation {
+            text += &format!("\n{}: {}\n", violation.check, violation.message);
+        }
+        text
+    }
+
+    /// An act in words.
+    pub(super) fn sentence(&self, Done { act, words, .. }: &Done) -> String {
+        match act {
+            Act::Do(_) | Act::Other => words.clone(),
+            Act::Propose(server, command) => format!("{server} gets the command {command:?}"),
+            Act::Read(server) => format!("{server} is asked for a read"),
+            Act::Ignore(server, command) => {
+                format!("{server} gets the command {command:?}, and does not propose it")
+            }
+            Act::Deliver(number) => {
+                let Letter { from, to, .. } = self.letters[*number];
+                format!("{to} gets from {from}: {words}")
+            }
+            Act::Lose(number, _) => {
+                let Letter { from, to, .. } = self.letters[*number];
+                format!("{to} does not get from {from}: {words}")
+            }
+            Act::Settle => "all messages arrive, and all answers".to_owned(),
+            Act::Beat(server) => format!("{server} sends heartbeats"),
+            Act::Miss(server) => format!("{server} has not heard from a leader for an election timeout"),
+            Act::Cut(links) => {
+                let arrows = links.iter().map(|(from, to)| format!("{from} → {to}")).collect::<Vec<_>>();
+                format!("links are cut: {}", arrows.join(", "))
+            }
+            Act::StepDown(server) => format!("{server} has not heard from a majority, and steps down"),
+            Act::Compact(server, index) => format!("{server} discards its log up to index {}", index.0),
+            Act::Recover => "all faults are healed, and time passes".to_owned(),
+        }
+    }
+}
+
+/// Sentences that name the servers which lead after an act, each with a space before it.
+pub(super) fn new_leaders(done: &Done) -> String {
+    done.leaders.iter().map(|(server, term)| format!(" {server} leads term {}.", term.0)).collect()
+}
+
+/// A sentence with a capital letter, unless it begins with the name of a server.
+fn capitalised(mut sentence: String) -> String {
+    if let Some(first) = sentence.get_mut(..1).filter(|first| **first != *"n") {
+        first.make_ascii_uppercase();
+    }
+    sentence
+}

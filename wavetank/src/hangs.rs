@@ -1,0 +1,45 @@
+//! Programs that stop answering. Each hang costs ten seconds, so the first one is shown at once, and
+//! the work ends after a few.
+
+use std::{
+    io::{self, Write as _},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use linearizability::printable::printable;
+use wavetank_sim::cluster::cutoff::Cutoff;
+
+/// After this many hangs, the work ends.
+pub(crate) const MAX_HANGS: u64 = 3;
+
+/// Counts the runs in which a program has hung.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Hangs(Arc<AtomicU64>);
+
+impl Hangs {
+    /// Does a run on this thread. Also returns whether a program has hung in it.
+    pub(crate) fn watch<T>(&self, title: impl FnOnce() -> String, run: impl FnOnce() -> T) -> (T, bool) {
+        let before = wavetank_pipe::hangs();
+        let result = run();
+        let has_hung = before < wavetank_pipe::hangs();
+        if has_hung && self.0.fetch_add(1, Ordering::Relaxed) == 0 {
+            let notice = format!("{}: the program hangs. This ends after {MAX_HANGS} such runs", title());
+            // If standard error is closed, the results still say it.
+            _ = writeln!(io::stderr(), "{}", printable(&notice));
+        }
+        (result, has_hung)
+    }
+
+    pub(crate) fn are_too_many(&self) -> bool {
+        MAX_HANGS <= self.0.load(Ordering::Relaxed)
+    }
+
+    /// Due once there are too many.
+    pub(crate) fn cutoff(&self) -> Cutoff {
+        let hangs = self.clone();
+        Cutoff::when(move || hangs.are_too_many())
+    }
+}

@@ -1,0 +1,55 @@
+//! The exam as a test.
+
+use std::io::{self, Write as _};
+
+use linearizability::printable::printable;
+
+use super::{Directions, Failure, Harness, Place};
+use crate::{
+    exam::{Candidate, Outcome, Supervisor, Table, catalogue},
+    report::Line,
+    warning::Warning,
+};
+
+impl Harness {
+    /// Tests the implementation against known bugs of other Rafts, with a short scenario for each, and
+    /// prints the results. This is the subcommand `exam` of the `wavetank` command, without its random
+    /// runs: [`run`](Self::run) has them.
+    ///
+    /// # Panics
+    /// When the implementation has one of these bugs or sends messages without end, or no question could
+    /// be decided.
+    #[track_caller]
+    pub fn exam(&self) {
+        if let Err(failure) = self.take_exam(&Place::here()) {
+            panic!("{failure}");
+        }
+    }
+
+    fn take_exam(&self, place: &Place) -> Result<(), Failure> {
+        if let Directions::Command(words) = Directions::from_environment()? {
+            return self.run_subcommand(words, place).map(drop);
+        }
+        let candidate = Candidate { subject: &|| self.subject(), model: &self.supported_model() };
+        let answers = candidate.answer(&catalogue::questions(&[]), &Supervisor::default());
+        // Only the command can ask a single question.
+        let ask_again = |question: &str| {
+            let command = place.subcommand(&format!("exam --only {question}"));
+            if cfg!(feature = "cli") { command } else { format!("{command}, with the feature `cli`") }
+        };
+        let table = Table::of(&answers, self.program.name(), &ask_again);
+        let mut lines = table.lines();
+        lines.push(Line::plain(table.counts()));
+        lines.push(Line::EMPTY);
+        lines.extend(candidate.warnings(&answers).iter().flat_map(Warning::lines));
+        // Test runners capture `println!`, but the table is worth seeing even if the test passes.
+        let mut stdout = io::stdout().lock();
+        for line in lines {
+            _ = writeln!(stdout, "{}", printable(&line.to_string()));
+        }
+        match Outcome::of(&answers) {
+            Outcome::Passed => Ok(()),
+            Outcome::Inconclusive | Outcome::Failed => Err(Failure::Command { words: "exam".to_owned() }),
+        }
+    }
+}

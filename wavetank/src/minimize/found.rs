@@ -1,0 +1,216 @@
+//! What is found when a failing run is [shrunk](crate::shrink): a scenario, and an account of what happens
+//! in it.
+
+use std::{collections::BTreeSet, ops::ControlFlow};
+
+use wavetank_process::Role;
+use wavetank_sim::{
+    checking::{checks::Violation, members::Members, names},
+    cluster::{
+        Entry, Keep, Subject,
+        action::Action,
+        event::{Event, What},
+        implementation,
+    },
+    random::{
+        run::{self, Report, Verdict},
+        shrink::{self, Progress, Reduced, Shrunk},
+        swarm::RunOptions,
+    },
+    script::Script,
+    story,
+};
+
+use super::ACCOUNT_LINES;
+use crate::{
+    files::scenario::{Scenario, text},
+    play::{Outcome, play, player},
+};
+
+/// The progress of the search for a scenario.
+#[derive(Clone, Copy, Debug)]
+pub struct Stage {
+    /// How many runs there have been.
+    pub runs: u64,
+    /// How many inputs or steps are left.
+    pub left: usize,
+}
+
+/// A failing run after shrinking.
+#[derive(Clone, Debug)]
+pub struct Found {
+    /// The inputs that the failure needs.
+    pub shrunk: Shrunk,
+    /// A scenario that fails the same check, if one was found.
+    pub scenario: Option<Scenario>,
+    /// How many runs the search took.
+    pub runs: u64,
+    /// Whether the search was interrupted, or had used up its runs. Then there may be a shorter scenario.
+    pub ended_early: bool,
+}
+
+/// What happens in a shrunk run.
+#[derive(Clone, Debug)]
+pub struct Account {
+    /// The violation.
+    pub violation: Violation,
+    /// How the violation came about: steps, and below each its consequences.
+    pub lines: Vec<String>,
+    /// How many events there were.
+    pub events: u64,
+    /// All events.
+    pub trace: Vec<Event>,
+    /// The [faults](Found::needed_faults) without which the check finds nothing, in words, as far as
+    /// they are known.
+    pub needs: Vec<String>,
+}
+
+impl Found {
+    /// Writes the result of a search as a scenario, with a story that tells what happens in it.
+    pub(crate) fn of(reduced: Reduced, subject: Subject<'_>, check: &str) -> Self {
+        let Reduced { script, shrunk, ended_early } = reduced;
+        let implementation = only_program(&shrunk.options);
+        let scenario = script.and_then(|script| with_story(&script, implementation, subject, check));
+        Self { runs: shrunk.runs, shrunk, scenario, ended_early }
+    }
+
+    /// The members at the beginning.
+    pub fn founding_members(&self) -> Members {
+        let founding = self.scenario.as_ref().map(Scenario::founding_members);
+        founding.unwrap_or_else(|| self.shrunk.options.tank.founding_members())
+    }
+
+    /// The number of steps, or of inputs if there is no scenario.
+    pub fn steps(&self) -> usize {
+        let script = self.scenario.as_ref().map(|scenario| scenario.script.len() + scenario.then.len());
+        script.unwrap_or(self.shrunk.done.len())
+    }
+
+    /// Repeats the shrunk run and describes what happens, in about `most` lines at most.
+    pub fn describe(&self, subject: Subject<'_>, most: usize) -> Option<Account> {
+        let (verdict, trace, events) = match &self.scenario {
+            Some(scenario) => {
+                let Outcome { verdict, trace, events, .. } = play(scenario, subject);
+                (verdict.ok()?, trace, events)
+            }
+            None => {
+                let keep = Keep { trace: true, ..Keep::default() };
+                let Report { verdict, trace, .. } =
+                    run::play(&self.shrunk.options, subject, &self.shrunk.done, keep);
+                let events = trace.iter().map(|event| event.event).collect::<BTreeSet<_>>().len() as u64;
+                (verdict, trace, events)
+            }
+        };
+        let Verdict::Fail(violation) = verdict else { return None };
+        Some(Account::in_lines(violation, trace, events, most))
+    }
+
+    /// The settings of the scenario's cluster that differ from the defaults, as text, if a scenario
+    /// was found.
+    pub(crate) fn settings(&self) -> Option<String> {
+        self.scenario.as_ref().and_then(Scenario::settings)
+    }
+}
+
+impl Account {
+    /// Explains a violation at the end of this trace.
+    pub(crate) fn of(violation: Violation, trace: Vec<Event>, events: u64) -> Self {
+        Self::in_lines(violation, trace, events, ACCOUNT_LINES)
+    }
+
+    fn in_lines(violation: Violation, trace: Vec<Event>, events: u64, most: usize) -> Self {
+        let lines = story::lines(&violation, &trace, most).into_iter().map(|line| line.text).collect();
+        Self { violation, lines, events, trace, needs: Vec::new() }
+    }
+
+    /// The heading above the lines of this account. `settings` are those of the cluster.
+    pub fn heading(&self, settings: Option<String>) -> String {
+        let cluster = settings.map(|settings| format!(", in a cluster {settings}")).unwrap_or_default();
+        format!("steps to reproduce{cluster}:")
+    }
+}
+
+/// Shrinks a run that violates this check, in about `budget` runs at most. `go_on` is called with
+/// the progress, and may end the search with the best result so far. Returns `None` if playing the
+/// recording does not violate the check.
+pub fn find<'a>(
+    options: &RunOptions,
+    subject: impl Fn() -> Subject<'a> + Sync,
+    check: &str,
+    recording: &[Entry],
+    budget: u64,
+    mut go_on: impl FnMut(Stage) -> ControlFlow<()>,
+) -> Option<Found> {
+    let go_on = &mut |Progress { runs, left, .. }: Progress<'_>| go_on(Stage { runs, left });
+    let reduced = shrink::reduce(options, &subject, check, recording, budget, go_on)?;
+    Some(Found::of(reduced, subject(), check))
+}
+
+impl Scenario {
+    /// [`possible_for`](Self::possible_for) with the built-in correct implementation, if that
+    /// supports these clients' operations.
+    #[must_use]
+    pub fn possible_for_core(&self, subject: Subject<'_>) -> Self {
+        let core = [implementation::built_in().remove(0)];
+        self.possible_for(Subject { programs: &core, ..subject })
+    }
+
+    /// Finds the first step of a [found](find) scenario that this implementation cannot take, and
+    /// moves this step and all later ones to `then`.
+    #[must_use]
+    pub fn possible_for(&self, subject: Subject<'_>) -> Self {
+        let Ok(mut player) = player(self, subject, Keep::default()) else { return self.clone() };
+        let script = self.whole_script();
+        let breaks = self.breaks().unwrap_or(names::EXPECTATION);
+        let possible = script.steps.iter().take_while(|step| player.take(step).is_ok()).count();
+        text::scenario(self.story(), self.implementation(), breaks, &script, possible)
+            .unwrap_or_else(|| self.clone())
+    }
+}
+
+/// The implementation of a run. Several implementations have no name that a scenario could have.
+pub(super) fn only_program(options: &RunOptions) -> Option<&str> {
+    if let [only] = &options.programs[..] { Some(only) } else { None }
+}
+
+/// The scenario of a script, with a story that tells what happens in it. `None` if no file can have the script.
+fn with_story(
+    script: &Script,
+    implementation: Option<&str>,
+    subject: Subject<'_>,
+    check: &str,
+) -> Option<Scenario> {
+    if !script.has_names() {
+        return None;
+    }
+    let scenario = |story: &str| text::scenario(story, implementation, check, script, script.steps.len());
+    // The story is known only when the scenario has been played.
+    let Outcome { verdict, trace, .. } = play(&scenario("unknown")?, subject);
+    let Ok(Verdict::Fail(violation)) = verdict else { return None };
+    scenario(&summarize(&violation, &trace))
+}
+
+/// Describes what happens in a scenario, in a few sentences.
+fn summarize(violation: &Violation, trace: &[Event]) -> String {
+    let mut sentences = Vec::new();
+    for event in trace {
+        match &event.what {
+            What::State { server, before: Some(before), now, .. }
+                if now.role == Role::Leader && before.role != Role::Leader =>
+            {
+                sentences.push(format!("{server} leads {}", now.term));
+            }
+            What::Done { action: Action::Skew { .. } | Action::Order { .. }, .. } => (),
+            what @ What::Done { .. } => sentences.push(what.to_string()),
+            _ => (),
+        }
+    }
+    let found = violation.message.lines().next().unwrap_or_default().trim_end_matches('.');
+    sentences.push(found.to_owned());
+    // A sentence may begin with a name such as `n1`, which stays in lower case.
+    let begun = sentences.iter().map(|sentence| match sentence.strip_prefix("the ") {
+        Some(rest) => format!("The {rest}."),
+        None => format!("{sentence}."),
+    });
+    begun.collect::<Vec<_>>().join(" ")
+}

@@ -1,0 +1,181 @@
+//! Which faults of a shrunk run decide: without them, the check finds nothing.
+//!
+//! Shrinking leaves out what is not needed, but its time may have run out before everything was
+//! tried. So each fault is left out once more.
+
+use std::ops::ControlFlow;
+
+use wavetank_sim::{
+    cluster::{Subject, cutoff::Cutoff, event::What},
+    random::shrink,
+    script::{Messages, Script, Step},
+};
+
+use super::{Account, Found};
+
+/// The most faults that are left out, the last ones first.
+const MAX_TRIED: usize = 8;
+
+impl Found {
+    /// The faults without which this violation does not happen, in words. That takes a run for each
+    /// fault. `go_on` may end the search, with the faults that are known by then.
+    pub fn needed_faults<'a>(
+        &self,
+        account: &Account,
+        subject: impl Fn() -> Subject<'a>,
+        go_on: impl FnMut() -> ControlFlow<()>,
+    ) -> Vec<String> {
+        let Some(scenario) = &self.scenario else { return Vec::new() };
+        let Script { cluster, steps } = scenario.whole_script();
+        let told = words(&steps, account);
+        // What follows the violation is not in the trace.
+        let taken = 0..told.len();
+        // With manual scheduling, disks answer and clocks advance only in steps.
+        let is_usual =
+            |step: &Step| cluster.by_hand.is_some() && matches!(step, Step::Complete(..) | Step::Skew { .. });
+        let is_fault = |step: &Step| without_fault(step).is_some() && !is_usual(step);
+        let faults = taken.filter(|place| is_fault(&steps[*place]));
+        let fails_without = |left_out: &[usize]| {
+            let mut script = Script { cluster: cluster.clone(), steps: Vec::new() };
+            for (place, step) in steps.iter().enumerate() {
+                match without_fault(step) {
+                    Some(rest) if left_out.contains(&place) => script.steps.extend(rest),
+                    Some(_) | None => script.steps.push(step.clone()),
+                }
+            }
+            let violates = || shrink::violates(&script, subject(), &account.violation.check);
+            // A run that is cut off does not show that a fault is needed.
+            Cutoff::current().apply(violates).unwrap_or(true)
+        };
+        needed(faults.collect(), fails_without, |place| told[place].clone(), go_on)
+    }
+}
+
+/// Leaves out each of these faults, and returns those without which the run does not fail.
+fn needed(
+    mut faults: Vec<usize>,
+    fails_without: impl Fn(&[usize]) -> bool,
+    words: impl Fn(usize) -> String,
+    mut go_on: impl FnMut() -> ControlFlow<()>,
+) -> Vec<String> {
+    faults.drain(..faults.len().saturating_sub(MAX_TRIED));
+    let mut needed = Vec::new();
+    for fault in &faults {
+        if go_on().is_break() {
+            return needed;
+        }
+        if !fails_without(&[*fault]) {
+            needed.push(words(*fault));
+        }
+    }
+    needed.dedup();
+    // Each of the faults may have the same effect as another one.
+    if needed.is_empty() && 1 < faults.len() && !fails_without(&faults) {
+        for fault in faults.clone() {
+            let others = faults.iter().copied().filter(|other| *other != fault).collect::<Vec<_>>();
+            if go_on().is_continue() && !fails_without(&others) {
+                faults = others;
+            }
+        }
+        let any = faults.into_iter().map(words).collect::<Vec<_>>().join(", or ");
+        needed.push(any);
+    }
+    needed
+}
+
+/// What each step that was taken did, as the trace says it.
+fn words(steps: &[Step], account: &Account) -> Vec<String> {
+    // For each step, its heading and its effects.
+    let mut told = Vec::<(&str, Vec<String>)>::new();
+    for event in &account.trace {
+        match (&event.what, told.last_mut()) {
+            (What::Step { words }, _) => told.push((words, Vec::new())),
+            (What::Done { .. }, Some((_, effects))) => effects.push(event.what.to_string()),
+            (What::Lost { message, .. }, Some((_, effects))) => {
+                effects.push(format!("{} from {} to {} is lost", message.message, message.from, message.to));
+            }
+            _ => (),
+        }
+    }
+    let words = steps.iter().zip(told).map(|(step, (heading, effects))| match &effects[..] {
+        // The fault of `settle_among` is that messages wait, which no trace shows.
+        [only] if !matches!(step, Step::SettleAmong(_)) => only.clone(),
+        // A step that does several things, such as a partition, is named as a whole.
+        _ => heading.to_owned(),
+    });
+    words.collect()
+}
+
+/// What is left of a step without its faults; `None` if it has none.
+fn without_fault(step: &Step) -> Option<Vec<Step>> {
+    match step {
+        Step::Drop(_)
+        | Step::Duplicate(_)
+        | Step::Hold(_)
+        | Step::Delay { .. }
+        | Step::Partition(_)
+        | Step::Cut { .. }
+        | Step::Crash(_)
+        | Step::Stop(_)
+        | Step::LosePower(..)
+        | Step::Abandon(_)
+        | Step::Mistake(..)
+        | Step::Pause(_)
+        | Step::Busy(..)
+        | Step::Skew { .. }
+        | Step::Stall(..)
+        | Step::Complete(..)
+        | Step::Slow(..)
+        | Step::Fail(..)
+        | Step::Fill(_)
+        | Step::Tear(..)
+        | Step::Rot(..) => Some(Vec::new()),
+        // The message may have been lost before. Then it is needed, and not that it comes twice.
+        Step::Redeliver(messages) => Some(vec![Step::Deliver(Messages { nth: None, ..messages.clone() })]),
+        // Some messages do not arrive.
+        Step::SettleAmong(_) => Some(vec![Step::Settle]),
+        Step::Together(steps) => together_without_faults(steps),
+        Step::Campaign(_)
+        | Step::Transfer { .. }
+        | Step::ForgetLeader(_)
+        | Step::Unreachable { .. }
+        | Step::Update { .. }
+        | Step::Change(_)
+        | Step::Leave(_)
+        | Step::Snapshot(_)
+        | Step::Compact(_)
+        | Step::Deliver(_)
+        | Step::Release(_)
+        | Step::Mend { .. }
+        | Step::Heal
+        | Step::Restart(_)
+        | Step::ChangeVersion(..)
+        | Step::BackUp(_)
+        | Step::Correct(_)
+        | Step::Resume(_)
+        | Step::Wake(_)
+        | Step::MendDisk(_)
+        | Step::Put(_)
+        | Step::Get(_)
+        | Step::Cas(_)
+        | Step::Append(_)
+        | Step::Ask { .. }
+        | Step::Retry { .. }
+        | Step::Choose(_)
+        | Step::RunFor(_)
+        | Step::RunUntil { .. }
+        | Step::Settle
+        | Step::Recover
+        | Step::Expect(_) => None,
+    }
+}
+
+/// The same for steps that are taken together.
+fn together_without_faults(steps: &[Step]) -> Option<Vec<Step>> {
+    if steps.iter().all(|step| without_fault(step).is_none()) {
+        return None;
+    }
+    let rest = steps.iter().flat_map(|step| without_fault(step).unwrap_or_else(|| vec![step.clone()]));
+    let rest = rest.collect::<Vec<_>>();
+    Some(if rest.is_empty() { rest } else { vec![Step::Together(rest)] })
+}

@@ -1,0 +1,120 @@
+//! A failing run becomes a scenario that fails in the same way, and names the faults that it needs.
+
+use std::{ops::ControlFlow, sync::Arc};
+
+use wavetank_process::Role;
+use wavetank_sim::{
+    checking::checks::{Check, Fact, Finding, ObservedServer},
+    cluster::implementation::{self, Implementation},
+    environment::choices::{Choices, Random},
+    random::{fault_injector::Budget, run::Verdict, shrink::Shrunk},
+    script::{ScenarioCluster, Step},
+};
+
+use super::*;
+use crate::{
+    files::scenario::{Scenario, parse},
+    play::{Outcome, play},
+};
+
+/// Objects to a second leader if the first still leads, or if a server has been restarted.
+#[derive(Default)]
+struct FaultsDecide {
+    restarts: usize,
+}
+
+impl Check for FaultsDecide {
+    fn name(&self) -> &'static str {
+        "FaultsDecide"
+    }
+
+    fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
+        let leads = |seen: &ObservedServer| seen.observation.is_some_and(|now| now.role == Role::Leader);
+        match fact {
+            Fact::Recovered { now, .. } => self.restarts += usize::from(0 < now.term.0),
+            Fact::Observed { now, .. } if now.role == Role::Leader && 1 < now.term.0 => {
+                let others = cluster.iter().enumerate().filter(|(place, _)| *place != position);
+                if 0 < self.restarts || others.map(|(_, seen)| seen).any(leads) {
+                    return Finding::violated("a second leader".to_owned());
+                }
+            }
+            _ => (),
+        }
+        Finding::Holds
+    }
+}
+
+fn with_faults_decide(programs: &[Arc<dyn Implementation>]) -> Subject<'_> {
+    let checks = vec![Box::<FaultsDecide>::default() as Box<dyn Check>];
+    Subject { checks, ..Subject::new(programs) }
+}
+
+/// A scenario with these steps after the election of n1.
+fn scenario(script: &str) -> Scenario {
+    let cluster = "pre_vote: false, check_quorum: false, heartbeat_ticks: 8";
+    let text = format!(
+        "Scenario(story: \"s\", cluster: ({cluster}), script: [campaign(n1), settle, expect(leader(n1)), {script}, campaign(n2), settle])"
+    );
+    parse("s.ron", &text).unwrap_or_else(|mistake| panic!("{mistake}"))
+}
+
+#[test]
+fn a_report_names_the_faults_without_which_a_run_does_not_fail() {
+    let core = [implementation::built_in().remove(0)];
+    let subject = || with_faults_decide(&core);
+    for (script, needed) in [
+        ("crash(n3), restart(n3)", &["n3 crashes"][..]),
+        ("pause(n3), resume(n3), crash(n3), restart(n3)", &["n3 crashes"]),
+        ("together([crash(n3), put(to: n1, key: \"x\", value: \"1\")]), restart(n3)", &["n3 crashes"]),
+        ("partition([[n1], [n2, n3]])", &["partition([[n1], [n2, n3]])"]),
+        ("campaign(n2), settle_among([n2, n3])", &["settle_among([n2, n3])"]),
+        // Each of them is enough.
+        ("crash(n3), restart(n3), crash(n2), restart(n2)", &["n3 crashes, or n2 crashes"]),
+    ] {
+        let scenario = scenario(script);
+        let Outcome { verdict: Ok(Verdict::Fail(violation)), trace, events, .. } = play(&scenario, subject())
+        else {
+            panic!("{script} does not fail");
+        };
+        let cluster = scenario.cluster().cluster_options();
+        let options = RunOptions { programs: Vec::new(), tank: cluster, faults: Budget::default() };
+        let shrunk = Shrunk { options, done: Vec::new(), runs: 0, is_minimal: true };
+        let found = Found { shrunk, scenario: Some(scenario), runs: 0, ended_early: false };
+        let account = Account::of(violation, trace, events);
+        assert_eq!(found.needed_faults(&account, subject, || ControlFlow::Continue(())), needed, "{script}");
+        assert!(found.needed_faults(&account, subject, || ControlFlow::Break(())).is_empty(), "{script}");
+    }
+}
+
+/// Otherwise a scenario that was found would be played in another cluster.
+#[test]
+fn a_scenario_keeps_all_settings_of_its_cluster() {
+    let core = implementation::built_in().remove(0);
+    for seed in 0..200 {
+        let options = RunOptions::choose(&*core, &mut Choices::new(Random::new(seed)));
+        // A scenario has at most 9 servers.
+        let cluster = ScenarioCluster { spares: 0, ..ScenarioCluster::of(&options.tank) };
+        let script = Script { cluster: cluster.clone(), steps: vec![Step::Settle] };
+        let written = text::scenario("s", None, "Votes", &script, 1);
+        let played = written.map(|written| written.cluster().cluster_options());
+        assert_eq!(played, Some(cluster.cluster_options()), "seed {seed}");
+    }
+}
+
+/// Without a quorum, no Raft recovers. What clients saw before that still counts.
+#[test]
+fn a_cluster_whose_disks_have_lost_the_quorum_is_not_judged() {
+    let core = [implementation::built_in().remove(0)];
+    let lose = |server: &str| format!("rot({server}, bit(550)), crash({server}), restart({server})");
+    let script = |lost: &str| {
+        let text = format!(
+            "Scenario(story: \"s\", script: [campaign(n1), settle, put(to: n1, key: \"x\", value: \"1\"), settle, {lost}, recover])"
+        );
+        let scenario = parse("s.ron", &text).unwrap_or_else(|mistake| panic!("{mistake}"));
+        play(&scenario, Subject::new(&core)).verdict.unwrap_or_else(|mistake| panic!("{mistake}"))
+    };
+    assert_eq!(script(&lose("n2")), Verdict::Pass);
+    let reason =
+        "no quorum is left without n2 n3: they are permanently lost, or their disks have failed".to_owned();
+    assert_eq!(script(&format!("{}, {}", lose("n2"), lose("n3"))), Verdict::Inconclusive(reason));
+}

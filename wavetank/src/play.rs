@@ -1,0 +1,298 @@
+//! Plays a scenario. The [`Player`] takes the steps, and this module says where in the file one fails.
+
+use wavetank_sim::{
+    checking::{checks::Violation, invariants::Warnings, names},
+    cluster::{
+        Cluster, Keep, Subject,
+        event::{Event, Fingerprint, What},
+    },
+    random::run::{self, Report, Verdict},
+    script::{Condition, Failure, Instead, Played, Player, Step},
+};
+
+use crate::files::{
+    mistake::{Cause, Mistake, Place},
+    scenario::{Scenario, Scripted, given},
+};
+
+/// The result of playing a scenario.
+#[derive(Clone, Debug)]
+pub struct Outcome {
+    /// Passed, or what was violated. An error is a mistake in the script, such as a step that
+    /// cannot be taken.
+    pub verdict: Result<Verdict, Mistake>,
+    /// Skipped steps, as the file writes them: those whose goal the cluster had already reached,
+    /// and those under `then` that could not be taken.
+    pub passed_over: Vec<String>,
+    /// All events, with each step as a heading.
+    pub trace: Vec<Event>,
+    /// How many events there were.
+    pub events: u64,
+    /// The fingerprint of the run.
+    pub hash: Fingerprint,
+}
+
+impl Outcome {
+    /// Nothing was played, because the file has a mistake.
+    pub(crate) fn refused(mistake: Mistake) -> Self {
+        Self {
+            verdict: Err(mistake),
+            passed_over: Vec::new(),
+            trace: Vec::new(),
+            events: 0,
+            hash: Fingerprint::default(),
+        }
+    }
+}
+
+/// Plays a scenario.
+pub fn play(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
+    play_with(scenario, subject, &as_written).0
+}
+
+/// Plays a scenario that was written for any implementation, as `wavetank exam` does.
+///
+/// Its expectations say that the decisive moment was reached. If one does not hold, the implementation
+/// has taken another course, and the verdict is an error. An implementation that starts elections only
+/// by itself may do so: time then passes for that server alone.
+///
+/// The verdict is inconclusive if the scenario is about promises, and the implementation does not say
+/// what its messages promise.
+pub fn examine(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
+    examine_with_warnings(scenario, subject).0
+}
+
+/// Like [`examine`], and also returns the warnings of the run.
+pub(crate) fn examine_with_warnings(scenario: &Scenario, subject: Subject<'_>) -> (Outcome, Warnings) {
+    let take = |player: &mut Player, _, Scripted { step, remark, .. }: &Scripted| {
+        player.stop_sooner();
+        match (player.take(step), step) {
+            // The remark on an expectation says which implementations do not meet it.
+            (Err(Failure::Expectation(instead)), _) if remark.is_empty() => Err(instead.into()),
+            (Err(Failure::Expectation(_)), _) => Err(Failure::Step(remark.trim_end_matches('.').to_owned())),
+            (Err(refused), Step::Campaign(server)) => player.wait_for_election(*server).ok_or(refused),
+            (played, _) => played,
+        }
+    };
+    let (mut outcome, Watched { has_promises, warnings }) = play_with(scenario, subject, &take);
+    if outcome.verdict == Ok(Verdict::Pass) && scenario.breaks() == Some(names::PROMISES) && !has_promises {
+        outcome.verdict = Ok(Verdict::Inconclusive("no message says what it promises".to_owned()));
+    }
+    (outcome, warnings)
+}
+
+/// Plays a scenario with one expectation negated: that of the `expect` or `run_until` at this
+/// position of the script. The scenario must then fail, or the expectation shows nothing.
+pub fn play_negated(scenario: &Scenario, subject: Subject<'_>, step: usize) -> Outcome {
+    // An expectation that is neither true nor false fails in both forms.
+    let negated = |player: &mut Player, position, scripted: &Scripted| match player.take(&scripted.step) {
+        Ok(()) if position == step => Err(Failure::Expectation(Instead::Otherwise("it holds".to_owned()))),
+        Err(Failure::Expectation(Instead::Otherwise(_))) if position == step => Ok(()),
+        played => played,
+    };
+    play_with(scenario, subject, &negated).0
+}
+
+/// Plays a scenario with another expectation in place of the step at this position.
+pub fn play_expecting(
+    scenario: &Scenario,
+    subject: Subject<'_>,
+    step: usize,
+    expectation: Condition,
+) -> Outcome {
+    let mut scenario = scenario.clone();
+    if let Some(scripted) = scenario.script.get_mut(step) {
+        scripted.step = Step::Expect(expectation);
+    }
+    play(&scenario, subject)
+}
+
+/// Plays a scenario like any other run.
+///
+/// # Errors
+/// When the script has a mistake, such as a step that cannot be taken.
+#[cfg(feature = "cli")]
+pub(crate) fn replay(scenario: &Scenario, subject: Subject<'_>, keep: Keep) -> Result<Report, Mistake> {
+    let (played, _, report) = scenario.play_whole(player(scenario, subject, keep)?, &as_written);
+    played.map(|()| report)
+}
+
+/// What becomes of a step that cannot be taken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Skipping {
+    /// It is a mistake in the script.
+    Never,
+    /// It is skipped, because the script was generated without knowing the state of the cluster.
+    Impossible,
+}
+
+/// Takes a step. If a server refuses to campaign on request, time passes for it alone until it does.
+pub(crate) fn take_in_test(player: &mut Player, step: &Step) -> Played {
+    match (player.take(step), step) {
+        (Err(refused), Step::Campaign(server)) if player.was_refused() => {
+            player.wait_for_election(*server).ok_or(refused)
+        }
+        (played, _) => played,
+    }
+}
+
+/// Plays the script of a scenario, and returns the cluster at its end. If the script has ended the run,
+/// returns the verdict instead.
+///
+/// # Errors
+/// When the script has a mistake, such as a step that cannot be taken.
+pub(crate) fn set_up(
+    scenario: &Scenario,
+    subject: Subject<'_>,
+    keep: Keep,
+) -> Result<Result<Cluster, Verdict>, Mistake> {
+    let mut player = player(scenario, subject, keep)?;
+    let verdict = scenario.play_script(&mut player, &as_written)?;
+    Ok(verdict.map_or(Ok(player.into_cluster()), Err))
+}
+
+/// A player at the beginning of a scenario.
+///
+/// # Errors
+/// When the implementation cannot begin with what is `given`.
+pub(crate) fn player(scenario: &Scenario, subject: Subject<'_>, keep: Keep) -> Result<Player, Mistake> {
+    Ok(Player::new(scenario.cluster(), &given::files(scenario, subject.programs)?, subject, keep))
+}
+
+/// Takes the step at a position of `script`.
+type Take<'t> = &'t dyn Fn(&mut Player, usize, &Scripted) -> Played;
+
+fn as_written(player: &mut Player, _: usize, scripted: &Scripted) -> Played {
+    player.take(&scripted.step)
+}
+
+/// What the checks have seen, beside the verdict.
+#[derive(Default)]
+struct Watched {
+    /// Whether a message has said what it promises.
+    has_promises: bool,
+    warnings: Warnings,
+}
+
+/// Plays a scenario, and takes the steps of `script` with this function.
+fn play_with(scenario: &Scenario, subject: Subject<'_>, take: Take<'_>) -> (Outcome, Watched) {
+    let keep = Keep { trace: true, ..Keep::default() };
+    let (played, passed_over, report) = match player(scenario, subject, keep) {
+        Ok(player) => scenario.play_whole(player, take),
+        Err(mistake) => return (Outcome::refused(mistake), Watched::default()),
+    };
+    let Report { verdict, trace, events, hash, checks, tally, .. } = report;
+    let has_promises = checks.get(names::PROMISES).is_none_or(|counters| 0 < counters.evaluations);
+    let outcome = Outcome { verdict: played.map(|()| verdict), passed_over, trace, events, hash };
+    (outcome, Watched { has_promises, warnings: tally.warnings })
+}
+
+impl Scenario {
+    /// Plays the scenario in a test, for any Raft, even one that cannot be told to campaign.
+    ///
+    /// # Errors
+    /// When the script has a mistake, such as a step that cannot be taken.
+    pub(crate) fn play_in_test(
+        &self,
+        subject: Subject<'_>,
+        skipping: Skipping,
+        keep: Keep,
+    ) -> Result<Report, Mistake> {
+        let take = |player: &mut Player, _, Scripted { step, .. }: &Scripted| match skipping {
+            Skipping::Never => take_in_test(player, step),
+            // A refused campaign is skipped too. Time for one server alone would break a correct lease.
+            Skipping::Impossible => match player.take(step) {
+                Err(Failure::Step(_)) => Ok(()),
+                played => played,
+            },
+        };
+        let (played, _, report) = self.play_whole(player(self, subject, keep)?, &take);
+        played.map(|()| report)
+    }
+
+    /// Plays `script` and `then`. Returns the mistake in them, the skipped steps, and the report.
+    fn play_whole(&self, mut player: Player, take: Take<'_>) -> (Result<(), Mistake>, Vec<String>, Report) {
+        let mut ended = self.play_script(&mut player, take);
+        let idle = player.idle_fault().filter(|_| ended == Ok(None));
+        if ended == Ok(None) {
+            ended = self.play_rest(&mut player);
+        }
+        let steps = self.script.iter().chain(&self.then).collect::<Vec<_>>();
+        let passed_over = player.skipped.iter().map(|step| self.heading(steps[*step])).collect();
+        let report = match &ended {
+            Ok(None) => run::conclude(player, self.run_options(Vec::new()), run::RECOVERY_LIMIT),
+            Ok(Some(verdict)) => run::end(player.into_cluster(), verdict.clone()),
+            Err(mistake) => run::end(player.into_cluster(), Verdict::Inconclusive(mistake.to_string())),
+        };
+        // A scenario that fails has shown its bug, even if it has a step too many.
+        if let Some(step) = idle.filter(|_| !matches!(report.verdict, Verdict::Fail(_))) {
+            let reason = "when the script ends, it has made no difference";
+            ended = Err(self.mistake(steps[step].place, "this step had no effect", reason));
+        }
+        (ended.map(drop), passed_over, report)
+    }
+
+    /// Plays the steps of `script`. Returns the verdict, if one of them has ended the run.
+    fn play_script(&self, player: &mut Player, take: Take<'_>) -> Result<Option<Verdict>, Mistake> {
+        for (position, scripted) in self.script.iter().enumerate() {
+            self.announce(player, scripted);
+            match (take(player, position, scripted), player.cluster().violation()) {
+                (_, Some(violation)) => return Ok(Some(Verdict::Fail(violation.clone()))),
+                (Err(failure), None) => return self.fail(player, failure, scripted.place),
+                (Ok(()), None) => (),
+            }
+        }
+        Ok(None)
+    }
+
+    /// Plays the steps of `then`, and skips those that cannot be taken.
+    fn play_rest(&self, player: &mut Player) -> Result<Option<Verdict>, Mistake> {
+        for (position, scripted) in (self.script.len()..).zip(&self.then) {
+            self.announce(player, scripted);
+            match player.take(&scripted.step) {
+                _ if player.cluster().violation().is_some() => break,
+                Ok(()) => (),
+                Err(failure @ Failure::Expectation(_)) => return self.fail(player, failure, scripted.place),
+                Err(_) => player.skipped.push(position),
+            }
+        }
+        Ok(None)
+    }
+
+    /// Writes a step and its remark to the trace.
+    fn announce(&self, player: &mut Player, scripted: &Scripted) {
+        if !scripted.remark.is_empty() {
+            player.heading(What::Remark { words: scripted.remark.clone() });
+        }
+        player.heading(What::Step { words: self.heading(scripted) });
+    }
+
+    /// The text of a step, on one line.
+    fn heading(&self, scripted: &Scripted) -> String {
+        scripted.place.text(self.source()).split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
+    /// An expectation that does not hold fails the scenario. Any other failure is a mistake in the script.
+    fn fail(&self, player: &Player, failure: Failure, place: Place) -> Result<Option<Verdict>, Mistake> {
+        let cause = match failure {
+            Failure::Endless(_) => Cause::Endless,
+            _ if player.was_refused() => Cause::Refusal,
+            _ => Cause::File,
+        };
+        match failure {
+            Failure::Expectation(instead) => {
+                let message = self.mistake(place, "this does not hold", instead.into_words()).to_string();
+                Ok(Some(Verdict::Fail(Violation::new(
+                    names::EXPECTATION,
+                    player.cluster().events(),
+                    message,
+                ))))
+            }
+            Failure::Step(reason) | Failure::Endless(reason) => {
+                let mut mistake = self.mistake(place, "this step cannot be taken", reason);
+                mistake.cause = cause;
+                Err(mistake)
+            }
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! Explains this project's own words, as far as a report uses them.
+
+use wavetank_sim::{
+    script::{Messages, Step},
+    story::Line,
+};
+
+/// A word of scenarios.
+struct Word {
+    is_in: fn(&Step) -> bool,
+    meaning: &'static str,
+}
+
+const WORDS: [Word; 7] = [
+    Word {
+        is_in: |step| matches!(step, Step::SettleAmong(_)),
+        meaning: "settle_among: only messages between these servers arrive",
+    },
+    Word {
+        is_in: |step| matches!(step, Step::Stall(..)),
+        meaning: "stall(n1, 2): n1's disk completes 2 more requests, then hangs until n1 restarts",
+    },
+    Word {
+        is_in: |step| matches!(step, Step::Complete(..)),
+        meaning: "complete(n1, 2): the second open request to the disk of n1 is done",
+    },
+    Word { is_in: |step| matches!(step, Step::Drop(_)), meaning: "drop: these messages are lost" },
+    Word { is_in: |step| step.all().into_iter().any(has_nth), meaning: "nth: 2: the second such message" },
+    Word { is_in: |step| matches!(step, Step::Wake(_)), meaning: "wake: the server's next timer fires" },
+    Word {
+        is_in: |step| matches!(step, Step::Recover),
+        meaning: "recover: all faults end, and the cluster has to serve clients again",
+    },
+];
+
+/// How traces write entries, and what that means.
+const NOTATIONS: [(&str, &str); 2] = [("@", "1@2: the entry of term 1 at index 2"), ("0@0", "0@0: no entry")];
+
+/// The legend for these lines; `None` if they need none.
+pub(super) fn of<'l, 't: 'l>(lines: impl Iterator<Item = &'l Line<'t>> + Clone) -> Option<String> {
+    let steps = lines.clone().filter_map(|line| line.event?.what.step()).collect::<Vec<_>>();
+    let mut meanings = Vec::new();
+    // What `settle_among` means also explains `settle`.
+    if steps.contains(&Step::Settle) && !steps.iter().any(|step| matches!(step, Step::SettleAmong(_))) {
+        meanings.push("settle: all messages arrive");
+    }
+    for Word { is_in, meaning } in WORDS {
+        if steps.iter().any(is_in) {
+            meanings.push(meaning);
+        }
+    }
+    // A notation needs its explanation wherever the reader sees it, also in the words of an implementation.
+    for (notation, meaning) in NOTATIONS {
+        if lines.clone().any(|line| line.text.contains(notation)) {
+            meanings.push(meaning);
+        }
+    }
+    if meanings.is_empty() { None } else { Some(format!("({})", meanings.join("; "))) }
+}
+
+fn has_nth(step: &Step) -> bool {
+    match step {
+        Step::Deliver(Messages { nth, .. })
+        | Step::Redeliver(Messages { nth, .. })
+        | Step::Drop(Messages { nth, .. })
+        | Step::Duplicate(Messages { nth, .. })
+        | Step::Hold(Messages { nth, .. })
+        | Step::Release(Messages { nth, .. })
+        | Step::Delay { nth, .. } => nth.is_some(),
+        _ => false,
+    }
+}

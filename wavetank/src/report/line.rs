@@ -1,0 +1,52 @@
+//! A line of a report, and what it means. The command turns that into colours.
+
+use std::fmt;
+
+/// What the beginning of a line means.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tone {
+    Plain,
+    /// A heading, or a line that the eye should find first.
+    Strong,
+    Passed,
+    Failed,
+    /// Neither passed nor failed.
+    Open,
+    Hint,
+}
+
+/// A line for people.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Line {
+    pub(crate) tone: Tone,
+    /// The beginning, which has the tone.
+    pub(crate) marked: String,
+    pub(crate) rest: String,
+}
+
+impl Line {
+    pub(crate) const EMPTY: Self = Self { tone: Tone::Plain, marked: String::new(), rest: String::new() };
+
+    pub(crate) fn new(tone: Tone, marked: impl Into<String>, rest: impl Into<String>) -> Self {
+        Self { tone, marked: marked.into(), rest: rest.into() }
+    }
+
+    pub(crate) fn plain(text: impl Into<String>) -> Self {
+        Self::new(Tone::Plain, "", text)
+    }
+
+    pub(crate) fn strong(text: impl Into<String>) -> Self {
+        Self::new(Tone::Strong, text, "")
+    }
+
+    /// What to do next.
+    pub(crate) fn hint(text: &str) -> Self {
+        Self::new(Tone::Hint, "hint", format!(": {text}"))
+    }
+}
+
+impl fmt::Display for Line {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", self.marked, self.rest)
+    }
+}
