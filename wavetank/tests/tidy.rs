@@ -13,6 +13,8 @@ mod imports;
 mod scenarios;
 #[path = "tidy/documents.rs"]
 mod documents;
+#[path = "tidy/reference.rs"]
+mod reference;
 
 use tree::File;
 
@@ -77,4 +79,9 @@ fn the_tests_on_the_page_about_tests_are_those_of_the_example() {
 #[test]
 fn documents_list_every_check() {
     assert_tidy(documents::unlisted_checks);
+}
+
+#[test]
+fn the_reference_says_what_the_code_says() {
+    assert_tidy(reference::outdated_tables);
 }

@@ -1,0 +1,397 @@
+//! The tables of `docs/reference.md` say what the doc comments in the code say.
+//!
+//! A running program cannot see its doc comments, so they are read from the source files. These are
+//! formatted, and so the indentation shows what belongs to a type. A source that is not understood
+//! causes a panic, and never a shorter table.
+
+use std::{env, fs, path::Path};
+
+use crate::tree::File;
+
+const PAGE: &str = "docs/reference.md";
+
+const MODEL: &str = "sim/src/random/model.rs";
+const STEPS: &str = "sim/src/script/step.rs";
+const SEMANTICS: &str = "process/src/semantics.rs";
+const OPTIONS: &str = "process/src/adapter.rs";
+
+/// One level of indentation.
+const LEVEL: &str = "    ";
+
+/// A table of the page, and the block of code that it lists.
+struct Table {
+    /// The first line of the table, by which it is found on the page.
+    head: &'static str,
+    path: &'static str,
+    /// The line that opens the block.
+    block: &'static str,
+    /// Writes the rows for one member of the block. It also gets the whole source file.
+    rows: fn(&Member<'_>, &str) -> String,
+}
+
+const TABLES: &[Table] = &[
+    Table {
+        head: "| fault | name in reports | default | what happens |",
+        path: MODEL,
+        block: "faults {",
+        rows: amount,
+    },
+    Table { head: "| rate | default | meaning |", path: MODEL, block: "rates {", rows: amount },
+    Table { head: "| setting | default | meaning |", path: MODEL, block: "settings {", rows: amount },
+    Table {
+        head: "| lasting fault | meaning |",
+        path: SEMANTICS,
+        block: "pub enum LastingFault {",
+        rows: variant,
+    },
+    Table { head: "| step | meaning |", path: STEPS, block: "pub enum Step {", rows: variant },
+    Table {
+        head: "| argument for messages | meaning |",
+        path: "sim/src/script/names.rs",
+        block: "pub struct Messages {",
+        rows: argument,
+    },
+    Table {
+        head: "| argument of `change` | meaning |",
+        path: STEPS,
+        block: "pub struct Change {",
+        rows: argument,
+    },
+    Table {
+        head: "| argument for clients | meaning |",
+        path: STEPS,
+        block: "pub struct ClientOperation {",
+        rows: argument,
+    },
+    Table {
+        head: "| condition | meaning |",
+        path: "sim/src/script/condition.rs",
+        block: "pub enum Condition {",
+        rows: variant,
+    },
+    Table {
+        head: "| in `cluster` | meaning |",
+        path: "sim/src/script/settings.rs",
+        block: "pub struct ScenarioCluster {",
+        rows: argument,
+    },
+    Table {
+        head: "| in `snapshots` | meaning |",
+        path: OPTIONS,
+        block: "pub struct SnapshotOptions {",
+        rows: argument,
+    },
+    Table { head: "| in `tuning` | meaning |", path: OPTIONS, block: "pub struct Tuning {", rows: argument },
+    Table {
+        head: "| in `file_system` | meaning |",
+        path: "sim/src/environment/disk/file_system.rs",
+        block: "pub struct FileSystem {",
+        rows: argument,
+    },
+    Table {
+        head: "| value of `failed_syncs` | meaning |",
+        path: "fs/src/disk/file.rs",
+        block: "pub enum FailedSyncs {",
+        rows: variant,
+    },
+    Table {
+        head: "| in `may` | what can happen |",
+        path: "wavetank/src/files/scenario/may.rs",
+        block: "pub(super) struct May {",
+        rows: argument,
+    },
+    Table {
+        head: "| field | in Rust | value in JSON | meaning |",
+        path: SEMANTICS,
+        block: "pub struct Semantics {",
+        rows: field_with_values,
+    },
+];
+
+/// The page, unless its tables are those of the code. `UPDATE_GOLDEN=1` rewrites them.
+pub(crate) fn outdated_tables(files: &[File]) -> Vec<String> {
+    let expected = page_with(TABLES, files);
+    if expected == text_of(PAGE, files) {
+        return Vec::new();
+    }
+    if env::var_os("UPDATE_GOLDEN").is_some() {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(PAGE);
+        fs::write(path, expected).expect("it can be written");
+        return Vec::new();
+    }
+    vec![format!("{PAGE}: UPDATE_GOLDEN=1 writes the present doc comments into its tables")]
+}
+
+/// The page, with these tables written anew.
+fn page_with(tables: &[Table], files: &[File]) -> String {
+    let mut page = text_of(PAGE, files).to_owned();
+    for table in tables {
+        let head = table.head;
+        let source = text_of(table.path, files);
+        let members = block(source, table.block);
+        let members = members.unwrap_or_else(|| panic!("{} has no `{}`", table.path, table.block));
+        assert!(!members.is_empty(), "{}: `{}` is empty", table.path, table.block);
+        let rows = members.iter().map(|member| (table.rows)(member, source)).collect::<String>();
+        let rule = "|---".repeat(head.matches(" |").count());
+
+        let (before, rest) = page.split_once(head).unwrap_or_else(|| panic!("{PAGE} has no `{head}`"));
+        // A table ends at an empty line, or with the page.
+        let after = rest.find("\n\n").map_or("", |end| &rest[end + 1..]);
+        page = format!("{before}{head}\n{rule}|\n{rows}{after}");
+    }
+    page
+}
+
+fn text_of<'f>(path: &str, files: &'f [File]) -> &'f str {
+    let file = files.iter().find(|file| file.path == path);
+    &file.unwrap_or_else(|| panic!("{path} is not there")).text
+}
+
+/// A field, a variant, or a line in the table of the fault model.
+#[derive(Default)]
+struct Member<'s> {
+    /// The lines of its doc comment, without the slashes.
+    comment: Vec<&'s str>,
+    attributes: Vec<&'s str>,
+    /// Its first line of code, without `pub`.
+    code: &'s str,
+    /// The named fields of a variant.
+    fields: Vec<Self>,
+}
+
+impl Member<'_> {
+    fn rust_name(&self) -> &str {
+        let end = self.code.find(|letter: char| !letter.is_alphanumeric() && letter != '_');
+        &self.code[..end.unwrap_or(self.code.len())]
+    }
+
+    /// The name in scenarios and in JSON, where all variants are in `snake_case`.
+    fn name(&self) -> String {
+        let is_renamed = self.attributes.iter().any(|attribute| attribute.contains("rename"));
+        assert!(!is_renamed, "`{}` has another name in files, which is not read here", self.code);
+        let mut name = String::new();
+        for letter in self.rust_name().chars() {
+            if letter.is_uppercase() && !name.is_empty() {
+                name.push('_');
+            }
+            name.push(letter.to_ascii_lowercase());
+        }
+        name
+    }
+
+    /// The doc comment as a cell of a table, which has to be a single line.
+    fn meaning(&self) -> String {
+        assert!(!self.comment.is_empty(), "`{}` has no doc comment", self.code);
+        let mut cell = String::new();
+        let mut separator = "";
+        for line in &self.comment {
+            if line.is_empty() {
+                separator = "<br>";
+                continue;
+            }
+            cell += if line.starts_with("- ") { "<br>" } else { separator };
+            cell += line;
+            separator = " ";
+        }
+        without_links_to_items(&cell).replace('|', "\\|")
+    }
+}
+
+/// The members of the block that this line opens; `None` if the source has no such line.
+fn block<'s>(source: &'s str, opening: &str) -> Option<Vec<Member<'s>>> {
+    let lines = source.lines().collect::<Vec<_>>();
+    let place = lines.iter().position(|line| line.trim() == opening)?;
+    Some(members(&lines[place..]))
+}
+
+/// The members of the block that the first of these lines opens, except those that rustdoc hides.
+fn members<'s>(lines: &[&'s str]) -> Vec<Member<'s>> {
+    let outer = lines[0].strip_suffix(lines[0].trim_start()).expect("it is the end of this line");
+    let inner = format!("{outer}{LEVEL}");
+    let mut found = Vec::new();
+    let mut next = Member::default();
+    for (place, line) in lines.iter().enumerate().skip(1).filter(|(_, line)| !line.is_empty()) {
+        let Some(line) = line.strip_prefix(&inner) else { break };
+        if let Some(comment) = line.strip_prefix("///") {
+            next.comment.push(comment.trim());
+        } else if line.starts_with("#[") {
+            next.attributes.push(line);
+        } else if line.starts_with(char::is_alphabetic) {
+            next.code = line.trim_start_matches("pub ").trim_start_matches("pub(super) ");
+            if line.ends_with('{') {
+                next.fields = members(&lines[place..]);
+            }
+            found.push(next);
+            next = Member::default();
+        }
+    }
+    found.retain(|member| !member.attributes.contains(&"#[doc(hidden)]"));
+    found
+}
+
+/// Only rustdoc can follow a link to an item, so just its words stay. Links to the web stay whole.
+fn without_links_to_items(text: &str) -> String {
+    let without_brackets = |text: &str| text.replace("[`", "`").replace("`]", "`");
+    let mut plain = String::new();
+    let mut rest = text;
+    while let Some((before, behind)) = rest.split_once("](") {
+        let (before, words) = before.rsplit_once('[').expect("a link begins with a bracket");
+        let (target, after) = behind.split_once(')').expect("a link ends with a parenthesis");
+        plain += &without_brackets(before);
+        if target.contains("://") {
+            plain += &format!("[{words}]({target})");
+        } else {
+            plain += words;
+        }
+        rest = after;
+    }
+    plain + &without_brackets(rest)
+}
+
+/// The row for `clients[17] = Within(2..=8);`, or for `crashes[22] = Within(1..=4), Crash "crash";`.
+fn amount(member: &Member<'_>, _source: &str) -> String {
+    let value = member.code.split_once(" = ").and_then(|(_, value)| value.strip_suffix(';'));
+    let value = value.unwrap_or_else(|| panic!("`{}` is no whole line of the fault model", member.code));
+    let cells = match value.rsplit_once("), ") {
+        Some((default, kind)) => {
+            let reported = kind.split('"').nth(1).expect("a fault has a name in quotes");
+            format!("`{reported}` | `{default})`")
+        }
+        None => format!("`{value}`"),
+    };
+    format!("| `{}` | {cells} | {} |\n", member.name(), member.meaning())
+}
+
+/// The row for a variant, with its named fields.
+fn variant(member: &Member<'_>, _source: &str) -> String {
+    let mut meaning = member.meaning();
+    for field in &member.fields {
+        meaning += &format!("<br>`{}`: {}", field.name(), field.meaning());
+    }
+    format!("| `{}` | {meaning} |\n", member.name())
+}
+
+/// The row for a field that a scenario can set.
+fn argument(member: &Member<'_>, _source: &str) -> String {
+    format!("| `{}` | {} |\n", member.name(), member.meaning())
+}
+
+/// The row for a field. If its type is an enum of the same file, or a set of one, a row for each
+/// variant follows.
+fn field_with_values(member: &Member<'_>, source: &str) -> String {
+    let (_, rust_type) = member.code.trim_end_matches(',').split_once(": ").expect("a field has a type");
+    let mut rows = format!("| `{}` | `{rust_type}` | | {} |\n", member.name(), member.meaning());
+    let element = rust_type.trim_start_matches("BTreeSet<").trim_end_matches('>');
+    for value in block(source, &format!("pub enum {element} {{")).unwrap_or_default() {
+        let remark = if value.attributes.contains(&"#[default]") { " (default)" } else { "" };
+        let in_rust = format!("{element}::{}", value.rust_name());
+        rows += &format!("| | `{in_rust}` | `\"{}\"`{remark} | {} |\n", value.name(), value.meaning());
+    }
+    rows
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SOURCE: &str = r#"
+table! {
+    faults {
+        /// A process is killed.
+        crashes[22] = OneOf(vec![1, 4]), Crash "crash";
+        /// The number of [keys](crate::kv), see [`Kv`] and [`std`](https://example.com).
+        keys[KEYS] = Within(1..=5);
+    }
+}
+
+pub enum Step {
+    /// Cuts the power:
+    ///
+    /// - of one
+    ///   server, `[a | b]`.
+    ///
+    /// Data is lost.
+    LosePower(Server),
+
+    /// Cuts a link.
+    Cut {
+        /// The sender.
+        #[serde(default)]
+        from: Server,
+    },
+}
+
+pub struct Semantics {
+    /// What links guarantee.
+    pub links: Links,
+    // An old field.
+    #[doc(hidden)]
+    pub old: bool,
+    /// Whether it stays.
+    pub stays: bool,
+}
+
+pub enum Links {
+    /// Nothing.
+    #[default]
+    AnyOrder,
+}
+
+pub enum Renamed {
+    /// Files have another word.
+    #[serde(rename = "other")]
+    One,
+}
+"#;
+
+    /// What becomes of a page with an outdated table.
+    fn rewritten(block: &'static str, rows: fn(&Member<'_>, &str) -> String) -> String {
+        let page = "Before.\n\n| a | b |\n|---|---|\n| outdated | row |\n\nAfter.\n";
+        let files = [File::new(PAGE, page), File::new("a.rs", SOURCE)];
+        page_with(&[Table { head: "| a | b |", path: "a.rs", block, rows }], &files)
+    }
+
+    fn page_of(rows: &[&str]) -> String {
+        format!("Before.\n\n| a | b |\n|---|---|\n{}\n\nAfter.\n", rows.join("\n"))
+    }
+
+    #[test]
+    fn amounts_have_their_defaults() {
+        let rows = [
+            "| `crashes` | `crash` | `OneOf(vec![1, 4])` | A process is killed. |",
+            "| `keys` | `Within(1..=5)` | The number of keys, see `Kv` and [`std`](https://example.com). |",
+        ];
+        assert_eq!(rewritten("faults {", amount), page_of(&rows));
+    }
+
+    #[test]
+    fn variants_have_their_whole_comments_and_their_fields() {
+        let rows = [
+            "| `lose_power` | Cuts the power:<br>- of one server, `[a \\| b]`.<br>Data is lost. |",
+            "| `cut` | Cuts a link.<br>`from`: The sender. |",
+        ];
+        assert_eq!(rewritten("pub enum Step {", variant), page_of(&rows));
+    }
+
+    #[test]
+    fn fields_have_their_values_and_hidden_ones_are_left_out() {
+        let rows = [
+            "| `links` | `Links` | | What links guarantee. |",
+            "| | `Links::AnyOrder` | `\"any_order\"` (default) | Nothing. |",
+            "| `stays` | `bool` | | Whether it stays. |",
+        ];
+        assert_eq!(rewritten("pub struct Semantics {", field_with_values), page_of(&rows));
+    }
+
+    #[test]
+    #[should_panic(expected = "a.rs has no `pub enum Moved {`")]
+    fn a_type_that_has_moved_is_noticed() {
+        rewritten("pub enum Moved {", variant);
+    }
+
+    #[test]
+    #[should_panic(expected = "has another name in files")]
+    fn a_renamed_variant_is_not_listed_under_a_wrong_name() {
+        rewritten("pub enum Renamed {", variant);
+    }
+}
