@@ -66,11 +66,11 @@ use render::Object;
     mut_subcommands = usage::with_both_spellings,
     after_help = concat!(
         "Begin with:\n",
-        "  wavetank exam ./my-raft              which famous mistakes does it make?\n",
+        "  wavetank exam ./my-raft              test it against known bugs of Rafts\n",
         "  wavetank explore                     1,000 random runs of raft-core\n",
         "  wavetank replay 17 --trace           the run of seed 17, event by event\n",
         "  wavetank shrink 17                   the shortest scenario that fails like seed 17\n",
-        "  wavetank explain 17                  the event after which that failure was certain\n",
+        "  wavetank explain 17                  the event after which that failure was likely\n",
         "  wavetank run scenarios               all scenarios of a folder\n",
         "  wavetank schedule bug.ron            a scenario for a bug report\n",
         "  wavetank exhaust scope.ron           every run of a small scope\n",
@@ -93,7 +93,7 @@ const MAX_THREADS: u64 = 1_024;
 
 #[derive(Debug, Subcommand)]
 enum Subcommands {
-    /// Find out which famous mistakes a Raft makes
+    /// Test a Raft against known bugs
     Exam(exam::Arguments),
     /// Run random clusters on all cores, and sum up the results
     Explore(explore::Arguments),

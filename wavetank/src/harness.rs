@@ -47,7 +47,7 @@
 //! Before it reports a failure, the test shrinks the run for five seconds: it removes events that
 //! the failure does not need. `WAVETANK_SHRINK=60` allows a minute for this, and
 //! `WAVETANK_SHRINK=0` turns it off. The result is written beside the test's source as a
-//! [`scenario`], in `scenarios/NAME_OF_THE_TEST`. Keep the file there: the test plays its scenarios
+//! [`scenario`](crate::scenario), in `scenarios/NAME_OF_THE_TEST`. Keep the file there: the test plays its scenarios
 //! first, and fails at once if one of them still violates an invariant. The whole trace is written
 //! to the build directory.
 //!

@@ -30,7 +30,7 @@ fn for_each_release(open: impl Fn(&Path)) {
 
 /// Runs the command in a folder. It has to end with one of these exit codes.
 fn wavetank(folder: &Path, arguments: &[&str], codes: &[i32]) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_promises"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_compat"));
     let output = command.args(arguments).current_dir(folder).stdin(Stdio::null()).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(codes.contains(&output.status.code().unwrap()), "{arguments:?}: {}\n{said}", output.status);

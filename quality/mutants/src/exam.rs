@@ -27,7 +27,7 @@ pub(crate) fn examine(bugs: &[&Bug], are_named: bool, scratch: &Scratch, seeds: 
                 "write in {} which rule this is and where the bug was seen, use no single messages, and list",
                 path.display()
             );
-            println!("the question in wavetank/src/command/exam.rs");
+            println!("the question in wavetank/src/exam/catalogue.rs");
         }
         let [found, correct] = [&*bug.name, CORRECT].map(|bug| exploration::play(scratch, bug, &path));
         let (found, correct) = (found?.filter(|check| check != "Expectation"), correct?);

@@ -30,7 +30,7 @@ use crate::{
     warning::Warning,
 };
 
-/// Find out which famous mistakes a Raft makes
+/// Test a Raft against known bugs
 ///
 /// Plays a short scenario for each of the usual mistakes of Raft implementations, and then random runs. A mistake that needs other
 /// steps than these stays hidden, so passing proves nothing.

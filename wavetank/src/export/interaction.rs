@@ -283,7 +283,7 @@ impl<'s> Writer<'s> {
             // The index may be before the end of the library's snapshot.
             Act::Compact(server, _) if self.have_got_snapshot.contains(server) => return None,
             Act::Compact(server, index) => {
-                self.directive(&format!("compact {} {}", server.number(), index.0 + FIRST))
+                self.directive(&format!("compact {} {}", server.number(), index.0 + FIRST));
             }
         }
         Some(())

@@ -245,13 +245,13 @@ impl Listener {
             What::Refused { from: None, reason, .. } => self.hear_refusal(event, reason),
             What::Done { action, .. } => self.hear_action(event, action),
             What::Message(message) if message.from.server().is_none() => {
-                self.hear_request(event, message, cluster)
+                self.hear_request(event, message, cluster);
             }
             What::Message(message) => self.hear_message(event, message, None),
             What::Lost { message, reason } => self.hear_message(event, message, Some(*reason)),
             What::State { server, before, now, .. } => self.hear_state(event, *server, before.as_ref(), now),
             What::Entries { server, kept, entries, is_own: true, .. } => {
-                self.hear_entries(event, *server, *kept, entries)
+                self.hear_entries(event, *server, *kept, entries);
             }
             What::Durable { server, base, .. } => {
                 self.prompted.insert((event.event, *server));
@@ -377,7 +377,7 @@ impl Listener {
         match kind {
             Kind::Heartbeat if self.prompted.insert((sent, from)) => self.push(sent, Act::Beat(from), ""),
             Kind::PreVote | Kind::Vote if self.prompted.insert((sent, from)) => {
-                self.campaign(event, sent, from)
+                self.campaign(event, sent, from);
             }
             _ => (),
         }

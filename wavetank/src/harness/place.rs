@@ -8,7 +8,6 @@ use std::{
     thread,
 };
 
-#[cfg(feature = "cli")]
 use super::directions::COMMAND;
 use super::directions::{SCENARIO, SEED};
 
@@ -45,7 +44,6 @@ impl Place {
     }
 
     /// The command that runs a subcommand of `wavetank` in this test.
-    #[cfg(feature = "cli")]
     pub(super) fn subcommand(&self, words: &str) -> String {
         format!("{COMMAND}='{words}' {}", self.command())
     }

@@ -16,7 +16,7 @@ use crate::{
 ///
 /// | value | is |
 /// |---|---|
-/// | a `Path`, or a string that ends with `.ron` | a [scenario] file, counted from the test's package |
+/// | a `Path`, or a string that ends with `.ron` | a [scenario](crate::scenario) file, counted from the test's package |
 /// | a string that begins with `Scenario` | the text of such a file |
 /// | any other string | steps as a file has them, such as `"campaign(n1), settle"`, for three voters and one client |
 /// | a `Vec` or an array of [`Step`]s | steps for the same cluster |
