@@ -95,6 +95,15 @@ pub(super) struct State {
     pub(super) log: Option<Log>,
 }
 
+/// The servers that are members, as far as any has applied. A library may or may not go on sending to one that
+/// it removes, so a test expects nothing of the log of such a server.
+pub(super) fn of_members(
+    states: &BTreeMap<NodeId, State>,
+) -> impl Iterator<Item = (&NodeId, &State)> + Clone {
+    let latest = states.values().max_by_key(|state| state.shown.commit);
+    states.iter().filter(move |(server, _)| latest.is_some_and(|latest| latest.members.contains(**server)))
+}
+
 /// The log of a server.
 #[derive(Clone, Debug)]
 pub(super) struct Log {

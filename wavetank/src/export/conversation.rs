@@ -56,8 +56,8 @@ pub(super) fn without_idle_heartbeats(acts: Vec<Done>, letters: &[Letter]) -> Ve
     kept
 }
 
-/// The acts for a form in which links can be cut, and servers can be down. The losses that follow from that
-/// are left out, and a conversation that leaves nothing under way becomes [`Act::Settle`].
+/// The acts for a form in which links can be cut, and servers can be down. A conversation that leaves nothing
+/// under way becomes [`Act::Settle`], which implies the losses that follow from that.
 pub(super) fn settled(acts: &[Done], letters: &[Letter]) -> Vec<Done> {
     let is_implied = |done: &Done| matches!(done.act, Act::Lose(_, loss) if loss != Loss::Dropped);
     let mut settled = Vec::new();
@@ -71,7 +71,9 @@ pub(super) fn settled(acts: &[Done], letters: &[Letter]) -> Vec<Done> {
                 let leaders = said.iter().flat_map(|done| done.leaders.clone()).collect();
                 settled.push(Done { act: Act::Settle, leaders, ..last.clone() });
             }
-            _ => settled.extend(said),
+            // What is sent over a cut link is never under way.
+            _ => settled
+                .extend(part.iter().filter(|done| !matches!(done.act, Act::Lose(_, Loss::Cut))).cloned()),
         }
     }
     settled

@@ -10,7 +10,7 @@ use wavetank_sim::{checking::names, cluster::action::Action};
 
 use super::{
     Gap, Schedule, Written,
-    act::{Act, Done, short_change},
+    act::{Act, Done, Letter, of_members, short_change},
     commented, conversation, numbers,
     sentences::new_leaders,
 };
@@ -118,13 +118,13 @@ impl Schedule {
         text
     }
 
-    /// The assertions on the term, the log and the commit index of each server that is up in the end.
+    /// The assertions on the term, the log and the commit index of each member that is up in the end.
     fn assertions(&self) -> String {
         // `recover` has its own assertion, and goes its own way.
         if self.acts.iter().any(|done| done.act == Act::Recover) {
             return String::new();
         }
-        let states = self.states.last().into_iter().flatten().filter(|(_, state)| state.is_up);
+        let states = self.states.last().into_iter().flat_map(of_members).filter(|(_, state)| state.is_up);
         let assertions = states.map(|(server, state)| {
             let shown = state.shown;
             format!(
@@ -173,10 +173,24 @@ impl Schedule {
         })
     }
 
+    /// Whether the crate sends the snapshot of this letter at the same moment as the scenario does.
+    fn is_snapshot_sent_alike(&self, number: usize) -> bool {
+        // It sends another snapshot only after a report on the first, and the tests make none.
+        let is_for_same_server = |other: &Letter| other.is_snapshot() && other.to == self.letters[number].to;
+        let is_first = !self.letters[..number].iter().any(is_for_same_server);
+        // Its storage makes a snapshot at once, while a new member of the scenario waits for the next one.
+        let is_change =
+            |done: &Done| matches!(done.act, Act::Do(Action::Order { control: Control::Change(_), .. }));
+        is_first && !self.acts.iter().any(is_change)
+    }
+
     /// A call that names the letter of this number, in this event.
     fn call_with_letter(&self, method: &str, number: usize, event: u64) -> Option<String> {
         let letter = self.letters[number];
         let kind = letter.kind.names()?.in_raft_rs;
+        if letter.is_snapshot() && !self.is_snapshot_sent_alike(number) {
+            return None;
+        }
         let earlier = self.letters[..number].iter().filter(|other| other.waits_after(event));
         let overtaken = earlier
             .filter(|other| (other.from, other.to, other.kind) == (letter.from, letter.to, letter.kind));

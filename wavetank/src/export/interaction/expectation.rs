@@ -11,7 +11,7 @@ use wavetank_sim::checking::members::Members;
 
 use super::{
     super::{
-        act::{Log, State, short_change},
+        act::{Log, State, of_members, short_change},
         numbers,
     },
     FIRST, as_word,
@@ -28,11 +28,7 @@ pub(super) fn of(
         text += &role(*server, state);
     }
     // The library's snapshots end later than ours, and its environment does not show one that has arrived.
-    let comparable = states.iter().filter(|(server, _)| !have_got_snapshot.contains(server));
-    // A leader may or may not go on sending to a server that it removes.
-    let latest = states.values().max_by_key(|state| state.shown.commit);
-    let is_member = |server: &NodeId| latest.is_some_and(|latest| latest.members.contains(*server));
-    let comparable = comparable.filter(|(server, _)| is_member(server));
+    let comparable = of_members(states).filter(|(server, _)| !have_got_snapshot.contains(server));
     for (server, state) in comparable.clone() {
         if let Some(log) = &state.log {
             text += &format!("\nraft-log {}\n----\n{}", server.number(), entries(log, commands));
