@@ -60,14 +60,15 @@ impl Schedule {
         if let Some(obstacle) = first_obstacle {
             let sentence = self.sentence(obstacle);
             writer.comment(&format!("The scenario goes on, but this is not possible here: {sentence}."));
-            let explanation =
-                format!("the test ends after step {steps}, since it cannot do this: {sentence}");
+            let explanation = format!(
+                "the test ends after step {steps} of the script, since it cannot do this: {sentence}"
+            );
             gaps.push(Gap { is_harmless: self.only_restarts_after(steps), ..self.gap(explanation) });
         } else if let Some(violation) = &self.violation {
             writer.comment(&format!("Wrong: {}", violation.message));
             let explanation =
                 "the test expects the wrong state that this implementation has reached".to_owned();
-            gaps.push(Gap { is_harmless: true, ..self.gap(explanation) });
+            gaps.push(self.gap(explanation));
         }
         let expected = expectation::of(&self.states[steps], &self.commands, &writer.have_got_snapshot);
         Written { text: writer.text + &expected, gaps }

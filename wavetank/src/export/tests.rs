@@ -86,7 +86,10 @@ fn every_kind_of_message_goes_through_all_three_forms() {
         assert_eq!(in_go.contains(&format!(" type={in_etcd}\n")), !is_of_read, "{kind}: {in_go}");
     }
     let gaps = files.iter().flat_map(|file| &file.gaps).map(|gap| &*gap.explanation).collect::<Vec<_>>();
-    assert_eq!(gaps, ["the test ends after step 5, since it cannot do this: n2 is asked for a read"]);
+    assert_eq!(
+        gaps,
+        ["the test ends after step 5 of the script, since it cannot do this: n2 is asked for a read"]
+    );
     let sent = schedules.iter().flat_map(|schedule| &schedule.letters).map(|letter| letter.kind);
     assert_eq!(sent.collect::<BTreeSet<_>>(), KINDS.iter().map(|(kind, ..)| Kind::of(kind)).collect());
 }

@@ -75,8 +75,10 @@ impl<'a> Loggers<'a> {
         let mut writers = BTreeSet::from(OF_JEPSEN.map(|logger| (logger, Form::Words)));
         for (source, roles) in &sources {
             let repeats = roles.iter().any(|role| main_roles.contains(role));
-            // An exception may quote the end of an operation that was never logged.
-            let is_quoted = source.1 == Form::MapAfterText && !roles.iter().any(|&(_, invokes)| invokes);
+            // An exception may quote an event that was never logged, but hardly a whole operation.
+            let has_operation =
+                roles.iter().any(|(process, invokes)| *invokes && roles.contains(&(process.clone(), false)));
+            let is_quoted = source.1 == Form::MapAfterText && !has_operation;
             if rank(source) == best || !repeats && !is_quoted {
                 writers.insert(*source);
             }
@@ -285,6 +287,17 @@ mod tests {
     #[test]
     fn events_that_are_passed_over_are_counted() {
         assert_eq!(events(&[WRITE, "INFO my.echo - 4 :ok :write 6", "INFO my.echo - hello"]), (2, 1));
+    }
+
+    #[test]
+    fn a_quoted_event_of_another_process_is_no_event() {
+        for prefix in
+            ["clojure.lang.ExceptionInfo: failed ", "WARN my.client: retrying ", "INFO jepsen.util - saw "]
+        {
+            for event in READ_IN_MAPS {
+                assert_eq!(events(&[WRITE, &format!("{prefix}{event}")]).0, 2, "{prefix}{event}");
+            }
+        }
     }
 
     #[test]
