@@ -8,8 +8,8 @@
 //! validated, carried out, recorded and traced, and which step of a script it is. So none of these matches
 //! has an arm for all other actions.
 //!
-//! The compiler cannot ask for one thing: a fault that lasts has to end when all faults are healed. For the
-//! network, [`Action::MendAll`] and [`Action::SetNetwork`] do that. For a server, see `run/recovery.rs`.
+//! A fault that lasts has to end when all faults are healed. For the network, [`Action::MendAll`] and
+//! [`Action::SetNetwork`] do that. For a server, see `run/recovery.rs`.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

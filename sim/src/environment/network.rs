@@ -500,8 +500,15 @@ impl<P: Clone> Network<P> {
 
     /// Mends every link. `false` if all were whole.
     pub fn heal_all(&mut self) -> bool {
-        let mended = self.links.iter_mut().filter(|link| link.cut).map(|link| link.cut = false).count();
-        0 < mended
+        let mut has_mended = false;
+        // Every field is named, so that the compiler asks whether a new fault of links ends here.
+        for Link { cut, priority: _, in_flight: _, latest_delivered: _, latest_due: _, latest_arrived: _ } in
+            &mut self.links
+        {
+            has_mended |= *cut;
+            *cut = false;
+        }
+        has_mended
     }
 
     /// Whether this direction is cut.
