@@ -13,8 +13,7 @@ impl Schedule {
     pub(crate) fn sentences(&self) -> String {
         let mut text = format!("{}\n\n{}\n\n", self.scenario.name().replace('_', " "), self.scenario.story());
         let members = self.scenario.founding_members();
-        let is_spare =
-            |server: &NodeId| !members.incoming.contains(server) && !members.learners.contains(server);
+        let is_spare = |server: &NodeId| !members.contains(*server);
         let spares =
             (1..=self.scenario.cluster().servers()).filter_map(NodeId::new).filter(is_spare).collect();
         for (kind, servers) in

@@ -48,8 +48,7 @@ fn role(server: NodeId, State { shown, members, .. }: &State) -> String {
         Role::Candidate => "StateCandidate",
         Role::Leader => "StateLeader",
     };
-    let is_voter = members.incoming.contains(&server) || members.outgoing.contains(&server);
-    let voter = if is_voter { "Voter" } else { "Non-Voter" };
+    let voter = if members.votes(server) { "Voter" } else { "Non-Voter" };
     let leader = shown.leader.map_or(0, NodeId::number);
     format!("{}: {role} ({voter}) Term:{} Lead:{leader}\n", server.number(), shown.term.0)
 }
