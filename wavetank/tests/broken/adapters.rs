@@ -345,6 +345,9 @@ pub(crate) struct Hoards(Vec<u64>);
 
 impl Twist for Hoards {
     fn incoming(&mut self, _core: &RaftCore, _envelope: &mut Envelope) {
-        self.0.extend(0..1 << 17);
+        self.0.extend(0..1 << 18);
+        // Memory is looked at from time to time, and a short run could be over before that.
+        #[expect(clippy::disallowed_methods, reason = "the watch of memory runs in real time")]
+        std::thread::sleep(std::time::Duration::from_millis(20));
     }
 }
