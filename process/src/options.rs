@@ -47,7 +47,7 @@ pub struct Tuning {
     pub apply_before_durable: bool,
     /// Whether a removed leader keeps leading until its process is ended.
     pub removed_leader_stays: bool,
-    /// Whether an invalid change of members is replaced by a no-op entry instead of being refused.
+    /// Whether an invalid membership change is replaced by a no-op entry instead of being refused.
     pub replace_unfit_changes: bool,
     /// How many bytes of a snapshot are made in one step, at least 1. The replica handles other
     /// inputs between two steps. `None`: 1 MiB.

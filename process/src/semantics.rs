@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Semantics {
-    /// When a change of members takes effect on a server.
+    /// When a membership change takes effect on a server.
     pub configuration: InForce,
     /// When writes have to be durable.
     pub writes: Writes,
@@ -65,9 +65,9 @@ pub struct Semantics {
     /// The rules that the implementation breaks on purpose, each with the reason why this does no
     /// harm. `docs/checks.md` lists the rules.
     pub deviations: BTreeMap<String, String>,
-    /// The mistakes of an operator that a server notices when it starts. It then refuses to serve,
-    /// and random runs make these mistakes. After any other mistake, a Raft guarantees nothing, so
-    /// only scenarios make such mistakes.
+    /// The operator errors that a server notices when it starts. It then refuses to serve, and random
+    /// runs inject these errors. After any other one, a Raft guarantees nothing, so only scenarios
+    /// inject those.
     pub notices: BTreeSet<OperatorMistake>,
 }
 
@@ -107,8 +107,8 @@ pub enum OperatorMistake {
 #[non_exhaustive]
 pub enum LastingFault {
     /// The disk answers no request any more. The process and its links work. A follower on such a disk
-    /// delays nobody (paper, §2). Declare this only if a leader on such a disk goes on without it, or is
-    /// replaced: Raft itself does not promise that.
+    /// delays no other server (paper, §2). Declare this only if a leader on such a disk goes on without it,
+    /// or is replaced: Raft itself does not promise that.
     HangingDisk,
     /// Each request to the disk takes longer than an election timeout.
     SlowDisk,
@@ -170,7 +170,7 @@ impl fmt::Display for LastingFault {
     }
 }
 
-/// When a change of members takes effect on a server.
+/// When a membership change takes effect on a server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum InForce {

@@ -16,7 +16,10 @@ use std::{
 
 use litemap::LiteMap;
 
-use wavetank_process::raft_core::{NodeId, Term};
+use wavetank_process::{
+    branches,
+    raft_core::{NodeId, Term},
+};
 
 use crate::{
     checking::{checks::Violation, names},
@@ -64,6 +67,7 @@ impl Violation {
                     !until.is_empty() && matters(message.to.server())
                 }
                 What::Lost { .. } | What::GaveUp { .. } => false,
+                What::Reached { branch, .. } if SAID_BY_MEMBERS.contains(branch) => false,
                 what if !what.has_line() || what.is_chatter() => false,
                 // A wrong answer is explained by the messages from and to clients, and by the
                 // leaders at that time.
@@ -108,6 +112,17 @@ impl Violation {
         needed
     }
 }
+
+/// The line with the new members says the same as these, in plainer words.
+const SAID_BY_MEMBERS: [&str; 7] = [
+    branches::CHANGED_AT_ONCE,
+    branches::JOINT_ENTERED,
+    branches::LEARNER_ADDED,
+    branches::LEARNER_PROMOTED,
+    branches::VOTER_DEMOTED,
+    branches::VOTER_ADDED,
+    branches::MEMBER_REMOVED,
+];
 
 /// The explanation has this many of the last file operations before a crash.
 const FILE_OPERATIONS: usize = 6;

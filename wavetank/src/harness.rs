@@ -543,7 +543,7 @@ impl Harness {
         self.check_coverage(&summary)?;
         let Summary { passed, events, changes, allowed, .. } = &summary;
         println!(
-            "{}: {passed} seeds passed, {events} events, {changes} changes of members",
+            "{}: {passed} seeds passed, {events} events, {changes} membership changes",
             self.program.name()
         );
         for (rule, reason) in self.program.semantics().deviations {

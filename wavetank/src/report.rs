@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 pub(crate) use line::{Line, Tone};
 
 use wavetank_sim::{
-    checking::{checks::Violation, invariants},
+    checking::{checks::Violation, invariants, names},
     cluster::{ClusterOptions, event::Event},
     environment::time::Time,
     random::{
@@ -35,7 +35,7 @@ const WIDTH: usize = 100;
 
 /// The most lines of a violation's message. If a history is not linearizable, the message has a
 /// line for each operation.
-const MAX_MESSAGE_LINES: usize = 9;
+const MAX_MESSAGE_LINES: usize = 11;
 
 /// The most characters of a text on a single line; the trace has the whole text.
 const MAX_CHARACTERS: usize = 180;
@@ -68,15 +68,30 @@ impl Minimal {
 /// the settings of the cluster.
 pub(crate) fn steps(account: &Account, settings: Option<String>, most: usize) -> Vec<Line> {
     let Account { violation, trace, needs, .. } = account;
-    let mut report = cause(violation, most);
-    // The list may be incomplete: some faults cannot be left out to see whether the run still fails.
-    if !needs.is_empty() {
-        report.extend(paragraph(&needed(needs)));
+    fitted(violation, most, |mut report| {
+        // The list may be incomplete: some faults cannot be left out to see whether the run still fails.
+        if !needs.is_empty() {
+            report.extend(paragraph(&needed(needs)));
+        }
+        report.push(Line::EMPTY);
+        report.extend(paragraph(&account.heading(settings.clone())));
+        add_story(&mut report, violation, trace, most);
+        report
+    })
+}
+
+/// A report that begins with the cause of a violation, and that `complete` makes whole. If the fewest steps
+/// leave it too long, the violation's message gets less room.
+fn fitted(violation: &Violation, most: usize, complete: impl Fn(Vec<Line>) -> Vec<Line>) -> Vec<Line> {
+    let invariant = invariants::broken_by(violation).map(|text| paragraph(&format!("invariant: {text}")));
+    let with = |message: Vec<Line>| complete([message, invariant.clone().unwrap_or_default()].concat());
+    let longest = message(violation, MAX_MESSAGE_LINES.min(most / 2 - 2));
+    let room = longest.len();
+    let report = with(longest);
+    match report.len().saturating_sub(most) {
+        0 => report,
+        excess => with(message(violation, room.saturating_sub(excess))),
     }
-    report.push(Line::EMPTY);
-    report.extend(paragraph(&account.heading(settings)));
-    add_story(&mut report, violation, trace, most);
-    report
 }
 
 /// The faults that a failure needs, as many as two lines hold.
@@ -94,52 +109,57 @@ fn needed(needs: &[String]) -> String {
 /// The report of a failure that was not reduced to a few steps.
 pub(crate) fn whole(options: &RunOptions, run: &Report, most: usize) -> Vec<Line> {
     let Report { verdict, events, virtual_time, trace, .. } = run;
+    let time = Time::ZERO + *virtual_time;
+    let complete = |mut report: Vec<Line>, violation: &Violation| {
+        report.push(Line::EMPTY);
+        let event = violation.event;
+        report.push(Line::plain(format!("after event {event}, {time} of virtual time, in this run:")));
+        report.extend(describe(options, run).iter().flat_map(|line| indented(line)));
+        let heading = report.len();
+        add_story(&mut report, violation, trace, most - 1);
+        if heading < report.len() {
+            report.insert(heading, Line::plain("the last events that led to it:"));
+        }
+        report
+    };
     // A run without a violation is told up to its last event.
     let at_the_end = Violation::new("", *events, String::new());
-    let violation = if let Verdict::Fail(violation) = verdict { violation } else { &at_the_end };
-    let mut report = match verdict {
-        Verdict::Fail(violation) => cause(violation, most),
-        Verdict::Pass => paragraph("nothing is wrong"),
+    match verdict {
+        Verdict::Fail(violation) => fitted(violation, most, |report| complete(report, violation)),
+        Verdict::Pass => complete(paragraph("nothing is wrong"), &at_the_end),
         Verdict::Inconclusive(reason) => {
             let advice = "This proves nothing, so it does not pass. If such runs are acceptable, allow them with `allow_inconclusive`.";
-            [paragraph(&shortened(reason)), paragraph(advice)].concat()
+            complete([paragraph(&shortened(reason)), paragraph(advice)].concat(), &at_the_end)
         }
-    };
-    let time = Time::ZERO + *virtual_time;
-    report.push(Line::EMPTY);
-    report
-        .push(Line::plain(format!("after event {}, {time} of virtual time, in this run:", violation.event)));
-    report.extend(describe(options, run).iter().flat_map(|line| indented(line)));
-    let heading = report.len();
-    add_story(&mut report, violation, trace, most - 1);
-    if heading < report.len() {
-        report.insert(heading, Line::plain("the last events that led to it:"));
     }
-    report
 }
 
-/// The violation, and the invariant that it breaks.
-fn cause(violation: &Violation, most: usize) -> Vec<Line> {
-    // The steps end with the message that was sent.
-    let message = violation.finding().trim_end().lines().collect::<Vec<_>>();
-    let room = MAX_MESSAGE_LINES.min(most / 2 - 2);
+/// The message of a violation, without its middle if there is no room. The first line and the last one always
+/// stay: that is a hint, or the error of a program.
+fn message(violation: &Violation, room: usize) -> Vec<Line> {
     let longest = if violation.about.panic.is_some() { MAX_CHARACTERS } else { MAX_SENTENCE };
-    let shown =
-        |lines: &[&str]| lines.iter().flat_map(|line| indented(&cut(line, longest))).collect::<Vec<_>>();
-    let mut report = if message.len() <= room {
-        shown(&message)
-    } else {
-        // What a program says last, such as its error, matters as much as the beginning.
-        let first_lines = room / 2;
-        let last_lines = room - 1 - first_lines;
-        let end = message.len() - last_lines;
-        let left_out = indented(&format!("({} lines are left out here)", end - first_lines));
-        [shown(&message[..first_lines]), left_out, shown(&message[end..])].concat()
-    };
-    if let Some(invariant) = invariants::broken_by(violation) {
-        report.extend(paragraph(&format!("invariant: {invariant}")));
+    // The steps end with the message that was sent.
+    let lines = violation.finding().trim_end().lines();
+    let lines = lines.map(|line| indented(&cut(line, longest))).collect::<Vec<_>>();
+    let length = |part: &[Vec<Line>]| part.iter().map(Vec::len).sum::<usize>();
+    if length(&lines) <= room || lines.len() <= 2 {
+        return lines.concat();
     }
-    report
+    let mut first = 1;
+    let mut last = lines.len() - 1;
+    // One line says what is left out.
+    let fits = |first, last| first < last && length(&lines[..first]) + length(&lines[last..]) < room;
+    while fits(first + 1, last) && length(&lines[..=first]) <= room * 2 / 3 {
+        first += 1;
+    }
+    while fits(first, last - 1) {
+        last -= 1;
+    }
+    let left_out = match last - first {
+        1 => "(a line is left out here)".to_owned(),
+        count => format!("({count} lines are left out here)"),
+    };
+    [lines[..first].concat(), indented(&left_out), lines[last..].concat()].concat()
 }
 
 /// The rule that the violation breaks, if an implementation may break it on purpose.
@@ -167,9 +187,10 @@ fn add_story(report: &mut Vec<Line>, violation: &Violation, trace: &[Event], mos
 
 /// The state of the servers that a violation is about.
 fn state(violation: &Violation) -> Vec<Line> {
-    const HEADING: &str = "state: ";
     const MORE: &str = " (and more)";
-    let indent = " ".repeat(HEADING.len());
+    // A process that has panicked shows nothing any more.
+    let heading = if violation.check == names::PANIC { "state before: " } else { "state: " };
+    let indent = " ".repeat(heading.len());
     let mut lines =
         violation.about.state.iter().flat_map(|state| wrapped_behind(&indent, state)).collect::<Vec<_>>();
     if MAX_STATE_LINES < lines.len() {
@@ -178,7 +199,7 @@ fn state(violation: &Violation) -> Vec<Line> {
         *last = cut(last, WIDTH - MORE.len()) + MORE;
     }
     if let Some(first) = lines.first_mut() {
-        first.replace_range(..HEADING.len(), HEADING);
+        first.replace_range(..heading.len(), heading);
     }
     lines.into_iter().map(Line::plain).collect()
 }
@@ -247,14 +268,25 @@ pub(crate) fn indented(text: &str) -> Vec<Line> {
     wrapped(&format!("  {text}")).into_iter().map(Line::strong).collect()
 }
 
-/// A text in lines of at most [`WIDTH`] characters, if its words are not longer. All lines are
-/// indented like the first one.
+/// A text in lines of at most [`WIDTH`] characters. All lines are indented like the first one.
 fn wrapped(text: &str) -> Vec<String> {
     let (indent, text) = text.split_at(text.len() - text.trim_start().len());
-    wrapped_behind(indent, text)
+    let mut lines = Vec::<String>::new();
+    for line in wrapped_behind(indent, text) {
+        if line.chars().count() <= WIDTH {
+            lines.push(line);
+            continue;
+        }
+        // A word is longer than a line, such as a program's answer in JSON. It begins on the line before.
+        let before = lines.pop().map(|before| format!("{} ", before.trim_start())).unwrap_or_default();
+        let letters = before.chars().chain(line.trim_start().chars()).collect::<Vec<_>>();
+        let parts = letters.chunks(WIDTH.saturating_sub(indent.len()).max(WIDTH / 2));
+        lines.extend(parts.map(|part| format!("{indent}{}", String::from_iter(part))));
+    }
+    lines
 }
 
-/// The same for a text whose lines all begin with `start`.
+/// A text in lines that all begin with `start`. Words stay whole, even if they are longer than a line.
 pub(crate) fn wrapped_behind(start: &str, text: &str) -> Vec<String> {
     let mut lines = vec![start.to_owned()];
     for word in text.split(' ') {
@@ -394,6 +426,21 @@ mod tests {
         assert!(report.len() <= 20 && report.iter().all(|line| line.chars().count() <= WIDTH), "{report:#?}");
         assert_eq!(report.last().unwrap(), "          entry entry entry entry entry end");
         assert!(report.iter().any(|line| line.ends_with('…')), "{report:#?}");
+    }
+
+    #[test]
+    fn the_long_answers_of_a_program_fit_into_a_report() {
+        let answers = format!("\n  it answered: {}", r#"{"term":1},"#.repeat(50)).repeat(12);
+        let message = format!("n1 has ended{answers}\n  KeyError");
+        let mut account = account("Panic", &message, &["recover"; 40]);
+        account.needs = vec!["n2 crashes, and so on".repeat(4); 2];
+        account.violation.about.state = vec!["n1: t1 leader, log 1@1".to_owned(); 4];
+        let settings = format!("({})", "voters: 2, ".repeat(12));
+        let report = texts(&steps(&account, Some(settings), MAX_LINES));
+        assert!(report.len() <= MAX_LINES, "{report:#?}");
+        assert!(report.iter().all(|line| line.chars().count() <= WIDTH), "{report:#?}");
+        assert!(report[1].starts_with(r#"    it answered: {"term":1},"#), "{report:#?}");
+        assert!(report.contains(&"    KeyError".to_owned()), "{report:#?}");
     }
 
     #[test]

@@ -6,7 +6,7 @@
 //! - `cluster`: the [cluster](ScenarioCluster) that it needs;
 //! - `given`: what the servers have [on their disks](Given) at the beginning, if anything;
 //! - `script`: the [steps](Step). An `expect` among them must hold, or the scenario fails;
-//! - `may`: what can happen after the script, if `wavetank exhaust` is to try [every
+//! - `may`: what can happen after the script, if `wavetank model-check` is to try [every
 //!   run](crate::exhaustive) from there.
 //!
 //! Nothing happens except what the script says. There are no random faults, disks answer at once,

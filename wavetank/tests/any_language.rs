@@ -423,6 +423,21 @@ fn a_program_that_does_not_answer_as_it_should_is_told_so() {
 }
 
 #[test]
+fn a_program_that_removes_a_committed_entry_has_a_bug_and_no_panic() {
+    if !has_python() {
+        return;
+    }
+    let commits = r#"self.commit = max(self.commit, min(request["commit"], same_up_to))"#;
+    let source = example().replace(commits, &format!("self.commit and self.write(0, []); {commits}"));
+    let program = implementation::piped(&python("forgets.py", &source));
+    let Verdict::Fail(violation) = run_seed_of(&program, 0, Keep::default()).verdict else {
+        panic!("the bug is not found");
+    };
+    assert_eq!(violation.check, "Monotonic", "{violation}");
+    assert_eq!(violation.about.indexes.first().map(|index| index.0), Some(1), "{violation}");
+}
+
+#[test]
 fn a_program_that_is_not_there_is_a_wrong_argument_and_no_failed_run() {
     for (program, reason) in [
         ("./nothing-here --fast", "cannot be started: no such file"),

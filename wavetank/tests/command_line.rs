@@ -188,7 +188,7 @@ fn scenarios_and_saved_runs_are_runs_for_every_subcommand() {
 #[test]
 fn running_a_scope_names_the_command_that_searches_it() {
     let scope = "../scenarios/scopes/elections.ron";
-    wavetank(&["run", scope]).exited(0).says(&format!("for every run: `wavetank exhaust {scope}`"));
+    wavetank(&["run", scope]).exited(0).says(&format!("for every run: `wavetank model-check {scope}`"));
 }
 
 /// A saved run has no steps, only their effects.
@@ -524,7 +524,7 @@ fn scenarios_pass_fail_or_are_mistaken() {
 fn a_step_that_cannot_be_taken_is_bad_input_and_no_violation() {
     let stuck = file("stuck.ron", &PASSES.replace("expect(", "deliver(to: c1), expect("));
     let told = wavetank(&["run", &stuck, "--trace"]).exited(2);
-    told.says("# deliver(to: c1)").says("1 with mistakes").complains("no such message");
+    told.says("# deliver(to: c1)").says("1 with errors").complains("no such message");
     let told = wavetank(&["run", &stuck, "--json"]).exited(2).json();
     assert_eq!(
         (&told[0]["verdict"], &told[0]["mistake"]["text"]),

@@ -13,6 +13,7 @@ mod log;
 mod quick;
 mod rendering;
 mod program;
+mod wrong;
 mod trial;
 
 use std::{
@@ -42,6 +43,9 @@ use wavetank_process::{
     Adapter, Boot, Committed, Description, LastingFault, Observation, Outputs, Persist, ProgramMistake,
     ReadOutcome, Recovered, Refusal, RequestId, Role, Semantics, Setup, SnapshotSend, Values,
 };
+#[doc(hidden)]
+pub use wrong::CommittedRemoved;
+use wrong::Wrong;
 use xxhash_rust::xxh3::xxh3_128;
 
 /// The most mebibytes in the store of one server.
@@ -166,17 +170,16 @@ impl Piped {
         {
             answer.applied = None;
         }
-        let taken = answer.and_then(|answer| self.take(answer));
-        drop(program);
-        taken.unwrap_or_else(|mistake| self.complain(&mistake))
+        let taken = answer.map_err(Wrong::from).and_then(|answer| self.take(answer));
+        taken.unwrap_or_else(|wrong| wrong.end(&mut program))
     }
 
     /// Ends the program because of a mistake in its answers.
     fn complain(&self, mistake: &str) -> ! {
-        panic_any(ProgramMistake(self.program.borrow_mut().end_with_report(mistake)))
+        Wrong::Invalid(mistake.to_owned()).end(&mut self.program.borrow_mut())
     }
 
-    fn take(&mut self, answer: Answer<'_>) -> Result<Option<String>, String> {
+    fn take(&mut self, answer: Answer<'_>) -> Result<Option<String>, Wrong> {
         if let Some(Applied { index, state }) = &answer.applied {
             self.own_state = (*index, xxh3_128(format!("{index} {state}").as_bytes()));
         }
@@ -187,13 +190,17 @@ impl Piped {
         let snapshot = install.map(SnapshotMeta::try_from).transpose()?;
         if let Some(snapshot) = &snapshot {
             if self.offered != Some(snapshot.last) {
-                return Err(format!("it installs a snapshot of {}, which has not come", snapshot.last));
+                return Err(format!("it installs a snapshot of {}, which has not come", snapshot.last).into());
             }
             self.install(snapshot);
         }
         let entries = log.map(|log| self.replace(log)).transpose()?;
         if self.log.last_index() < commit {
-            return Err(format!("it commits {commit} entries, and its log has {}", self.log.last_index()));
+            // An old snapshot may have replaced the log.
+            self.keeps_committed(self.log.last_index())?;
+            return Err(
+                format!("it commits {commit} entries, and its log has {}", self.log.last_index()).into()
+            );
         }
         // A program may report a snapshot as committed only when the snapshot is durable.
         let commit = commit.max(self.log.covered());
@@ -286,20 +293,20 @@ impl Piped {
         self.handed_out = snapshot.last.index.0;
     }
 
-    /// Replaces the entries of the log, from the first new one on.
-    fn replace(&mut self, entries: line::NewEntries) -> Result<LogSlice, String> {
-        let (after, entries) = self.log.read(entries)?;
+    /// Refuses to cut the log after this index, if the program has committed more.
+    fn keeps_committed(&self, kept: u64) -> Result<(), Wrong> {
         let committed = self.writes.back().map_or(self.committed, |write| write.committed);
-        if after < committed {
-            let (back, last) = (after + 1, self.log.last_index());
-            return Err(format!(
-                "it takes back entry {back}, which it has committed: its log ended at {last}. What is committed stays in the log for ever"
-            ));
-        }
+        if kept < committed { Err(Wrong::Removes { kept, committed }) } else { Ok(()) }
+    }
+
+    /// Replaces the entries of the log, from the first new one on.
+    fn replace(&mut self, entries: line::NewEntries) -> Result<LogSlice, Wrong> {
+        let (after, entries) = self.log.read(entries)?;
+        self.keeps_committed(after)?;
         // Writes of the old entries say nothing about those that have replaced them.
         self.writes.iter_mut().for_each(|write| write.to = after.min(write.to));
         self.durable = after.min(self.durable);
-        self.log.replace(after, entries)
+        Ok(self.log.replace(after, entries)?)
     }
 
     /// Sends a message as soon as everything that it rests on is durable. If the message names a

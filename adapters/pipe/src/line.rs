@@ -41,7 +41,7 @@ pub(crate) enum Question<'a> {
     Campaign(bool),
     /// An operator asks the leader to hand its leadership to this server.
     Transfer(NodeId),
-    /// An operator asks for a change of members.
+    /// An operator asks for a membership change.
     Change(Change),
     /// A client wants to read. The number stands for its request.
     Read(u64),
@@ -140,7 +140,7 @@ impl<'a> Start<'a> {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Logged {
     term: u64,
-    /// `None` for a change of members, and for the no-op that begins a term.
+    /// `None` for a membership change, and for the no-op that begins a term.
     command: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     change: Option<Change>,
@@ -393,7 +393,7 @@ impl Logged {
             bytes.ok_or_else(|| format!("it puts {text:?} into the log, which nobody has proposed"))
         };
         let payload = match (self.command, self.change) {
-            (Some(_), Some(_)) => return Err("an entry has a command and a change of members".to_owned()),
+            (Some(_), Some(_)) => return Err("an entry has a command and a membership change".to_owned()),
             (None, Some(change)) => Payload::ConfChange(Box::new(ConfChange::try_from(change)?)),
             (text, None) => text.map(command).transpose()?.map(Bytes::from).into(),
         };

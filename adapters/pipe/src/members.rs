@@ -73,7 +73,7 @@ impl TryFrom<Snapshot> for SnapshotMeta {
     }
 }
 
-/// A change of members.
+/// A membership change.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Change {
     transition: u8,
@@ -117,7 +117,7 @@ impl TryFrom<Change> for ConfChange {
         let single = |Single { kind, node_id }: Single| Some(CHANGES.get(usize::from(kind))?(node_id));
         let changes = changes.unwrap_or_default().into_iter().map(single).collect::<Option<Vec<_>>>();
         let (transition, changes) =
-            transition.zip(changes).ok_or("it puts a change of members into the log that is none")?;
+            transition.zip(changes).ok_or("it puts a membership change into the log that is none")?;
         Ok(Self { transition, changes, context: Bytes::new() })
     }
 }

@@ -47,14 +47,14 @@ fn command(entry: &eraftpb::Entry) -> Option<Bytes> {
     is_command.then(|| entry.data.clone())
 }
 
-/// The change of members in an entry, if it is one.
+/// The membership change in an entry, if it is one.
 ///
 /// # Errors
 /// When the change cannot be read.
 pub(crate) fn change(entry: &eraftpb::Entry) -> Option<Result<ConfChange, String>> {
     match entry.entry_type {
         EntryType::EntryNormal => None,
-        EntryType::EntryConfChange => Some(Err("a change of members in the older form".to_owned())),
+        EntryType::EntryConfChange => Some(Err("a membership change in the older form".to_owned())),
         EntryType::EntryConfChangeV2 => Some(members::change_in(&entry.data)),
     }
 }

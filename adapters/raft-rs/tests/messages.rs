@@ -115,8 +115,8 @@ fn refused() -> Vec<(Vec<u8>, &'static str)> {
         (bytes(&append(vec![entry(2, 5, b"x"), entry(1, 6, b"x")])), "terms that fall"),
         (bytes(&append(vec![entry(0, 5, b"x")])), "an entry without a term"),
         (bytes(&Message { index: u64::MAX, ..append(vec![]) }), "an index beyond all"),
-        (bytes(&append(vec![conf_change])), "a change of members in the older form"),
-        (bytes(&append(vec![garbled])), "a change of members that cannot be read"),
+        (bytes(&append(vec![conf_change])), "a membership change in the older form"),
+        (bytes(&append(vec![garbled])), "a membership change that cannot be read"),
         (bytes(&Message { request_snapshot: 1, ..message(MessageType::MsgAppendResponse) }), "a snapshot"),
     ];
     for local in [

@@ -1,5 +1,7 @@
 //! What servers on tokio send each other: the Raft's own bytes, with what the checks need to know of them.
 
+use std::fmt;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -67,6 +69,17 @@ impl Tag {
             kind: message::kind(&self.kind),
             term: Term(self.term),
             promise: vote.or(holds).unwrap_or(Promise::None),
+        }
+    }
+}
+
+impl fmt::Display for Tag {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.kind, Term(self.term))?;
+        match self.describe().promise {
+            Promise::Vote { candidate } => write!(f, " votes {candidate}"),
+            Promise::Holds { index } => write!(f, " holds {index}"),
+            Promise::None => Ok(()),
         }
     }
 }
@@ -151,6 +164,36 @@ impl Message {
                 body => body,
             },
         };
-        format!("{} {}", self.tag.kind, message::render_value(&body.unwrap_or_default(), command))
+        let body = body.unwrap_or_default();
+        let heading = if is_encoded(&body) { self.tag.to_string() } else { self.tag.kind.clone() };
+        format!("{heading} {}", message::render_value(&body, command))
+    }
+}
+
+/// Whether a body is only bytes, which the Raft has encoded itself. The tag says all that a reader can use.
+fn is_encoded(body: &Value) -> bool {
+    match body {
+        Value::Array(elements) => !elements.is_empty() && elements.iter().all(Value::is_u64),
+        Value::Object(fields) => {
+            let mut shown = fields.iter().filter(|(name, _)| !["from", "to"].contains(&name.as_str()));
+            shown.next().is_some_and(|(_, only)| is_encoded(only)) && shown.next().is_none()
+        }
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_answer_of_bare_bytes_is_shown_with_its_tag() {
+        let rendered = |body: &'static str| {
+            let tag = Tag::new("AppendEntriesReply", 2).holds(Some(5));
+            Message { number: 1, way: Way::Answer, tag, body: body.into() }.render::<()>(&|_| String::new())
+        };
+        assert_eq!(rendered("[2, 84]"), "AppendEntriesReply t2 holds 5 [2, 84]");
+        assert_eq!(rendered(r#"{"from": 1, "data": [2]}"#), "AppendEntriesReply t2 holds 5 data [2]");
+        assert_eq!(rendered(r#"{"index": 5, "term": 2}"#), "AppendEntriesReply index 5 term 2");
     }
 }

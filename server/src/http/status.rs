@@ -117,7 +117,7 @@ pub(super) async fn metrics(State(gateway): State<Arc<Gateway>>) -> Result<Strin
         .clone()
         .into_iter()
         .map(|(event, count)| (format!("{{event=\"{event}\"}}"), count as f64));
-    page.add("events_total", "Rare events, such as snapshots and changes of members.", events);
+    page.add("events_total", "Rare events, such as snapshots and membership changes.", events);
 
     let peer = |id: &NodeId| format!("{{peer=\"{}\"}}", id.number());
     let behind = |matched: &LogIndex| observed.commit.0.saturating_sub(matched.0) as f64;

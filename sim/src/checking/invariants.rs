@@ -31,7 +31,7 @@ const OTHERS: &[(&str, &str)] = &[
     (names::HALT, "a process halts only if its disk fails, or after an operator error."),
     (
         names::OPERATOR_MISTAKE,
-        "a server refuses to serve after a mistake of its operator, if its implementation declares that it notices this mistake (`Semantics::notices`).",
+        "a server refuses to serve after an operator error, if its implementation declares that it notices this error (`Semantics::notices`).",
     ),
 ];
 

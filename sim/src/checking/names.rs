@@ -48,6 +48,16 @@ pub(crate) fn is_about_answers(check: &str) -> bool {
     matches!(check, FRESH_ANSWERS | LINEARIZABILITY)
 }
 
+/// If this check finds that a quorum is missing: the kind of replies that a server counts for it.
+pub(crate) fn counted_reply(check: &str) -> Option<&'static str> {
+    match check {
+        ELECTION_QUORUM => Some("RequestVoteReply"),
+        PRE_VOTE_QUORUM => Some("RequestPreVoteReply"),
+        COMMIT_DURABILITY | COMMIT_TERM => Some("AppendEntriesReply"),
+        _ => None,
+    }
+}
+
 /// Whether this check finds that something does not happen. No single event is to blame then.
 pub(crate) fn is_about_inaction(check: &str) -> bool {
     matches!(check, LIVENESS | CATCH_UP | EXPECTATION)

@@ -450,13 +450,13 @@ pub enum Impossible {
     NoSuch(Endpoint),
     #[error("it is running")]
     Running,
-    #[error("it is down for good")]
+    #[error("it is permanently lost")]
     Abandoned,
     #[error(
-        "it cannot be abandoned: it is no member, another member is down for good, or the others are no quorum without it"
+        "it cannot be abandoned: it is no member, another member is permanently lost, or the others are no quorum without it"
     )]
     Needed,
-    #[error("a member is down for good, and after this change the others would be no quorum without it")]
+    #[error("a member is permanently lost, and after this change the others would be no quorum without it")]
     LeavesNoQuorum,
     #[error("there is no version {0} of its program for it to start with")]
     NoSuchVersion(u64),

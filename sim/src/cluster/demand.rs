@@ -42,16 +42,14 @@ impl Cluster {
                 let joint = joint.then(|| tell(format_args!("a joint configuration has not been left")));
                 let lost = || {
                     let server = self.lost_member()?;
-                    Some(tell(format_args!("{server} is down for good, and still a member")))
+                    Some(tell(format_args!("{server} is permanently lost, and still a member")))
                 };
                 joint.or_else(lost).or_else(|| self.disagreement(false, tell))
             }
             Demand::Service => self.unserved(tell).or_else(|| self.disagreement(true, tell)),
             Demand::Membership { server, belongs } => {
-                let members = checks::leader(self.servers()).map(ObservedServer::members);
-                let is_changed = members.is_some_and(|members| members.contains(server) == belongs);
                 let wanted = if belongs { "become a member" } else { "be removed" };
-                let unchanged = (!is_changed).then(|| {
+                let unchanged = (!self.is_changed(server, belongs)).then(|| {
                     tell(format_args!("{server} was to {wanted}, and the leader knows nothing of it"))
                 });
                 unchanged.or_else(|| self.disagreement(false, tell))
@@ -88,6 +86,20 @@ impl Cluster {
                 })
             }
         }
+    }
+
+    /// Whether a server belongs to the leader's members, or does not, as an operator has asked.
+    fn is_changed(&self, server: NodeId, belongs: bool) -> bool {
+        checks::leader(self.servers()).is_some_and(|leader| leader.members().contains(server) == belongs)
+    }
+
+    /// Whether the leader has made this change, and a member that runs without a fault has another log.
+    pub(crate) fn is_stuck_after_change(&self, server: NodeId, belongs: bool) -> bool {
+        let Some(leader) = checks::leader(self.servers()) else { return false };
+        let last = |server: &ObservedServer| server.observation.map(|now| now.last);
+        let is_sound = |id| leader.members().contains(id) && !self.is_faulty(id);
+        let mut logs = self.servers().iter().filter(|server| is_sound(server.id)).filter_map(last);
+        self.is_changed(server, belongs) && logs.any(|log| Some(log) != last(leader))
     }
 
     /// Reports a violation of liveness unless a demand is met.
@@ -310,7 +322,7 @@ fn clause(demand: Demand) -> &'static str {
             "once all faults are healed, all members apply the leader's log"
         }
         Demand::Settlement => {
-            "once all faults are healed, changes of members end, and all apply the same log"
+            "once all faults are healed, membership changes end, and all apply the same log"
         }
         Demand::Membership { .. } => "members change on request, and all of them apply the leader's log",
         Demand::Leadership(_) => "a leader transfers its leadership on request",
@@ -332,7 +344,8 @@ fn unserved<T>(Port { client, was_refused_late, .. }: &Port, tell: Tell<'_, T>) 
     }
     let counts = client.counts();
     if !client.is_done() {
-        return Some(tell(format_args!("{id} has been answered {} times and waits", counts.acknowledged)));
+        let ended = counts.acknowledged + counts.abandoned + counts.refused;
+        return Some(tell(format_args!("{id} has finished only {ended} of its operations")));
     }
     (0 < counts.abandoned + counts.refused).then(|| {
         tell(format_args!(

@@ -31,6 +31,12 @@ use crate::{
 /// Begins the end of a line about a server whose clock is wrong. Traces in JSON have the clock only there.
 pub const OWN_CLOCK: &str = " (by its own clock at ";
 
+/// The [operations](What::File) that have failed. For blocking code, `wavetank_fs` gives the last two names.
+pub(crate) const FAILED_READ: &str = "failed_read";
+pub(crate) const FAILED_WRITE: &str = "failed_write";
+pub(crate) const FAILED_SYNC: &str = "failed_sync";
+const FAILED_WRITE_BACK: &str = "failed_write_back";
+
 /// Something that happened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
@@ -139,7 +145,7 @@ pub enum What {
         #[serde(skip)]
         is_own: bool,
     },
-    /// Blocking code has carried out an operation on its files.
+    /// Blocking code has carried out an operation on its files, or any request to a disk has failed.
     File {
         /// The server.
         server: NodeId,
@@ -365,6 +371,14 @@ impl What {
         matches!(self, Self::Logged { line, .. } if logging::Level::Warn < line.level)
     }
 
+    /// Whether this is an operation on a file that has failed.
+    pub(crate) fn is_disk_failure(&self) -> bool {
+        matches!(
+            self,
+            Self::File { operation: FAILED_READ | FAILED_WRITE | FAILED_SYNC | FAILED_WRITE_BACK, .. }
+        )
+    }
+
     /// Whether this has a line of its own in a text trace. Entries that came with a message have
     /// none.
     pub fn has_line(&self) -> bool {
@@ -470,7 +484,7 @@ fn write_done(f: &mut fmt::Formatter<'_>, action: &Action, effect: &Effect) -> f
         Action::Crash(server) => write_crash(f, *server, "crashes", effect),
         Action::Stop(server) => write_crash(f, *server, "stops", effect),
         Action::LosePower { server, .. } => write_crash(f, *server, "loses power", effect),
-        Action::Abandon(server) => write!(f, "{server} stays down for good"),
+        Action::Abandon(server) => write!(f, "{server} is permanently lost"),
         Action::KeepFault { server, fault } => write!(f, "{server} {fault} from now on"),
         Action::BackUp(server) => write!(f, "the disk of {server} is copied"),
         Action::Mistake { server, mistake } => write_mistake(f, *server, mistake),

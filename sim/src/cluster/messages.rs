@@ -205,6 +205,13 @@ impl Cluster {
         Ok(())
     }
 
+    /// Drops everything that is in flight, with a line in the trace for each message.
+    pub(crate) fn drop_all_messages(&mut self) {
+        for id in self.world.network.in_flight().map(|message| message.id).collect::<Vec<_>>() {
+            _ = self.drop_message(id);
+        }
+    }
+
     pub(super) fn duplicate(&mut self, id: MessageId) -> Result<(), Impossible> {
         let message = self.in_flight(id)?;
         let between_servers = matches!((message.from, id.to), (Endpoint::Server(_), Endpoint::Server(_)));

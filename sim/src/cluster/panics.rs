@@ -9,10 +9,16 @@ use std::{
     sync::Once,
 };
 
-use wavetank_pipe::ProgramCrash;
+use wavetank_pipe::{CommittedRemoved, ProgramCrash};
 use wavetank_process::{ProgramMistake, Unsupported};
 
-use crate::checking::{checks::Panicked, names};
+use crate::checking::{
+    checks::{About, Panicked},
+    names,
+};
+
+/// The rule `committed-kept` says the same, but a program cannot declare that it breaks it.
+const COMMITTED_KEPT: &str = "a server keeps the entries that it knows to be committed";
 
 thread_local! {
     /// The panic of the process that is being called on this thread, if it has panicked.
@@ -27,6 +33,8 @@ pub(crate) enum Panic {
     InRust { words: String, place: String },
     /// A program in another language has crashed, or has broken the protocol.
     OfProgram { words: String, place: Option<String> },
+    /// Such a program has removed a committed entry, and cannot go on.
+    Removed(CommittedRemoved),
     /// The process uses something that wavetank cannot simulate.
     Unsupported(String),
 }
@@ -36,6 +44,7 @@ impl Panic {
     pub(crate) fn check(&self) -> &'static str {
         match self {
             Self::InRust { .. } | Self::OfProgram { .. } => names::PANIC,
+            Self::Removed(_) => names::MONOTONIC,
             Self::Unsupported(_) => names::UNSUPPORTED,
         }
     }
@@ -44,17 +53,29 @@ impl Panic {
     pub(crate) fn told_of(&self, who: impl Display) -> String {
         match self {
             Self::InRust { words, place } => format!("{words} ({who} panicked at {place})"),
-            Self::OfProgram { words, .. } => format!("{who} runs {words}"),
+            Self::OfProgram { words, .. } | Self::Removed(CommittedRemoved { report: words, .. }) => {
+                format!("{who} runs {words}")
+            }
             Self::Unsupported(words) => format!("this is a limit of wavetank, and no bug: {who} {words}"),
         }
     }
 
+    /// What this is about, apart from its server.
+    pub(crate) fn about(&self) -> About {
+        match self {
+            Self::Removed(removed) => {
+                About { clause: Some(COMMITTED_KEPT.into()), ..About::default() }.indexes([removed.index])
+            }
+            _ => About { panic: self.details().map(Box::new), ..About::default() },
+        }
+    }
+
     /// What tells this panic from others; `None` if it has no place.
-    pub(crate) fn details(&self) -> Option<Panicked> {
+    fn details(&self) -> Option<Panicked> {
         let (words, place) = match self {
             Self::InRust { words, place } => (words, place),
             Self::OfProgram { words, place } => (words, place.as_ref()?),
-            Self::Unsupported(_) => return None,
+            Self::Removed(_) | Self::Unsupported(_) => return None,
         };
         let is_program = matches!(self, Self::OfProgram { .. });
         Some(Panicked { message: words.clone(), place: place.clone(), is_program })
@@ -63,6 +84,9 @@ impl Panic {
     fn new(payload: &dyn Any, location: Option<&Location<'_>>) -> Self {
         if let Some(ProgramMistake(words)) = payload.downcast_ref() {
             return Self::OfProgram { words: words.clone(), place: None };
+        }
+        if let Some(removed) = payload.downcast_ref::<CommittedRemoved>() {
+            return Self::Removed(removed.clone());
         }
         if let Some(Unsupported(words)) = payload.downcast_ref() {
             return Self::Unsupported(words.clone());

@@ -32,12 +32,16 @@ use logs::TracedLogs;
 use mistakes::BeforeMistake;
 pub use state::Unrecognised;
 
-use super::{ClusterOptions, panics, world::World};
+use super::{
+    ClusterOptions, panics,
+    world::{World, excuses},
+};
 use crate::{
     checking::{
         checks::{About, ObservedServer},
         invariants,
         members::Members,
+        names,
     },
     cluster::{
         action::{DiskRequestId, Impossible, possible},
@@ -249,8 +253,9 @@ impl SimulatedServer {
     }
 
     fn violate_by(&self, world: &mut World, panic: &panics::Panic) {
-        let about = About { panic: panic.details().map(Box::new), ..About::default() };
-        world.violate(panic.check(), panic.told_of(self.id), about.servers([self.id]));
+        // The process is gone, so the run has to end even where an operator's error excuses the check.
+        let check = if excuses(&world.mistakes, panic.check()) { names::PANIC } else { panic.check() };
+        world.violate(check, panic.told_of(self.id), panic.about().servers([self.id]));
     }
 
     /// What the process shows, if there is one and it can show it.

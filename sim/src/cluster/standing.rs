@@ -1,7 +1,7 @@
 //! The state of servers at a violation, in a line for each: what the checks have compared.
 
 use wavetank_process::{
-    Observation, Role,
+    InForce, Observation, Role,
     raft_core::{EntryId, LogIndex, NodeId},
 };
 
@@ -26,12 +26,31 @@ pub(super) fn of(servers: &[&ObservedServer], founding: &Members) -> Vec<String>
         if server.members() != founding || !founding.learners.is_empty() {
             state += &format!("; members {}", server.members());
         }
+        state.extend(pending_changes(server));
         match groups.iter_mut().find(|(_, other)| *other == state) {
             Some((ids, _)) => ids.push(server.id),
             None => groups.push((vec![server.id], state)),
         }
     }
     groups.iter().map(|(ids, state)| format!("{}: {state}", listed(ids))).collect()
+}
+
+/// The membership changes in a log that are not applied yet, and whether they count already.
+fn pending_changes(server: &ObservedServer) -> Option<String> {
+    let now = server.observation?;
+    // What was handed to the disk may still have entries that memory has dropped.
+    let log = server.written().filter(|written| written.last() == now.last)?;
+    let pending = log.changes.range(now.applied.next()..);
+    let indexes = pending.map(|(index, _)| index.to_string()).collect::<Vec<_>>();
+    let changes = match &indexes[..] {
+        [] => return None,
+        [only] => format!("the change at {only} counts"),
+        several => format!("the changes at {} count", several.join(", ")),
+    };
+    Some(match server.semantics.configuration {
+        InForce::WhenApplied => format!("; {changes} only once applied"),
+        InForce::WhenAppended => format!("; {changes} already"),
+    })
 }
 
 fn running(server: &ObservedServer, now: &Observation) -> String {

@@ -197,7 +197,8 @@ impl World {
     }
 
     /// The state of the servers that explains a violation: of those that it names, and of the leader. If it
-    /// names none, or says that something has not happened, the other servers follow.
+    /// names none, or says that something has not happened, the other servers follow. If a quorum is
+    /// missing, the other voters follow.
     pub(super) fn standing(&self, check: &str, about: &About) -> Vec<String> {
         let leader = checks::leader(&self.observed).map(|leader| leader.id);
         let is_concerned =
@@ -209,6 +210,10 @@ impl World {
                 is_untouched && !self.latest_members().contains(server.id)
             };
             shown.extend(others.into_iter().filter(|server| !is_spare(server)));
+        } else if names::counted_reply(check).is_some() {
+            let counts = |id| shown.iter().any(|server| server.members().votes(id));
+            let uncounted = others.into_iter().filter(|server| counts(server.id)).collect::<Vec<_>>();
+            shown.extend(uncounted);
         }
         standing::of(&shown, &self.founding)
     }

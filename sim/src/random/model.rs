@@ -283,7 +283,7 @@ table! {
         apply_before_durable[41] = OneOf(vec![0, 1]);
         /// Whether a leader that was removed leads on until the operator restarts it.
         removed_leader_stays[42] = OneOf(vec![0, 0, 0, 1]);
-        /// Whether a change of members that does not fit becomes a no-op entry instead of being
+        /// Whether a membership change that does not fit becomes a no-op entry instead of being
         /// refused.
         replace_unfit_changes[43] = OneOf(vec![0, 1]);
         /// Whether state machines are busy at times, for up to two election timeouts, while committed
@@ -346,7 +346,7 @@ table! {
         priorities[63] = OneOf(vec![0, 0, 0, 1, 0, 0, 0, 0, 0, 2, 0, 0]);
         /// Which fault a minority of the servers has at the end of a run: its place in
         /// [`LastingFault::ALL`], counted from 1, and 0 for none. Only for implementations that
-        /// [endure](wavetank_process::Adapter::endures) this fault.
+        /// [tolerate](wavetank_process::Adapter::endures) this fault.
         lasting_fault[62] = Sometimes(1..=LastingFault::ALL.len() as u64);
     }
     faults {
@@ -365,7 +365,7 @@ table! {
         transfers[27] = Sometimes(1..=3), Transfer "transfer";
         /// Messages of one kind are held back until there is a new leader.
         holds[29] = Sometimes(1..=6), Hold "hold";
-        /// An operator asks for a change of members: servers are added, removed, promoted and
+        /// An operator asks for a membership change: servers are added, removed, promoted and
         /// demoted, one by one and jointly. This needs PreVote or CheckQuorum, because without them
         /// removed servers may disturb a cluster for ever. Leave this fault out for an
         /// implementation whose members never change.
@@ -392,10 +392,10 @@ table! {
         /// corruption from a torn tail, and never happens to blocking code.
         rotten_disks[53] = Sometimes(1..=2), RottenDisk "rotten_disk";
         /// An operator starts a server with a wrong disk, or with other founding members. Only for
-        /// implementations that [notice](wavetank_process::Semantics::notices) such mistakes.
+        /// implementations that [notice](wavetank_process::Semantics::notices) such errors.
         mistakes[58] = Sometimes(1..=3), Mistake "mistake";
         /// A leader transfers its leadership or is cut off, and leads again. Only then do the answers to its first
-        /// messages arrive. Needs an implementation that hands over its leadership.
+        /// messages arrive. Needs an implementation with leadership transfers.
         returns[59] = Sometimes(1..=2), Return "return";
         /// An operator stops a server, which closes its files, and restarts it. Only for state machines
         /// that [keep their state on disk](wavetank_process::Database).

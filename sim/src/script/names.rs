@@ -4,7 +4,7 @@ use std::{fmt, marker::PhantomData, num::NonZeroUsize};
 
 use ron::value::RawValue;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use wavetank_process::Role;
+use wavetank_process::{Role, raft_core::NodeId};
 
 use crate::environment::network::Endpoint;
 
@@ -73,6 +73,12 @@ pub enum Server {
     LastCrashed,
 }
 
+impl From<NodeId> for Server {
+    fn from(server: NodeId) -> Self {
+        Self::Number(server.number())
+    }
+}
+
 impl Named for Server {
     const EXPECTED: &'static str = "a server: `n1` to `n9`, `leader`, `follower` or `last_crashed`";
 
@@ -116,7 +122,7 @@ pub enum EndpointName {
 impl EndpointName {
     pub(crate) fn of(endpoint: Endpoint) -> Self {
         match endpoint {
-            Endpoint::Server(server) => Self::Server(Server::Number(server.number())),
+            Endpoint::Server(server) => Self::Server(server.into()),
             Endpoint::Client(client) => Self::Client(ClientName(client.0)),
         }
     }

@@ -312,6 +312,8 @@ impl Player {
             Step::RunAmong { servers, until } => self.run_among(servers, until.as_ref()),
             // The recovery phase runs after the last step, in `run::conclude`.
             Step::Recover => {
+                // The recovery phase would lose them too, but without a word.
+                self.cluster.drop_all_messages();
                 self.recovery = Some(self.choices.first().copied().unwrap_or_default());
                 Ok(())
             }

@@ -191,7 +191,8 @@ impl Scene<'_> {
         expected: &[u64],
     ) -> Evaluation {
         let server = self.server(server)?;
-        let state = read(server).ok_or_else(|| Instead::Unjudged("nobody reads its disk".to_owned()))?;
+        let state =
+            read(server).ok_or_else(|| Instead::Unjudged("the simulator cannot read its disk".to_owned()))?;
         let terms = state.log.iter().map(|entry| entry.term.0).collect::<Vec<_>>();
         equal(&*terms, expected, |terms| {
             format!("the entries{place} of {} have the terms {terms:?}", server.id)

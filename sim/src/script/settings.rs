@@ -45,7 +45,8 @@ pub struct ScenarioCluster {
     pub tuning: Tuning,
     /// How the file systems of the servers behave.
     pub file_system: FileSystem,
-    /// What a loss of power may leave: see [`DiskOptions::strict`].
+    /// What a power loss may leave: `as_documented` for all that the manual pages allow, or `ext4`. Without
+    /// it, disks are milder.
     pub strict_disks: Option<Guarantees>,
     /// The fault that a minority of the servers has when `recover` has healed all others, and keeps to
     /// the end.

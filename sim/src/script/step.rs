@@ -77,8 +77,8 @@ pub enum Step {
         remove: Vec<Server>,
     },
 
-    /// Asks for a change of members: `change(add: [n4])`. If the server refuses, the script is
-    /// mistaken, unless the step says `even_if_refused`.
+    /// Asks for a membership change: `change(add: [n4])`. If the server refuses, that is an error
+    /// in the script, unless the step says `even_if_refused`.
     Change(Change),
     /// Asks a leader to leave a joint configuration: `leave(leader)`.
     Leave(Server),
@@ -166,7 +166,7 @@ pub enum Step {
     Abandon(Server),
     /// Copies a server's disk, for `mistake` below: `back_up(n2)`.
     BackUp(Server),
-    /// Makes an operator's mistake with a server that is down. The mistake takes effect when the
+    /// Injects an operator error into a server that is down. It takes effect when the
     /// server restarts:
     ///
     /// - `mistake(n2, empty_disk)`: its disk is empty.
@@ -177,7 +177,7 @@ pub enum Step {
     /// Raft guarantees nothing after that. So the server may refuse to serve. If it takes part, only
     /// losses count as violations, such as a lost write.
     Mistake(Server, WrongStart<Server>),
-    /// Corrects an operator's mistakes, if the server is down or has refused to serve:
+    /// Corrects these operator errors, if the server is down or has refused to serve:
     /// `correct(n2)`. The server gets its own disk and founding members back.
     Correct(Server),
     /// Pauses a process: `pause(n1)`.
@@ -312,7 +312,7 @@ pub enum Step {
     },
 
     /// Heals all faults and checks that the cluster recovers, as at the end of every random run:
-    /// `recover`. It must be the last step.
+    /// `recover`. Messages that are still in flight are lost. It must be the last step.
     Recover,
 
     /// Fails the scenario unless a condition holds now: `expect(leader(n1))`.
@@ -323,7 +323,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// A change of members: `change(add: [n4], remove: [n1], transition: explicit)`.
+/// A membership change: `change(add: [n4], remove: [n1], transition: explicit)`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Change {

@@ -55,7 +55,7 @@ pub(crate) fn transcript(
     // At the beginning of a script all servers are up. In a run, some may start later, or never.
     for server in servers {
         if start_of(server, beginning).is_none() {
-            transcript.take(Step::Crash(named(server)));
+            transcript.take(Step::Crash(Server::from(server)));
         }
     }
     for (place, input) in inputs.iter().enumerate() {
@@ -144,7 +144,7 @@ impl Transcript<'_> {
         if self.equal_clocks && Span::ZERO < passed {
             self.take(Step::RunFor(passed));
         } else if by_itself < forward {
-            self.take(Step::Skew { server: named(server), ppm: None, forward });
+            self.take(Step::Skew { server: Server::from(server), ppm: None, forward });
         }
     }
 
@@ -162,48 +162,51 @@ impl Transcript<'_> {
                 // A file may name a server that the cluster does not have.
                 cluster.servers().get(position(server))?;
                 let place = cluster.open_requests(server).iter().position(|open| *open == request)?;
-                Step::Complete(named(server), NonZeroUsize::new(place + 1)?)
+                Step::Complete(Server::from(server), NonZeroUsize::new(place + 1)?)
             }
             Action::Drop(id) => Step::Drop(self.waiting(id)?),
             Action::Duplicate(id) => Step::Duplicate(self.waiting(id)?),
             Action::Hold(id) => Step::Hold(self.waiting(id)?),
             Action::Release(id) => Step::Release(self.waiting(id)?),
-            Action::Cut { from, to } => Step::Cut { from: named(from), to: named(to) },
-            Action::Mend { from, to } => Step::Mend { from: named(from), to: named(to) },
+            Action::Cut { from, to } => Step::Cut { from: Server::from(from), to: Server::from(to) },
+            Action::Mend { from, to } => Step::Mend { from: Server::from(from), to: Server::from(to) },
             Action::MendAll => Step::Heal,
             Action::Settle => Step::Settle,
             Action::SettleAmong(ref servers) => {
-                Step::SettleAmong(servers.iter().map(|server| named(*server)).collect())
+                Step::SettleAmong(servers.iter().map(|server| Server::from(*server)).collect())
             }
-            Action::Wake(server) => Step::Wake(named(server)),
+            Action::Wake(server) => Step::Wake(Server::from(server)),
             // All servers are up when a script begins, so this is a restart.
-            Action::Start(server) => Step::Restart(named(server)),
-            Action::ChangeVersion { server, version } => Step::ChangeVersion(named(server), version),
-            Action::Crash(server) => Step::Crash(named(server)),
-            Action::Stop(server) => Step::Stop(named(server)),
-            Action::LosePower { server, ref fate } => {
-                Step::LosePower(named(server), fate.clone().or_else(|| Fates::new(vec![Fate::Chosen]))?)
-            }
-            Action::Busy { server, ticks } => Step::Busy(named(server), ticks),
-            Action::Abandon(server) => Step::Abandon(named(server)),
-            Action::BackUp(server) => Step::BackUp(named(server)),
+            Action::Start(server) => Step::Restart(Server::from(server)),
+            Action::ChangeVersion { server, version } => Step::ChangeVersion(Server::from(server), version),
+            Action::Crash(server) => Step::Crash(Server::from(server)),
+            Action::Stop(server) => Step::Stop(Server::from(server)),
+            Action::LosePower { server, ref fate } => Step::LosePower(
+                Server::from(server),
+                fate.clone().or_else(|| Fates::new(vec![Fate::Chosen]))?,
+            ),
+            Action::Busy { server, ticks } => Step::Busy(Server::from(server), ticks),
+            Action::Abandon(server) => Step::Abandon(Server::from(server)),
+            Action::BackUp(server) => Step::BackUp(Server::from(server)),
             Action::Mistake { server, ref mistake } => {
-                let Ok(mistake) = mistake.try_map(|server| Ok::<_, Infallible>(named(*server)));
-                Step::Mistake(named(server), mistake)
+                let Ok(mistake) = mistake.try_map(|server| Ok::<_, Infallible>(Server::from(*server)));
+                Step::Mistake(Server::from(server), mistake)
             }
-            Action::Correct(server) => Step::Correct(named(server)),
-            Action::Pause(server) => Step::Pause(named(server)),
-            Action::Resume(server) => Step::Resume(named(server)),
+            Action::Correct(server) => Step::Correct(Server::from(server)),
+            Action::Pause(server) => Step::Pause(Server::from(server)),
+            Action::Resume(server) => Step::Resume(Server::from(server)),
             Action::Order { server, ref control } => order(server, control)?,
             Action::Ask { client, ref command, to } => ask(cluster.recorder(), client, command, to)?,
-            Action::Retry { client, to } => Step::Retry { client: ClientName(client.0), to: named(to) },
-            Action::BreakDisk { server, fault } => match (named(server), fault) {
+            Action::Retry { client, to } => {
+                Step::Retry { client: ClientName(client.0), to: Server::from(to) }
+            }
+            Action::BreakDisk { server, fault } => match (Server::from(server), fault) {
                 (server, DiskFault::Fail(operation)) => Step::Fail(server, operation),
                 (server, DiskFault::Full) => Step::Fill(server),
                 (server, DiskFault::Tear { bytes }) => Step::Tear(server, bytes),
                 (server, DiskFault::Rot(damage)) => Step::Rot(server, damage),
             },
-            Action::MendDisk(server) => Step::MendDisk(named(server)),
+            Action::MendDisk(server) => Step::MendDisk(Server::from(server)),
             Action::StopClients => Step::Recover,
             // These only decide when inputs arrive. The order of the steps and the clocks show that.
             Action::Skew { .. }
@@ -255,18 +258,14 @@ fn name_among<'m>(
     }
 }
 
-fn named(server: NodeId) -> Server {
-    Server::Number(server.number())
-}
-
 /// The step for an order of an operator.
 pub(crate) fn order(server: NodeId, control: &Control) -> Option<Step> {
-    let server = named(server);
+    let server = Server::from(server);
     Some(match control {
         Control::Campaign => Step::Campaign(server),
-        Control::Transfer(to) => Step::Transfer { from: server, to: named(*to) },
+        Control::Transfer(to) => Step::Transfer { from: server, to: Server::from(*to) },
         Control::ForgetLeader => Step::ForgetLeader(server),
-        Control::Unreachable(peer) => Step::Unreachable { to: server, server: named(*peer) },
+        Control::Unreachable(peer) => Step::Unreachable { to: server, server: Server::from(*peer) },
         Control::Change(change) if *change == ConfChange::leave_joint() => Step::Leave(server),
         Control::Change(change) => membership_change(server, change)?,
         Control::Snapshot => Step::Snapshot(server),
@@ -290,7 +289,7 @@ fn membership_change(to: Server, ConfChange { changes, transition, .. }: &ConfCh
             MemberChange::Update(server) => (&mut update, server),
         };
         if seen.insert(server) {
-            list.insert(0, named(server));
+            list.insert(0, Server::from(server));
         }
     }
     // An update changes no members, so it matters less than a transition, which `update` lacks.
@@ -317,7 +316,7 @@ fn membership_change(to: Server, ConfChange { changes, transition, .. }: &ConfCh
 /// the text of its workload.
 fn ask(recorder: &dyn Recorder, client: ClientId, bytes: &Bytes, to: NodeId) -> Option<Step> {
     let client = ClientName(client.0);
-    let to = named(to);
+    let to = Server::from(to);
     let operation = |key, expected, value| ClientOperation { client, to, key, expected, value };
     Some(match recorder.command(bytes) {
         Some(Command::Get { key }) => Step::Get(operation(key, None, None)),

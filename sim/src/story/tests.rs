@@ -13,7 +13,7 @@ use crate::{
     checking::checks::{About, testing::observation},
     cluster::{
         action::Action,
-        event::{EntryWords, Message},
+        event::{EntryWords, FAILED_SYNC, Message},
     },
     environment::{disk::CrashReport, time::Time},
 };
@@ -300,6 +300,70 @@ fn a_message_that_is_older_than_it_seems_says_so() {
         "    n1 → n3 (sent before c1 asked)  AppendEntries t3",
     ];
     assert_eq!(lines(&violation(about), &trace, 20), told);
+}
+
+/// The trace has this, then much that is unrelated to n3, and then the violation.
+fn long_ago(early: impl IntoIterator<Item = What>) -> Vec<Event> {
+    let later = (2..40).flat_map(|term| [step(&format!("run_for(\"{term}s\")")), message(2, term)]);
+    let whats = early.into_iter().chain(later).chain([found()]);
+    (1..).zip(whats).map(|(number, what)| event(number, what)).collect()
+}
+
+#[test]
+fn a_failed_sync_and_the_halt_after_it_are_told_however_long_ago() {
+    let file = |operation, words: &str| What::File {
+        server: server(3),
+        operation,
+        file: "log".to_owned(),
+        words: words.to_owned(),
+    };
+    let trace = long_ago([
+        step("settle"),
+        file(FAILED_SYNC, "fails to sync log"),
+        What::Halted { server: server(3), reason: "no disk".to_owned() },
+    ]);
+    let told = lines(&violation(About::default().servers([server(3)])), &trace, 12);
+    assert_eq!(told[..3], ["settle", "    n3 fails to sync log", "    n3 halts: no disk"], "{told:#?}");
+}
+
+#[test]
+fn the_snapshots_that_hold_an_entry_are_told() {
+    let reached = |id, branch| What::Reached { server: server(id), branch };
+    let early = [step("settle"), reached(4, branches::TAKEN), reached(3, branches::INSTALLED)];
+    let noise = (2..30).flat_map(|term| [step(&format!("run_for(\"{term}ms\")")), message(3, term)]);
+    let about = About::default().servers([server(3), server(4)]).indexes([LogIndex(2)]);
+    let told = lines(&violation(about), &long_ago(early.into_iter().chain(noise)), 12);
+    assert_eq!(told[..3], ["settle", "    n4 snapshot taken", "    n3 snapshot installed"], "{told:#?}");
+}
+
+#[test]
+fn a_wrong_reply_is_told_with_the_message_that_it_answers() {
+    let mut violation = violation(About::default().servers([server(1), server(3)]));
+    violation.add_sent("n3 → n1  AppendEntriesReply t1".to_owned());
+    let told = lines(&violation, &long_ago([step("settle"), message(3, 1)]), 6);
+    assert!(told.contains(&"    n1 → n3  AppendEntries t1".to_owned()), "{told:#?}");
+}
+
+#[test]
+fn a_missing_quorum_is_told_with_the_replies_that_were_counted() {
+    let reply = What::Message(Message {
+        from: server(4).into(),
+        to: server(3).into(),
+        message: "AppendEntriesReply",
+        term: Some(Term(1)),
+        words: "AppendEntriesReply t1".to_owned(),
+    });
+    let noise = (2..30)
+        .map(|term| message(3, term))
+        .zip(2..)
+        .flat_map(|(message, seconds)| [step(&format!("run_for(\"{seconds}ms\")")), message]);
+    let trace = long_ago([step("settle"), reply].into_iter().chain(noise));
+    let is_told = |check: &str| {
+        let about = About::default().servers([server(3)]);
+        let told = lines(&Violation { check: check.to_owned(), ..violation(about) }, &trace, 8);
+        told.contains(&"    n4 → n3  AppendEntriesReply t1".to_owned())
+    };
+    assert!(is_told(names::COMMIT_DURABILITY) && !is_told(names::LOG_MATCHING));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use litemap::LiteMap;
 use wavetank_process::{
-    Observation, Role,
+    Observation, Role, branches,
     raft_core::{EntryId, LogIndex, NodeId},
 };
 
@@ -18,7 +18,7 @@ use crate::{
         names,
     },
     cluster::{
-        action::Effect,
+        action::{Action, Effect},
         event::{Event, Message, What},
     },
     environment::network::Endpoint,
@@ -39,10 +39,13 @@ pub(super) fn events(violation: &Violation, trace: &[Event], changes: &LogChange
     let mut topic = Topic {
         about,
         has_all_entries: violation.check == names::LINEARIZABILITY,
+        is_idle: names::is_about_inaction(&violation.check),
         committed: LogIndex(0),
         durable: LiteMap::new(),
     };
     let mut chosen = last_messages(violation, trace);
+    chosen.extend(last_snapshots(violation, trace).map(|place| (place, CHANGES)));
+    chosen.extend(answered(violation, trace).map(|place| (place, CREATES)));
     let mut last_arrival = None;
     for (place, event) in trace.iter().enumerate() {
         if let What::Message(_) = event.what {
@@ -68,6 +71,8 @@ pub(super) fn events(violation: &Violation, trace: &[Event], changes: &LogChange
 struct Topic<'a> {
     about: &'a About,
     has_all_entries: bool,
+    /// Whether the violation is that something does not happen.
+    is_idle: bool,
     /// The highest commit index so far.
     committed: LogIndex,
     /// The last entry on each disk so far.
@@ -77,6 +82,11 @@ struct Topic<'a> {
 impl Topic<'_> {
     fn has(&self, server: NodeId) -> bool {
         self.about.servers.contains(&server)
+    }
+
+    /// The same, where a violation that names no server is about all.
+    fn may_be(&self, server: NodeId) -> bool {
+        self.about.servers.is_empty() || self.has(server)
     }
 
     /// Whether one of the entries is after the first of these indexes, up to the second.
@@ -106,7 +116,11 @@ impl Topic<'_> {
             What::Done { action, effect: Effect::Crashed(_) } => {
                 action.servers().into_iter().any(|server| self.has(server)).then_some(BACKGROUND)
             }
+            // The orders of a recovery phase are no steps, so only these lines show them.
+            What::Done { action: Action::Order { .. }, .. } => self.is_idle.then_some(BACKGROUND),
             What::Members { server, .. } => self.has(*server).then_some(BACKGROUND),
+            What::File { server, .. } if what.is_disk_failure() => self.may_be(*server).then_some(CHANGES),
+            What::Halted { server, .. } => self.may_be(*server).then_some(CHANGES),
             What::Durable { server, last, .. } => {
                 let before = self.durable.insert(*server, *last).unwrap_or_default();
                 let has_lost = last.index < before.index;
@@ -145,6 +159,39 @@ impl Topic<'_> {
     }
 }
 
+/// If a violation is about entries: the last snapshot that each of its servers has taken, got and installed.
+/// Entries end up there.
+fn last_snapshots(violation: &Violation, trace: &[Event]) -> impl Iterator<Item = usize> {
+    let About { servers, indexes, .. } = &violation.about;
+    let mut last = BTreeMap::new();
+    for (place, event) in trace.iter().enumerate().filter(|_| !indexes.is_empty()) {
+        let (server, kind) = match &event.what {
+            What::Reached { server, branch: kind @ (branches::TAKEN | branches::INSTALLED) } => {
+                (Some(*server), *kind)
+            }
+            What::Message(Message { to, message: kind @ ("SnapshotChunk" | "InstallSnapshot"), .. }) => {
+                (to.server(), *kind)
+            }
+            _ => continue,
+        };
+        if server.is_some_and(|server| servers.contains(&server)) {
+            last.insert((server, kind), place);
+        }
+    }
+    last.into_values()
+}
+
+/// If a message has broken the invariant: the last one that has arrived between the same servers, in either
+/// direction. Usually that is the request, which a process that waits for its disk answers in a later event.
+fn answered(violation: &Violation, trace: &[Event]) -> Option<usize> {
+    let About { servers, sent, .. } = &violation.about;
+    sent.as_ref()?;
+    let is_named = |end: &Endpoint| end.server().is_some_and(|server| servers.contains(&server));
+    trace.iter().rposition(|event| {
+        matches!(&event.what, What::Message(Message { from, to, .. }) if is_named(from) && is_named(to))
+    })
+}
+
 /// The last message of each kind that has arrived, and the last that was lost, on each link between the
 /// servers and the client of a violation.
 fn last_messages(violation: &Violation, trace: &[Event]) -> BTreeMap<usize, usize> {
@@ -153,6 +200,7 @@ fn last_messages(violation: &Violation, trace: &[Event]) -> BTreeMap<usize, usiz
     // If something does not happen, it matters what has happened instead, also with other servers.
     let is_idle = names::is_about_inaction(&violation.check);
     let is_named = |end: &Endpoint| end.server().is_some_and(|server| servers.contains(&server));
+    let counted = names::counted_reply(&violation.check);
     let mut last = BTreeMap::new();
     for (place, event) in trace.iter().enumerate() {
         let (Message { from, to, message: kind, .. }, is_lost) = match &event.what {
@@ -164,6 +212,9 @@ fn last_messages(violation: &Violation, trace: &[Event]) -> BTreeMap<usize, usiz
         let is_between_servers = from.server().and(to.server()).is_some();
         let distance = match named {
             _ if [Some(*from), Some(*to)].contains(&client) => CREATES,
+            // Nothing else shows what has become of a leadership transfer.
+            _ if *kind == "TimeoutNow" && is_idle => CHANGES,
+            _ if Some(*kind) == counted && is_named(to) && !is_lost => CHANGES,
             2 if is_idle => CHANGES,
             2 => BACKGROUND + 1,
             1 if is_idle && is_between_servers => BACKGROUND + 1,

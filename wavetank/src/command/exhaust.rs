@@ -1,4 +1,4 @@
-//! `wavetank exhaust`: tries every run of a small scope.
+//! `wavetank model-check`, also called `exhaust`: tries every run of a small scope.
 
 mod kept;
 
@@ -45,10 +45,10 @@ use crate::{
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
-    "  wavetank exhaust scenarios/scopes/elections.ron               every run of two elections\n",
-    "  wavetank exhaust scenarios/scopes                             all scopes of a folder\n",
-    "  wavetank exhaust elections.ron --until 10m                    as far as it gets in this time\n",
-    "  wavetank exhaust elections.ron --output night                 the same command continues it\n",
+    "  wavetank model-check scenarios/scopes/elections.ron    every run of two elections\n",
+    "  wavetank model-check scenarios/scopes                  all scopes of a folder\n",
+    "  wavetank model-check elections.ron --until 10m         as far as it gets in this time\n",
+    "  wavetank model-check elections.ron --output night      the same command continues it\n",
     "\n",
     "Ctrl-C ends the search with the results so far.\n",
     "\n",
@@ -143,9 +143,9 @@ fn search(
         print(&target.title(), &searched, &verdict, wall, output);
         if let Ending::Unfinished(_) = searched.ending {
             output.line(match (folder, arguments.until) {
-                (None, _) => "with --output FOLDER, a search can go on later where it was ended",
-                (Some(_), None) => "to go on from here: the same command",
-                (Some(_), Some(_)) => "to go on from here: the same command, with a longer --until",
+                (None, _) => "with --output FOLDER, a search can be continued later",
+                (Some(_), None) => "to continue: the same command",
+                (Some(_), Some(_)) => "to continue: the same command, with a longer --until",
             });
         }
     }

@@ -150,7 +150,7 @@ impl Counts {
         let [passed, failed, inconclusive, mistaken] =
             [self.passed, self.failed, self.inconclusive, self.mistaken].map(number);
         output.line(format_args!(
-            "{scenarios}{played_by}: {passed} passed, {failed} failed, {inconclusive} inconclusive, {mistaken} with mistakes"
+            "{scenarios}{played_by}: {passed} passed, {failed} failed, {inconclusive} inconclusive, {mistaken} with errors"
         ));
         if exit == Exit::Violation && !arguments.trace {
             output.hint("see what happened with --trace");
@@ -270,7 +270,7 @@ impl Played {
         let why = match verdict {
             Verdict::Pass if passed_over.is_empty() && self.scenario().is_some_and(Scenario::is_scope) => {
                 let command = implementations::command();
-                format!(", but only its script; for every run: `{command} exhaust {}`", self.file)
+                format!(", but only its script; for every run: `{command} model-check {}`", self.file)
             }
             // Another implementation may still break it, such as the one in which this was found.
             Verdict::Pass if passed_over.is_empty() => {

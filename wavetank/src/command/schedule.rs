@@ -1,4 +1,4 @@
-//! `wavetank schedule`: writes scenarios for the maintainers of a Raft.
+//! `wavetank export`, also called `schedule`: writes scenarios for the maintainers of a Raft.
 
 use std::{io::Write as _, path::PathBuf};
 
@@ -27,10 +27,10 @@ use crate::{
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
-    "  wavetank schedule found/bug.ron                      numbered sentences\n",
-    "  wavetank schedule found/bug.ron --as etcd-raft --implementation raft-core\n",
-    "                                                       an interaction test of etcd's raft\n",
-    "  wavetank schedule found --as raft-rs > tests/bugs.rs a Rust test for each scenario of the folder\n",
+    "  wavetank export found/bug.ron                       numbered sentences\n",
+    "  wavetank export found/bug.ron --as etcd-raft --implementation raft-core\n",
+    "                                                      an interaction test of etcd's raft\n",
+    "  wavetank export found --as raft-rs > tests/bugs.rs  a Rust test for each scenario of the folder\n",
     "\n",
     exit_codes!()
 ))]

@@ -57,7 +57,10 @@ pub(super) fn hear(scenario: &Scenario, subject: Subject<'_>) -> Result<Heard, M
         }
         // Steps under `then` may be impossible.
         let is_taken = player.take(&step).is_ok();
-        listener.catch_up(player.cluster());
+        // That messages are lost is a part of the one act `Recover`.
+        if step != Step::Recover {
+            listener.catch_up(player.cluster());
+        }
         if is_taken {
             listener.hear_step(&step, player.cluster().events());
         }

@@ -46,7 +46,7 @@ const WORDS: [Word; 12] = [
     Word { is_in: |step| matches!(step, Step::Wake(_)), meaning: "wake: the server's next timer fires" },
     Word {
         is_in: |step| matches!(step, Step::Recover),
-        meaning: "recover: all faults end, and the cluster has to serve clients again",
+        meaning: "recover: messages in flight are lost, all faults end, and clients have to be served again",
     },
 ];
 

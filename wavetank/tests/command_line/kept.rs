@@ -160,5 +160,5 @@ fn a_saved_run_whose_program_is_gone_is_a_mistake() {
         .expect("there is one");
     wavetank(&["replay", &run]).exited(2).complains("./gone cannot be started").complains("name another one");
     let played = wavetank(&["run", &folder]).exited(2);
-    played.says("2 scenarios of raft-core: 1 passed, 0 failed, 0 inconclusive, 1 with mistakes");
+    played.says("2 scenarios of raft-core: 1 passed, 0 failed, 0 inconclusive, 1 with errors");
 }

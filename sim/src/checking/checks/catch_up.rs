@@ -181,7 +181,8 @@ impl CatchUp {
             return Finding::Holds;
         }
         Finding::violated(format!(
-            "{} sends {to} snapshots again and again, although {to} has applied {applied}, and the leader's log begins before that",
+            "{} sends {to} snapshots again and again, although {to} has applied everything up to index {applied}, \
+             and the leader's log lacks no entry after that",
             server.id
         ))
         .at([applied])

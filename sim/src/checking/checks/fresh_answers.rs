@@ -102,7 +102,7 @@ fn check_confirmation(answer: &Answer<'_>, server: &ObservedServer, cluster: &[O
     };
     let heard = cluster.iter().map(|other| other.id).filter(|id| has_heard(*id)).collect::<Vec<_>>();
     Finding::violated(format!(
-        "{} answers {client} without a majority: {} can have confirmed its leadership {since}, which is {}",
+        "{} answers {client} without a majority: {since}, at most {} can have confirmed that it leads, which is {}",
         server.id,
         listed(&heard),
         server.members().sum(has_heard)

@@ -73,12 +73,12 @@ impl BuiltIn for Promises {
         };
         let acknowledged = if let Promise::Holds { index } = message.promise { Some(index) } else { None };
         unkept.map_or(Finding::Holds, |unkept| {
-            Finding::violated(format!(
-                "{} sent {to} its {} of {} before it was durable: {unkept}",
-                server.id, message.kind, message.term
-            ))
-            .at(acknowledged)
-            .breaks("written-before-sent")
+            let sent = format!("{} sent {to} its {} of {}", server.id, message.kind, message.term);
+            let finding = match acknowledged {
+                Some(index) => format!("{sent}, which acknowledges the log to index {index}, but {unkept}"),
+                None => format!("{sent} before it was durable: {unkept}"),
+            };
+            Finding::violated(finding).at(acknowledged).breaks("written-before-sent")
         })
     }
 }
@@ -93,7 +93,7 @@ fn forgotten_vote(term: Term, candidate: NodeId, durable: &DurableState) -> Opti
 fn missing_entries(index: LogIndex, durable: &DurableState) -> Option<String> {
     let last = durable.last().index;
     if last < index {
-        return Some(format!("the log on the disk ends at {last}, not at {index}"));
+        return Some(format!("the log on the disk ends at index {last}"));
     }
     let is_lost = LogIndex(0) < index && durable.entry(index).is_none() && !durable.covers(index);
     is_lost
@@ -151,7 +151,7 @@ mod tests {
         assert_eq!(
             sent(&acknowledgement, (3, None, &[1])),
             Finding::violated(
-                "n1 sent n2 its AppendEntriesReply of t3 before it was durable: the log on the disk ends at 1, not at 2"
+                "n1 sent n2 its AppendEntriesReply of t3, which acknowledges the log to index 2, but the log on the disk ends at index 1"
                     .to_owned()
             ).at([LogIndex(2)]).breaks("written-before-sent")
         );

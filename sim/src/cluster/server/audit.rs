@@ -99,11 +99,13 @@ impl SimulatedServer {
             disk::overwrite(self.written_images.entry(file.clone()).or_default(), *offset, bytes);
             let advance = written.advance(&Written(&self.written_images, file));
             let is_unreadable = written.is_unreadable(file, *offset, bytes);
+            let flaw = is_unreadable.then(|| written.flaw(bytes)).flatten();
             let legible = written.state().last();
             self.check_written(world, &advance);
             if is_unreadable {
+                let flaw = flaw.map(|flaw| format!(", because {flaw}")).unwrap_or_default();
                 let message = format!(
-                    "{} wrote a record into `{}` that cannot be read back: a restart would find the log to {legible} only",
+                    "{} wrote a record into `{}` that cannot be read back{flaw}: a restart would find the log to {legible} only",
                     self.id,
                     file.as_str()
                 );

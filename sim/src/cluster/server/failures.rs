@@ -1,17 +1,24 @@
-//! Failed syncs of blocking code.
+//! Disk requests that fail, and how the trace shows them.
 //!
-//! Such code runs ahead of its disk: a call returns before the disk has carried it out. So when the
+//! Blocking code runs ahead of its disk: a call returns before the disk has carried it out. So when the
 //! code calls for a sync, its simulated files must already know whether this sync will fail.
 
 use std::iter;
 
-use wavetank_process::{Output, fs::simulated};
+use wavetank_process::{
+    Output,
+    disk::DiskError,
+    fs::{disk::FailedSyncs, simulated},
+};
 
 use super::{
     SimulatedServer,
     panics::{self, Panic},
 };
-use crate::environment::disk::DiskFault;
+use crate::{
+    cluster::event::{FAILED_READ, FAILED_SYNC, FAILED_WRITE, What},
+    environment::disk::{DiskFault, DiskOperation},
+};
 
 impl SimulatedServer {
     /// Injects a disk fault. `false` if the disk already has this fault.
@@ -34,6 +41,31 @@ impl SimulatedServer {
     pub(in crate::cluster) fn owes_disk_error(&self) -> bool {
         let files = self.files.borrow();
         self.disk.owes_error() || files.owes_error() || (self.unfinished.is_some() && files.has_failed())
+    }
+
+    /// A request that has failed, for the trace.
+    pub(super) fn failure(&self, DiskError { operation, file, .. }: &DiskError) -> What {
+        let failed = match *operation {
+            name if name == DiskOperation::Read.name() => FAILED_READ,
+            name if name == DiskOperation::Sync.name() => FAILED_SYNC,
+            _ => FAILED_WRITE,
+        };
+        let words = format!("fails to {operation} {file}");
+        What::File { server: self.id, operation: failed, file: file.to_string(), words }
+    }
+
+    /// The same event. If it is a failed sync, it says what becomes of the data.
+    pub(super) fn with_fate_of_data(&self, mut event: What) -> What {
+        if let What::File { operation: FAILED_SYNC, words, .. } = &mut event {
+            *words += match self.disk.options().file_system.failed_syncs {
+                FailedSyncs::Retried => "",
+                FailedSyncs::Forgotten => {
+                    ": reads still return the unwritten data, but no later sync writes it"
+                }
+                FailedSyncs::Reverted => ": the unwritten data is lost",
+            };
+        }
+        event
     }
 
     fn report_failures(&self) {

@@ -312,8 +312,10 @@ impl SimulatedServer {
         if let Some(Unfinished { waits_for, told, .. }) = unfinished {
             *waits_for = None;
             if let Some(done) = told.take() {
-                world.note(None, || done);
+                world.note(None, || self.with_fate_of_data(done));
             }
+        } else if let Err(error) = &result {
+            world.note(None, || self.with_fate_of_data(self.failure(error)));
         }
         if durable_changes < self.disk.durable_changes() {
             self.audit_durable(world);

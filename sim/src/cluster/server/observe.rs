@@ -13,6 +13,7 @@ use crate::{
     checking::{
         audit::{Auditor, DurableState},
         checks::{Configurations, Fact, Found, ObservedServer, ViolationDetails},
+        members::Members,
         names,
     },
     cluster::{
@@ -76,8 +77,9 @@ impl SimulatedServer {
 
     /// The state of the process or its log on the disk has changed.
     fn note_change(&mut self, world: &mut World, before: Option<Observation>, now: Observation) {
+        let mut new_members = None;
         if before.is_none_or(|before| before.applied != now.applied) {
-            self.look_at_members(world, before.is_none(), now.applied);
+            new_members = self.look_at_members(world, before.is_none(), now.applied);
             if world.keeps_trace() && world.contents.has_room() {
                 // A process may panic when it shows its state machine.
                 let contents = self.shown(|process| panics::catch(|| process.contents()).ok());
@@ -96,6 +98,10 @@ impl SimulatedServer {
         self.trace_state(world, before, now);
         if world.keeps_trace() && before.is_none_or(|before| before.last != now.last) {
             self.trace_log(world, now.last, before.is_none());
+        }
+        // They follow from the commit, so the trace has them after it.
+        if let Some(members) = new_members {
+            world.note(None, || What::Members { server: self.id, members });
         }
     }
 
@@ -130,6 +136,13 @@ impl SimulatedServer {
             let interrupted = self.interrupted.as_ref();
             message.extend(interrupted.map(|words| format!("; {} crashed before it {words}", self.id)));
             message.extend(world.contents.difference.take().map(|difference| format!(": {difference}")));
+        }
+        // The check has seen only the disk, and the reader would blame a missing sync.
+        if check == names::PROMISES
+            && let Some((now, acknowledged)) = world.observed[self.id].observation.zip(about.indexes.last())
+            && now.last.index < *acknowledged
+        {
+            message += &format!("; {} itself shows a log to {} only", self.id, now.last);
         }
         world.violate(check, message, about.servers([self.id]));
     }
@@ -175,8 +188,8 @@ impl SimulatedServer {
         }
     }
 
-    /// Updates the members after more entries were applied.
-    fn look_at_members(&self, world: &mut World, recovered: bool, applied: LogIndex) {
+    /// Updates the members after more entries were applied. Returns them if they have changed.
+    fn look_at_members(&self, world: &mut World, recovered: bool, applied: LogIndex) -> Option<Arc<Members>> {
         let observed = &mut world.observed[self.id];
         if recovered {
             observed.configurations = Configurations::founding(Arc::clone(&world.founding));
@@ -219,10 +232,7 @@ impl SimulatedServer {
         }
         world.changes_counted = counted_to.max(applied);
         let now = observed.configurations.at(applied);
-        if **now != *before {
-            let (server, members) = (self.id, Arc::clone(now));
-            world.note(None, || What::Members { server, members });
-        }
+        (**now != *before).then(|| Arc::clone(now))
     }
 }
 

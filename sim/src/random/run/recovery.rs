@@ -170,8 +170,11 @@ impl Run {
             return;
         }
         match demand {
-            // The change may have been lost when its leader was deposed.
-            Demand::Membership { .. } if !self.recovery.asked_again => {
+            // The change may have been lost when its leader was deposed. If it was made, and a member is stuck
+            // since, another change would hide that behind its own consequences.
+            Demand::Membership { server, belongs }
+                if !self.recovery.asked_again && !self.cluster.is_stuck_after_change(server, belongs) =>
+            {
                 self.recovery.asked_again = true;
                 let again = if self.lasting.is_some() { Self::remove_faulty } else { Self::change_members };
                 match again(self) {

@@ -1,7 +1,10 @@
 //! The oracle decides whether a script, or a recording, still fails like the run that is shrunk.
 
 use crate::{
-    checking::{checks::Violation, names},
+    checking::{
+        checks::{About, Violation},
+        names,
+    },
     cluster::{
         Cluster, ClusterOptions, Entry, Keep, Subject,
         action::Action,
@@ -71,10 +74,14 @@ pub(super) struct Failing {
 }
 
 impl Failing {
-    /// Whether two violations have the same rule, and the same place if they are panics.
+    /// Whether two violations break the same part of their invariant, and have the same place if they are
+    /// panics. All violations of liveness count as one part.
     pub(super) fn is_like(&self, other: &Self) -> bool {
-        let place = |failing: &Self| failing.violation.about.panic.as_ref().map(|panic| panic.place.clone());
-        self.violation.about.rule == other.violation.about.rule && place(self) == place(other)
+        let [ours, theirs] = [self, other].map(|failing| &failing.violation.about);
+        let place = |about: &About| about.panic.as_ref().map(|panic| panic.place.clone());
+        // For a cluster that is stuck, it is chance which demand it misses first.
+        let has_same_clause = self.violation.check == names::LIVENESS || ours.clause == theirs.clause;
+        ours.rule == theirs.rule && has_same_clause && place(ours) == place(theirs)
     }
 }
 

@@ -77,13 +77,18 @@ pub(super) fn written_out(script: &Script, oracle: &Oracle<'_, '_>) -> Option<Sc
     for step in orders.iter().filter_map(|(server, control)| order(*server, control)) {
         steps.extend([step, Step::Settle]);
     }
-    // The script may have no leader yet.
-    let election = [Step::Campaign(Server::Number(leader.number())), Step::Settle];
-    let without_election = [before, &steps, &[Step::Recover]].concat();
-    let with_election = [before, &election, &steps, &[Step::Recover]].concat();
-    let scripts =
-        [without_election, with_election].map(|steps| Script { cluster: script.cluster.clone(), steps });
-    scripts.into_iter().find(|longer| oracle.fails_as_written(longer))
+    // The script may have no leader yet, and the Raft may take no order to campaign.
+    let leader = Server::from(*leader);
+    let elections = [
+        Vec::new(),
+        vec![Step::Campaign(leader), Step::Settle],
+        vec![Step::Elect { server: leader, by: Vec::new(), even_if_refused: false }, Step::Settle],
+    ];
+    let with = |election: Vec<Step>| Script {
+        cluster: script.cluster.clone(),
+        steps: [before, &election, &steps, &[Step::Recover]].concat(),
+    };
+    elections.into_iter().map(with).find(|longer| oracle.fails_as_written(longer))
 }
 
 /// The orders in the recovery phase of a script, of the kinds without which it does not fail.

@@ -93,7 +93,7 @@ pub(super) struct Model<'m> {
 impl<'m> Model<'m> {
     pub(super) fn of(script: &'m Script, takes_campaign: bool) -> Self {
         let mut kinds = BTreeMap::<_, Vec<_>>::new();
-        for step in script.steps.iter().filter(|step| is_order(step) || is_fault(step)) {
+        for step in script.steps.iter().filter(|step| is_order(step) || is_repeatable_fault(step)) {
             kinds.entry(step.name()).or_default().push(step);
         }
         Self {
@@ -184,7 +184,7 @@ impl Sketch<'_> {
     fn next_move(&mut self, now: &Cluster) -> Vec<Step> {
         let down = now.ids().find(|server| now.shown(*server).is_none() && self.rng.one_in(3));
         if let Some(server) = down {
-            return vec![Step::Restart(named(server))];
+            return vec![Step::Restart(Server::from(server))];
         }
         let needs_leader = now.leader().is_none() && self.rng.coin();
         let drawn = if needs_leader { Move::Election } else { self.rng.weighted(&self.moves) };
@@ -228,14 +228,15 @@ impl Sketch<'_> {
         let leader = now.leader().map(|leader| now.servers()[leader].id);
         let candidates = voters.iter().copied().filter(|id| Some(*id) != leader).collect::<Vec<_>>();
         let candidate = self.rng.pick(&candidates)?;
-        let mut by = voters.iter().copied().filter(|id| *id != candidate).map(named).collect::<Vec<_>>();
+        let mut by =
+            voters.iter().copied().filter(|id| *id != candidate).map(Server::from).collect::<Vec<_>>();
         while voters.len() / 2 < by.len() {
             by.remove(self.rng.below(by.len()));
         }
         if self.rng.one_in(3) {
             by.clear();
         }
-        Some(Step::Elect { server: named(candidate), by, even_if_refused: false })
+        Some(Step::Elect { server: Server::from(candidate), by, even_if_refused: false })
     }
 
     /// Any server begins an election: by an order, or because its timer fires.
@@ -252,7 +253,7 @@ impl Sketch<'_> {
         let mut step = step.clone();
         let is_for_leader = match step {
             Step::Snapshot(_) | Step::Compact(_) | Step::ForgetLeader(_) => self.rng.coin(),
-            _ if is_fault(&step) => self.rng.one_in(4),
+            _ if is_repeatable_fault(&step) => self.rng.one_in(4),
             _ => !self.rng.one_in(8),
         };
         // The first server of a step is the one that gets it.
@@ -282,7 +283,7 @@ impl Sketch<'_> {
             return Step::Settle;
         }
         let leader = self.any_leader(now);
-        let among = now.ids().map(named).filter(|server| Some(*server) == leader || self.rng.coin());
+        let among = now.ids().map(Server::from).filter(|server| Some(*server) == leader || self.rng.coin());
         let among = among.collect::<Vec<_>>();
         let is_part = (1..now.servers().len()).contains(&among.len());
         if is_part { Step::SettleAmong(among) } else { Step::Settle }
@@ -332,7 +333,7 @@ impl Sketch<'_> {
     /// A server that takes itself for the leader, also if it is deposed.
     fn any_leader(&mut self, now: &Cluster) -> Option<Server> {
         let leaders = now.ids().filter(|server| now.believes_to_lead(*server)).collect::<Vec<_>>();
-        self.rng.pick(&leaders).map(named)
+        self.rng.pick(&leaders).map(Server::from)
     }
 
     fn any_message<'c>(&mut self, now: &'c Cluster) -> Option<&'c InFlight<Packet>> {
@@ -350,17 +351,16 @@ fn is_sensible(step: &Step, now: &Cluster) -> bool {
     let members = now.latest_members();
     match step {
         Step::Change(change) => {
-            let stays =
-                |id: NodeId| !change.remove.contains(&named(id)) && !change.learn.contains(&named(id));
+            let stays = |id: NodeId| {
+                !change.remove.contains(&Server::from(id)) && !change.learn.contains(&Server::from(id))
+            };
             now.ids().any(|id| members.incoming.contains(&id) && stays(id))
         }
-        Step::Update { server, .. } => now.ids().any(|id| named(id) == *server && members.contains(id)),
+        Step::Update { server, .. } => {
+            now.ids().any(|id| Server::from(id) == *server && members.contains(id))
+        }
         _ => true,
     }
-}
-
-fn named(server: NodeId) -> Server {
-    Server::Number(server.number())
 }
 
 /// All messages on the link of this one.
@@ -388,8 +388,8 @@ fn is_order(step: &Step) -> bool {
     )
 }
 
-/// Whether a step is a fault of one server that leaves its durable data alone.
-fn is_fault(step: &Step) -> bool {
+/// Whether a step is a fault of one server that leaves its durable data alone. Any server may have it at any time.
+fn is_repeatable_fault(step: &Step) -> bool {
     matches!(
         step,
         Step::Crash(_)

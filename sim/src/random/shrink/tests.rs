@@ -8,7 +8,7 @@ use super::{best::Best, oracle::played, *};
 use crate::{
     checking::{
         checks::{Check, Fact, Finding, ObservedServer},
-        names,
+        invariants, names,
     },
     cluster::{
         Keep,
@@ -133,6 +133,56 @@ fn sketches_have_the_faults_of_their_model_and_no_others() {
     assert!(!with_crash.is_empty());
     let mut steps = with_crash.iter().flat_map(|failing| &failing.script.steps);
     assert!(steps.all(|step| !matches!(step, Step::Campaign(_))), "this Raft was said to take none");
+}
+
+/// Each kind of step that sketches borrow.
+const ALL_KINDS: [&str; 17] = [
+    r#"put(to: n1, key: "x", value: "1")"#,
+    r#"get(to: n1, key: "x")"#,
+    "crash(n1)",
+    "stop(n1)",
+    "lose_power(n1, lost)",
+    "busy(n1, 3)",
+    "fail(n1, sync)",
+    "fill(n1)",
+    "redeliver(to: n1)",
+    "abandon(n1)",
+    "transfer(from: n1, to: n2)",
+    "forget_leader(n1)",
+    "change(to: n1, add: [n4])",
+    "change(to: n1, learn: [n2])",
+    "change(to: n1, remove: [n3])",
+    "snapshot(n1)",
+    "compact(n1)",
+];
+
+/// Sketches know nothing of the budgets and the fault model of a run, so their own rules have to suffice.
+#[test]
+fn no_sketch_fails_on_a_correct_raft() {
+    let programs = [core()];
+    let subject = || Subject::new(&programs);
+    let usual = ScenarioCluster { spares: 1, ..ScenarioCluster::default() };
+    let mut tuned = usual.clone();
+    tuned.tuning.lease_margin_ticks = Some(1);
+    tuned.snapshots.snapshot_every_entries = Some(2);
+    let cases = invariants::checks().flat_map(|check| [(check, &usual), (check, &tuned)]);
+    for (place, (check, cluster)) in (0..).zip(cases) {
+        let mut script = Script { cluster: cluster.clone(), ..script(&ALL_KINDS) };
+        script.steps.extend((check == names::LIVENESS).then_some(Step::Recover));
+        let options = options_of(&script);
+        let oracle = Oracle::new(&options, &subject, check, run::RECOVERY_LIMIT);
+        let model = Model::of(&script, true);
+        // A sketch is most likely to be unfair to the checks that depend on time.
+        let needs_time = names::is_about_inaction(check) || names::is_about_answers(check);
+        let count = if needs_time || check == names::STEP_DOWN { 120 } else { 20 };
+        let mut events = 0;
+        for number in place * 1_000..place * 1_000 + count {
+            let attempt = model.attempt(number, &oracle);
+            assert_eq!(attempt.failing.map(|failing| failing.script), None, "{check}, sketch {number}");
+            events += attempt.events;
+        }
+        assert!(count * 20 < events, "the sketches for {check} have only {events} events");
+    }
 }
 
 #[test]

@@ -55,6 +55,6 @@ fn a_change_that_no_step_can_say_keeps_its_joint_configuration() {
         let changes = vec![first, MemberChange::AddLearner(n2)];
         let step = order(n1, &Control::Change(ConfChange { changes, transition, ..ConfChange::default() }));
         let Some(Step::Change(Change { learn, remove, transition, .. })) = step else { panic!("{step:?}") };
-        assert_eq!((learn, remove, transition), (vec![named(n2)], vec![], expected));
+        assert_eq!((learn, remove, transition), (vec![Server::from(n2)], vec![], expected));
     }
 }

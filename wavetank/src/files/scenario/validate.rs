@@ -171,7 +171,7 @@ impl Scenario {
                 "expected steps in which no time passes and nothing is claimed, at least one",
             ),
             Step::SettleAmong(servers) if servers.is_empty() => {
-                ("nobody takes part", "expected at least one server")
+                ("no server takes part", "expected at least one server")
             }
             _ => return Ok(()),
         };

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use proptest::{collection::vec, prelude::*, test_runner::RngSeed};
+use raft_core::Entry;
 
 use super::*;
 
@@ -237,6 +238,33 @@ fn a_frame_that_was_written_whole_and_cannot_be_read_is_told() {
     assert!(!is_unreadable(&image));
     image[1_024 + 40] ^= 1;
     assert!(is_unreadable(&image));
+}
+
+#[test]
+fn what_is_wrong_with_a_frame_is_named() {
+    let flaw = |write: fn(&mut Writer)| {
+        let mut writer = Writer::default();
+        writer.entries(0, 0, &[(1, None)]);
+        let audit = LogAudit::of(&writer.image);
+        let end = writer.image.len();
+        write(&mut writer);
+        audit.flaw(&writer.image[end..]).unwrap()
+    };
+    assert_eq!(
+        flaw(|writer| _ = writer.entries(1, 1, &[(3, None), (2, None)])),
+        "it has the entry 2@3 right after 3@2"
+    );
+    assert_eq!(
+        flaw(|writer| _ = writer.entries(1, 4, &[(1, None)])),
+        "its entries follow 1@4, which the log lacks"
+    );
+    let damaged = |writer: &mut Writer| writer.entries(1, 1, &[(1, None)]).image[512 + 33] ^= 1;
+    assert_eq!(flaw(damaged), "it is incomplete, or its checksum is wrong");
+    let misnumbered = |writer: &mut Writer| {
+        writer.number += 1;
+        writer.entries(1, 1, &[(1, None)]);
+    };
+    assert_eq!(flaw(misnumbered), "its header does not follow from the record before");
 }
 
 #[test]
