@@ -64,9 +64,9 @@ pub struct Tuning {
     /// it](crate::Adapter::APPLIES_LATER). `None`: the state machine is never busy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_busy_ticks: Option<u64>,
-    /// Whether the log, when it is opened, syncs once and then relies on what it reads. This is
-    /// wrong if an earlier sync has failed. The setting is on only for saved runs that do not
-    /// contain it, because they were recorded with this behaviour.
+    /// Leave this off: it exists so that old saved runs, which lack the field, replay unchanged. With
+    /// it, the built-in log only syncs its file when it is opened, and does not write the unsynced data
+    /// again. That can lose data after a failed sync.
     #[serde(default = "saved_before")]
     pub trusts_second_sync: bool,
 }

@@ -328,16 +328,17 @@ table! {
         /// How many messages fit on a link at a time, in addition to the four that always fit; 0
         /// for no limit.
         link_capacity[14] = Sometimes(1..=30);
-        /// Whether a loss of power may tear a sector.
+        /// Whether a power loss may tear a sector.
         torn_sectors[16] = OneOf(vec![0, 1]);
         /// Whether a disk may reorder requests to the same file.
         reordered_requests[47] = OneOf(vec![0, 1]);
         /// What happens to data after its sync has failed: 0 if the next sync writes it, 1 if it
         /// counts as written, and 2 if the old data comes back.
         failed_syncs[55] = OneOf(vec![0, 1, 2]);
-        /// Whether a loss of power keeps or loses unsynced data in blocks of 4 KiB.
+        /// Whether a power loss keeps or loses unsynced data in blocks of 4 KiB.
         large_blocks[56] = OneOf(vec![0, 1]);
-        /// Whether a full disk also refuses to overwrite data that a file already has.
+        /// Whether a full disk also refuses to overwrite data that a file already has. In scenarios,
+        /// this setting is named `copies_on_write`.
         copied_writes[57] = OneOf(vec![0, 1]);
         /// Whether messages still arrive if their link is cut while they are in flight.
         spared_messages[48] = OneOf(vec![0, 0, 0, 1]);
@@ -366,9 +367,9 @@ table! {
         /// Messages of one kind are held back until there is a new leader.
         holds[29] = Sometimes(1..=6), Hold "hold";
         /// An operator asks for a membership change: servers are added, removed, promoted and
-        /// demoted, one by one and jointly. This needs PreVote or CheckQuorum, because without them
-        /// removed servers may disturb a cluster for ever. Leave this fault out for an
-        /// implementation whose members never change.
+        /// demoted, one by one and jointly. Unless removed servers are switched off, this needs
+        /// PreVote or CheckQuorum, or they may disturb the cluster for ever. It is left out for an
+        /// implementation that has no membership changes.
         changes[33] = OneOf(vec![8, 0, 4, 16]), Change "change";
         /// A disk fails once, at a read, a write or a sync, or when the operating system writes
         /// data back by itself. The server halts, and restarts after a while. For blocking code
@@ -386,7 +387,7 @@ table! {
         /// returns. Only in runs in which the members do not change.
         lost_servers[51] = Sometimes(1..=1), LostServer "lost_server";
         /// Durable data on a disk is corrupted: a bit flips, or a sector is lost. The server
-        /// restarts. If no data that counts is missing, it continues. Otherwise it halts
+        /// restarts. If its log and its current snapshot are intact, it continues. Otherwise it halts
         /// permanently, and another server replaces it. If members do not change, this fault
         /// happens only in runs that may lose a server. This fault needs a log that can tell
         /// corruption from a torn tail, and never happens to blocking code.
@@ -400,12 +401,15 @@ table! {
         /// An operator stops a server, which closes its files, and restarts it. Only for state machines
         /// that [keep their state on disk](wavetank_process::Database).
         stops[61] = Sometimes(1..=3), Stop "stop";
-        /// A run with any of these consists of this many short terms, in which no time passes: a
-        /// candidate that can win is elected by a few servers, does a few things, and is cut off.
-        /// The other faults then only say what may happen, and one run in 12 has a recovery phase.
-        /// `storm_events`, latencies, losses and lasting faults do not apply, so a model that asks for
-        /// latency of disks, loss or such a fault in every run gets no short terms. Nor does one without
-        /// `partitions`, `pauses`, `holds` or `drift_ppm`.
+        /// Unless this is 0, the run consists of this many short terms, in which no time passes: a
+        /// few servers elect a leader, which takes a few steps and is cut off. The other faults then
+        /// only say what may happen, and one such run in 12 has a recovery phase. `storm_events`,
+        /// latencies, message loss and lasting faults do not apply.
+        ///
+        /// Short terms cut servers off, pause them, delay messages and move clocks. So they are off if
+        /// `partitions`, `pauses`, `holds` or `drift_ppm` is `NONE`. They are also off if every run must
+        /// have something that they leave out, such as message loss, drift, a lasting fault, or a disk
+        /// latency of your own.
         short_terms[64] = OneOf(vec![0, 0, 0, 4, 0, 0, 0, 8, 0, 0, 0, 16]), ShortTerm "short_term";
     }
 }

@@ -155,7 +155,7 @@ pub enum Step {
     /// lengths and sectors, sorted by file name and position. The last word applies to all
     /// remaining pieces. With `lose_power(n2, chosen)`, `choose` decides.
     LosePower(Server, Fates),
-    /// Starts a server again after a crash or a loss of power: `restart(n1)`.
+    /// Starts a server again after a crash or a power loss: `restart(n1)`.
     Restart(Server),
     /// Installs another version of the implementation on a server that is down:
     /// `change_version(n1, 2)`. Versions count from 1. This needs an

@@ -11,13 +11,14 @@ pub struct FileSystem {
     /// sources are [a study](https://www.usenix.org/conference/atc20/presentation/rebello) of Linux
     /// and [PostgreSQL's list](https://wiki.postgresql.org/wiki/Fsync_Errors) of systems.
     pub failed_syncs: FailedSyncs,
-    /// Whether a loss of power keeps, loses or tears unsynced data in blocks of 4 KiB, and not in
+    /// Whether a power loss keeps, loses or tears unsynced data in blocks of 4 KiB, and not in
     /// sectors of 512 bytes. Some
     /// [disks](https://www.usenix.org/conference/fast25/presentation/jeon) have sectors of 4 KiB.
     pub large_blocks: bool,
     /// Whether every write takes new space. Then even overwriting a part of a file fails on a full
     /// disk, as on [Btrfs](https://man7.org/linux/man-pages/man5/btrfs.5.html). The default is as
-    /// on ext4 and XFS. This never happens to blocking code.
+    /// on ext4 and XFS. This never happens to blocking code. In a fault model, this setting is named
+    /// `copied_writes`.
     pub copies_on_write: bool,
 }
 
