@@ -35,12 +35,15 @@ pub(super) fn of(servers: &[&ObservedServer], founding: &Members) -> Vec<String>
     groups.iter().map(|(ids, state)| format!("{}: {state}", listed(ids))).collect()
 }
 
+/// The log that was handed to the disk, unless it is ahead of the log in memory or behind it.
+fn current_log<'s>(server: &'s ObservedServer, now: &Observation) -> Option<&'s DurableState> {
+    server.written().filter(|written| written.last() == now.last)
+}
+
 /// The membership changes in a log that are not applied yet, and whether they count already.
 fn pending_changes(server: &ObservedServer) -> Option<String> {
     let now = server.observation?;
-    // What was handed to the disk may still have entries that memory has dropped.
-    let log = server.written().filter(|written| written.last() == now.last)?;
-    let pending = log.changes.range(now.applied.next()..);
+    let pending = current_log(server, &now)?.changes.range(now.applied.next()..);
     let indexes = pending.map(|(index, _)| index.to_string()).collect::<Vec<_>>();
     let changes = match &indexes[..] {
         [] => return None,
@@ -58,9 +61,7 @@ fn running(server: &ObservedServer, now: &Observation) -> String {
         Some(leader) => format!("follower of {leader}"),
         None => now.role.name().to_owned(),
     };
-    // What is handed to the disk may be ahead of the log in memory, or behind it.
-    let written = server.written().filter(|written| written.last() == now.last);
-    let log = written.map_or_else(|| format!("log to {}", now.last), log);
+    let log = current_log(server, now).map_or_else(|| format!("log to {}", now.last), log);
     let mut state = format!("{} {role}, {log}, commit {}", now.term, now.commit);
     if now.applied != now.commit {
         state += &format!(", applied {}", now.applied);

@@ -312,7 +312,7 @@ impl Player {
             Step::RunAmong { servers, until } => self.run_among(servers, until.as_ref()),
             // The recovery phase runs after the last step, in `run::conclude`.
             Step::Recover => {
-                // The recovery phase would lose them too, but without a word.
+                // The recovery phase drops messages in flight silently. Here they get a line in the trace.
                 self.cluster.drop_all_messages();
                 self.recovery = Some(self.choices.first().copied().unwrap_or_default());
                 Ok(())

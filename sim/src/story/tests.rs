@@ -246,8 +246,7 @@ fn what_happened_to_an_entry_is_told_however_long_ago() {
         step("crash(n1)"),
         entries(3, 1, 2, &[""], false),
     ];
-    let later = (2..40).flat_map(|term| [step(&format!("run_for(\"{term}s\")")), message(3, term)]);
-    let whats = early.into_iter().chain(later).chain([found()]);
+    let whats = early.into_iter().chain(noise(3, 40)).chain([found()]);
     let trace = (1..).zip(whats).map(|(number, what)| event(number, what)).collect::<Vec<_>>();
     let told = lines(&violation(About::default().servers([server(3)]).indexes([LogIndex(2)])), &trace, 12);
     let beginning = [
@@ -302,10 +301,14 @@ fn a_message_that_is_older_than_it_seems_says_so() {
     assert_eq!(lines(&violation(about), &trace, 20), told);
 }
 
+/// For each term from 2 up to `end`, a step and a message to this server.
+fn noise(to: u64, end: u64) -> impl Iterator<Item = What> {
+    (2..end).flat_map(move |term| [step(&format!("run_for(\"{term}s\")")), message(to, term)])
+}
+
 /// The trace has this, then much that is unrelated to n3, and then the violation.
 fn long_ago(early: impl IntoIterator<Item = What>) -> Vec<Event> {
-    let later = (2..40).flat_map(|term| [step(&format!("run_for(\"{term}s\")")), message(2, term)]);
-    let whats = early.into_iter().chain(later).chain([found()]);
+    let whats = early.into_iter().chain(noise(2, 40)).chain([found()]);
     (1..).zip(whats).map(|(number, what)| event(number, what)).collect()
 }
 
@@ -330,9 +333,8 @@ fn a_failed_sync_and_the_halt_after_it_are_told_however_long_ago() {
 fn the_snapshots_that_hold_an_entry_are_told() {
     let reached = |id, branch| What::Reached { server: server(id), branch };
     let early = [step("settle"), reached(4, branches::TAKEN), reached(3, branches::INSTALLED)];
-    let noise = (2..30).flat_map(|term| [step(&format!("run_for(\"{term}ms\")")), message(3, term)]);
     let about = About::default().servers([server(3), server(4)]).indexes([LogIndex(2)]);
-    let told = lines(&violation(about), &long_ago(early.into_iter().chain(noise)), 12);
+    let told = lines(&violation(about), &long_ago(early.into_iter().chain(noise(3, 30))), 12);
     assert_eq!(told[..3], ["settle", "    n4 snapshot taken", "    n3 snapshot installed"], "{told:#?}");
 }
 
@@ -353,11 +355,7 @@ fn a_missing_quorum_is_told_with_the_replies_that_were_counted() {
         term: Some(Term(1)),
         words: "AppendEntriesReply t1".to_owned(),
     });
-    let noise = (2..30)
-        .map(|term| message(3, term))
-        .zip(2..)
-        .flat_map(|(message, seconds)| [step(&format!("run_for(\"{seconds}ms\")")), message]);
-    let trace = long_ago([step("settle"), reply].into_iter().chain(noise));
+    let trace = long_ago([step("settle"), reply].into_iter().chain(noise(3, 30)));
     let is_told = |check: &str| {
         let about = About::default().servers([server(3)]);
         let told = lines(&Violation { check: check.to_owned(), ..violation(about) }, &trace, 8);

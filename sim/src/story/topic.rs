@@ -44,8 +44,14 @@ pub(super) fn events(violation: &Violation, trace: &[Event], changes: &LogChange
         durable: LiteMap::new(),
     };
     let mut chosen = last_messages(violation, trace);
-    chosen.extend(last_snapshots(violation, trace).map(|place| (place, CHANGES)));
-    chosen.extend(answered(violation, trace).map(|place| (place, CREATES)));
+    // The entries may have been compacted into a snapshot.
+    if !about.indexes.is_empty() {
+        chosen.extend(last_snapshots(about, trace).map(|place| (place, CHANGES)));
+    }
+    // A wrong reply may leave in a later event than its request arrived, after a wait for the disk.
+    if about.sent.is_some() {
+        chosen.extend(last_exchange(about, trace).map(|place| (place, CREATES)));
+    }
     let mut last_arrival = None;
     for (place, event) in trace.iter().enumerate() {
         if let What::Message(_) = event.what {
@@ -84,8 +90,8 @@ impl Topic<'_> {
         self.about.servers.contains(&server)
     }
 
-    /// The same, where a violation that names no server is about all.
-    fn may_be(&self, server: NodeId) -> bool {
+    /// Whether the violation names this server, or names none and so concerns all.
+    fn concerns(&self, server: NodeId) -> bool {
         self.about.servers.is_empty() || self.has(server)
     }
 
@@ -119,8 +125,8 @@ impl Topic<'_> {
             // The orders of a recovery phase are no steps, so only these lines show them.
             What::Done { action: Action::Order { .. }, .. } => self.is_idle.then_some(BACKGROUND),
             What::Members { server, .. } => self.has(*server).then_some(BACKGROUND),
-            What::File { server, .. } if what.is_disk_failure() => self.may_be(*server).then_some(CHANGES),
-            What::Halted { server, .. } => self.may_be(*server).then_some(CHANGES),
+            What::File { server, .. } if what.is_disk_failure() => self.concerns(*server).then_some(CHANGES),
+            What::Halted { server, .. } => self.concerns(*server).then_some(CHANGES),
             What::Durable { server, last, .. } => {
                 let before = self.durable.insert(*server, *last).unwrap_or_default();
                 let has_lost = last.index < before.index;
@@ -159,47 +165,46 @@ impl Topic<'_> {
     }
 }
 
-/// If a violation is about entries: the last snapshot that each of its servers has taken, got and installed.
-/// Entries end up there.
-fn last_snapshots(violation: &Violation, trace: &[Event]) -> impl Iterator<Item = usize> {
-    let About { servers, indexes, .. } = &violation.about;
+/// Whether this end of a message is one of the servers of a violation.
+fn is_named(about: &About, end: Endpoint) -> bool {
+    end.server().is_some_and(|server| about.servers.contains(&server))
+}
+
+/// The last snapshot that each server of a violation has taken, received and installed.
+fn last_snapshots(about: &About, trace: &[Event]) -> impl Iterator<Item = usize> {
     let mut last = BTreeMap::new();
-    for (place, event) in trace.iter().enumerate().filter(|_| !indexes.is_empty()) {
-        let (server, kind) = match &event.what {
+    for (place, event) in trace.iter().enumerate() {
+        let (end, kind) = match &event.what {
             What::Reached { server, branch: kind @ (branches::TAKEN | branches::INSTALLED) } => {
-                (Some(*server), *kind)
+                (Endpoint::from(*server), *kind)
             }
             What::Message(Message { to, message: kind @ ("SnapshotChunk" | "InstallSnapshot"), .. }) => {
-                (to.server(), *kind)
+                (*to, *kind)
             }
             _ => continue,
         };
-        if server.is_some_and(|server| servers.contains(&server)) {
-            last.insert((server, kind), place);
+        if is_named(about, end) {
+            last.insert((end, kind), place);
         }
     }
     last.into_values()
 }
 
-/// If a message has broken the invariant: the last one that has arrived between the same servers, in either
-/// direction. Usually that is the request, which a process that waits for its disk answers in a later event.
-fn answered(violation: &Violation, trace: &[Event]) -> Option<usize> {
-    let About { servers, sent, .. } = &violation.about;
-    sent.as_ref()?;
-    let is_named = |end: &Endpoint| end.server().is_some_and(|server| servers.contains(&server));
-    trace.iter().rposition(|event| {
-        matches!(&event.what, What::Message(Message { from, to, .. }) if is_named(from) && is_named(to))
+/// The last message that has arrived between the servers of a violation, in either direction.
+fn last_exchange(about: &About, trace: &[Event]) -> Option<usize> {
+    trace.iter().rposition(|event| match &event.what {
+        What::Message(message) => is_named(about, message.from) && is_named(about, message.to),
+        _ => false,
     })
 }
 
 /// The last message of each kind that has arrived, and the last that was lost, on each link between the
 /// servers and the client of a violation.
 fn last_messages(violation: &Violation, trace: &[Event]) -> BTreeMap<usize, usize> {
-    let About { servers, client, .. } = &violation.about;
-    let client = client.map(Endpoint::from);
+    let about = &violation.about;
+    let client = about.client.map(Endpoint::from);
     // If something does not happen, it matters what has happened instead, also with other servers.
     let is_idle = names::is_about_inaction(&violation.check);
-    let is_named = |end: &Endpoint| end.server().is_some_and(|server| servers.contains(&server));
     let counted = names::counted_reply(&violation.check);
     let mut last = BTreeMap::new();
     for (place, event) in trace.iter().enumerate() {
@@ -208,17 +213,17 @@ fn last_messages(violation: &Violation, trace: &[Event]) -> BTreeMap<usize, usiz
             What::Lost { message, .. } => (message, true),
             _ => continue,
         };
-        let named = [from, to].into_iter().filter(|end| is_named(end)).count();
+        let named = [from, to].into_iter().filter(|end| is_named(about, **end)).count();
         let is_between_servers = from.server().and(to.server()).is_some();
         let distance = match named {
             _ if [Some(*from), Some(*to)].contains(&client) => CREATES,
             // Nothing else shows what has become of a leadership transfer.
             _ if *kind == "TimeoutNow" && is_idle => CHANGES,
-            _ if Some(*kind) == counted && is_named(to) && !is_lost => CHANGES,
+            _ if Some(*kind) == counted && is_named(about, *to) && !is_lost => CHANGES,
             2 if is_idle => CHANGES,
             2 => BACKGROUND + 1,
             1 if is_idle && is_between_servers => BACKGROUND + 1,
-            _ if is_idle && is_between_servers && servers.is_empty() => BACKGROUND + 1,
+            _ if is_idle && is_between_servers && about.servers.is_empty() => BACKGROUND + 1,
             _ => continue,
         };
         last.insert((*from, *to, *kind, is_lost), (place, distance));

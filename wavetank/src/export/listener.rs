@@ -57,7 +57,7 @@ pub(super) fn hear(scenario: &Scenario, subject: Subject<'_>) -> Result<Heard, M
         }
         // Steps under `then` may be impossible.
         let is_taken = player.take(&step).is_ok();
-        // That messages are lost is a part of the one act `Recover`.
+        // `Act::Recover` already stands for the messages that this step drops.
         if step != Step::Recover {
             listener.catch_up(player.cluster());
         }

@@ -459,7 +459,8 @@ impl<'a> Record<'a> {
         state.commit = LogIndex(commit);
         let takes_the_logs_place = snapshot.is_some();
         if let Some(snapshot) = snapshot {
-            let (last, members) = (snapshot.last(), Arc::new(members(&snapshot.configuration)));
+            let last = snapshot.last();
+            let members = Arc::new(members(&snapshot.configuration));
             state.snapshot = Some(AuditSnapshot { last, is_whole: false, members });
         }
         entries.and_then(|entries| {

@@ -99,7 +99,7 @@ impl SimulatedServer {
         if world.keeps_trace() && before.is_none_or(|before| before.last != now.last) {
             self.trace_log(world, now.last, before.is_none());
         }
-        // They follow from the commit, so the trace has them after it.
+        // A commit brings the new members, so the trace shows it first.
         if let Some(members) = new_members {
             world.note(None, || What::Members { server: self.id, members });
         }

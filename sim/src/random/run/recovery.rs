@@ -170,8 +170,8 @@ impl Run {
             return;
         }
         match demand {
-            // The change may have been lost when its leader was deposed. If it was made, and a member is stuck
-            // since, another change would hide that behind its own consequences.
+            // The change may have been lost when its leader was deposed. But a retry would mask a member that
+            // is stuck since the change took effect.
             Demand::Membership { server, belongs }
                 if !self.recovery.asked_again && !self.cluster.is_stuck_after_change(server, belongs) =>
             {
