@@ -150,7 +150,9 @@ fn examine(arguments: &Arguments) -> Result<bool, String> {
     if arguments.shrink {
         let broken =
             if arguments.others { programs(&mutants, &scratch)? } else { cores(&selected, arguments) };
-        return shrinking::shrink(&broken, &scratch, arguments.seeds, arguments.quick);
+        let is_slow = arguments.others || arguments.tokio;
+        let percent = if is_slow { shrinking::SHORT_PERCENT_IF_SLOW } else { shrinking::SHORT_PERCENT };
+        return shrinking::shrink(&broken, &scratch, arguments.seeds, arguments.quick, percent);
     }
     if measures {
         let page = if arguments.others { "others.md" } else { "automatic.md" };

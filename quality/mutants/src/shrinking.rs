@@ -12,12 +12,15 @@ use crate::{
 /// A scenario with at most this many steps is short enough.
 const FEW_STEPS: u64 = 15;
 
-/// So many of the failures have to get that short, in percent. The limit is one of time, so a few depend on
-/// the computer.
-const SHORT_PERCENT: usize = 90;
+/// The share of `raft-core`'s failures that must get that short, in percent. The limit is one of time, so a
+/// few depend on the computer.
+pub(crate) const SHORT_PERCENT: usize = 98;
+
+/// The same for Rafts that are slower, and cannot be copied.
+pub(crate) const SHORT_PERCENT_IF_SLOW: usize = 90;
 
 /// Shrinks the first failure of each of these named bugs, and prints a line for each. A `quick` search
-/// ends when it is short enough. Returns whether nearly all are short enough in the end, and all pass
+/// ends when it is short enough. Returns whether `percent` of them get short enough, and all pass
 /// without their bug.
 ///
 /// # Errors
@@ -27,6 +30,7 @@ pub(crate) fn shrink(
     scratch: &Scratch,
     seeds: u64,
     is_quick: bool,
+    percent: usize,
 ) -> Result<bool, String> {
     let width = bugs.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
     println!(
@@ -59,5 +63,5 @@ pub(crate) fn shrink(
         }
     }
     println!("{short} of the {found} that were found shrink to at most {FEW_STEPS} steps");
-    Ok(is_fair && 0 < found && found * SHORT_PERCENT <= short * 100)
+    Ok(is_fair && 0 < found && found * percent <= short * 100)
 }
