@@ -159,8 +159,8 @@ impl fmt::Display for UnknownReason {
             Self::Bytes { budget } => write!(f, "the budget of {budget} bytes was spent"),
             Self::Contradiction { event } => write!(
                 f,
-                "the judge contradicted itself about {event} (a mistake in it or in the specification's hints, and not in \
-                 what was judged)"
+                "the checker contradicted itself about {event} (a bug in it or in the specification's hints, not in \
+                 the history)"
             ),
         }
     }

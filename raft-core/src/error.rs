@@ -221,7 +221,7 @@ pub enum ProposeError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfChangeError {
     /// Another change may be under way. Propose yours again when the other change is applied.
-    #[error("up to {index} there may be a change of members, and only {applied} is applied")]
+    #[error("up to {index} there may be a membership change, and only {applied} is applied")]
     Pending {
         /// The last index at which that change may be.
         index: LogIndex,
@@ -285,8 +285,8 @@ pub enum CampaignError {
         /// The last entry in the snapshot.
         snapshot: EntryId,
     },
-    /// A committed change of members is not applied yet. It might take this server's vote.
-    #[error("the change of members at {index} is not applied yet")]
+    /// A committed membership change is not applied yet. It might take this server's vote.
+    #[error("the membership change at {index} is not applied yet")]
     ConfChangeUnapplied {
         /// The index of the change.
         index: LogIndex,
@@ -373,8 +373,8 @@ pub enum ApplyConfChangeError {
         /// The last change in force.
         last: LogIndex,
     },
-    /// The entry is no change of members.
-    #[error("the entry at {index} is no change of members")]
+    /// The entry is not a membership change.
+    #[error("the entry at {index} is not a membership change")]
     NoConfChange {
         /// The value that was given.
         index: LogIndex,

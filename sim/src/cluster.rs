@@ -17,7 +17,7 @@
 //! The simulator injects no faults of its own. The [fault injector](crate::fault_injector) or a
 //! scenario does, always through [`Cluster::apply`].
 //!
-//! `ARCHITECTURE.md` follows a message from one server to another.
+//! `ARCHITECTURE.md` follows one write from end to end.
 
 pub mod implementation;
 pub mod action;

@@ -110,7 +110,7 @@ enum Subcommands {
     /// Write scenarios for a bug report, or as tests of another project
     #[command(visible_alias = "export")]
     Schedule(schedule::Arguments),
-    /// Try every run of a small scope
+    /// Model checking: try every run of a small scope
     #[command(visible_alias = "model-check")]
     Exhaust(exhaust::Arguments),
     /// Show where two runs differ

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 pub(crate) use line::{Line, Tone};
 
 use wavetank_sim::{
-    checking::{checks::Violation, invariants, names},
+    checking::{checks::Violation, invariants},
     cluster::{ClusterOptions, event::Event},
     environment::time::Time,
     random::{
@@ -188,8 +188,7 @@ fn add_story(report: &mut Vec<Line>, violation: &Violation, trace: &[Event], mos
 /// The state of the servers that a violation is about.
 fn state(violation: &Violation) -> Vec<Line> {
     const MORE: &str = " (and more)";
-    // A process that has panicked shows nothing any more.
-    let heading = if violation.check == names::PANIC { "state before: " } else { "state: " };
+    let heading = if violation.ends_process() { "state before: " } else { "state: " };
     let indent = " ".repeat(heading.len());
     let mut lines =
         violation.about.state.iter().flat_map(|state| wrapped_behind(&indent, state)).collect::<Vec<_>>();
@@ -248,6 +247,11 @@ fn legend(outline: &Outline<'_>, violation: &Violation) -> Vec<Line> {
 /// lines.
 pub(crate) fn shortened(line: &str) -> String {
     cut(line, MAX_CHARACTERS)
+}
+
+/// The beginning of a text, as far as one line of a report holds it.
+pub(crate) fn in_one_line(text: &str) -> String {
+    cut(text, WIDTH)
 }
 
 fn cut(line: &str, most: usize) -> String {

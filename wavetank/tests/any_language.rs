@@ -434,6 +434,7 @@ fn a_program_that_removes_a_committed_entry_has_a_bug_and_no_panic() {
         panic!("the bug is not found");
     };
     assert_eq!(violation.check, "Monotonic", "{violation}");
+    assert!(violation.ends_process(), "its state would be shown as the one after the removal");
     assert_eq!(violation.about.indexes.first().map(|index| index.0), Some(1), "{violation}");
 }
 

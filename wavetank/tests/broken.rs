@@ -325,7 +325,7 @@ fn a_checker_of_histories_that_contradicts_itself_reports_no_violation() {
             Verdict::Pass => (),
             Verdict::Fail(violation) => panic!("{violation}"),
             Verdict::Inconclusive(reason) => {
-                assert!(reason.contains("the judge contradicted itself"), "{reason}");
+                assert!(reason.contains("the checker contradicted itself"), "{reason}");
                 contradictions += 1;
             }
         }

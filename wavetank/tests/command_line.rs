@@ -12,6 +12,8 @@ mod limits;
 mod programs;
 #[path = "command_line/sandbox.rs"]
 mod sandbox;
+#[path = "command_line/screen.rs"]
+mod screen;
 #[path = "command_line/searched.rs"]
 mod searched;
 #[path = "command_line/shells.rs"]

@@ -62,7 +62,7 @@ const FAULTS: [(Fault, &str); 17] = [
     (Fault::FillDisk, "full disk"),
     (Fault::FailSync, "failed sync"),
     (Fault::HangDisk, "hanging disk"),
-    (Fault::ChangeMembers, "change of members"),
+    (Fault::ChangeMembers, "membership change"),
     (Fault::EmptyFolder, "empty folder, known id"),
     (Fault::ForeignFolder, "folder of another cluster"),
     (Fault::OldFolder, "older copy of the folder"),

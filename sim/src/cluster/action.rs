@@ -466,11 +466,11 @@ pub enum Impossible {
     DownAlready,
     #[error("there is no copy of its disk")]
     NoBackup,
-    #[error("nothing would be different, so it is no mistake")]
+    #[error("nothing would be different")]
     NoMistake,
-    #[error("no mistake was made with it")]
+    #[error("it has had no operator error")]
     NoMistakeMade,
-    #[error("it has taken part since the mistake, and its own disk lacks what it has promised")]
+    #[error("it has taken part since the error, and its own disk lacks what it has promised")]
     HasTakenPart,
     #[error("it is not paused")]
     NotPaused,

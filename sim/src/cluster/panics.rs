@@ -13,7 +13,7 @@ use wavetank_pipe::{CommittedRemoved, ProgramCrash};
 use wavetank_process::{ProgramMistake, Unsupported};
 
 use crate::checking::{
-    checks::{About, Panicked},
+    checks::{About, Panicked, Violation},
     names,
 };
 
@@ -100,6 +100,16 @@ impl Panic {
             words: words.unwrap_or("a panic without a word").to_owned(),
             place: location.map_or_else(|| "an unknown place".to_owned(), ToString::to_string),
         }
+    }
+}
+
+impl Violation {
+    /// Whether a process has ended with this violation. Then its state is the one before its last input.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ends_process(&self) -> bool {
+        [names::PANIC, names::UNSUPPORTED].contains(&&*self.check)
+            || self.about.clause.as_deref() == Some(COMMITTED_KEPT)
     }
 }
 

@@ -160,11 +160,11 @@ fn print(runs: [&str; 2], by_steps: bool, difference: Option<&Difference<'_>>, o
             output.line(format_args!("  ({} lines more)", lines.len() - LINES_SHOWN));
         }
     }
-    for Said { about, by } in said {
+    for said in said {
         output.line("");
-        output.styled(FAILED, about, "");
-        for (run, words) in runs.iter().zip(by) {
-            output.line(format_args!("  {}  ({run})", words.unwrap_or("nothing")));
+        output.styled(FAILED, said.about, "");
+        for (side, run) in runs.iter().enumerate() {
+            output.line(format_args!("  {}  ({run})", said.words(side)));
         }
     }
 }
@@ -353,6 +353,13 @@ struct Said<'a> {
     by: [Option<&'a str>; 2],
 }
 
+impl Said<'_> {
+    /// What one of the runs says, for a reader.
+    fn words(&self, side: usize) -> &str {
+        self.by[side].filter(|words| !words.is_empty()).unwrap_or("nothing")
+    }
+}
+
 impl<'a> Difference<'a> {
     /// Finds the first difference between two runs.
     fn between(runs: &'a [Vec<Part<'a>>; 2], by_steps: bool) -> Option<Self> {
@@ -380,8 +387,7 @@ impl<'a> Difference<'a> {
 
     /// One of the runs, for the HTML page.
     fn side(&self, side: usize, name: &'a str, trace: &'a [Value]) -> Side<'a> {
-        let said =
-            self.said.iter().map(|Said { about, by }| format!("{about}: {}", by[side].unwrap_or("nothing")));
+        let said = self.said.iter().map(|said| format!("{}: {}", said.about, said.words(side)));
         let knows = if self.said.is_empty() {
             self.then[side].first().map_or_else(|| "it has ended here".to_owned(), ToString::to_string)
         } else {

@@ -38,7 +38,7 @@ use crate::{
     search::{self, Unsearched},
 };
 
-/// Try every run of a small scope
+/// Model checking: try every run of a small scope
 ///
 /// A scope is a scenario whose `may` says what can happen after its script, and how often. Messages arrive in every order, or
 /// never. Every state that can be reached is visited once, and checked like a random run.

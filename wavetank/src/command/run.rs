@@ -37,7 +37,7 @@ use super::{
 /// Run scenarios
 ///
 /// A scenario is a file that says step by step what happens in a cluster, and what to expect. No other faults are injected. In a
-/// folder, all files are run whose names end with .ron. A step that is impossible, or has no effect, is a mistake in the file.
+/// folder, all files are run whose names end with .ron. A step that is impossible, or has no effect, is an error in the file.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",

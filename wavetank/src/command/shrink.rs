@@ -98,6 +98,9 @@ const PREVIEW_INTERVAL: Duration = Duration::from_secs(5);
 /// How long after the cutoff an earlier scenario may still be played.
 const TIME_FOR_EARLIER: Duration = Duration::from_millis(300);
 
+/// The most lines that `shrink` prints after a report, beyond the one of `explore`.
+const CLOSING_LINES: usize = 3;
+
 /// A preview has fewer steps than this.
 const PREVIEW_STEPS: usize = 40;
 
@@ -189,13 +192,13 @@ fn print_unshrunk(
         return output.line(format_args!("the search ended early, before it had a scenario: {reason}"));
     }
     let is_chance = violation.check == names::LIVENESS;
-    output.line(match is_chance {
+    output.report(&report::paragraph(match is_chance {
         true => {
             "this run cannot be shrunk: a shortened run recovers from its faults anew, and then it succeeds. So the failure depends on \
              chance after the last fault"
         }
         false => "this run cannot be shrunk: played again from the list of its actions, it does not fail in the same way",
-    });
+    }));
     let replay = arguments.given.command("replay");
     output.hint(format_args!("the whole trace: {replay} --trace"));
     if !is_chance {
@@ -298,15 +301,16 @@ pub(super) fn with_progress(target: &Target, whole: &Report, limit: &Limit, show
 /// The fewest steps so far, while the search goes on.
 fn preview(Script { cluster, steps }: &Script) -> String {
     let cluster = cluster.settings().map(|settings| format!(", in a cluster {settings}")).unwrap_or_default();
-    let lines = steps.iter().map(|step| format!("{}\n", report::shortened(&format!("  {step}"))));
-    format!("the fewest steps so far{cluster}:\n{}", lines.collect::<String>())
+    let heading = report::wrapped_behind("", &format!("the fewest steps so far{cluster}:"));
+    let steps = steps.iter().map(|step| report::in_one_line(&format!("  {step}")));
+    heading.into_iter().chain(steps).map(|line| line + "\n").collect()
 }
 
 /// Prints the violation, and how it came about.
 pub(super) fn print(minimal: &Minimal, output: &mut Output) {
     output.styled(FAILED, format_args!("{} is violated", minimal.account.violation.check), "");
     let ended_early = minimal.found.ended_early;
-    output.report(&minimal.report(report::MAX_LINES - usize::from(ended_early)));
+    output.report(&minimal.report(report::MAX_LINES - CLOSING_LINES - usize::from(ended_early)));
     if ended_early {
         output.line("the search ended early: with more time or runs, `shrink` may find fewer steps");
     }

@@ -55,7 +55,8 @@ impl ConfigurationSafety {
             if !Arc::ptr_eq(first, members) && first != members {
                 let (first_id, id) = (agreed.by.0, server.id);
                 return Finding::violated(format!(
-                    "{first_id} and {id} have applied everything up to index {applied}; for {first_id} the members are ({first}), for {id} ({members})"
+                    "{first_id} and {id} have applied everything up to index {applied}; the log and snapshot of {first_id} give the members \
+                     ({first}), and those of {id} ({members})"
                 ))
                 .with([agreed.by.0])
                 .at([applied]);
@@ -322,8 +323,8 @@ mod tests {
         assert_eq!(
             finding(5),
             Finding::violated(
-                "n1 and n2 have applied everything up to index 3; for n1 the members are (n1 n2 n3 n4), for n2 \
-                 (n1 n2 n3 n5)"
+                "n1 and n2 have applied everything up to index 3; the log and snapshot of n1 give the members \
+                 (n1 n2 n3 n4), and those of n2 (n1 n2 n3 n5)"
             )
             .with([cluster(1)[0].id])
             .at([LogIndex(3)])

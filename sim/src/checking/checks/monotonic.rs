@@ -57,7 +57,7 @@ impl Monotonic {
         // Entries of a later term may be written before that term itself.
         (log.term == *term && last.term <= *term && last.index < *index).then(|| {
             format!(
-                "{} told the leader of {term} that it holds the log up to {index}, and then cut it off behind {}, still in {term}",
+                "{} sent the leader of {term} an acknowledgement of the log up to {index}, and then cut it off after {}, still in {term}",
                 server.id, last.index
             )
         })

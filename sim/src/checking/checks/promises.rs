@@ -62,7 +62,7 @@ impl BuiltIn for Promises {
                 let other = receiver.and_then(|leader| other_entry(message.term, index, durable, leader));
                 if let (None, Some(other)) = (&missing, other) {
                     return Finding::violated(format!(
-                        "{} told {to} that it holds the same log up to {index}, but {other}",
+                        "{} sent {to} an acknowledgement of the log up to {index}, but {other}",
                         server.id
                     ))
                     .at([index])

@@ -227,6 +227,13 @@ impl Group {
         }
     }
 
+    /// The first sentence on what went wrong.
+    fn finding(&self) -> &str {
+        let message =
+            self.minimal.as_ref().map_or(&self.details, |minimal| &minimal.account.violation.message);
+        message.lines().next().unwrap_or_default()
+    }
+
     /// How hard the failure of this group is to understand.
     fn weight(&self) -> (bool, usize) {
         (self.file.is_none(), self.steps)
@@ -250,8 +257,8 @@ impl Group {
             (Some(minimal), _) => minimal.report(most),
             (None, Some((options, whole))) => report::whole(options, whole, most),
             (None, None) => {
-                let lines = self.details.lines().take(most / 2);
-                lines.map(|line| Line::plain(report::shortened(&format!("   {line}")))).collect()
+                let lines = self.details.lines().flat_map(|line| report::indented(&report::shortened(line)));
+                lines.take(most).collect()
             }
         }
     }
@@ -351,16 +358,18 @@ fn print_others(others: &[Group], output: &mut Output) {
         return;
     }
     output.styled(HEADING, "other failures", "");
-    for Group { check, seeds, others, seed, message, file, .. } in others.iter().take(MAX_LISTED) {
+    for group in others.iter().take(MAX_LISTED) {
+        let Group { check, seeds, others, seed, file, .. } = group;
         let seeds = count(seeds + others, "seed");
         let example = file.clone().unwrap_or_else(|| format!("seed {seed}"));
-        let told = format!(" in {seeds}, as {example}: {message}");
-        output.styled(FAILED, format_args!("  {check}"), report::shortened(&told));
+        output.styled(FAILED, format_args!("  {check}"), format_args!(" in {seeds}, as {example}:"));
+        output.line(report::in_one_line(&format!("    {}", group.finding())));
     }
     if MAX_LISTED < others.len() {
         let more = others[MAX_LISTED..].iter().map(|group| format!("{} (seed {})", group.check, group.seed));
         let more = more.collect::<Vec<_>>().join(", ");
-        output.line(report::shortened(&format!("  and {more}; --json has all details")));
+        let more = report::shortened(&format!("  and {more}; --json has all details"));
+        output.report(&report::paragraph(&more));
     }
     output.line("");
 }
