@@ -2,8 +2,9 @@
 //! founds a new cluster with them.
 
 use std::{
-    fs::{self, File},
+    fs::{self, File, Metadata, Permissions},
     io::{self, BufReader, BufWriter, Write},
+    os::unix::fs::{FileTypeExt as _, PermissionsExt as _},
     path::{Path, PathBuf},
 };
 
@@ -29,7 +30,7 @@ use wavetank_process::{
 use wavetank_store::Kv;
 
 use crate::{
-    dump::{Lines, read},
+    dump::{Lines, is_dump_or_empty, read},
     identity::Peers,
     serve::{node_id, peers},
     tls::{Certificates, named},
@@ -47,12 +48,12 @@ Examples:
       --tls-authority ca.pem --tls-certificate n1.pem --tls-key n1.key
   wavetank-kv dump /var/lib/kv > rescued.jsonl   the data of a stopped member
 
-Exit codes: 0, 1 when the dump is incomplete, 2 bad usage")]
+Exit codes: 0, 1 when the dump is incomplete or would replace other data, 2 bad usage")]
 pub(crate) struct Dump {
     /// The address of a running member, or the data folder of a stopped one
     #[arg(value_name = "URL|DIR")]
     from: String,
-    /// Where to write the dump [default: standard output]
+    /// The file to write. Only an earlier dump or an empty file is replaced [default: standard output]
     #[arg(long, short, value_name = "FILE")]
     output: Option<PathBuf>,
     #[command(flatten)]
@@ -87,33 +88,63 @@ pub(crate) struct Restore {
 /// Writes a dump of a running member or of a data folder.
 ///
 /// # Errors
-/// When the dump is incomplete.
+/// When the dump is incomplete, or would destroy other data.
 pub(crate) fn dump(arguments: &Dump) -> io::Result<()> {
+    let Some(file) = &arguments.output else { return write_dump(arguments, io::stdout()) };
+    let at_file = |error: io::Error| named(file, &error);
+    // A link stays, and the file that it names is replaced.
+    let target = fs::canonicalize(file).unwrap_or_else(|_| file.clone());
+    let before = fs::metadata(&target).ok();
+    if let Some(kind) = before.as_ref().map(Metadata::file_type)
+        && (kind.is_fifo() || kind.is_char_device())
+    {
+        // A pipe or a terminal has no content to protect.
+        return write_dump(arguments, File::create(&target).map_err(at_file)?);
+    }
+    assert_replaceable(&target, before.as_ref()).map_err(at_file)?;
     // An earlier dump is replaced only when this one is complete.
-    let is_ordinary = |file: &&PathBuf| file.is_file() || !file.exists();
-    let new = arguments.output.as_ref().filter(is_ordinary).map(|file| {
-        let mut new = file.clone().into_os_string();
-        new.push(".new");
-        PathBuf::from(new)
-    });
-    let output: Box<dyn Write> = match new.as_ref().or(arguments.output.as_ref()) {
-        Some(file) => Box::new(File::create(file).map_err(|error| named(file, &error))?),
-        None => Box::new(io::stdout()),
-    };
+    let permissions = before.map_or(Permissions::from_mode(AS_ANY_NEW_FILE), |before| before.permissions());
+    let mut unfinished = tempfile::Builder::new();
+    unfinished.prefix("unfinished-dump-").permissions(permissions);
+    let mut new = unfinished.tempfile_in(folder_of(&target)).map_err(at_file)?;
+    write_dump(arguments, &mut new)?;
+    new.as_file().sync_all().map_err(at_file)?;
+    new.persist(&target).map_err(|failed| at_file(failed.error))?;
+    Ok(())
+}
+
+/// The permissions of a new file, before the user's mask takes some away.
+const AS_ANY_NEW_FILE: u32 = 0o666;
+
+/// Refuses a place for a dump at which it would destroy other data. `before` is what is there now.
+fn assert_replaceable(file: &Path, before: Option<&Metadata>) -> io::Result<()> {
+    let refusal = |reason: &str| Err(io::Error::other(format!("{reason}: name another file")));
+    if ["lock", "boots"].iter().all(|name| folder_of(file).join(name).exists()) {
+        return refusal("this is inside a member's data folder");
+    }
+    let Some(before) = before else { return Ok(()) };
+    if before.permissions().readonly() {
+        return refusal("this is read-only");
+    }
+    if !before.is_file() || !is_dump_or_empty(File::open(file)?)? {
+        return refusal("this is no dump, so it is not replaced");
+    }
+    Ok(())
+}
+
+/// The folder that holds this file or folder.
+fn folder_of(path: &Path) -> PathBuf {
+    Path::new(".").join(path.parent().unwrap_or(path))
+}
+
+fn write_dump(arguments: &Dump, output: impl Write) -> io::Result<()> {
     let mut output = BufWriter::new(output);
     if arguments.from.contains("://") {
         tokio::runtime::Runtime::new()?.block_on(download(arguments, &mut output))?;
     } else {
         Lines::new(stored(Path::new(&arguments.from))?).try_for_each(|piece| output.write_all(&piece))?;
     }
-    output.flush()?;
-    match new.zip(arguments.output.as_ref()) {
-        Some((new, file)) => {
-            File::open(&new)?.sync_all()?;
-            fs::rename(new, file).map_err(|error| named(file, &error))
-        }
-        None => Ok(()),
-    }
+    output.flush()
 }
 
 async fn download(arguments: &Dump, output: &mut impl Write) -> io::Result<()> {
@@ -230,16 +261,18 @@ pub(crate) fn restore(arguments: &Restore) -> io::Result<()> {
     if !is_free {
         return Err(named(data, &"the folder is not empty: a new cluster needs new ones"));
     }
-    let count = values.len();
-    // The folder gets its final name when it is complete.
-    let new = data.with_extension("restoring");
-    let _earlier_attempt = fs::remove_dir_all(&new);
-    fs::create_dir_all(&new)
-        .and_then(|()| found(&new, peers.keys().copied(), values))
-        .and_then(|()| fs::rename(&new, data))
-        .map_err(|error| named(data, &error))?;
+    let keys = if values.len() == 1 { "1 key is".to_owned() } else { format!("{} keys are", values.len()) };
+    let make = || {
+        let parent = folder_of(data);
+        fs::create_dir_all(&parent)?;
+        // The folder gets its final name when it is complete.
+        let new = tempfile::Builder::new().prefix("unfinished-restore-").tempdir_in(parent)?;
+        found(new.path(), peers.keys().copied(), values)?;
+        fs::rename(new.path(), data)
+    };
+    make().map_err(|error| named(data, &error))?;
     println!(
-        "{count} keys are in {}. When all members in --peers have such a folder, start them with the same --peers",
+        "{keys} in {}. When all members in --peers have such a folder, start them with the same --peers",
         data.display()
     );
     Ok(())

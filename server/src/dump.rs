@@ -4,7 +4,7 @@
 //! is never restored by mistake.
 
 use std::{
-    io::{self, BufRead},
+    io::{self, BufRead, Read},
     mem,
 };
 
@@ -70,6 +70,17 @@ impl Iterator for Lines {
         piece.extend(encode(&Line::End { checksum: format!("{:032x}", self.checksum) }));
         Some(piece.into())
     }
+}
+
+/// Whether a file is empty, or begins as a dump does. It may be damaged after that.
+///
+/// # Errors
+/// When the file cannot be read.
+pub(crate) fn is_dump_or_empty(file: impl Read) -> io::Result<bool> {
+    let mut beginning = Vec::new();
+    file.take(PIECE as u64).read_to_end(&mut beginning)?;
+    let first = serde_json::Deserializer::from_slice(&beginning).into_iter::<Line>().next();
+    Ok(matches!(first, None | Some(Ok(Line::Head { .. }))))
 }
 
 /// Reads a dump.

@@ -121,7 +121,7 @@ async fn other_method(method: Method) -> Problem {
     Problem::new(
         status,
         "this path does not take this method",
-        "a key takes GET, PUT and DELETE; see the header Allow",
+        "the header Allow lists those that it takes. GET /kv/KEY reads a key, and GET /status lists the members",
     )
 }
 

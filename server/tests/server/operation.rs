@@ -34,6 +34,18 @@ fn a_backup_founds_a_new_cluster() {
     assert_eq!(dump.lines().next(), Some("{\"wavetank_kv_dump\":1,\"keys\":51}"));
     assert!(dump == std::fs::read_to_string(&stopped).unwrap());
 
+    // A dump that fails changes no file, and leaves none behind.
+    let files = || std::fs::read_dir(folder.path()).unwrap().count();
+    let before = files();
+    assert!(!run(&["dump", &path("nowhere"), "-o", &live]).status.success());
+    assert!(files() == before && dump == std::fs::read_to_string(&live).unwrap());
+    std::fs::write(path("notes"), "mine").unwrap();
+    assert!(!run(&["dump", &data, "-o", &path("notes")]).status.success());
+    assert_eq!(std::fs::read_to_string(path("notes")).unwrap(), "mine");
+    assert!(run(&["dump", &data, "-o", &stopped]).status.success(), "an earlier dump is replaced");
+    let into_itself = run(&["dump", &data, "-o", &format!("{data}/lock")]);
+    assert!(String::from_utf8_lossy(&into_itself.stderr).contains("inside a member's data folder"));
+
     // An incomplete dump creates no folder.
     let restore = |dump: &str, id: &str, peers: &str| {
         run(&["restore", dump, "--id", id, "--peers", peers, "--data", &path(id)])
