@@ -38,6 +38,18 @@ fn is_never_accused(design: Design) {
     assert!(20 < summary.changes, "the members changed only {} times", summary.changes);
 }
 
+/// An order may find the leader paused, and its target may then win an election by chance.
+#[test]
+fn no_transfer_takes_effect_in_a_raft_that_has_none() {
+    let design = Design::Unprotected;
+    let faults = FaultModel { transfers: Amount::exactly(16), ..implementation::faults(design) };
+    let harness = Harness::implementation(implementation::program(Variant { design, bug: None }));
+    let summary =
+        harness.faults(faults).seeds(0..45).allow_idle("SnapshotDurability").allow_idle("transfer").run();
+    let transfers = &summary.faults["transfer"];
+    assert!(0 < transfers.fired && transfers.effective == 0, "{transfers:?}");
+}
+
 /// What one bug does is right on ordered links.
 fn is_bug(design: Design, bug: Bug) -> bool {
     (design, bug) != (Design::NeedsOrder, Bug::ReplacesMatching)

@@ -127,7 +127,7 @@ pub struct FaultInjector {
     elections: u64,
     /// For how many more events the leader counts as fresh.
     fresh_for: u64,
-    /// The server to which a leader was told to hand over.
+    /// The server to which a leader was told to hand over, unless it refused at once.
     transferee: Option<NodeId>,
     /// For [`Phase::UnsyncedStart`]: the server, the file, and the event at which such a fault last
     /// struck there.
@@ -531,7 +531,6 @@ impl FaultInjector {
     fn transfer(&mut self, victim: usize, cluster: &Cluster) -> Option<Fault> {
         let leader = cluster.leader().filter(|&leader| leader != victim)?;
         let (server, to) = (cluster.servers()[leader].id, cluster.servers()[victim].id);
-        self.transferee = Some(to);
         let order = Action::Order { server, control: Control::Transfer(to) };
         let mut fault = Fault { actions: vec![order], end: Vec::new(), within: 0, proof: Proof::AtOnce };
         if self.choices.chance(Site::of(labels::FAULT_PARTITION, server.number()), 1, 4) {
@@ -557,7 +556,7 @@ impl FaultInjector {
         for action in actions {
             let busy = matches!(action, Action::Crash(id) if leads(cluster, id));
             let order = match &action {
-                Action::Order { control: Control::Change(change), .. } => Some(change.clone()),
+                Action::Order { control, .. } => Some(control.clone()),
                 _ => None,
             };
             let Ok(effect) = cluster.apply(action) else { continue };
@@ -565,8 +564,10 @@ impl FaultInjector {
             if matches!(&effect, Effect::Refused(reason) if reason == WRITE_UNDER_WAY) {
                 continue;
             }
-            if let Some(change) = order.filter(|_| effect == Effect::Done) {
-                self.note_joining(&change, cluster);
+            match order.filter(|_| effect == Effect::Done) {
+                Some(Control::Change(change)) => self.note_joining(&change, cluster),
+                Some(Control::Transfer(to)) if kind == FaultKind::Transfer => self.transferee = Some(to),
+                _ => (),
             }
             struck = true;
             self.count_effect(kind, &effect, busy);
@@ -616,7 +617,6 @@ impl FaultInjector {
                 let (name, struck) = ("large_block", report.sectors_together);
                 self.counters.entry(name).or_default().add(FaultCounters::of_effects(struck));
             }
-            Effect::Refused(_) if kind == FaultKind::Transfer => self.transferee = None,
             Effect::Done | Effect::Resumed { .. } | Effect::Refused(_) => (),
         }
     }
