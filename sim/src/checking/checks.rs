@@ -18,7 +18,7 @@
 //!
 //! For a check of your own, implement [`Check`] and pass it to the simulator. To add a built-in
 //! check, implement `BuiltIn` in a file beside the others, and add a line to [`built_in`], and its name to
-//! [`names`](super::names). To prove
+//! [`names`]. To prove
 //! that the check fires, add a Raft that violates the invariant to `wavetank/tests/broken.rs`.
 //! `UPDATE_GOLDEN=1 cargo test --test tidy` then lists the check in `docs/checks.md`.
 //!
@@ -240,6 +240,12 @@ impl Finding {
     #[must_use]
     pub fn at(self, indexes: impl IntoIterator<Item = LogIndex>) -> Self {
         self.about(|about| about.indexes(indexes))
+    }
+
+    /// Adds terms to what the violation is about, beside the term of the fact that has caused it.
+    #[must_use]
+    fn in_terms(self, terms: impl IntoIterator<Item = Term>) -> Self {
+        self.about(|about| about.terms(terms))
     }
 
     /// Says that the violation breaks this [rule](RULES), which a correct Raft may break on purpose.

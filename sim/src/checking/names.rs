@@ -62,3 +62,9 @@ pub(crate) fn counted_reply(check: &str) -> Option<&'static str> {
 pub(crate) fn is_about_inaction(check: &str) -> bool {
     matches!(check, LIVENESS | CATCH_UP | EXPECTATION)
 }
+
+/// Whether this check compares a server with its own past or its own disk. At which index they differ is
+/// then often chance.
+pub(crate) fn is_about_one_server(check: &str) -> bool {
+    [MONOTONIC, RECOVERY, SNAPSHOT_DURABILITY].contains(&check)
+}

@@ -345,7 +345,8 @@ fn unserved<T>(Port { client, was_refused_late, .. }: &Port, tell: Tell<'_, T>) 
     let counts = client.counts();
     if !client.is_done() {
         let ended = counts.acknowledged + counts.abandoned + counts.refused;
-        return Some(tell(format_args!("{id} has finished only {ended} of its operations")));
+        let ended = if ended == 0 { "none".to_owned() } else { format!("only {ended}") };
+        return Some(tell(format_args!("{id} has finished {ended} of its operations")));
     }
     (0 < counts.abandoned + counts.refused).then(|| {
         tell(format_args!(

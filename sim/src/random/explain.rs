@@ -260,8 +260,8 @@ impl<'a, 'r, S: Fn() -> Subject<'a> + Sync> Failing<'r, S> {
 }
 
 /// Whether two runs fail in the same way: the same check fires, and for the same reason. If the
-/// violations are about entries, they must have an entry in common. Otherwise they must have a
-/// server and a term in common, if they name any. So a run in which the same bug causes another
+/// violations are about entries of the cluster, they must have an entry in common. Otherwise they must
+/// have a server and a term in common, if they name any. So a run in which the same bug causes another
 /// violation later does not count. A violation that names none of these, such as a stale answer, is
 /// recognized by its check alone.
 fn is_same(one: &Violation, other: &Violation) -> bool {
@@ -272,7 +272,7 @@ fn is_same(one: &Violation, other: &Violation) -> bool {
     let same_thing = if one.check == names::LIVENESS {
         // It is chance which server falls behind.
         true
-    } else if one_about.indexes.is_empty() {
+    } else if one_about.indexes.is_empty() || names::is_about_one_server(&one.check) {
         share(&one_about.servers, &other_about.servers) && share(&one_about.terms, &other_about.terms)
     } else {
         share(&one_about.indexes, &other_about.indexes)
@@ -301,6 +301,9 @@ mod tests {
         assert!(is_same(&about(1, 2, None), &about(1, 2, None)));
         assert!(!is_same(&about(1, 2, None), &about(1, 3, None)));
         assert!(!is_same(&about(1, 2, None), &about(2, 2, None)));
+        let of_one_server =
+            |index| Violation { check: names::MONOTONIC.to_owned(), ..about(1, 2, Some(index)) };
+        assert!(is_same(&of_one_server(7), &of_one_server(8)));
         let nothing = |check| Violation::new(check, 1, String::new());
         assert!(is_same(&nothing("Liveness"), &nothing("Liveness")));
         assert!(!is_same(&nothing("Liveness"), &nothing("Linearizability")));

@@ -301,6 +301,21 @@ fn a_message_that_is_older_than_it_seems_says_so() {
     assert_eq!(lines(&violation(about), &trace, 20), told);
 }
 
+#[test]
+fn a_message_that_arrives_before_its_server_has_started_says_so() {
+    let sent = |number, what| Event { cause: Some(number - 1), ..event(number, what) };
+    let now = observation(Role::Follower, 0);
+    let started = What::State { server: server(3), before: None, now, clock: None };
+    let trace = [sent(1, message(3, 1)), event(2, started), sent(3, message(3, 2))];
+    let told = ["    n1 → n3 (n3 is still starting)  AppendEntries t1", "    n1 → n3  AppendEntries t2"];
+    let violation = violation(About::default().servers([server(3)]));
+    assert_eq!(lines(&violation, &trace, 20), told);
+
+    let later = (4..).zip(noise(3, 40).chain([found()])).map(|(number, what)| sent(number, what));
+    let long = trace.into_iter().chain(later).collect::<Vec<_>>();
+    assert_eq!(lines(&violation, &long, 12)[0], told[0], "however long ago");
+}
+
 /// For each term from 2 up to `end`, a step and a message to this server.
 fn noise(to: u64, end: u64) -> impl Iterator<Item = What> {
     (2..end).flat_map(move |term| [step(&format!("run_for(\"{term}s\")")), message(to, term)])

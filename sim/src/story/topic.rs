@@ -3,7 +3,7 @@
 //!
 //! The same rules serve all checks. A history that is not linearizable is about all entries.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use litemap::LiteMap;
 use wavetank_process::{
@@ -52,6 +52,9 @@ pub(super) fn events(violation: &Violation, trace: &[Event], changes: &LogChange
     if about.sent.is_some() {
         chosen.extend(last_exchange(about, trace).map(|place| (place, CREATES)));
     }
+    // Otherwise a reader would take a message for received that was never looked at.
+    let early = early_arrivals(trace).into_iter().rfind(|(_, to)| is_named(about, *to));
+    chosen.extend(early.map(|(place, _)| (place, CHANGES)));
     let mut last_arrival = None;
     for (place, event) in trace.iter().enumerate() {
         if let What::Message(_) = event.what {
@@ -188,6 +191,28 @@ fn last_snapshots(about: &About, trace: &[Event]) -> impl Iterator<Item = usize>
         }
     }
     last.into_values()
+}
+
+/// The positions of the messages that have reached a server while it was still reading its disk, each
+/// with that server. Most servers ignore these.
+pub(super) fn early_arrivals(trace: &[Event]) -> BTreeMap<usize, Endpoint> {
+    // The loop goes backwards, so it sees the end of a start first.
+    let mut starting = BTreeSet::new();
+    let mut early = BTreeMap::new();
+    for (place, event) in trace.iter().enumerate().rev() {
+        match &event.what {
+            What::State { server, before: None, .. } => _ = starting.insert(*server),
+            What::State { server, .. } | What::Halted { server, .. } => _ = starting.remove(server),
+            What::Done { action, effect: Effect::Crashed(_) } => {
+                starting.retain(|server| !action.servers().contains(server));
+            }
+            What::Message(Message { to, .. }) if to.server().is_some_and(|to| starting.contains(&to)) => {
+                early.insert(place, *to);
+            }
+            _ => (),
+        }
+    }
+    early
 }
 
 /// The last message that has arrived between the servers of a violation, in either direction.

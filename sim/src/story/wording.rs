@@ -9,7 +9,10 @@ use wavetank_process::{
     raft_core::{EntryId, LogIndex, NodeId},
 };
 
-use super::logs::{LogChange, LogChanges};
+use super::{
+    logs::{LogChange, LogChanges},
+    topic::early_arrivals,
+};
 use crate::{
     checking::{checks::Violation, members::Members},
     cluster::event::{EntryWords, Event, Message, What},
@@ -19,11 +22,12 @@ use crate::{
 /// The lines that differ from those of the trace, by the positions of their events.
 pub(super) fn texts(violation: &Violation, trace: &[Event], changes: &LogChanges) -> BTreeMap<usize, String> {
     let mut past = Past { asked: asked(violation, trace), ..Past::default() };
+    let early = early_arrivals(trace);
     let mut texts = BTreeMap::new();
     for (place, event) in trace.iter().enumerate() {
         let text = match (&event.what, changes.get(&place)) {
             (What::State { server, before, now, .. }, _) => Some(past.state(*server, *before, now)),
-            (What::Message(message), _) => past.arrival(message, event),
+            (What::Message(message), _) => past.arrival(message, event, early.contains_key(&place)),
             (What::Entries { entries, is_own: true, .. }, Some(change)) => {
                 past.twin(change, entries).map(|twin| format!("{} (the same request as {twin})", event.what))
             }
@@ -74,8 +78,9 @@ impl<'t> Past<'t> {
         format!("{}{lost}{log}", What::State { server, before, now: *now, clock: None })
     }
 
-    /// The line for a message between servers that is older than it seems, or comes from a stranger.
-    fn arrival(&mut self, message: &'t Message, event: &Event) -> Option<String> {
+    /// The line for a message between servers that is older than it seems, comes from a stranger, or
+    /// arrives early.
+    fn arrival(&mut self, message: &'t Message, event: &Event, is_early: bool) -> Option<String> {
         let from = message.from.server()?;
         let to = message.to.server()?;
         let sent = event.cause?;
@@ -86,6 +91,7 @@ impl<'t> Past<'t> {
         }
         let is_stranger = self.members.get(&to).is_some_and(|members| !members.contains(from));
         let remark = match self.asked {
+            _ if is_early => format!("{to} is still starting"),
             _ if is_stranger && message.message == "RequestVote" => format!("{from} is no member for {to}"),
             Some((client, asked)) if sent < asked && asked < event.event => {
                 format!("sent before {client} asked")

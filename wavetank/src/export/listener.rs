@@ -88,6 +88,8 @@ struct Listener {
     /// comes from its timers.
     prompted: BTreeSet<(u64, NodeId)>,
     shown: BTreeMap<NodeId, Observation>,
+    /// The servers that have read their disks, and have not ended since.
+    started: BTreeSet<NodeId>,
     /// The index up to which each log is discarded.
     bases: BTreeMap<NodeId, LogIndex>,
 }
@@ -264,6 +266,7 @@ impl Listener {
                     self.push(event.event, Act::Compact(*server, base.index), "");
                 }
             }
+            What::Halted { server, .. } => _ = self.started.remove(server),
             // A server that panics has not shown its entry.
             What::Violation { .. } => _ = self.take_as_proposed(event.event),
             // What the servers do by themselves, and what is only for readers.
@@ -275,7 +278,6 @@ impl Listener {
             | What::Entries { .. }
             | What::File { .. }
             | What::Refused { .. }
-            | What::Halted { .. }
             | What::GaveUp { .. } => (),
         }
     }
@@ -296,6 +298,7 @@ impl Listener {
             Action::Order { control: Control::Campaign, .. } => self.end_leases(event),
             Action::Crash(server) | Action::Stop(server) | Action::LosePower { server, .. } => {
                 self.last_contact.remove(server);
+                self.started.remove(server);
             }
             _ => (),
         }
@@ -396,6 +399,9 @@ impl Listener {
                 self.bases.remove(&to);
             }
         }
+        let is_early = loss.is_none() && !self.started.contains(&to);
+        let remark = if is_early { " (it is still starting, and may ignore this)" } else { "" };
+        let words = format!("{}{remark}", message.words);
         let under_way = Letter { from, to, kind, sent, ended: None };
         // The cluster does not keep what is lost when it is sent.
         if loss == Some(Loss::Cut) && kind != Kind::ChunkReply {
@@ -405,17 +411,13 @@ impl Listener {
             (Some(number), loss) => {
                 self.heard.letters[number].ended = Some(event.event);
                 let act = loss.map_or(Act::Deliver(number), |loss| Act::Lose(number, loss));
-                self.push(event.event, act, &message.words);
+                self.push(event.event, act, &words);
             }
             // A further part of a snapshot, or a copy that is lost.
             (None, _) if matches!(kind, Kind::Snapshot | Kind::ChunkReply) => (),
             (None, Some(_)) => (),
             (None, None) => {
-                self.push(
-                    event.event,
-                    Act::Other,
-                    &format!("{to} gets once more from {from}: {}", message.words),
-                );
+                self.push(event.event, Act::Other, &format!("{to} gets once more from {from}: {words}"));
             }
         }
     }
@@ -440,6 +442,7 @@ impl Listener {
 
     fn hear_state(&mut self, event: &Event, server: NodeId, before: Option<&Observation>, now: &Observation) {
         self.shown.insert(server, *now);
+        self.started.insert(server);
         let role_before = before.map(|before| before.role);
         // Nothing has reached the server, so a timer has changed it.
         if let Some(role_before) = role_before

@@ -95,6 +95,14 @@ fn every_kind_of_message_goes_through_all_three_forms() {
 }
 
 #[test]
+fn sentences_say_that_a_server_is_still_starting() {
+    let script = "settle_among([n2, n3]), campaign(n3), deliver(to: n1), deliver(to: n2)";
+    let sentences = schedule("early", "by_hand: []", script).sentences();
+    let early = sentences.lines().filter(|line| line.contains("still starting")).collect::<Vec<_>>();
+    assert!(matches!(early[..], [only] if only.contains("n1 gets from n3")), "{sentences}");
+}
+
+#[test]
 fn no_request_is_left_out_and_the_log_is_expected() {
     let script = format!(r#"{ELECTED}, put(to: n2, key: "x", value: "1"), settle"#);
     let forwarded = schedule("forwarded", FORWARDS, &script);

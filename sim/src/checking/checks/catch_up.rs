@@ -144,6 +144,7 @@ impl CatchUp {
             server.id, now.commit, reply.term, reply.from
         ))
         .with([reply.from])
+        .in_terms([reply.term])
         .at([now.commit])
         .breaks("old-reply-ignored")
     }
@@ -156,6 +157,7 @@ impl CatchUp {
             "{} sends {to} entries because of a reply of {}, in which it led before: what {to} held then may have been replaced",
             server.id, reply.term
         ))
+        .in_terms([reply.term])
         .breaks("old-reply-ignored")
     }
 

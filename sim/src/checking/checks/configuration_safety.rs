@@ -54,19 +54,22 @@ impl ConfigurationSafety {
             // memory.
             if !Arc::ptr_eq(first, members) && first != members {
                 let (first_id, id) = (agreed.by.0, server.id);
-                return Finding::violated(format!(
-                    "{first_id} and {id} have applied everything up to index {applied}; the log and snapshot of {first_id} give the members \
-                     ({first}), and those of {id} ({members})"
-                ))
-                .with([agreed.by.0])
-                .at([applied]);
+                let others = if first_id == id {
+                    format!("the members there were ({first}) before")
+                } else {
+                    format!("those of {first_id} give ({first})")
+                };
+                let differ = format!(
+                    "at the applied index {applied}, the log and snapshot of {id} give the members ({members}), but {others}"
+                );
+                return Finding::violated(differ).with([first_id]).at([applied]);
             }
             return Finding::Trivial;
         }
         let mut before = Arc::clone(agreed.configurations.at(agreed.applied));
         for (index, after) in server.configurations.iter().filter(|(index, _)| agreed.applied < *index) {
             if !before.must_meet(after) {
-                return Finding::violated(apart(*index, &before, after));
+                return Finding::violated(apart(*index, &before, after)).at([*index]);
             }
             before = Arc::clone(after);
             agreed.configurations.enter(*index, Arc::clone(after));
@@ -140,6 +143,7 @@ fn check_new_changes(
                  {earlier} may still be in force: it knows only index {commit} to be committed",
                 server.id
             ))
+            .at(all[committed + 1..=place].iter().map(|(uncommitted, _)| *uncommitted))
             .breaks("one-change-at-a-time");
         }
         finding = Finding::Holds;
@@ -305,7 +309,23 @@ mod tests {
                 "n1 appended a change of voters at index 4, to (n1 n2 n3 n4 n5), although the configuration (n1 n2 n3) of index \
                  0 may still be in force: it knows only index 1 to be committed"
             )
+            .at([LogIndex(2), LogIndex(4)])
             .breaks("one-change-at-a-time")
+        );
+    }
+
+    #[test]
+    fn a_server_whose_members_differ_from_its_own_earlier_ones_is_named_once() {
+        let mut check = ConfigurationSafety::default();
+        let [mut before, mut after] = [cluster(3), cluster(3)];
+        reconfigured(&mut before[0], &[(2, add(4))], 3);
+        reconfigured(&mut after[0], &[(2, add(5))], 3);
+        recovered(&mut check, 0, &before, 3);
+        let differ = "at the applied index 3, the log and snapshot of n1 give the members (n1 n2 n3 n5), but the \
+                      members there were (n1 n2 n3 n4) before";
+        assert_eq!(
+            recovered(&mut check, 0, &after, 3),
+            Finding::violated(differ).with([node(1)]).at([LogIndex(3)])
         );
     }
 
@@ -323,8 +343,8 @@ mod tests {
         assert_eq!(
             finding(5),
             Finding::violated(
-                "n1 and n2 have applied everything up to index 3; the log and snapshot of n1 give the members \
-                 (n1 n2 n3 n4), and those of n2 (n1 n2 n3 n5)"
+                "at the applied index 3, the log and snapshot of n2 give the members (n1 n2 n3 n5), but those of n1 \
+                 give (n1 n2 n3 n4)"
             )
             .with([cluster(1)[0].id])
             .at([LogIndex(3)])
@@ -342,7 +362,7 @@ mod tests {
             Finding::violated(
                 "with index 2 the members change from (n1 n2 n3) to (n3 n4 n5), and either could decide without the other"
                     .to_owned()
-            )
+            ).at([LogIndex(2)])
         );
     }
 }

@@ -43,7 +43,8 @@ impl BuiltIn for ElectionSafety {
             None => Finding::Holds,
             Some(leader) if leader == id => Finding::Trivial,
             Some(leader) => {
-                Finding::violated(format!("{leader} and {id} both lead {}", now.term)).with([leader])
+                Finding::violated(format!("{leader} has led {}, and {id} leads it too", now.term))
+                    .with([leader])
             }
         }
     }
@@ -73,7 +74,7 @@ mod tests {
         );
         assert_eq!(
             check.check(&Fact::Recovered { now: &leader(2), log: None }, 2, &cluster),
-            Finding::violated("n1 and n3 both lead t2").with([cluster[0].id])
+            Finding::violated("n1 has led t2, and n3 leads it too").with([cluster[0].id])
         );
         // The term on its disk is t3.
         assert_eq!(

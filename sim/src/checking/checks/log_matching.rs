@@ -91,7 +91,8 @@ impl BuiltIn for LogMatching {
                     let (id, base) = (server.id, written.base);
                     return Finding::violated(format!(
                         "the log of {id} begins behind {base}, which no server has written"
-                    ));
+                    ))
+                    .at([base.index]);
                 }
             }
         }
@@ -107,14 +108,19 @@ impl BuiltIn for LogMatching {
             });
             let first = seen.first;
             if seen.digest != entry.digest {
-                return Finding::violated(format!("{first} and {} hold different entries {id}", server.id))
-                    .with([first])
-                    .at([id.index]);
+                let by = if first == server.id {
+                    format!("both by {first}")
+                } else {
+                    format!("by {first} and {}", server.id)
+                };
+                let differ = format!("two different entries {id} were written, {by}");
+                return Finding::violated(differ).with([first]).at([id.index]);
             }
             if seen.before != before {
+                let second = if first == server.id { "now".to_owned() } else { server.id.to_string() };
                 return Finding::violated(format!(
-                    "the entry {id} follows an entry of {} in the log of {first} and one of {before} in the log of {}",
-                    seen.before, server.id
+                    "{first} wrote the entry {id} after an entry of {}, and {second} after one of {before}",
+                    seen.before
                 ))
                 .with([first])
                 .at([id.index]);
@@ -131,7 +137,7 @@ impl BuiltIn for LogMatching {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checking::checks::testing::{cluster, compacted, durable, durable_entries};
+    use crate::checking::checks::testing::{cluster, compacted, durable, durable_entries, node};
 
     const WROTE: Fact<'_> = Fact::Wrote { kept: None };
 
@@ -144,7 +150,9 @@ mod tests {
         assert_eq!(check.check(&WROTE, 0, &cluster), Finding::Trivial);
         assert_eq!(
             check.check(&WROTE, 1, &cluster),
-            Finding::violated("n1 and n2 hold different entries 1@2").with([cluster[0].id]).at([LogIndex(2)])
+            Finding::violated("two different entries 1@2 were written, by n1 and n2")
+                .with([cluster[0].id])
+                .at([LogIndex(2)])
         );
     }
 
@@ -188,7 +196,8 @@ mod tests {
             check.check(&WROTE, 0, &cluster)
         };
         assert_eq!(again(false), Finding::Trivial);
-        assert!(matches!(again(true), Finding::Violated(_)), "n2 still knows the first one");
+        let twice = Finding::violated("two different entries 2@2 were written, both by n1");
+        assert_eq!(again(true), twice.with([node(1)]).at([LogIndex(2)]), "n2 still knows the first one");
     }
 
     #[test]

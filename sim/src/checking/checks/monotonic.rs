@@ -40,6 +40,7 @@ impl Monotonic {
                 "the term on the disk of {} went back from {before} to {}",
                 server.id, durable.term
             ))
+            .in_terms([before, durable.term])
             .against(TERMS_GROW);
         }
         if before == Term(0) { Finding::Trivial } else { Finding::Holds }
@@ -75,8 +76,8 @@ impl BuiltIn for Monotonic {
             Fact::Observed { before, now } => {
                 // An implementation may be allowed to change its vote. Any other value that went
                 // back in the same event is still reported.
-                if let Some((what, clause)) = regression(before, now) {
-                    return Finding::violated(format!("{}: {what}", server.id)).against(clause);
+                if let Some(found) = regression(server.id, before, now) {
+                    return found;
                 }
                 match lost_vote(before, now, cluster) {
                     None if monotonic_values(before) == monotonic_values(now) => Finding::Trivial,
@@ -143,28 +144,28 @@ fn lost_vote(before: &Observation, now: &Observation, cluster: &[ObservedServer]
     }
 }
 
-/// What has gone back or is out of order, and the part of the invariant that forbids it.
-fn regression(before: &Observation, now: &Observation) -> Option<(String, &'static str)> {
+/// The violation if something has gone back, or is out of order.
+fn regression(id: NodeId, before: &Observation, now: &Observation) -> Option<Finding> {
+    let violated = |what: String, clause| Finding::violated(format!("{id}: {what}")).against(clause);
     if now.term < before.term {
-        return Some((format!("its term went back from {} to {}", before.term, now.term), TERMS_GROW));
+        let what = format!("its term went back from {} to {}", before.term, now.term);
+        return Some(violated(what, TERMS_GROW).in_terms([before.term]));
     }
     if now.commit < before.commit {
         let what = format!("its commit index went back from {} to {}", before.commit, now.commit);
-        return Some((what, INDEXES_GROW));
+        return Some(violated(what, INDEXES_GROW).at([before.commit]));
     }
     if now.applied < before.applied {
         let what = format!("its applied index went back from {} to {}", before.applied, now.applied);
-        return Some((what, INDEXES_GROW));
+        return Some(violated(what, INDEXES_GROW).at([before.applied]));
     }
     if now.commit < now.applied {
-        return Some((
-            format!("it applied {} with only {} committed", now.applied, now.commit),
-            INDEXES_IN_ORDER,
-        ));
+        let what = format!("it applied {} with only {} committed", now.applied, now.commit);
+        return Some(violated(what, INDEXES_IN_ORDER).at([now.applied]));
     }
     if now.last.index < now.commit {
         let what = format!("it takes {} for committed, and its log ends at {}", now.commit, now.last);
-        return Some((what, INDEXES_IN_ORDER));
+        return Some(violated(what, INDEXES_IN_ORDER).at([now.commit]));
     }
     None
 }
@@ -207,6 +208,19 @@ mod tests {
         for now in &regressions {
             assert!(matches!(finding(&base, now), Finding::Violated(_)), "{now:?}");
         }
+    }
+
+    /// The report then shows how the server got there, however long ago.
+    #[test]
+    fn a_regression_is_about_what_was_lost() {
+        let base =
+            Observation { last: EntryId::new(3, 7), commit: LogIndex(5), ..observation(Role::Follower, 3) };
+        let about = |now| match finding(&base, &now) {
+            Finding::Violated(details) => details.about,
+            other => panic!("{other:?}"),
+        };
+        assert!(about(Observation { term: Term(2), ..base }).terms.contains(&Term(3)));
+        assert!(about(Observation { commit: LogIndex(4), ..base }).indexes.contains(&LogIndex(5)));
     }
 
     #[test]

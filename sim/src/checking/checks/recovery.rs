@@ -43,26 +43,30 @@ impl BuiltIn for Recovery {
             let or_else = if server.has_disk_fault { ", or refuse to start" } else { "" };
             return Finding::violated(format!(
                 "{id} recovered {recovered}, but its disk holds {on_disk}: it must recover all of that{or_else}"
-            ));
+            ))
+            .in_terms([disk.term]);
         }
         if let Some(log) = log.filter(|log| log.prev() != disk.base) {
             let (id, prev, base) = (server.id, log.prev(), disk.base);
             return Finding::violated(format!(
                 "{id} recovered a log that begins behind {prev}, and on its disk it begins behind {base}"
-            ));
+            ))
+            .at([prev.index, base.index]);
         }
         let covered = disk.snapshot.as_ref().map_or(LogIndex(0), |snapshot| snapshot.last.index);
         if now.applied < covered {
             let (id, applied) = (server.id, now.applied);
             return Finding::violated(format!(
                 "{id} started with what was applied up to {applied}, although the snapshot on its disk ends at {covered}"
-            ));
+            ))
+            .at([covered]);
         }
         if let Some(id) = log.and_then(|log| first_difference(log, disk)) {
             return Finding::violated(format!(
                 "{} recovered another entry {id} than its disk holds there",
                 server.id
-            ));
+            ))
+            .at([id.index]);
         }
         if disk.last() == EntryId::ORIGIN { Finding::Trivial } else { Finding::Holds }
     }

@@ -29,7 +29,8 @@ impl BuiltIn for SnapshotDurability {
             Some(snapshot) => Finding::violated(format!(
                 "the log on the disk of {} names a snapshot of everything up to {}, which is not there",
                 server.id, snapshot.last
-            )),
+            ))
+            .at([snapshot.last.index]),
         }
     }
 }

@@ -52,7 +52,8 @@ impl StateMachineSafety {
                 return Finding::violated(format!(
                     "the log of {} begins behind {}, and only {} is committed",
                     server.id, log.base, now.commit
-                ));
+                ))
+                .at([log.base.index]);
             }
             // Only the last of the entries that this log has discarded is known. This server may be
             // the first to commit it: some implementations commit, apply and discard an entry in
@@ -83,9 +84,10 @@ impl StateMachineSafety {
         let (Mentioned(by), is_first) = (first.by, first.by == entry.by);
         let differs = first.digest.zip(entry.digest).is_some_and(|(first, other)| first != other);
         if first.term != entry.term || differs {
+            let second = if by == entry.by.0 { "now".to_owned() } else { entry.by.0.to_string() };
             return Finding::violated(format!(
-                "{by} committed an entry of {} at index {index}, and {} another one of {}",
-                first.term, entry.by.0, entry.term
+                "{by} committed an entry of {} at index {index}, and {second} another one of {}",
+                first.term, entry.term
             ))
             .with([by])
             .at([index]);
@@ -162,6 +164,18 @@ mod tests {
 
     fn committed(index: u64) -> Observation {
         Observation { commit: LogIndex(index), ..observation(Role::Follower, 9) }
+    }
+
+    #[test]
+    fn a_server_that_commits_another_entry_after_a_restart_is_named_once() {
+        let mut check = StateMachineSafety::default();
+        let mut cluster = cluster(1);
+        let restarted = Fact::Recovered { now: &committed(2), log: None };
+        durable(&mut cluster[0], 9, None, &[1, 2]);
+        check.check(&restarted, 0, &cluster);
+        durable(&mut cluster[0], 9, None, &[1, 3]);
+        let differ = Finding::violated("n1 committed an entry of t2 at index 2, and now another one of t3");
+        assert_eq!(check.check(&restarted, 0, &cluster), differ.with([cluster[0].id]).at([LogIndex(2)]));
     }
 
     #[test]

@@ -157,6 +157,7 @@ impl Follower {
             server.id, now.term, before.term
         ))
         .with(before.leader)
+        .in_terms([before.term])
         .breaks("heard-leader-followed")
     }
 }

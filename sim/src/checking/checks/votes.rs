@@ -37,6 +37,7 @@ impl Votes {
                  vote for {vote}: it can vote again",
                 server.id, left.term
             ))
+            .in_terms([term])
             .breaks("vote-durable");
         }
         Finding::Holds
