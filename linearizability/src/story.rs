@@ -52,7 +52,7 @@ pub(crate) fn tell<S: Specification>(
         match confirmation {
             Confirmation::Core => "These operations prove it, whatever the others did:",
             Confirmation::Violation | Confirmation::Nothing => {
-                "These operations prove it, whatever the others did, by the word of one search only:"
+                "These operations prove it, whatever the others did (no second search has confirmed this list):"
             }
         },
     );

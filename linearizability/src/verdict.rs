@@ -155,7 +155,7 @@ pub enum UnknownReason {
 impl fmt::Display for UnknownReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Nodes { budget } => write!(f, "the budget of {budget} nodes was spent"),
+            Self::Nodes { budget } => write!(f, "the budget of {budget} states was spent"),
             Self::Bytes { budget } => write!(f, "the budget of {budget} bytes was spent"),
             Self::Contradiction { event } => write!(
                 f,

@@ -250,6 +250,7 @@ pub(crate) fn shortened(line: &str) -> String {
 }
 
 /// The beginning of a text, as far as one line of a report holds it.
+#[cfg(feature = "cli")]
 pub(crate) fn in_one_line(text: &str) -> String {
     cut(text, WIDTH)
 }
@@ -338,12 +339,15 @@ pub(crate) fn describe(options: &RunOptions, report: &Report) -> [String; 2] {
 fn describe_cluster(cluster: &ClusterOptions) -> String {
     let ClusterOptions { voters, learners, spares, raft, tick, clients, .. } = cluster;
     let on = |on: bool| if on { "on" } else { "off" };
-    let others = [(learners, "learners"), (spares, "to be added")];
-    let others = others.into_iter().filter(|(count, _)| 0 < **count);
-    let others = others.map(|(count, what)| format!(" and {count} {what}")).collect::<String>();
+    let counted =
+        |number: u64, thing: &str| format!("{number} {thing}{}", if number == 1 { "" } else { "s" });
+    let others = [(learners, counted(*learners, "learner")), (spares, format!("{spares} to be added"))];
+    let others = others.into_iter().filter(|(number, _)| 0 < **number);
+    let others = others.map(|(_, words)| format!(" and {words}")).collect::<String>();
     format!(
-        "{voters} servers{others}, {} clients, PreVote {}, CheckQuorum {}, election timeout {} to {} ticks of {tick}",
-        clients.len(),
+        "{}{others}, {}, PreVote {}, CheckQuorum {}, election timeout {} to {} ticks of {tick}",
+        counted(*voters, "server"),
+        counted(clients.len() as u64, "client"),
         on(raft.pre_vote),
         on(raft.check_quorum),
         raft.election_timeout_ticks,

@@ -222,7 +222,7 @@ fn a_test_does_what_the_command_can() {
     assert_says(&told, &["passed: 12 seeds of faulty: 12 passed"]);
     let (passed, told) = this_test_again("run_panics_with_all_of_it", "WAVETANK", "replay 3");
     assert!(!passed, "{told}");
-    assert_says(&told, &["60 inputs are too many", "steps to reproduce", "`replay 3` failed"]);
+    assert_says(&told, &["60 inputs are too many", "steps to reproduce", "`replay 3` has shown a failure"]);
 }
 
 #[test]

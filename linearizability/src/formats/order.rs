@@ -108,7 +108,7 @@ impl<I, O> Recording<I, O> {
     /// # Errors
     /// When a request or an answer has no time, or when a clock was set back.
     pub fn by_time(self) -> Result<Self, ReadError> {
-        let expected = "a time for each request and answer, which never goes back, to sort the events by it";
+        let expected = "a time for each request and answer (`time_ns`, or Jepsen's `:time`) that never goes back, to sort the events by it";
         let times =
             Times::of(&self.history).ok_or_else(|| ReadError::new(1, "", ReadProblem::expected(expected)))?;
         Ok(Self { history: times.sort(self.history), order: Order::Time, ..self })

@@ -334,7 +334,7 @@ fn memory_is_a_budget_of_its_own() {
 }
 
 #[test]
-#[should_panic(expected = "unknown: the budget of 0 nodes was spent before these keys were decided: k0")]
+#[should_panic(expected = "unknown: the budget of 0 states was spent before these keys were decided: k0")]
 fn what_is_unknown_fails_a_test() {
     check(&KeyValue::default(), &hard(3, 1), Budget { nodes: 0, ..Budget::default() }).assert_linearizable();
 }

@@ -112,7 +112,7 @@ fn a_violation_says_how_much_of_it_was_confirmed() {
     // No order of nine appends gives this value. It would take too long to try all orders.
     let one_order = lost_in_orders(true);
     assert_eq!(one_order.confirmation, Confirmation::Violation);
-    assert!(one_order.story.contains("by the word of one search"), "{}", one_order.story);
+    assert!(one_order.story.contains("no second search has confirmed"), "{}", one_order.story);
     assert!(!one_order.story.contains("not confirmed"), "{}", one_order.story);
     let all_orders = lost_in_orders(false);
     assert_eq!(all_orders.confirmation, Confirmation::Nothing);

@@ -89,7 +89,7 @@ pub(super) struct Arguments {
     #[arg(long)]
     by_time: bool,
     /// How many states to search for each file at most; then the result is unknown
-    #[arg(long, value_name = "NODES", value_parser = parse_count, allow_negative_numbers = true)]
+    #[arg(long, value_name = "STATES", value_parser = parse_count, allow_negative_numbers = true)]
     budget: Option<u64>,
     /// Time limit for each file: 10s, 5m, 1h. Then the result is unknown
     #[arg(long, value_name = "TIME", value_parser = parse_duration, allow_negative_numbers = true)]

@@ -76,8 +76,8 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output) -> Result<Exit
         return Ok(render::no_failure("explain", &title, &whole.verdict, arguments.json, output));
     };
     if !arguments.json {
-        // A saved run is a list of actions, which have other numbers than events.
-        let unit = if target.seed().is_some() { "event" } else { "action" };
+        // A saved run is a list of inputs, which have other numbers than events.
+        let unit = if target.seed().is_some() { "event" } else { "input" };
         print(&explained, unit, cutoff.is_due(), output);
         output.flush();
     }
@@ -174,7 +174,7 @@ fn print(explained: &Explained, unit: &str, is_interrupted: bool, output: &mut O
     } else if explained.points.len() == 2 {
         output.line("only the beginning and the end were tried: with a larger --runs, the event is found");
     }
-    output.line(format_args!("{} drawn", count(explained.runs, "run")));
+    output.line(format_args!("{} tried", count(explained.runs, "run")));
 }
 
 /// The points that the chart shows. If there are too many, those are dropped that differ least from
@@ -194,7 +194,7 @@ fn print_frequency(frequency: Frequency, target: &Target, output: &mut Output) {
     let seeds = frequency.seeds_to_pass();
     let found = if found == 0 { "none".to_owned() } else { number(found) };
     output.line(format_args!(
-        "found in {found} of the first {}; if {} others pass, one may be 99 % sure that it is gone:",
+        "{found} of the first {} violate this check. To be 99 % sure of a fix, run {} more:",
         count(explored, "seed"),
         number(seeds)
     ));

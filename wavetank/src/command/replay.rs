@@ -297,7 +297,7 @@ impl Replayed<'_> {
             Some(minimal) => {
                 output.lines(violation);
                 output.line("");
-                output.line("a shorter run that fails in the same way:");
+                output.line("the shortest run found that fails in the same way:");
                 shrink::print(minimal, output);
                 output.line("");
                 let command = self.arguments.given.command("shrink");

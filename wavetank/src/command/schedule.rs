@@ -89,8 +89,14 @@ pub(super) fn schedule(arguments: &Arguments, output: &mut Output) -> Result<Exi
         };
         let schedule = Schedule::of(scenario, || target.subject()).map_err(Mistake::Scenario)?;
         if let Some(check) = schedule.missing_violation() {
-            let which = "to write its bug down, name the Raft that has it with --implementation";
-            _ = writeln!(anstream::stderr(), "{}: {check} is not violated here; {which}", target.name);
+            // A test of a library is made with the implementation that is like it, which may lack the bug.
+            let is_alike = arguments.form.alike().is_some_and(|alike| alike == target.implementation());
+            let advice = if is_alike {
+                ""
+            } else {
+                "; to write its bug down, name the Raft that has it with --implementation"
+            };
+            _ = writeln!(anstream::stderr(), "{}: {check} is not violated here{advice}", target.name);
         }
         // What a test expects is what this implementation has done.
         if let Some(alike) = arguments.form.alike().filter(|alike| *alike != target.implementation()) {
@@ -119,8 +125,7 @@ pub(super) fn schedule(arguments: &Arguments, output: &mut Output) -> Result<Exi
     if gaps.iter().all(|gap| gap.is_harmless) {
         return Ok(Exit::Passed);
     }
-    let advice =
-        ": such a test does not show what its scenario does. Take it as a draft, or report the sentences";
+    let advice = ": such a test does not show what its scenario does. Take it as a draft, or leave out --as to get sentences for a bug report";
     _ = write_styled(&mut anstream::stderr(), OPEN, "inconclusive", advice);
     Ok(Exit::Inconclusive)
 }

@@ -322,7 +322,7 @@ fn print_file(found: &Found, target: &Target, whole: &Report, path: Option<&Stri
     let done = number(whole.recording.len() as u64);
     let steps = count(found.steps() as u64, "step");
     output.line("");
-    output.line(format_args!("{steps} instead of {done} inputs, found in {runs}"));
+    output.line(format_args!("{steps}, found in {runs}. The whole run has {done} inputs"));
     let Some(path) = path else { return };
     let command = |subcommand| implementations::to_play(subcommand, path, &target.implementation());
     match &found.scenario {

@@ -78,6 +78,7 @@ fn with_quoted_program<A: Parser>(words: &[OsString], error: &Error) -> Option<S
         let command = implementations::command();
         let meant = [&[&*command], &words[1..first], &[&*program], &words[end..]].concat();
         A::try_parse_from(&meant).ok()?;
-        shlex::try_join(meant).ok()
+        // The command may have several words, so it is not quoted.
+        Some(format!("{command} {}", shlex::try_join(meant[1..].iter().copied()).ok()?))
     })
 }

@@ -85,7 +85,7 @@ pub enum Failure {
         folder: PathBuf,
     },
     /// The environment asks for a subcommand of `wavetank`, and it failed.
-    #[error("`{words}` failed: see its output above")]
+    #[error("`{words}` has shown a failure, or could not be done: see its output above")]
     Command {
         /// What was asked.
         words: String,

@@ -16,9 +16,9 @@ impl Harness {
     /// ```
     #[cfg(feature = "cli")]
     pub fn command(&self) -> std::process::ExitCode {
-        let name = env::args_os().next().unwrap_or_default();
-        let name = Path::new(&name).file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        crate::command::main_for(self.implementations(name, true))
+        let program = env::args_os().next().unwrap_or_default();
+        let command = as_typed(Path::new(&program), env::var_os("CARGO").is_some());
+        crate::command::main_for(self.implementations(command, true))
     }
 
     /// The tested implementation first, then the built-in ones.
@@ -53,12 +53,36 @@ impl Harness {
     }
 }
 
+/// What a user types to start this program again, for hints. An example of Cargo is not on the `PATH`.
+#[cfg(feature = "cli")]
+fn as_typed(program: &Path, is_run_by_cargo: bool) -> String {
+    let name = program.file_stem().unwrap_or_default().to_string_lossy();
+    match program.parent().filter(|_| is_run_by_cargo) {
+        Some(folder) if folder.ends_with("release/examples") => {
+            format!("cargo run --release --example {name} --")
+        }
+        Some(folder) if folder.ends_with("examples") => format!("cargo run --example {name} --"),
+        _ => name.into_owned(),
+    }
+}
+
 #[cfg(test)]
 #[cfg(feature = "cli")]
 mod tests {
     use wavetank_raft_core::RaftCore;
 
     use super::*;
+
+    #[test]
+    fn hints_start_an_example_as_its_user_does() {
+        let typed = |program, is_run_by_cargo| as_typed(Path::new(program), is_run_by_cargo);
+        assert_eq!(typed("target/debug/examples/cluster", true), "cargo run --example cluster --");
+        assert_eq!(
+            typed("target/release/examples/cluster", true),
+            "cargo run --release --example cluster --"
+        );
+        assert_eq!(typed("/opt/examples/cluster", false), "cluster");
+    }
 
     #[test]
     fn a_seed_is_the_same_run_in_a_test_and_in_its_command() {

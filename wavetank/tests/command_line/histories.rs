@@ -181,6 +181,12 @@ fn a_check_that_may_not_search_proves_nothing() {
     let open = file("open.txt", open);
     let told = wavetank(&["check", &open, "--budget", "1"]).exited(3);
     told.says("unknown  ").says("--budget 10");
+    // The keys share the budget, so here none of them gets a state.
+    let of_key =
+        |key| format!("{key}0 :invoke :append [{key} \"a\"]\n{key}1 :invoke :append [{key} \"a\"]\n");
+    let read = |key| format!("{key}2 :invoke :get [{key} nil]\n{key}2 :ok :get [{key} \"a\"]\n");
+    let keys = file("open-keys.txt", &[1, 2, 3].map(|key| of_key(key) + &read(key)).concat());
+    wavetank(&["check", &keys, "--budget", "2"]).exited(3).says("--budget 20");
     let told = wavetank(&["check", &open, "--budget", "1", "--json"]).exited(3).last_json();
     assert_eq!((&told["verdict"], &told["first_violating_event"]), (&"unknown".into(), &Value::Null));
 }

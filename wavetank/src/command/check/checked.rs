@@ -125,7 +125,7 @@ impl<S: Specification> CheckedHistory<'_, S> {
     }
 
     fn print(&self, remarks: &[String], output: &mut Output) {
-        let Self { task, recording, report: Report { verdict, cost, .. }, .. } = self;
+        let Self { task, recording, report: Report { verdict, .. }, .. } = self;
         let operations = count(recording.history.operations().len() as u64, "operation");
         let what = format!("{}, {}, {operations}", task.path.display(), task.format.name());
         match verdict {
@@ -133,8 +133,9 @@ impl<S: Specification> CheckedHistory<'_, S> {
                 output.styled(PASSED, "linearizable", format_args!("  {what}"));
             }
             Verdict::Violation(violation) => {
-                let Violation { first_bad, story, core, .. } = &**violation;
-                output.styled(FAILED, "VIOLATION", format_args!(" at {first_bad}  {what}"));
+                let Violation { first_bad, story, core, precision, .. } = &**violation;
+                let at = if *precision == Precision::Exact { "at" } else { "at or before" };
+                output.styled(FAILED, "VIOLATION", format_args!(" {at} {first_bad}  {what}"));
                 for line in story.lines() {
                     output.line(format_args!("  {line}"));
                 }
@@ -145,17 +146,20 @@ impl<S: Specification> CheckedHistory<'_, S> {
                     }
                 }
             }
-            Verdict::Unknown { reason, undecided_keys: _ } => {
-                output.styled(OPEN, "unknown", format_args!("  {what}: {verdict}"));
+            Verdict::Unknown { reason, undecided_keys } => {
+                output.styled(OPEN, "unknown", format_args!("  {what}"));
+                output.line(format_args!(
+                    "  {reason} before these keys were decided: {}",
+                    list(undecided_keys)
+                ));
                 match (reason, task.arguments.until) {
                     (UnknownReason::Nodes { .. }, Some(until)) if task.is_late.load(Ordering::Relaxed) => {
                         output.hint(format_args!("the {} of --until were over; allow more", duration(until)));
                     }
-                    (UnknownReason::Nodes { .. }, _) => output.hint(format_args!(
-                        "{} nodes were searched; allow more with --budget {}",
-                        number(cost.nodes),
-                        cost.nodes.saturating_mul(10)
-                    )),
+                    (UnknownReason::Nodes { budget }, _) => {
+                        let more = budget.saturating_mul(10);
+                        output.hint(format_args!("allow more, such as --budget {more}"));
+                    }
                     (UnknownReason::Contradiction { .. }, _) => {
                         output.hint("please report it, with this history");
                     }
