@@ -33,8 +33,10 @@ static CORE: LazyLock<Programs> = LazyLock::new(|| [implementation::built_in().r
 
 /// What `wavetank run` plays.
 pub fn scenario() -> Kind {
-    let folders = ["../scenarios", "exam"];
-    let folders = folders.map(|folder| Path::new(env!("CARGO_MANIFEST_DIR")).join(folder));
+    // The fuzz targets compile this file too, in a package that lies deeper.
+    let mut above = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+    let workspace = above.find(|folder| folder.join("raft-core").is_dir()).expect("a workspace");
+    let folders = ["scenarios", "wavetank/exam"].map(|folder| workspace.join(folder));
     let files = folders.iter().flat_map(|folder| scenario::files_in(folder).expect("a folder"));
     let read = |text: &str| match scenario::parse("the.ron", text) {
         Ok(scenario) => Some(Box::new(move || {
