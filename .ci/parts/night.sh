@@ -72,7 +72,7 @@ part_scopes() {
 part_histories() {
     local profile
     profile=$(amount release test)
-    step "generated histories" env FUZZ_HISTORIES="$(amount 100000 100)" EXHAUSTIVE_OPERATIONS="$(amount 4 2)" \
+    step "generated histories" env FUZZ_HISTORIES="$(amount 100000 150)" EXHAUSTIVE_OPERATIONS="$(amount 4 2)" \
         cargo test --locked --profile "$profile" --package linearizability --lib
 }
 
