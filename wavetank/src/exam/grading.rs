@@ -17,6 +17,7 @@ use wavetank_sim::{
         swarm::{Amount, FaultModel},
     },
     script::{ScenarioCluster, Step},
+    signature::Signature,
 };
 
 use super::catalogue::Question;
@@ -24,7 +25,6 @@ use crate::{
     determinism,
     files::mistake::Cause,
     hangs::{Hangs, MAX_HANGS},
-    minimize::FailureKind,
     play::{self, Asked},
     warning::{Warning, blind_spot::BlindSpots},
 };
@@ -360,15 +360,15 @@ fn are_related(one: &str, other: &str) -> bool {
     RELATED_CHECKS.iter().any(|checks| checks.contains(&one) && checks.contains(&other))
 }
 
-/// The questions that have failed, grouped by how: by their check and, for a crash, by which one it is.
-pub(super) struct Failures<'a>(pub(super) BTreeMap<FailureKind<'a>, Vec<&'a Answer>>);
+/// The questions that have failed, grouped by their signatures.
+pub(super) struct Failures<'a>(pub(super) BTreeMap<Signature, Vec<&'a Answer>>);
 
 impl<'a> Failures<'a> {
     pub(super) fn of(answers: &'a [Answer]) -> Self {
         let mut failures = BTreeMap::<_, Vec<_>>::new();
         for answer in answers {
             if let Some(violation) = answer.violation() {
-                failures.entry(kind(violation)).or_default().push(answer);
+                failures.entry(Signature::of(violation)).or_default().push(answer);
             }
         }
         Self(failures)
@@ -378,7 +378,7 @@ impl<'a> Failures<'a> {
     /// question explains the failure better.
     pub(super) fn has_own_bug(&self, answer: &Answer) -> bool {
         let Some(violation) = answer.violation().filter(|_| answer.was_decisive) else { return false };
-        let alike = &self.0[&kind(violation)];
+        let alike = &self.0[&Signature::of(violation)];
         let mut decisive = alike.iter().filter(|other| other.was_decisive);
         let is_nearby = |other: &Answer| other.question.chapter == answer.question.chapter;
         match fit(answer) {
@@ -407,13 +407,5 @@ fn fit(answer: &Answer) -> Fit {
         Some(breaks) if breaks == check => Fit::Exact,
         Some(breaks) if are_related(breaks, check) => Fit::Related,
         Some(_) | None => Fit::Unexpected,
-    }
-}
-
-fn kind(violation: &Violation) -> FailureKind<'_> {
-    if violation.check == names::PANIC {
-        FailureKind::of(violation)
-    } else {
-        FailureKind::of_check(&violation.check)
     }
 }

@@ -80,7 +80,7 @@ impl<'a> Table<'a> {
         }
         for (kind, alike) in &self.failures.0 {
             // The cause of that is among the remarks, and its steps show nothing.
-            if kind.check != names::DETERMINISM {
+            if kind.check() != names::DETERMINISM {
                 lines.extend(self.explanation(alike));
             }
         }
