@@ -34,7 +34,6 @@ type shape struct {
 func (s *shape) String() string {
 	return fmt.Sprintf(`term: %s, vote: %s, log: %s, commit index: %s
 election timeout: about %v
-In reports, n1 is your server 1, n2 your server 2, and so on. The last one is your server 0.
 `, s.term.name, s.vote.name, s.log.name, s.commit.name, s.electionTimeout)
 }
 

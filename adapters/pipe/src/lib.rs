@@ -39,4 +39,4 @@ pub use piped::Piped;
 pub use program::{ProgramCrash, end_programs, hangs, is_any_running, plain_words, stop_waiting_when};
 pub use trial::cannot_start;
 #[doc(hidden)]
-pub use wrong::CommittedRemoved;
+pub use {answer::FailedCheck, wrong::CommittedRemoved};
