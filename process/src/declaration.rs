@@ -7,7 +7,7 @@
 //! `ObservedServer::declare`.
 //!
 //! Outside Rust, add it to `Program` in `adapters/go`, and to `docs/any-language.md`. In a rolling
-//! upgrade, the cluster has the value of the old version.
+//! upgrade, the cluster has the value of the old version, unless `Derived::declaration` combines the two.
 
 use std::collections::BTreeSet;
 
