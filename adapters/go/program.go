@@ -100,6 +100,9 @@ type Program struct {
 	FoundingEntry bool `json:"founding_entry,omitempty"`
 	// LacksLearners says that all members are voters. Then no cluster begins with learners.
 	LacksLearners bool `json:"lacks_learners,omitempty"`
+	// LacksPersistence says that the library saves nothing yet. Then no server restarts, and the
+	// adapter writes what the library has in memory.
+	LacksPersistence bool `json:"lacks_persistence,omitempty"`
 	// ClusterSizes are the numbers of founding voters that the library supports; nil means all.
 	ClusterSizes []int `json:"cluster_sizes,omitempty"`
 	// Moments names the coverage points of [Server.Reached].

@@ -85,7 +85,7 @@ impl Declaration {
             untold_settings: _,
             has_chosen_configuration: _,
         } = self;
-        let Setup { election_ticks, cluster_sizes, founding_entry, lacks_learners } = setup;
+        let Setup { election_ticks, cluster_sizes, founding_entry, lacks_learners, lacks_persistence } = setup;
         fields.field("members_change", members_change);
         fields.field("semantics", semantics);
         fields.field("endures", endures);
@@ -95,5 +95,6 @@ impl Declaration {
         fields.field("cluster_sizes", cluster_sizes);
         fields.field("founding_entry", founding_entry);
         fields.field("lacks_learners", lacks_learners);
+        fields.field("lacks_persistence", lacks_persistence);
     }
 }

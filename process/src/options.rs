@@ -136,6 +136,9 @@ pub struct Setup {
     pub founding_entry: bool,
     /// Whether its members can change, but are all voters. Then no cluster begins with learners.
     pub lacks_learners: bool,
+    /// Whether it saves nothing yet, so that a server would forget its promises in a crash. Then no
+    /// server restarts.
+    pub lacks_persistence: bool,
 }
 
 impl Setup {

@@ -45,14 +45,19 @@ func Main(solution Solution) {
 		fmt.Fprint(os.NewFile(1, "description"), shape)
 		return
 	}
+	moments := []string{momentSnapshotTaken, momentSnapshotApplied}
+	if shape.savesNothing {
+		moments = nil
+	}
 	wavetank.Main(wavetank.Program{
 		Start: func(s *wavetank.Server) (wavetank.Raft, error) {
 			return newNode(s, solution, shape), nil
 		},
-		ElectionTimeout: shape.electionTimeout,
-		ClusterSizes:    []int{3, 5, 7},
-		Moments:         []string{momentSnapshotTaken, momentSnapshotApplied},
-		Semantics:       wavetank.Semantics{Writes: "before_next_input"},
+		ElectionTimeout:  shape.electionTimeout,
+		ClusterSizes:     []int{3, 5, 7},
+		Moments:          moments,
+		LacksPersistence: shape.savesNothing,
+		Semantics:        wavetank.Semantics{Writes: "before_next_input"},
 	})
 }
 

@@ -170,6 +170,9 @@ func (n *node) Status() wavetank.Status {
 		return wavetank.Status{Role: wavetank.Follower}
 	}
 	n.askRole()
+	if n.shape.savesNothing {
+		n.unshown = n.inMemory()
+	}
 	n.showSaved()
 	n.checkRecovery()
 	n.checkApplied()
@@ -227,7 +230,9 @@ func (n *node) showSaved() {
 		return
 	}
 	log, err := n.wholeLog(n.unshown)
-	if err != nil {
+	if err != nil && n.shape.savesNothing {
+		n.Fatalf("its log %v", err)
+	} else if err != nil {
 		n.Fatalf("the log that it saves %v", err)
 	}
 	n.SetTerm(n.unshown.term, n.unshown.vote)

@@ -145,6 +145,9 @@ func success(reply []field) (succeeded, says bool) {
 
 // holdsEntries reports whether a field of a message is a slice of the log's entries.
 func (n *node) holdsEntries(f field) bool {
+	if !n.shape.log.value.IsValid() {
+		return false
+	}
 	element := follow(n.shape.log.value).Type().Elem()
 	return f.value.Kind() == reflect.Slice && f.value.Type().Elem() == element
 }

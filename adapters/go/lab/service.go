@@ -50,7 +50,7 @@ func (n *node) applyCommand(message reflect.Value) {
 		n.Fatalf("applyCh gets the command of index %d with index %d", position, index)
 	}
 	n.service.unchecked = append(n.service.unchecked, entry{position: position, command: command})
-	if (index+1)%snapshotInterval == 0 {
+	if (index+1)%snapshotInterval == 0 && !n.shape.savesNothing {
 		n.takeSnapshot(index, position)
 	}
 }

@@ -1,7 +1,7 @@
 package lab
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -29,13 +29,21 @@ type shape struct {
 	keepsDummy      bool
 	hasNoOps        bool
 	electionTimeout time.Duration
+	// savesNothing says that the solution does not call the persister yet. What it has in memory
+	// then counts as saved.
+	savesNothing bool
 }
 
 func (s *shape) String() string {
-	return fmt.Sprintf(`term: %s, vote: %s, log: %s, commit index: %s
+	const missing = "none yet"
+	text := fmt.Sprintf(`term: %s, vote: %s, log: %s, commit index: %s
 election timeout: about %v
 In reports, n1 is your server 1, n2 your server 2, and so on. The last one is your server 0.
-`, s.term.name, s.vote.name, s.log.name, s.commit.name, s.electionTimeout)
+`, s.term.name, s.vote.name, cmp.Or(s.log.name, missing), cmp.Or(s.commit.name, missing), s.electionTimeout)
+	if s.savesNothing {
+		text += "Your solution saves nothing yet, so it is tested without crashes and snapshots.\n"
+	}
+	return text
 }
 
 // entries reads a slice or a map of the solution's entries.
@@ -136,9 +144,7 @@ func (t *trial) run(solution Solution) error {
 	case <-finished:
 	case <-time.After(4 * trialPatience):
 	}
-	if t.leader >= 0 && !t.hasSaved {
-		return errors.New("it never saves its state. Finish persist and readPersist first: servers will crash")
-	}
+	t.savesNothing = !t.hasSaved
 	return t.recognise()
 }
 
@@ -221,7 +227,9 @@ func (t *trial) recognise() error {
 	var missing []string
 	find := func(s sought, example string, fits, behaves func(field) bool) field {
 		f, ok := s.among(fields, fits, func(f field) bool { return t.leader >= 0 && behaves(f) })
-		if !ok {
+		// The first part of the lab is about elections alone.
+		comesLater := t.onlyElects() && (s.tag == soughtLog.tag || s.tag == soughtCommit.tag)
+		if !ok && !comesLater {
 			missing = append(missing, fmt.Sprintf("\tthe %s: %s", s.tag, s.whyMissing(fields, example)))
 		}
 		return f
@@ -238,8 +246,8 @@ func (t *trial) recognise() error {
 	held := t.entries(t.log.value)
 	length := int64(len(slices.DeleteFunc(held, func(e entry) bool { return e.term == 0 })))
 	behavesAsCommit := func(f field) bool {
-		n, _ := integer(f.value)
-		return n == length || n == length-1
+		n, ok := integer(f.value)
+		return ok && (n == length || n == length-1)
 	}
 	// Without the log, it is unknown how a commit index behaves.
 	if t.log.value.IsValid() {
@@ -262,10 +270,15 @@ func (t *trial) recognise() error {
 		t.commitOffset = commit - length
 	}
 	t.hasNoOps = length > trialCommands
-	if behavesAsCommit(t.commit) && t.applied[t.leader] > 0 {
+	if behavesAsCommit(t.commit) && t.applied[t.leader] > 0 && !t.savesNothing {
 		t.trySnapshot(uint64(length))
 	}
 	return nil
+}
+
+// onlyElects reports whether the solution has neither saved nor applied anything.
+func (t *trial) onlyElects() bool {
+	return t.savesNothing && slices.Max(t.applied[:]) == 0
 }
 
 // trySnapshot finds out what a snapshot of the leader's whole log does to its fields.

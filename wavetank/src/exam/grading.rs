@@ -333,6 +333,8 @@ fn left_out(question: &Question, model: &FaultModel, program: &dyn Implementatio
         "its operator switches removed servers off"
     } else if 0 < learners && declared.setup.lacks_learners {
         "it has no learners"
+    } else if declared.setup.lacks_persistence && asks(|step| matches!(step, Step::Restart(_))) {
+        "it saves nothing yet, so no server restarts"
     } else if !declared.setup.allows(voters) {
         return Some(format!("its `cluster_sizes` lack {voters}"));
     } else {

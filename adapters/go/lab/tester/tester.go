@@ -16,7 +16,12 @@ var (
 	AnnotateContinuous      = Annotate
 	AnnotateContinuousColor = Annotate
 	AnnotateContinuousEnd   = Annotate
+
+	PostAnnotatorInfoInterval = Annotate
 )
 
 // GetAnnotateTimestamp returns the time for an annotation.
 func GetAnnotateTimestamp() int64 { return time.Now().UnixNano() }
+
+// GetAnnotatorTimestamp is the name of GetAnnotateTimestamp since 2026.
+func GetAnnotatorTimestamp() int64 { return GetAnnotateTimestamp() }

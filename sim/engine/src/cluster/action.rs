@@ -469,6 +469,8 @@ pub enum Impossible {
     NothingOpen,
     #[error("this is no command: {0}")]
     NoCommand(String),
+    #[error("it saves nothing yet, so it cannot restart")]
+    SavesNothing,
 }
 
 /// The result of an action, or why it could not be done.

@@ -131,6 +131,9 @@ impl RunOptions {
         if !program.hears_of_failed_syncs() {
             chosen.failing_disks = 0;
         }
+        if setup.lacks_persistence {
+            chosen = without_restarts(chosen);
+        }
         Self::of(&chosen, program.name(), choices)
     }
 
@@ -195,6 +198,24 @@ impl FaultModel {
         let has_own_latency = is_always(latency) && *latency != Self::default().disk_latency_micros;
         let has_needed = needed.iter().all(|amount| amount.bounds() != Some((0, 0)));
         has_needed && !has_own_latency && !left_out.into_iter().any(is_always)
+    }
+}
+
+/// The amounts without the faults after which a server may have to restart.
+fn without_restarts(chosen: ChosenAmounts) -> ChosenAmounts {
+    let restarts_at_the_end = lasting_fault(&chosen) == Some(LastingFault::Load);
+    ChosenAmounts {
+        crashes: 0,
+        power_losses: 0,
+        stops: 0,
+        failing_disks: 0,
+        full_disks: 0,
+        rotten_disks: 0,
+        mistakes: 0,
+        lost_servers: 0,
+        changes: 0,
+        lasting_fault: if restarts_at_the_end { 0 } else { chosen.lasting_fault },
+        ..chosen
     }
 }
 

@@ -23,7 +23,10 @@ impl SimulatedServer {
     /// Carries out the part of an action on this server that its process does not notice.
     pub(in crate::cluster) fn change(&mut self, world: &mut World, action: &Action) -> Applied {
         match *action {
-            Action::Start(_) => self.ensure_off(world)?,
+            Action::Start(_) => {
+                self.ensure_off(world)?;
+                possible(self.is_new() || !self.declared.setup.lacks_persistence, Impossible::SavesNothing)?;
+            }
             Action::ChangeVersion { version, .. } => self.change_version(world, version)?,
             Action::Crash(_) => return self.switch_off(world, Crash::Process),
             Action::Stop(_) => return self.stop(world),
