@@ -2,6 +2,7 @@
 //! starting a process takes longer than a run.
 
 mod words;
+mod aliases;
 mod group;
 mod errors;
 mod pipes;
@@ -25,6 +26,7 @@ use crate::{
     input::{ProgramInput, StartInput},
     text::shortened,
 };
+pub use aliases::{command_line, start_as};
 use errors::LastWords;
 use group::ProcessGroup;
 pub use group::is_any_running;
@@ -137,7 +139,7 @@ impl Program {
             let reason = error.split(" (os error ").next().unwrap_or_default();
             format!("{name} cannot be started: {}", reason.to_lowercase())
         };
-        let mut group = ProcessGroup::start(name).map_err(unstarted)?;
+        let mut group = ProcessGroup::start(&command_line(name)).map_err(unstarted)?;
         let pipes = Pipes::of(&mut group.program).map_err(unstarted)?;
         Ok(Self {
             name: name.to_owned(),
