@@ -7,7 +7,7 @@
 //!
 //! - `files/io.rs` reads and writes files, with a limit, and whole or not at all. `files.rs`
 //!   decides which files may be replaced.
-//! - `programs.rs` decides which programs a file may start.
+//! - `programs.rs` decides which programs a file may start. `go_module.rs` starts builds in Go.
 //! - `output.rs` writes to terminals, and escapes what a terminal would obey. Results go to
 //!   standard output, everything else to standard error.
 //! - `interrupt.rs` receives signals.
@@ -20,12 +20,15 @@ mod exit;
 mod style;
 mod format;
 mod file_kind;
+mod manual;
 mod mistake;
 mod output;
 mod render;
-mod implementations;
 mod shell;
 mod programs;
+mod go_module;
+mod lab;
+mod implementations;
 mod usage;
 mod duration;
 mod files;
@@ -47,6 +50,8 @@ mod schedule;
 mod exhaust;
 mod diff;
 mod check;
+mod new;
+mod go;
 mod completions;
 
 use std::{ffi::OsString, process::ExitCode};
@@ -118,6 +123,10 @@ enum Subcommands {
     Diff(diff::Arguments),
     /// Check whether recorded histories are linearizable
     Check(check::Arguments),
+    /// Write a Raft in Python or JavaScript to begin with
+    New(new::Arguments),
+    /// Build a Raft in Go
+    Go(go::Arguments),
     /// Write completions for a shell
     Completions(completions::Arguments),
 }
@@ -221,6 +230,8 @@ fn do_as_asked(subcommand: &Subcommands, json: bool, output: &mut Output) -> Res
         Subcommands::Exhaust(arguments) => exhaust::exhaust(arguments, output),
         Subcommands::Diff(arguments) => diff::diff(arguments, output),
         Subcommands::Check(arguments) => check::check(arguments, output),
+        Subcommands::New(arguments) => new::new(arguments, output),
+        Subcommands::Go(arguments) => go::go(arguments),
         Subcommands::Completions(arguments) => Ok(completions::completions(arguments, output)),
     }
 }

@@ -22,6 +22,7 @@ use wavetank_sim::{
 };
 
 use super::{
+    lab,
     mistake::Mistake,
     programs::{self, Obstacle},
     shell::quoted,
@@ -147,12 +148,15 @@ impl Implementations {
         words.join(" ")
     }
 
-    /// Finds implementations by name.
+    /// Finds implementations by name. A folder is [built](lab::build) first.
     ///
     /// # Errors
     /// When a name is unknown, when a program cannot be started, and when an implementation declares
     /// a rule that does not exist.
     pub(super) fn find(&self, names: &[String]) -> Result<Vec<Arc<dyn Implementation>>, Mistake> {
+        for folder in names.iter().filter(|name| self.is_foreign(name) && Path::new(name).is_dir()) {
+            lab::build(folder)?;
+        }
         let programs = implementation::find_among(&self.programs, names)?;
         for program in &programs {
             let hangs = wavetank_pipe::hangs();

@@ -23,7 +23,8 @@ pub(super) fn implementation_parser() -> ImplementationParser {
     let known = implementations::known().programs;
     let names = known.iter().map(|program| PossibleValue::new(program.name().to_owned()));
     let program = PossibleValue::new("./PROGRAM").help("a Raft in any language");
-    ImplementationParser(PossibleValuesParser::new(names.chain([program])))
+    let folder = PossibleValue::new("./FOLDER").help("a solution of the Raft lab of MIT 6.5840");
+    ImplementationParser(PossibleValuesParser::new(names.chain([program, folder])))
 }
 
 impl TypedValueParser for ImplementationParser {
@@ -36,6 +37,10 @@ impl TypedValueParser for ImplementationParser {
                 Err(Error::raw(ErrorKind::ValueValidation, advice).with_cmd(command))
             }
             Some(program) if implementation::is_piped(program) => Ok(program.to_owned()),
+            // Only a `/` tells it from the name of an implementation.
+            Some(folder) if Path::new(folder).is_dir() && !implementations::known().has(folder) => {
+                Ok(format!("{folder}/"))
+            }
             Some(name) => self.0.parse_ref(command, argument, value).map_err(|error| match advice(name) {
                 Some(advice) => Error::raw(ErrorKind::ValueValidation, advice).with_cmd(command),
                 None => error,

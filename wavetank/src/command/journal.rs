@@ -27,7 +27,8 @@ pub(super) const CHANGED: &str = "this program, or the one that it tests, was ch
 /// # Errors
 /// When one of these files cannot be read.
 pub(super) fn build(programs: &[String]) -> Result<String, Mistake> {
-    let words = programs.iter().flat_map(|program| shlex::split(program).unwrap_or_default());
+    let lines = programs.iter().map(|program| wavetank_pipe::command_line(program));
+    let words = lines.flat_map(|line| shlex::split(&line).unwrap_or_default());
     let files = words.map(PathBuf::from).filter(|path| path.is_file());
     let read = |path: PathBuf| fs::read(&path).map_err(|source| Mistake::unreadable(&path, &source));
     let this =

@@ -3,7 +3,7 @@
 //!
 //! Scenarios, saved runs and explorations name the program in which they were found, and people
 //! attach them to bug reports. So a file starts only a program that lies below the current folder,
-//! alone or after its interpreter, and never through a shell.
+//! alone or after its interpreter, and never through a shell. A folder that it names is not built.
 
 use std::{
     env, fs,
@@ -72,6 +72,7 @@ pub(super) enum Obstacle {
 
 const NEEDS_SHELL: Obstacle = Obstacle::Untrusted("it needs a shell, and a file never starts one");
 const OUTSIDE: Obstacle = Obstacle::Untrusted("a file starts only a program below the current folder");
+const FOLDER: Obstacle = Obstacle::Untrusted("it is a folder, and only one on the command line is built");
 const ITSELF: Obstacle = Obstacle::Untrusted("a file does not start itself");
 const NO_SWITCH: Obstacle = Obstacle::Untrusted("a file passes a program only switches, such as --batch=2");
 const INTERPRETER_SWITCH: Obstacle =
@@ -86,6 +87,10 @@ const UNKNOWN_INTERPRETER: Obstacle =
 /// # Errors
 /// When it may not, or cannot.
 pub(super) fn admit(file: &Path, line: &str) -> Result<(), Obstacle> {
+    // This comes first, since the name of a folder may also read as a harmless command line.
+    if Path::new(line).is_dir() {
+        return Err(FOLDER);
+    }
     let words = plain_words(line).ok_or(NEEDS_SHELL)?;
     let first = &words[0];
     let arguments = &words[1..];
@@ -196,7 +201,7 @@ pub(super) fn with_slash(line: &str) -> Option<String> {
 }
 
 /// The same command line with an interpreter, if it begins with a script.
-fn with_interpreter(line: &str) -> Option<String> {
+pub(super) fn with_interpreter(line: &str) -> Option<String> {
     let script = plain_words(line)?.into_iter().next().filter(|first| Path::new(first).is_file())?;
     Some(format!("{} {line}", interpreter_of(&script)?.join(" ")))
 }

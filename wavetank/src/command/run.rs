@@ -28,6 +28,7 @@ use super::{
     files, implementations,
     input::{files_and_implementation, implementation_parser, written_file},
     memory,
+    lab,
     mistake::Mistake,
     output::Output,
     render::{self, Object, count, number},
@@ -170,10 +171,10 @@ pub(super) fn scenario_files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Mistake>
         if path.is_dir() {
             let found = scenario::files_in(path).map_err(|source| Mistake::unreadable(path, &source))?;
             if found.is_empty() {
-                let path = path.display();
-                return Err(Mistake::new(format!(
-                    "there is no scenario in {path}: no file there ends in .ron"
-                )));
+                let problem = format!("there is no scenario in {}: no file there ends in .ron", path.display());
+                let flag = implementations::flag(&path.to_string_lossy());
+                let advice = lab::has_go_files(path).then(|| format!("a lab's solution is named with {flag}"));
+                return Err(Mistake::Other { problem, advice });
             }
             files.extend(found);
         } else {

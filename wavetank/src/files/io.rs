@@ -48,6 +48,20 @@ pub(crate) fn write(path: &Path, text: &str) -> io::Result<()> {
     replace(path, Some(text))
 }
 
+/// Writes a new file. A link counts as a file, even if it leads nowhere.
+///
+/// # Errors
+/// When the file exists, or cannot be written.
+#[cfg(feature = "cli")]
+pub(crate) fn create(path: &Path, text: &str) -> io::Result<()> {
+    let written = File::create_new(path)?.write_all(text.as_bytes());
+    if written.is_err() {
+        // Half a file would stand in the way of the next attempt.
+        _ = fs::remove_file(path);
+    }
+    written
+}
+
 /// Finds out whether [`write`] would work now, and changes nothing.
 ///
 /// # Errors

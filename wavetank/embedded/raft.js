@@ -1,0 +1,1 @@
+../../examples/js-raft/raft.js

@@ -1,0 +1,1 @@
+../../examples/python-raft/raft.py

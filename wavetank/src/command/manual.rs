@@ -1,0 +1,29 @@
+//! Where the pages of the manual are. An installed command has none beside it.
+
+/// `repository` in the workspace's `Cargo.toml`, which `.ci/set_address` sets.
+const ADDRESS: &str = env!("CARGO_PKG_REPOSITORY");
+
+/// Where a reader finds the page with this file name, for this version of the command.
+pub(super) fn page(name: &str) -> String {
+    page_at(ADDRESS, name)
+}
+
+fn page_at(address: &str, name: &str) -> String {
+    // A link to the placeholder would lead nowhere.
+    if address.starts_with("https://example.org/") {
+        return format!("the page docs/{name} in wavetank's repository");
+    }
+    format!("{address}/blob/v{}/docs/{name}", env!("CARGO_PKG_VERSION"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_is_a_link_once_the_address_is_known() {
+        let link = page_at("https://example.com/a/wavetank", "go.md");
+        assert!(link.starts_with("https://example.com/a/wavetank/blob/v") && link.ends_with("/docs/go.md"));
+        assert!(!page_at("https://example.org/wavetank", "go.md").contains("example.org"));
+    }
+}
