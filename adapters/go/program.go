@@ -7,7 +7,7 @@
 // Each server lives in a bubble of Go's runtime, with a clock and random numbers of its own. One
 // goroutine runs at a time, until it blocks, so an adapter needs no locks. The server answers a
 // line when all its goroutines are blocked. This takes small changes to the runtime, so the program
-// must be built with the command wavetank-go.
+// must be built with `wavetank go build`.
 //
 // A stopped server's goroutines stay blocked for ever, and run no deferred calls, as in a crash.
 // wavetank replaces the process from time to time, which frees their memory. So servers must not

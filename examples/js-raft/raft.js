@@ -9,7 +9,7 @@
  * @typedef {{term: number, command?: string | null, change?: Change}} Entry
  * @typedef {{index: number, term: number, conf_state: Members}} Snapshot
  * @typedef {{next: number, match: number, round: number, awaitsSnapshot: boolean}} Peer
- * @typedef {Record<string, any>} Fields A message or a line, with the fields of docs/any-language.md.
+ * @typedef {Record<string, any>} Fields A message or a line, with the fields that wavetank defines.
  * @typedef {string | void} Refusal Why a request is refused, if it is.
  */
 

@@ -31,8 +31,7 @@ const NUMBER: &str = "number";
 
 /// It is also in `docs/power-loss.md`.
 const HOW_TO_GET_FUSE: &str = "On Linux, install the package fuse3. A container also needs \
-    --device /dev/fuse --cap-add SYS_ADMIN --security-opt apparmor=unconfined. \
-    docs/power-loss.md tells more.";
+    --device /dev/fuse --cap-add SYS_ADMIN --security-opt apparmor=unconfined.";
 
 /// Why a test has not passed.
 #[derive(Debug)]

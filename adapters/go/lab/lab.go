@@ -1,4 +1,4 @@
-// Package lab connects a solution of the Raft lab of MIT 6.5840 to wavetank. `wavetank-go lab`
+// Package lab connects a solution of the Raft lab of MIT 6.5840 to wavetank. `wavetank go lab`
 // builds a program that calls [Main].
 //
 // The lab fixes only Make, Start, GetState, Snapshot, applyCh and the persister. Everything else is

@@ -26,6 +26,7 @@ use super::{
     files,
     format::Format,
     input::{parse_count, written_file},
+    manual,
     mistake::Mistake,
     output::Output,
     progress::Progress,
@@ -305,12 +306,13 @@ impl Task<'_> {
         // No other format has Jepsen's events, and lines before the error had the right format.
         let is_certain =
             self.arguments.format.is_some() || Format::of_text(&self.texts[0]) == Some(Format::Jepsen);
+        let page = manual::page("histories.md");
         let advice = if invisible_in(&error.text).is_some() {
-            "outside a string, replace that character with a plain space, or remove it"
+            "outside a string, replace that character with a plain space, or remove it".to_owned()
         } else if !is_certain && error.line == 1 {
-            "if this is another format, name it with --format; the page `docs/histories.md` shows what each line may be"
+            format!("if this is another format, name it with --format; {page} shows what each line may be")
         } else {
-            "the page `docs/histories.md` shows what clients may ask, and how each request is answered"
+            format!("{page} shows what clients may ask, and how each request is answered")
         };
         Mistake::with_advice(problem, advice)
     }

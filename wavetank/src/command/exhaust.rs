@@ -24,6 +24,7 @@ use super::{
     implementations,
     input::{files_and_implementation, implementation_parser},
     interrupt::Interrupt,
+    manual,
     mistake::Mistake,
     output::Output,
     progress::Progress,
@@ -46,8 +47,8 @@ use crate::{
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
-    "  wavetank model-check scenarios/scopes/elections.ron    every run of two elections\n",
-    "  wavetank model-check scenarios/scopes                  all scopes of a folder\n",
+    "  wavetank model-check elections.ron                     every run of this scope\n",
+    "  wavetank model-check scopes                            all scopes of a folder\n",
     "  wavetank model-check elections.ron --until 10m         as far as it gets in this time\n",
     "  wavetank model-check elections.ron --output night      the same command continues it\n",
     "\n",
@@ -238,7 +239,8 @@ fn visit(
         Err(Unsearched::Mistake(mistake)) => Err(Mistake::Scenario(*mistake)),
         Err(Unsearched::Unrecognised(reason)) => {
             let problem = format!("{} cannot be searched: {reason}", target.implementation());
-            Err(Mistake::with_advice(problem, "the page `docs/exhaustive.md` says what a search needs"))
+            let page = manual::page("exhaustive.md");
+            Err(Mistake::with_advice(problem, format!("{page} says what a search needs")))
         }
         Err(_) => Err(no_scope()),
     }

@@ -14,6 +14,7 @@ use crate::files::{mistake::plainly, saved};
 
 use super::{
     file_kind::FileKind,
+    manual,
     style::{ERROR, HINT, write_styled},
 };
 
@@ -93,17 +94,19 @@ impl Mistake {
     }
 
     /// What to do next, unless the mistake itself says so.
-    fn advice(&self) -> Option<&str> {
-        match self {
-            Self::NoScope { .. } => Some(
-                "a scope is a scenario with a part such as `may: (campaign: 2, put: 1)`; the page `docs/exhaustive.md` describes it",
-            ),
+    fn advice(&self) -> Option<String> {
+        let advice = match self {
+            Self::NoScope { .. } => {
+                let scope = "a scope is a scenario with a part such as `may: (campaign: 2, put: 1)`";
+                return Some(format!("{scope}; {} describes it", manual::page("exhaustive.md")));
+            }
             Self::Scenario(mistake) => other_kind(mistake, FileKind::Scenario),
             Self::Saved(mistake) => other_kind(mistake, FileKind::SavedRun).or(Some(SAVE)),
             Self::Unrunnable(_) => Some(SAVE),
             Self::Break(_) | Self::UnknownImplementation(_) => None,
             Self::Other { advice, .. } => advice.as_deref(),
-        }
+        };
+        advice.map(str::to_owned)
     }
 
     /// Prints the mistake on standard error. If that is closed, there is nowhere to report it.

@@ -46,7 +46,7 @@ use super::{
     "  wavetank replay 17 --html run.html       as a page for a browser\n",
     "  wavetank replay 17 --save run.ron        into a file, which outlives changes of the code\n",
     "  wavetank replay run.ron                  from a file; exit code 3 if it has become another run\n",
-    "  wavetank replay scenarios/a.ron          a scenario is a run like any other\n",
+    "  wavetank replay found/bug.ron            a scenario is a run like any other\n",
     "  wavetank replay 17 --check-determinism   whether it is the same run every time\n",
     "\n",
     exit_codes!()

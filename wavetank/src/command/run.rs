@@ -44,11 +44,10 @@ use super::{
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
-    "  wavetank run scenarios                                all scenarios of a folder\n",
-    "  wavetank run scenarios/a_split_vote*.ron --trace      one of them, event by event\n",
-    "  wavetank run scenarios --html scenarios.html          all of them as a page for a browser\n",
-    "  wavetank run scenarios --implementation ./my-raft     with a Raft of yours. A scenario fails where\n",
-    "                                                        it behaves differently than raft-core\n",
+    "  wavetank run found                                    all scenarios of a folder\n",
+    "  wavetank run found/bug.ron --trace                    one of them, event by event\n",
+    "  wavetank run found --html found.html                  all of them as a page for a browser\n",
+    "  wavetank run found --implementation ./my-raft         with another Raft than the files name\n",
     "\n",
     exit_codes!()
 ))]

@@ -67,6 +67,23 @@ pub(crate) fn uncompiled_examples(files: &[File]) -> Vec<String> {
     missing.map(|code| format!("{}: examples/tiny-raft does not have this:\n{code}", page.path)).collect()
 }
 
+/// The places where a document gives Cargo another address than the project's. Until `.ci/set_address` has
+/// replaced the placeholder in the manifest, documents say `ADDRESS`.
+pub(crate) fn other_addresses(files: &[File]) -> Vec<String> {
+    let address = env!("CARGO_PKG_REPOSITORY");
+    let expected = if address.starts_with("https://example.org/") { "ADDRESS" } else { address };
+    let mut complaints = Vec::new();
+    for document in files.iter().filter(|file| file.has_extension("md")) {
+        for (number, line) in document.lines().filter(|(_, line)| line.contains("wavetank")) {
+            let given = ["git = \"", "--git "].into_iter().find_map(|before| line.split_once(before));
+            if given.is_some_and(|(_, rest)| rest.split(['"', ' ']).next() != Some(expected)) {
+                complaints.push(format!("{}:{number}: the address is {expected}", document.path));
+            }
+        }
+    }
+    complaints
+}
+
 const TABLE_OF_CHECKS: &str =
     "| check | invariant | rules that a Raft may break on purpose |\n|---|---|---|\n";
 
@@ -155,6 +172,13 @@ mod tests {
             dead_links(&tree("x\n[a](nowhere.md)")),
             ["README.md:2: links to nowhere.md, which is not there"]
         );
+    }
+
+    #[test]
+    fn other_addresses_are_found() {
+        for bad in ["wavetank = { git = \"elsewhere\" }", "cargo install --git elsewhere wavetank"] {
+            assert_eq!(other_addresses(&tree(bad)).len(), 1, "{bad}");
+        }
     }
 
     #[test]

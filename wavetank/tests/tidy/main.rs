@@ -41,6 +41,11 @@ fn no_path_of_one_machine_is_mentioned() {
 }
 
 #[test]
+fn no_message_names_a_file_that_only_a_clone_has() {
+    assert_tidy(sources::files_of_a_clone);
+}
+
+#[test]
 fn every_member_inherits_the_lints() {
     assert_tidy(sources::members_without_lints);
 }
@@ -73,6 +78,11 @@ fn documents_mention_files_that_exist() {
 #[test]
 fn the_tests_on_the_page_about_tests_are_those_of_the_example() {
     assert_tidy(documents::uncompiled_examples);
+}
+
+#[test]
+fn documents_have_the_address_of_the_manifest() {
+    assert_tidy(documents::other_addresses);
 }
 
 #[test]

@@ -68,6 +68,36 @@ fn mentions(line: &str, directory: &str) -> bool {
     })
 }
 
+/// The folders whose code runs only in a clone.
+const NOT_INSTALLED: [&str; 4] = ["benches/", "docs/", "examples/", "quality/"];
+
+/// It turns the name of a page into its address.
+const MANUAL: &str = "wavetank/src/command/manual.rs";
+
+pub(crate) fn files_of_a_clone(files: &[File]) -> Vec<String> {
+    let is_installed = |file: &&File| {
+        let is_test = file.path.split(['/', '.', '_']).any(|part| ["test", "tests"].contains(&part));
+        let is_code = file.has_extension("rs") || file.has_extension("go");
+        let is_left_out = NOT_INSTALLED.iter().any(|folder| file.path.starts_with(folder));
+        is_code && !is_test && !is_left_out && file.path != MANUAL
+    };
+    let mut complaints = Vec::new();
+    for file in files.iter().filter(is_installed) {
+        let before_tests = file.lines().take_while(|(_, line)| *line != "mod tests {");
+        for (number, line) in before_tests.filter(|(_, line)| !line.trim_start().starts_with("//")) {
+            let folders = ["docs/", "examples/", "scenarios/", "adapters/"];
+            let named = folders.into_iter().filter(|folder| mentions_relative(line, folder));
+            complaints.extend(named.map(|folder| format!("{}:{number}: {folder}", file.path)));
+        }
+    }
+    complaints
+}
+
+/// Whether a path in this line begins with this folder.
+fn mentions_relative(line: &str, folder: &str) -> bool {
+    line.match_indices(folder).any(|(start, _)| line[..start].ends_with([' ', '"', '`', '\'']))
+}
+
 pub(crate) fn members_without_lints(files: &[File]) -> Vec<String> {
     let Some(root) = files.iter().find(|file| file.path == "Cargo.toml") else {
         return vec!["there is no Cargo.toml".to_owned()];
@@ -155,6 +185,20 @@ mod tests {
         }
         for line in ["a/tmp", "/tmpl", "https://work.example", "frame/work", "${DIR}/tmp", "./tmp/a"] {
             assert_eq!(absolute_paths(&[File::new("a.md", line)]), [""; 0], "{line}");
+        }
+    }
+
+    #[test]
+    fn files_of_a_clone_are_found() {
+        for (path, text, complaints) in [
+            ("a/src/b.rs", "hint(\"see `docs/b.md`\")", 1),
+            ("a/b.go", "errors.New(\"run adapters/go/c\")", 1),
+            ("a/src/b.rs", "/// See docs/b.md.", 0),
+            ("a/src/b.rs", "mod tests {\n\"docs/b.md\"", 0),
+            ("a/b_test.go", "\"docs/b.md\"", 0),
+            ("quality/src/b.rs", "\"docs/b.md\"", 0),
+        ] {
+            assert_eq!(files_of_a_clone(&[File::new(path, text)]).len(), complaints, "{path}: {text}");
         }
     }
 

@@ -24,7 +24,7 @@ var hooks struct {
 // Prepare sets up the process. It must be called before the other functions.
 func Prepare() error {
 	if hooks.run == nil {
-		return errors.New("this program must be built with `wavetank-go build`, not `go build`")
+		return errors.New("this program must be built with `wavetank go build`, not `go build`")
 	}
 	runtime.GOMAXPROCS(1)
 	// A collection reorders the goroutines that are ready to run. See Collect.
