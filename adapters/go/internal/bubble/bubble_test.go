@@ -27,6 +27,38 @@ func inBubble(seed uint64, f func(note func(any))) string {
 	return <-result
 }
 
+// A patch that misses one of the places where keys are hashed makes maps lose their keys. Small maps
+// hash nothing, and keys of four and of eight bytes each have their own code.
+func TestMapsKeepTheirKeys(t *testing.T) {
+	for _, count := range []int{5, 20, 800} {
+		keepsKeys(t, count, func(i int) *int { return &i })
+		keepsKeys(t, count, func(int) chan int { return make(chan int) })
+		keepsKeys(t, count, func(i int) struct{ p *int } { return struct{ p *int }{&i} })
+		keepsKeys(t, count, func(i int) any { return &i })
+		keepsKeys(t, count, func(i int) int32 { return int32(i) })
+		keepsKeys(t, count, func(i int) int64 { return int64(i) })
+		keepsKeys(t, count, func(i int) string { return fmt.Sprint(i) })
+	}
+}
+
+func keepsKeys[Key comparable](t *testing.T, count int, newKey func(int) Key) {
+	m := map[Key]int{}
+	var keys []Key
+	for i := range count {
+		keys = append(keys, newKey(i))
+		m[keys[i]] = i + 1
+	}
+	for i, key := range keys {
+		if value, ok := m[key]; !ok || value != i+1 || m[key] != i+1 {
+			t.Fatalf("a %T of %d keys has lost key %d", m, count, i)
+		}
+		delete(m, key)
+	}
+	if len(m) != 0 {
+		t.Errorf("a %T of %d keys keeps %d that were deleted", m, count, len(m))
+	}
+}
+
 func TestTheSeedDecides(t *testing.T) {
 	if err := Prepare(); err != nil {
 		t.Fatal(err)

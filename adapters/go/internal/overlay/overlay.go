@@ -3,7 +3,7 @@
 // installed Go is only read.
 //
 // The changes touch private parts of Go. So only the versions in [Versions] are supported, and
-// a change that does not find its place is an error.
+// a change that does not find exactly its places is an error.
 package overlay
 
 import (
@@ -19,8 +19,8 @@ import (
 	"strings"
 )
 
-// Versions lists the supported versions of Go.
-var Versions = []string{"go1.25", "go1.26"}
+// Versions lists the supported versions of Go. The script wavetank-go has the same list.
+var Versions = []string{"go1.25", "go1.26", "go1.27"}
 
 //go:embed runtime.go.txt
 var runtimeFile string
@@ -30,39 +30,45 @@ type Toolchain struct {
 	GOVERSION, GOROOT, GOMODCACHE string
 }
 
-// Check returns an error that says what to install, if the toolchain cannot be used.
+// Check returns an error that says why, if the toolchain cannot be used.
 func (t Toolchain) Check() error {
-	advice := fmt.Sprintf("install %s from https://go.dev/dl, and put it on PATH or set GO to its command",
-		strings.Join(Versions, " or "))
-	if !slices.Contains(Versions, t.language()) {
-		return fmt.Errorf("%s is not supported: %s", t.GOVERSION, advice)
-	}
-	if below, err := filepath.Rel(t.GOMODCACHE, t.GOROOT); err == nil && filepath.IsLocal(below) {
-		return fmt.Errorf("%s was downloaded by the go command, which refuses to overlay it: %s",
-			t.GOROOT, advice)
-	}
-	return nil
+	_, err := t.patched()
+	return err
 }
 
-// language returns a version such as go1.26.
-func (t Toolchain) language() string {
+// Release returns a version such as go1.26.3.
+func (t Toolchain) Release() string {
 	// Experiments and distributors append words to the version.
 	release, _, _ := strings.Cut(t.GOVERSION, " ")
-	return version.Lang(release)
+	release, _, _ = strings.Cut(release, "-")
+	return release
+}
+
+// patched returns the files of the overlay, by their paths in the installed Go.
+func (t Toolchain) patched() (map[string]string, error) {
+	language := version.Lang(t.Release())
+	if !slices.Contains(Versions, language) {
+		return nil, fmt.Errorf("%s is not supported", t.GOVERSION)
+	}
+	if below, err := filepath.Rel(t.GOMODCACHE, t.GOROOT); err == nil && filepath.IsLocal(below) {
+		return nil, fmt.Errorf("%s was downloaded by the go command, which refuses to overlay it", t.GOROOT)
+	}
+	source := filepath.Join(t.GOROOT, "src")
+	texts := map[string]string{filepath.Join(source, "runtime", "wavetank.go"): runtimeFile}
+	for _, p := range slices.Concat(patches, patchesByVersion[language]) {
+		if err := p.apply(source, texts); err != nil {
+			return nil, fmt.Errorf("%s in %s is not supported: %w", t.GOVERSION, t.GOROOT, err)
+		}
+	}
+	return texts, nil
 }
 
 // Write writes the overlay below the folder cache, and returns the argument for -overlay. The same
 // toolchain gets the same files, so Go compiles its standard library only once.
 func (t Toolchain) Write(cache string) (string, error) {
-	if err := t.Check(); err != nil {
+	texts, err := t.patched()
+	if err != nil {
 		return "", err
-	}
-	source := filepath.Join(t.GOROOT, "src")
-	texts := map[string]string{filepath.Join(source, "runtime", "wavetank.go"): runtimeFile}
-	for _, p := range slices.Concat(patches, patchesByVersion[t.language()]) {
-		if err := p.apply(source, texts); err != nil {
-			return "", fmt.Errorf("%s in %s is not supported: %w", t.GOVERSION, t.GOROOT, err)
-		}
 	}
 	replace := map[string]string{}
 	for _, path := range slices.Sorted(maps.Keys(texts)) {
@@ -85,7 +91,7 @@ func (p patch) apply(source string, texts map[string]string) error {
 	if err != nil {
 		return err
 	}
-	found := false
+	found := 0
 	for _, path := range paths {
 		if strings.HasSuffix(path, "_test.go") {
 			continue
@@ -100,11 +106,11 @@ func (p patch) apply(source string, texts map[string]string) error {
 		}
 		if strings.Contains(text, p.old) {
 			texts[path] = strings.ReplaceAll(text, p.old, strings.ReplaceAll(p.new, "$0", p.old))
-			found = true
+			found += strings.Count(text, p.old)
 		}
 	}
-	if !found {
-		return fmt.Errorf("%s does not contain %q", p.files, p.old)
+	if found != p.times {
+		return fmt.Errorf("%s contains %q %d times, and not %d", p.files, p.old, found, p.times)
 	}
 	return nil
 }

@@ -1,18 +1,22 @@
 package overlay
 
 import (
+	"go/build"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
 
 func TestCheck(t *testing.T) {
 	tests := []struct{ version, root, want string }{
-		{"go1.26.3", "/usr/local/go", ""},
-		{"go1.25.0 X:nodwarf5", "/usr/local/go", ""},
-		{"go1.24.9", "/usr/local/go", "install go1.25 or go1.26"},
-		{"go1.27rc1", "/usr/local/go", "install go1.25 or go1.26"},
+		{runtime.Version(), build.Default.GOROOT, ""},
+		{runtime.Version() + " X:nodwarf5", build.Default.GOROOT, ""},
+		{runtime.Version() + "-X:nodwarf5", build.Default.GOROOT, ""},
+		{"go1.26.3", t.TempDir(), "0 times, and not 1"},
+		{"go1.24.9", "/usr/local/go", "go1.24.9 is not supported"},
+		{"go1.28rc1", "/usr/local/go", "go1.28rc1 is not supported"},
 		{"go1.26.3", "/mod/golang.org/toolchain", "refuses to overlay"},
 	}
 	for _, test := range tests {
@@ -23,17 +27,19 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-func TestPatchMustFindItsPlace(t *testing.T) {
+func TestPatchMustFindExactlyItsPlaces(t *testing.T) {
 	source := t.TempDir()
 	path := filepath.Join(source, "a.go")
 	if err := os.WriteFile(path, []byte("f() f()"), 0o666); err != nil {
 		t.Fatal(err)
 	}
 	texts := map[string]string{}
-	if err := (patch{"*.go", "f()", "$0;"}).apply(source, texts); err != nil || texts[path] != "f(); f();" {
+	if err := (patch{"*.go", 2, "f()", "$0;"}).apply(source, texts); err != nil || texts[path] != "f(); f();" {
 		t.Errorf("got %q and error %v", texts[path], err)
 	}
-	if err := (patch{"*.go", "g()", ""}).apply(source, texts); err == nil {
-		t.Error("a patch without a place was accepted")
+	for _, p := range []patch{{"*.go", 1, "g()", ""}, {"*.go", 1, "f()", ""}, {"*.go", 3, "f()", ""}} {
+		if err := p.apply(source, map[string]string{}); err == nil {
+			t.Errorf("%v was accepted", p)
+		}
 	}
 }

@@ -3,8 +3,11 @@ package overlay
 // A patch changes each occurrence of a string in files of the standard library. It adds no lines,
 // so that the line numbers in a stack trace still fit the installed files.
 type patch struct {
-	// files is a pattern below GOROOT/src. At least one of its files must contain old.
+	// files is a pattern below GOROOT/src.
 	files string
+	// times is how often these files contain old. Another number means that Go has changed: a patch
+	// that reaches only some of the places that it is meant for would break programs silently.
+	times int
 	old   string
 	// In new, $0 stands for old.
 	new string
@@ -14,75 +17,94 @@ const importRuntime = `$0; import wavetankruntime "runtime"`
 
 var patches = []patch{
 	// Each bubble has its own generators.
-	{"runtime/synctest.go", "type synctestBubble struct {", "$0 wavetank wavetankState;"},
+	{"runtime/synctest.go", 1, "type synctestBubble struct {", "$0 wavetank wavetankState;"},
 
 	// The seed decides whether a goroutine that becomes ready runs next or last, which case of a
 	// select is taken, and which of the timers of one instant fires first.
-	{"runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {",
+	{"runtime/proc.go", 1, "func runqput(pp *p, gp *g, next bool) {",
 		"$0 next = gp.bubble != nil && wavetankChoose(gp.bubble, 2) == 0;"},
-	{"runtime/select.go", "cheaprandn(uint32(norder + 1))",
+	{"runtime/select.go", 1, "cheaprandn(uint32(norder + 1))",
 		"wavetankChoose(getg().bubble, uint32(norder+1))"},
-	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = wavetankChoose(getg().bubble, 1<<31)"},
+	{"runtime/time.go", 1, "t.rand = cheaprand()", "t.rand = wavetankChoose(getg().bubble, 1<<31)"},
 
 	// A select starts the timers of its channels in the order of their addresses. Channels in a
 	// bubble are sorted by their age instead.
-	{"runtime/chan.go", "bubble   *synctestBubble", "$0; wavetankNumber uintptr"},
-	{"runtime/chan.go", "c.bubble = b", "$0; b.wavetank.channels++; c.wavetankNumber = b.wavetank.channels"},
-	{"runtime/select.go", "func (c *hchan) sortkey() uintptr {",
+	{"runtime/chan.go", 1, "bubble   *synctestBubble", "$0; wavetankNumber uintptr"},
+	{"runtime/chan.go", 1, "c.bubble = b", "$0; b.wavetank.channels++; c.wavetankNumber = b.wavetank.channels"},
+	{"runtime/select.go", 1, "func (c *hchan) sortkey() uintptr {",
 		"$0 if c.bubble != nil { return c.wavetankNumber };"},
 
 	// The real clock has no effect: the monitor preempts nothing, and a mutex measures starvation
 	// by the bubble's clock.
-	{"runtime/proc.go", "func retake(now int64) uint32 {", "$0 if gomaxprocs == 1 { return 0 };"},
-	{"runtime/sema.go", "func internal_sync_nanotime() int64 {",
+	{"runtime/proc.go", 1, "func retake(now int64) uint32 {", "$0 if gomaxprocs == 1 { return 0 };"},
+	{"runtime/sema.go", 1, "func internal_sync_nanotime() int64 {",
 		"$0 if b := getg().bubble; b != nil { return b.now };"},
 
 	// Goroutines that yield run when no others are ready. The scheduler would also run them by a
 	// counter that all bubbles share.
-	{"runtime/proc.go", "pp.schedtick%61 == 0", "false"},
+	{"runtime/proc.go", 1, "pp.schedtick%61 == 0", "false"},
 
 	// A goroutine that waits for a mutex is blocked, since the holder may wait for the disk.
-	{"runtime/runtime2.go", "var isIdleInSynctest = [len(waitReasonStrings)]bool{",
+	{"runtime/runtime2.go", 1, "var isIdleInSynctest = [len(waitReasonStrings)]bool{",
 		"$0 waitReasonSyncMutexLock: true, waitReasonSyncRWMutexRLock: true," +
 			" waitReasonSyncRWMutexLock: true,"},
 
-	// The order of a map follows from the seed, and the keys of the hash functions are fixed.
-	{"runtime/rand.go", "func rand() uint64 {",
+	// The order of a map follows from the seed. See also [fixedHashKeys].
+	{"runtime/rand.go", 1, "func rand() uint64 {",
 		"$0 if b := getg().bubble; b != nil { return b.wavetank.maps };"},
-	{"runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = uint64(i+1) * 0x9e3779b97f4a7c15"},
-	{"runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())",
-		"hashkey[i] = uintptr(i+1) * 0x9e3779b1"},
 
 	// Addresses differ between processes, so all pointers have one hash. A table cannot split such
-	// keys, which limits these maps to 896 of them.
-	{"internal/runtime/maps/*.go", "typ.Hasher(", "wavetankHash(typ, "},
-	{"internal/runtime/maps/group.go", "func ctrlGroupMatchH2(",
+	// keys, which limits these maps to 896 of them. [callWavetankHash] makes maps use this function.
+	{"internal/runtime/maps/group.go", 1, "func ctrlGroupMatchH2(",
 		"func wavetankHash(t *abi.MapType, key unsafe.Pointer, seed uintptr) uintptr {" +
 			" if k := t.Key.Kind(); k == abi.Pointer || k == abi.Chan { return 0 };" +
 			" return t.Hasher(key, seed) }; $0"},
 
 	// Random numbers follow from the seed.
-	{"math/rand/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.WavetankRand"},
-	{"math/rand/v2/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.WavetankRand"},
-	{"crypto/internal/sysrand/rand.go", "package sysrand", importRuntime},
-	{"crypto/internal/sysrand/rand.go", "func Read(b []byte) {",
+	{"math/rand/rand.go", 1, "runtime_rand runtime.rand", "runtime_rand runtime.WavetankRand"},
+	{"math/rand/v2/rand.go", 1, "runtime_rand runtime.rand", "runtime_rand runtime.WavetankRand"},
+	{"crypto/internal/sysrand/rand.go", 1, "package sysrand", importRuntime},
+	{"crypto/internal/sysrand/rand.go", 1, "func Read(b []byte) {",
 		"$0 if wavetankruntime.WavetankInBubble() {" +
 			" for i := range b { b[i] = byte(wavetankruntime.WavetankRand()) }; return };"},
 
 	// A generator in a package variable would be shared by all servers. It is seeded outside any
 	// bubble, and draws from the bubble that uses it.
-	{"math/rand/rng.go", "package rand", importRuntime},
-	{"math/rand/rng.go", "type rngSource struct {", "$0 shared bool;"},
-	{"math/rand/rng.go", "Seed(seed int64) {",
+	{"math/rand/rng.go", 1, "package rand", importRuntime},
+	{"math/rand/rng.go", 1, "type rngSource struct {", "$0 shared bool;"},
+	{"math/rand/rng.go", 1, "Seed(seed int64) {",
 		"$0 rng.shared = rng.shared || !wavetankruntime.WavetankInBubble();"},
-	{"math/rand/rng.go", "Uint64() uint64 {",
+	{"math/rand/rng.go", 1, "Uint64() uint64 {",
 		"$0 if rng.shared && wavetankruntime.WavetankInBubble() { return runtime_rand() };"},
 
 	// What a library prints must not get between the answers.
-	{"os/file.go", "NewFile(uintptr(syscall.Stdout),", "NewFile(uintptr(syscall.Stderr),"},
+	{"os/file.go", 1, "NewFile(uintptr(syscall.Stdout),", "NewFile(uintptr(syscall.Stderr),"},
 }
 
 // patchesByVersion are applied after the others.
 var patchesByVersion = map[string][]patch{
-	"go1.25": {{"internal/runtime/maps/group.go", "t *abi.MapType", "t *abi.SwissMapType"}},
+	"go1.25": append(fixedHashKeys("runtime/alg.go"),
+		callWavetankHash(25),
+		patch{"internal/runtime/maps/group.go", 1, "t *abi.MapType", "t *abi.SwissMapType"},
+	),
+	"go1.26": append(fixedHashKeys("runtime/alg.go"), callWavetankHash(25)),
+	"go1.27": append(fixedHashKeys("internal/runtime/maps/runtime_alg.go"),
+		callWavetankHash(12),
+		// The code for keys of four and of eight bytes hashes them by itself.
+		patch{"internal/runtime/maps/runtime_fast[36]*.go", 6, "if memHashAESImplemented && UseAeshash {",
+			"if k := typ.Key.Kind(); k == abi.Pointer || k == abi.Chan { hash = 0 } else $0"},
+	),
+}
+
+// fixedHashKeys gives the hash functions of maps the same keys in every process.
+func fixedHashKeys(file string) []patch {
+	return []patch{
+		{file, 1, "key[i] = bootstrapRand()", "key[i] = uint64(i+1) * 0x9e3779b97f4a7c15"},
+		{file, 1, "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(i+1) * 0x9e3779b1"},
+	}
+}
+
+// callWavetankHash changes the places where a map calls the hash function of its type.
+func callWavetankHash(times int) patch {
+	return patch{"internal/runtime/maps/*.go", times, "typ.Hasher(", "wavetankHash(typ, "}
 }
