@@ -30,7 +30,12 @@ pub(super) struct Arguments {
     #[arg(long)]
     download: bool,
     /// build, test, vet, lab or path, and its arguments
-    #[arg(value_name = "ARGUMENT", trailing_var_arg = true, allow_hyphen_values = true, required_unless_present = "download")]
+    #[arg(
+        value_name = "ARGUMENT",
+        trailing_var_arg = true,
+        allow_hyphen_values = true,
+        required_unless_present = "download"
+    )]
     words: Vec<OsString>,
 }
 

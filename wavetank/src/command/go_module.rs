@@ -52,7 +52,10 @@ fn unpack() -> Result<PathBuf, Mistake> {
     }
     if is_first {
         // If standard error is closed, the build goes on.
-        _ = writeln!(anstream::stderr(), "The first build takes a minute: it compiles Go's standard library.");
+        _ = writeln!(
+            anstream::stderr(),
+            "The first build takes a minute: it compiles Go's standard library."
+        );
     }
     Ok(folder)
 }
@@ -63,6 +66,7 @@ const OTHER_CACHE: &str = "set XDG_CACHE_HOME to the absolute path of a folder t
 fn cache() -> Result<PathBuf, Mistake> {
     let named = |variable| env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute());
     let caches = named("XDG_CACHE_HOME").or_else(|| Some(named("HOME")?.join(".cache")));
-    let missing = || Mistake::with_advice("there is no folder for builds in Go: HOME is not set", OTHER_CACHE);
+    let missing =
+        || Mistake::with_advice("there is no folder for builds in Go: HOME is not set", OTHER_CACHE);
     Ok(caches.ok_or_else(missing)?.join("wavetank-go"))
 }

@@ -83,6 +83,9 @@ pub(super) fn new(Arguments { language, folder }: &Arguments, output: &mut Outpu
     let program = format!("{interpreter} {}", quoted(&path.to_string_lossy()));
     output.line(format_args!("wrote {}. Test it now, and after each change:", path.display()));
     output.line(format_args!("  {} exam {}", implementations::command(), quoted(&program)));
-    output.line(format_args!("For the lines that it reads and writes, see {}", manual::page("any-language.md")));
+    output.line(format_args!(
+        "For the lines that it reads and writes, see {}",
+        manual::page("any-language.md")
+    ));
     Ok(Exit::Passed)
 }

@@ -27,8 +27,7 @@ use super::{
     file_kind::FileKind,
     files, implementations,
     input::{files_and_implementation, implementation_parser, written_file},
-    memory,
-    lab,
+    lab, memory,
     mistake::Mistake,
     output::Output,
     render::{self, Object, count, number},
@@ -170,9 +169,11 @@ pub(super) fn scenario_files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Mistake>
         if path.is_dir() {
             let found = scenario::files_in(path).map_err(|source| Mistake::unreadable(path, &source))?;
             if found.is_empty() {
-                let problem = format!("there is no scenario in {}: no file there ends in .ron", path.display());
+                let problem =
+                    format!("there is no scenario in {}: no file there ends in .ron", path.display());
                 let flag = implementations::flag(&path.to_string_lossy());
-                let advice = lab::has_go_files(path).then(|| format!("a lab's solution is named with {flag}"));
+                let advice =
+                    lab::has_go_files(path).then(|| format!("a lab's solution is named with {flag}"));
                 return Err(Mistake::Other { problem, advice });
             }
             files.extend(found);

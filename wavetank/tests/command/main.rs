@@ -7,6 +7,7 @@ mod examples;
 
 mod examined;
 mod histories;
+mod installed;
 mod kept;
 mod limits;
 #[cfg(feature = "raft-rs")]
