@@ -38,6 +38,14 @@ impl Question {
         self.scenario.steps().chain(self.scenario.then.iter().map(|scripted| &scripted.step))
     }
 
+    /// Whether a step needs entries in the log, so that elections and heartbeats are not enough.
+    pub(crate) fn needs_log(&self) -> bool {
+        self.steps().any(|step| {
+            let is_request = matches!(step, Step::Put(_) | Step::Get(_) | Step::Cas(_) | Step::Append(_));
+            is_request || matches!(step, Step::Change(_) | Step::Snapshot(_) | Step::Recover)
+        })
+    }
+
     /// What a correct Raft does.
     pub(crate) fn rule(&self) -> &str {
         self.scenario.story().trim_end_matches('.')

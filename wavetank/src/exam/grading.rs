@@ -219,7 +219,13 @@ impl Candidate<'_, '_> {
         }
         if answers.iter().any(Answer::ends_exam) {
             let left = &questions[answers.len()..];
-            answers.extend(left.iter().map(|question| Answer::unplayed(question, Open::NotAsked, NO_BASICS)));
+            // In the first week of a course, a Raft elects leaders and does nothing else.
+            let is_begun = (self.subject)().programs[0].declared().setup.lacks_persistence;
+            let only_elects = is_begun && answers[0].grade == Grade::Passed;
+            answers.extend(left.iter().map(|question| match only_elects && !question.needs_log() {
+                true => answer(question),
+                false => Answer::unplayed(question, Open::NotAsked, NO_BASICS),
+            }));
         } else {
             answers.par_extend(others.par_iter().map(answer));
         }
