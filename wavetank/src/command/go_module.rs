@@ -1,12 +1,7 @@
 //! The module for Go, which the command contains. It is written to the user's cache, and its script
 //! `wavetank-go` does everything else, as it does in a clone.
 
-use std::{
-    env, fs,
-    io::{self, Write as _},
-    path::PathBuf,
-    process::Command,
-};
+use std::{env, fs, io, path::PathBuf, process::Command};
 
 use wavetank_process::StateHasher;
 
@@ -38,7 +33,6 @@ fn unpack() -> Result<PathBuf, Mistake> {
     let mut hasher = StateHasher::default();
     hasher.add(&FILES);
     let folder = cache()?.join(format!("module-{:032x}", hasher.digest()));
-    let is_first = !folder.exists();
     for (name, text) in FILES {
         let path = folder.join(name);
         // Each file is compared, since cleaners of caches remove single files.
@@ -49,13 +43,6 @@ fn unpack() -> Result<PathBuf, Mistake> {
         written.map_err(|source| {
             Mistake::with_advice(Mistake::unwritable(&path, &source).to_string(), OTHER_CACHE)
         })?;
-    }
-    if is_first {
-        // If standard error is closed, the build goes on.
-        _ = writeln!(
-            anstream::stderr(),
-            "The first build takes a minute: it compiles Go's standard library."
-        );
     }
     Ok(folder)
 }
