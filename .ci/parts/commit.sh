@@ -135,6 +135,21 @@ part_release() {
     step "optimised runs are the same" .ci/test_optimised_hashes raft-core
 }
 
+part_wheel() {
+    if ! has_micromamba && [[ -z ${GO:-} ]]; then
+        not_tested "the wheel. This needs micromamba, or the path of a Go in GO"
+        return
+    fi
+    need python3 nodejs:node
+    python3 -c 'import ensurepip, pip' 2> /dev/null || need python3-pip:pip3 python3-venv:/usr/share/doc/python3-venv
+    [[ -n ${GO:-} ]] || need_from_conda go-1.26 go-nocgo=1.26
+    local wheels=$CARGO_TARGET_DIR/quick-wheel
+    rm -rf "$wheels"
+    # With this profile, it is the build of `cargo test`.
+    step "building it" env MATURIN_PEP517_ARGS="--profile dev" python3 -m pip wheel --quiet --wheel-dir "$wheels" .
+    step "without Rust and a clone" env GO="${GO:-$tools/go-1.26/bin/go}" .ci/test_wheel "$wheels"/*.whl
+}
+
 part_compat() {
     if [[ -z ${COMPAT_DIR:-} ]]; then
         not_tested "programs of released versions. This needs COMPAT_DIR"

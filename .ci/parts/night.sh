@@ -34,6 +34,12 @@ part_oldest_go() {
     test_go 1.25
 }
 
+part_newest_go() {
+    # conda-forge does not have it yet.
+    [[ -n ${GO:-} ]] || need_from_suite go-1.27 trixie-backports golang-1.27-{go,src}
+    GO=${GO:-$tools/go-1.27/usr/lib/go-1.27/bin/go} test_go 1.27
+}
+
 part_packages() {
     need git
     step "as they are published" .ci/test_packages

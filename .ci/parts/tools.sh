@@ -119,6 +119,24 @@ need_from_conda() {
         step "installing $2" micromamba create --quiet --yes --prefix "$tools/$1" --channel conda-forge "$2"
 }
 
+# Unpacks packages of another suite of Debian in this folder of $tools. The system's own packages, and
+# its lists of them, stay as they are.
+need_from_suite() {
+    local folder=$tools/$1 suite=$2 mirror package
+    [[ ! -d $folder/usr ]] || return 0
+    # shellcheck disable=SC2016 # apt fills this in.
+    mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep '/debian/$' | sed -n 1p)
+    mkdir -p "$folder"/{lists/partial,empty}
+    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $suite main" > "$folder/sources.list"
+    local apt=(apt-get -qq -o Dir::Etc::sourcelist="$folder/sources.list" -o Dir::Etc::sourceparts="$folder/empty")
+    apt+=(-o Dir::State::lists="$folder/lists" -o Dir::Cache="$folder/empty" -o APT::Sandbox::User="$(id -un)")
+    step "installing ${*:3}" "${apt[@]}" update
+    (cd "$folder" && "${apt[@]}" download "${@:3}")
+    for package in "$folder"/*.deb; do
+        dpkg-deb --extract "$package" "$folder"
+    done
+}
+
 etcd_in_go=golang-etcd-server-dev:/usr/share/gocode/src/go.etcd.io/etcd/raft
 hashicorp_in_go=golang-github-hashicorp-raft-dev:/usr/share/gocode/src/github.com/hashicorp/raft
 

@@ -85,7 +85,8 @@ impl Declaration {
             untold_settings: _,
             has_chosen_configuration: _,
         } = self;
-        let Setup { election_ticks, cluster_sizes, founding_entry, lacks_learners, lacks_persistence } = setup;
+        let Setup { election_ticks, cluster_sizes, founding_entry, lacks_learners, lacks_persistence } =
+            setup;
         fields.field("members_change", members_change);
         fields.field("semantics", semantics);
         fields.field("endures", endures);

@@ -36,7 +36,9 @@ pub use compat::{enforces, members_change, moments, untold_settings};
 pub use piped::Piped;
 // For the simulator and its command.
 #[doc(hidden)]
-pub use program::{ProgramCrash, command_line, end_programs, hangs, is_any_running, plain_words, start_as, stop_waiting_when};
+pub use program::{
+    ProgramCrash, command_line, end_programs, hangs, is_any_running, plain_words, start_as, stop_waiting_when,
+};
 pub use trial::cannot_start;
 #[doc(hidden)]
 pub use wrong::CommittedRemoved;
