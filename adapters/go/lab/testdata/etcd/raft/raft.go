@@ -32,8 +32,6 @@ var (
 	savesLate = os.Getenv("VARIANT") == "saves-late"
 	// No-ops are hidden from applyCh, and a snapshot covers the committed ones after its command.
 	hidesNoOps = os.Getenv("VARIANT") == "hides-no-ops"
-	// The persister is never called, as in the first weeks of the lab.
-	savesNothing = os.Getenv("VARIANT") == "saves-nothing"
 )
 
 // ApplyMsg is the lab's.
@@ -157,7 +155,7 @@ func (r *Raft) persist(mayWait bool) {
 	entries, _ := r.storage.Entries(first, last+1, math.MaxUint64)
 	snapshot, _ := r.storage.Snapshot()
 	r.show(entries)
-	if r.isUnsaved = savesLate && mayWait; r.isUnsaved || savesNothing {
+	if r.isUnsaved = savesLate && mayWait; r.isUnsaved {
 		return
 	}
 	var state bytes.Buffer
