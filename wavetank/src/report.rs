@@ -254,9 +254,61 @@ pub(crate) fn shortened(line: &str) -> String {
 }
 
 /// The beginning of a text, as far as one line of a report holds it.
-#[cfg(feature = "cli")]
 pub(crate) fn in_one_line(text: &str) -> String {
     cut(text, WIDTH)
+}
+
+/// The same for a line with a marked beginning.
+pub(crate) fn in_one_row(line: Line) -> Line {
+    Line { rest: cut(&line.rest, WIDTH - line.marked.chars().count()), ..line }
+}
+
+/// A line that goes on in further ones, if it is too long. These are indented.
+pub(crate) fn fitting(line: &Line) -> Vec<Line> {
+    let mut text = line.to_string();
+    let marked = line.marked.chars().count();
+    if text.chars().count() <= WIDTH {
+        return vec![line.clone()];
+    }
+    let end = split_at_width(&mut text);
+    let first = match text.strip_prefix(&line.marked) {
+        Some(rest) => Line::new(line.tone, &line.marked, rest),
+        None => Line::new(line.tone, text, ""),
+    };
+    // A row of a table goes on in its second column.
+    let indent = " ".repeat(if line.marked.ends_with(' ') { marked } else { 2 });
+    [first].into_iter().chain(wrapped(&format!("{indent}{end}")).into_iter().map(Line::plain)).collect()
+}
+
+/// A text that ends with a command. It is wrapped as a shell allows, so that it can be copied: with a
+/// backslash, and never within quotes. Only a word that is longer than a line makes one too long.
+pub(crate) fn command(text: &str) -> Vec<Line> {
+    const GOES_ON: &str = " \\";
+    let mut quote = None;
+    let words = text.split(|letter: char| {
+        match quote {
+            None if matches!(letter, '\'' | '"') => quote = Some(letter),
+            Some(open) if open == letter => quote = None,
+            _ => (),
+        }
+        letter == ' ' && quote.is_none()
+    });
+    // An option stays with its value.
+    let words = words.collect::<Vec<_>>();
+    let words = words.chunk_by(|word, next| word.starts_with("--") && !next.starts_with("--"));
+    let mut lines = Vec::<String>::new();
+    let room = if text.chars().count() <= WIDTH { WIDTH } else { WIDTH - GOES_ON.len() };
+    for word in words.map(|words| words.join(" ")) {
+        match lines.last_mut() {
+            Some(line) if line.chars().count() + word.chars().count() < room => *line += &format!(" {word}"),
+            Some(line) => {
+                *line += GOES_ON;
+                lines.push(format!("  {word}"));
+            }
+            None => lines.push(word),
+        }
+    }
+    lines.into_iter().map(Line::plain).collect()
 }
 
 fn cut(line: &str, most: usize) -> String {
@@ -464,6 +516,13 @@ mod tests {
         assert!(report.iter().all(|line| line.chars().count() <= WIDTH), "{report:#?}");
         assert!(report[1].starts_with(r#"    it answered: {"term":1},"#), "{report:#?}");
         assert!(report.contains(&"    KeyError".to_owned()), "{report:#?}");
+    }
+
+    #[test]
+    fn a_long_command_can_still_be_copied() {
+        let program = format!("'python3 ./{}.py --fast'", "a".repeat(70));
+        let wrapped = texts(&command(&format!("next: wavetank exam {program} --only no-write")));
+        assert_eq!(wrapped, ["next: wavetank exam \\", &format!("  {program} \\"), "  --only no-write"]);
     }
 
     #[test]

@@ -154,13 +154,24 @@ impl Warning {
         self.report = minimal.report(report::MAX_LINES - OWN_LINES);
     }
 
-    /// Which runs have broken which rule.
-    fn headline(&self) -> String {
-        let run = match (self.seed, &self.question) {
+    /// The first run that has broken the rule.
+    fn first_run(&self) -> String {
+        match (self.seed, &self.question) {
             (Some(seed), _) => format!("seed {seed}"),
             (None, Some(question)) => format!("question {question}"),
             (None, None) => self.run.as_deref().unwrap_or("this run").to_owned(),
-        };
+        }
+    }
+
+    /// The warning in one sentence.
+    pub(crate) fn brief(&self) -> Line {
+        let sentence = format!(": {} breaks the rule {}: {}", self.first_run(), self.rule, self.message);
+        Line::new(Tone::Open, "warning", sentence)
+    }
+
+    /// Which runs have broken which rule.
+    fn headline(&self) -> String {
+        let run = self.first_run();
         let others = match self.runs.saturating_sub(1) {
             0 => String::new(),
             1 => ", as does 1 other".to_owned(),

@@ -13,7 +13,8 @@ use wavetank_sim::limits::stopwatch::Stopwatch;
 use super::{
     duration::parse_limit,
     exit::{Exit, exit_codes},
-    explore, files, implementations,
+    explore::{self, for_exam::Ran},
+    files, implementations,
     input::{Named, written_file},
     interrupt::Interrupt,
     mistake::Mistake,
@@ -24,8 +25,9 @@ use super::{
 };
 use crate::{
     exam::{
-        Answer, Candidate, ExamOutcome, Supervisor, Table,
+        Answer, Candidate, Detail, Ending, ExamOutcome, RandomRuns, Supervisor, Table,
         catalogue::{self, Question},
+        row,
     },
     hangs::Hangs,
     warning::{Warning, blind_spot::BlindSpots},
@@ -34,12 +36,13 @@ use crate::{
 /// Test a Raft against known bugs
 ///
 /// Plays a short scenario for each rule of Raft that implementations often break, and then random runs. A bug that needs other
-/// steps than these stays hidden, so passing proves nothing.
+/// steps than these stays hidden, so passing proves nothing. The failure that is most likely the cause comes last, in full.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
     "  wavetank exam ./my-raft                          a Raft in any language\n",
     "  wavetank exam 'python3 ./raft.py' --until 10m    with random runs for ten minutes\n",
+    "  wavetank exam ./my-raft --only no-write --trace  one question, event by event\n",
     "  wavetank exam ./my-raft --html exam.html         also as a page for a browser\n",
     "\n",
     exit_codes!()
@@ -47,12 +50,18 @@ use crate::{
 pub(super) struct Arguments {
     #[command(flatten)]
     implementation: Named,
-    /// Ask only this question, named as in `--json`; can be given several times. No random runs follow
+    /// Ask only the question of this name; can be given several times. No random runs follow
     #[arg(long, value_name = "QUESTION", value_parser = PossibleValuesParser::new(catalogue::names()), hide_possible_values = true)]
     only: Vec<String>,
-    /// How long random runs go on after the questions: 90s, 30m, 1h30m; 0 for none
-    #[arg(long, value_name = "TIME", default_value = "20s", value_parser = parse_limit)]
-    until: Duration,
+    /// Write every event of these questions, with the log lines of the Raft
+    #[arg(long, requires = "only", conflicts_with = "json")]
+    trace: bool,
+    /// How long random runs go on after the questions: 90s, 30m, 1h30m; 0 for none [default: 20s, or 0 if a question fails, except with --verbose and --json]
+    #[arg(long, value_name = "TIME", value_parser = parse_limit)]
+    until: Option<Duration>,
+    /// List every question, and explain every warning and every kind of failure
+    #[arg(long, short, conflicts_with = "json")]
+    verbose: bool,
     /// Write the questions as a page for a browser, with what happened in each. An existing page is replaced
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     html: Option<PathBuf>,
@@ -61,73 +70,142 @@ pub(super) struct Arguments {
     pub(super) json: bool,
 }
 
+/// How long random runs go on by default.
+const USUAL_TIME: Duration = Duration::from_secs(20);
+
+impl Arguments {
+    fn detail(&self) -> Detail {
+        match self {
+            Self { verbose: true, .. } => Detail::Verbose,
+            Self { only, .. } if only.is_empty() => Detail::Chapters,
+            _ => Detail::Questions,
+        }
+    }
+
+    /// How long random runs go on after these answers; `None` if there are none.
+    fn time_for_runs(&self, answers: &[Answer], hangs: &Hangs) -> Option<Duration> {
+        let is_useless =
+            hangs.are_too_many() || answers.iter().any(|answer| answer.is_unrepeatable || answer.ends_exam());
+        // A failed question is what gets explained, so its reader need not wait for more.
+        let has_cause = ExamOutcome::of(answers) == ExamOutcome::Failed && !self.verbose && !self.json;
+        let time = self.until.or((!has_cause).then_some(USUAL_TIME))?;
+        (self.only.is_empty() && !time.is_zero() && !is_useless).then_some(time)
+    }
+}
+
 /// Asks the questions, and then runs random clusters.
 ///
 /// # Errors
 /// When the implementation cannot be run, or the page cannot be written.
 pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
-    let Arguments { implementation, only, until, html, json } = arguments;
+    let Arguments { implementation, only, html, json, .. } = arguments;
     let implementation = implementation.or_usual();
     let known = implementations::known();
     let programs = known.find(slice::from_ref(&implementation))?;
     // A test that asks the questions leaves signals to its runner.
     let interrupt = if known.is_program { Interrupt::watch()? } else { Interrupt::default() };
-    let stopwatch = Stopwatch::start();
     let hangs = Hangs::default();
     let candidate = Candidate { subject: &|| known.subject(&programs), model: &known.model };
-    let (answers, warnings, blind_spots) = ask(&candidate, &catalogue::questions(only), &interrupt, &hangs);
+    let (answers, mut warnings, blind_spots) =
+        ask(&candidate, &catalogue::questions(only), &interrupt, &hangs);
 
-    let ask_again = |question: &str| {
-        let implementation = quoted(&implementation);
-        format!("{} exam {implementation} --only {question}", implementations::command())
-    };
-    let table = Table::of(&answers, &*programs[0], &ask_again);
-    if *json {
-        answers.iter().for_each(|answer| output.json(&json_line(answer, table.result(answer), &warnings)));
-    } else {
-        output.report(&table.lines());
-        output.line(format_args!("{}, in {}", table.counts(), render::duration(stopwatch.elapsed())));
-        let mut warned = blind_spots.lines();
-        warned.extend(warnings.iter().flat_map(Warning::lines));
-        if !warned.is_empty() {
-            output.line("");
-            output.report(&warned);
+    let ask_again =
+        |options: &str| format!("{} exam {} {options}", implementations::command(), quoted(&implementation));
+    let table = Table::of(&answers, &*programs[0], arguments.detail(), &ask_again);
+    print_answers(arguments, &answers, &table, &warnings, output);
+    let drawn = html.as_ref().map(|path| files::write_text(path, &table.page()));
+    let exit = exit_of(ExamOutcome::of(&answers));
+    let questions = explore::Questions { exit, counts: table.counts(), blind_spots };
+    let mut unwritten = drawn.and_then(Result::err).into_iter().collect::<Vec<_>>();
+
+    let mut of_runs = Exit::Passed;
+    let mut runs = None;
+    let time = arguments.time_for_runs(&answers, &hangs);
+    let has_runs = time.is_some() && !interrupt.has_come();
+    match time {
+        None => (),
+        Some(_) if !has_runs => {
+            of_runs = Exit::Inconclusive;
+            runs = Some(runs_in_a_row(of_runs, "random runs: it was interrupted before them"));
+        }
+        Some(time) if *json || arguments.verbose => {
+            if !json {
+                output.line("");
+                output.line("random runs, since a bug may need other steps than those of the questions:");
+            }
+            let explored = explore::Arguments::of_exam(time, *json);
+            of_runs =
+                explore::explore_program(&explored, &programs[0], Some(&questions), &interrupt, output)?;
+            runs = Some(runs_in_a_row(of_runs, "the random runs above"));
+        }
+        Some(time) => {
+            let explains = exit != Exit::Violation;
+            let Ran { runs: ran, warnings: more, unwritten: scenario } =
+                explore::for_exam::run(time, &programs[0], explains, &interrupt, output)?;
+            let is_new = |new: &Warning| warnings.iter().all(|known| known.rule() != new.rule());
+            let more = more.into_iter().filter(is_new).collect::<Vec<_>>();
+            warnings.extend(more);
+            unwritten.extend(scenario);
+            of_runs = exit_of(ran.outcome);
+            runs = Some(ran);
         }
     }
+
+    if !json {
+        let blind_spots = &questions.blind_spots;
+        let runs = runs.as_ref();
+        output.report(
+            &Ending { table: &table, candidate: &candidate, warnings: &warnings, blind_spots, runs }.lines(),
+        );
+    } else if only.is_empty() && !has_runs {
+        // Programs that ask a single question read its line as the last one.
+        let summary = Object::default().with("implementation", programs[0].name());
+        output.json(&questions.add_to(summary, of_runs));
+    }
+    Ok(output.written(exit.max(of_runs), unwritten.into_iter().map(Err)))
+}
+
+/// Prints what is known before the random runs begin.
+fn print_answers(
+    arguments: &Arguments,
+    answers: &[Answer],
+    table: &Table<'_>,
+    warnings: &[Warning],
+    output: &mut Output,
+) {
+    for answer in answers.iter().filter(|_| arguments.trace) {
+        output.line(format_args!("question {}", answer.question.name()));
+        render::trace(output, &answer.trace);
+        output.line("");
+    }
+    if arguments.json {
+        answers.iter().for_each(|answer| output.json(&json_line(answer, table.result(answer), warnings)));
+    } else {
+        output.report(&table.lines());
+    }
     output.flush();
-    let drawn = html.as_ref().map(|path| files::write_text(path, &table.page()));
-    let exit = match ExamOutcome::of(&answers) {
+}
+
+fn exit_of(outcome: ExamOutcome) -> Exit {
+    match outcome {
         ExamOutcome::Passed => Exit::Passed,
         ExamOutcome::Inconclusive => Exit::Inconclusive,
         ExamOutcome::Failed => Exit::Violation,
-    };
-    let questions = explore::Questions { exit, counts: table.counts(), blind_spots };
-    let exit = output.written(exit, drawn);
+    }
+}
 
-    let is_useless =
-        hangs.are_too_many() || answers.iter().any(|answer| answer.is_unrepeatable || answer.ends_exam());
-    let wants_runs = only.is_empty() && !until.is_zero() && !is_useless;
-    if !wants_runs || interrupt.has_come() {
-        let of_runs = if wants_runs { Exit::Inconclusive } else { Exit::Passed };
-        // Programs that ask a single question read its line as the last one.
-        if *json && only.is_empty() {
-            let summary = Object::default().with("implementation", programs[0].name());
-            output.json(&questions.add_to(summary, of_runs));
-        }
-        return Ok(exit.max(of_runs));
+/// Random runs of which the exam itself has only one row to print.
+fn runs_in_a_row(exit: Exit, subject: &str) -> RandomRuns {
+    let outcome = explore::for_exam::outcome_of(exit);
+    let (tone, word) = outcome.words();
+    RandomRuns {
+        outcome,
+        row: row(tone, word, subject),
+        failed: (outcome == ExamOutcome::Failed).then(|| "random runs have failed".to_owned()),
+        others: Vec::new(),
+        remarks: Vec::new(),
+        explanation: None,
     }
-    if !json {
-        output.line("");
-        output.line("random runs, since a bug may need other steps than those of the questions:");
-    }
-    let runs = explore::Arguments::of_exam(*until, *json);
-    let of_runs = explore::explore_program(&runs, &programs[0], Some(&questions), &interrupt, output)?;
-    // Otherwise the last line would say "passed", although the exam has not.
-    if !json && (questions.exit == Exit::Violation || of_runs < questions.exit) {
-        let word = if questions.exit == Exit::Violation { "FAILED" } else { "inconclusive" };
-        output.line(format_args!("{word}: the questions above: {}", questions.counts));
-    }
-    Ok(exit.max(of_runs))
 }
 
 /// Asks questions until a signal comes or the program has hung too often, and shows the progress.

@@ -4,6 +4,7 @@ pub(super) mod groups;
 pub(super) mod kept;
 mod runner;
 mod summary;
+pub(super) mod for_exam;
 
 use std::{
     io::Write as _,
@@ -96,6 +97,9 @@ pub(super) struct Arguments {
     /// Whether most seeds are left out whose runs wait for timers, so that short terms get half of the time.
     #[arg(skip)]
     prefers_short_terms: bool,
+    /// Whether only the progress shows failures while the seeds run.
+    #[arg(skip)]
+    is_quiet: bool,
 }
 
 impl Arguments {
@@ -259,6 +263,7 @@ fn run_seeds(
                 part.failed.iter().chain(&part.inconclusive).map(|outcome| outcome.seed.saturating_add(1));
             next = printed.fold(next, u64::max);
         }
+        false if arguments.is_quiet => (),
         false => first.print(&part.failed, output),
     };
     print(&summary, output);

@@ -1,7 +1,5 @@
 //! Asks the questions of the exam, and decides what each answer says about the implementation.
 
-use std::collections::BTreeMap;
-
 use rayon::prelude::*;
 use wavetank_process::RemovedServer;
 use wavetank_sim::{
@@ -24,8 +22,8 @@ use crate::{
     determinism,
     files::mistake::Cause,
     hangs::{Hangs, MAX_HANGS},
-    minimize::FailureKind,
     play::{self, Asked},
+    report::Tone,
     warning::{Warning, blind_spot::BlindSpots},
 };
 
@@ -68,11 +66,11 @@ impl Open {
 pub(crate) struct Answer {
     pub(crate) question: Question,
     pub(super) grade: Grade,
-    pub(super) trace: Vec<Event>,
+    pub(crate) trace: Vec<Event>,
     pub(super) events: u64,
     hash: Fingerprint,
     /// Whether the run came to the decisive steps of the question.
-    was_decisive: bool,
+    pub(super) was_decisive: bool,
     /// Whether the question was asked twice, and the two runs differed.
     pub(crate) is_unrepeatable: bool,
     warnings: Warnings,
@@ -148,6 +146,14 @@ impl ExamOutcome {
             Grade::Open(Open::NotReached | Open::NotSupported, _) => None,
         });
         outcomes.max().unwrap_or(Self::Inconclusive)
+    }
+
+    pub(crate) fn words(self) -> (Tone, &'static str) {
+        match self {
+            Self::Passed => (Tone::Passed, "passed"),
+            Self::Inconclusive => (Tone::Open, "inconclusive"),
+            Self::Failed => (Tone::Failed, "FAILED"),
+        }
     }
 }
 
@@ -290,6 +296,12 @@ impl Candidate<'_, '_> {
         }
     }
 
+    /// The unusual settings of a question's cluster as text, without those that the implementation never reads.
+    pub(super) fn settings_read_in(&self, answer: &Answer) -> Option<String> {
+        let scenario = &answer.question.scenario;
+        scenario.cluster().settings_without(&(self.subject)().programs[0].declared().untold_settings)
+    }
+
     /// What the checks could not see. An implementation that has only crashed or hung is not tried.
     pub(crate) fn blind_spots(&self, answers: &[Answer]) -> BlindSpots {
         let has_worked = |answer: &Answer| {
@@ -347,81 +359,4 @@ fn left_out(question: &Question, model: &FaultModel, program: &dyn Implementatio
         return None;
     };
     Some(why.to_owned())
-}
-
-/// Checks that notice the same mistakes. Which of them fires first depends on the design of a Raft, and
-/// on what it declares.
-const RELATED_CHECKS: [&[&str]; 4] = [
-    &[names::FRESH_ANSWERS, names::LINEARIZABILITY],
-    &[names::CATCH_UP, names::STEP_DOWN, names::LIVENESS],
-    &[names::ELECTION_QUORUM, names::ELECTION_SAFETY, names::VOTES],
-    &[
-        names::COMMIT_DURABILITY,
-        names::COMMIT_TERM,
-        names::LEADER_COMPLETENESS,
-        names::LOG_MATCHING,
-        names::STATE_MACHINE_SAFETY,
-    ],
-];
-
-fn are_related(one: &str, other: &str) -> bool {
-    RELATED_CHECKS.iter().any(|checks| checks.contains(&one) && checks.contains(&other))
-}
-
-/// The questions that have failed, grouped by how: by their check and, for a crash, by which one it is.
-pub(super) struct Failures<'a>(pub(super) BTreeMap<FailureKind<'a>, Vec<&'a Answer>>);
-
-impl<'a> Failures<'a> {
-    pub(super) fn of(answers: &'a [Answer]) -> Self {
-        let mut failures = BTreeMap::<_, Vec<_>>::new();
-        for answer in answers {
-            if let Some(violation) = answer.violation() {
-                failures.entry(kind(violation)).or_default().push(answer);
-            }
-        }
-        Self(failures)
-    }
-
-    /// Whether a question has failed by the bug that it asks for: at its decisive steps, and no other
-    /// question explains the failure better.
-    pub(super) fn has_own_bug(&self, answer: &Answer) -> bool {
-        let Some(violation) = answer.violation().filter(|_| answer.was_decisive) else { return false };
-        let alike = &self.0[&kind(violation)];
-        let mut decisive = alike.iter().filter(|other| other.was_decisive);
-        let is_nearby = |other: &Answer| other.question.chapter == answer.question.chapter;
-        match fit(answer) {
-            Fit::Exact => true,
-            Fit::Related => !decisive.any(|other| fit(other) == Fit::Exact && is_nearby(other)),
-            // What also stops questions before their decisive steps is a bug of something more basic.
-            Fit::Unexpected => alike.iter().all(|other| other.was_decisive && fit(other) == Fit::Unexpected),
-        }
-    }
-}
-
-/// How well the check that has failed fits a question.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fit {
-    /// It is the check that the question names, or one of its own expectations.
-    Exact,
-    /// It is [related](RELATED_CHECKS) to that check.
-    Related,
-    Unexpected,
-}
-
-fn fit(answer: &Answer) -> Fit {
-    let check = answer.violation().map_or("", |violation| &violation.check);
-    match answer.question.scenario.breaks() {
-        _ if check == names::EXPECTATION => Fit::Exact,
-        Some(breaks) if breaks == check => Fit::Exact,
-        Some(breaks) if are_related(breaks, check) => Fit::Related,
-        Some(_) | None => Fit::Unexpected,
-    }
-}
-
-fn kind(violation: &Violation) -> FailureKind<'_> {
-    if violation.check == names::PANIC {
-        FailureKind::of(violation)
-    } else {
-        FailureKind::of_check(&violation.check)
-    }
 }

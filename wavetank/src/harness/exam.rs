@@ -5,11 +5,7 @@ use std::io::{self, Write as _};
 use linearizability::printable::printable;
 
 use super::{Directions, Failure, Harness, Place};
-use crate::{
-    exam::{Candidate, ExamOutcome, Supervisor, Table, catalogue},
-    report::Line,
-    warning::Warning,
-};
+use crate::exam::{Candidate, Detail, Ending, ExamOutcome, Supervisor, Table, catalogue};
 
 impl Harness {
     /// Tests the implementation against known bugs of other Rafts, with a short scenario for each, and
@@ -33,22 +29,25 @@ impl Harness {
         let candidate = Candidate { subject: &|| self.subject(), model: &self.supported_model() };
         let answers = candidate.answer(&catalogue::questions(&[]), &Supervisor::default());
         // Only the command can ask a single question.
-        let ask_again = |question: &str| {
-            let command = place.subcommand(&format!("exam --only {question}"));
+        let ask_again = |options: &str| {
+            let command = place.subcommand(&format!("exam {options}"));
             if cfg!(feature = "cli") { command } else { format!("{command}, with the feature `cli`") }
         };
-        let table = Table::of(&answers, &*self.program, &ask_again);
-        let mut lines = table.lines();
-        lines.push(Line::plain(table.counts().to_string()));
-        lines.push(Line::EMPTY);
-        lines.extend(candidate.blind_spots(&answers).lines());
-        lines.extend(candidate.warnings(&answers).iter().flat_map(Warning::lines));
+        let table = Table::of(&answers, &*self.program, Detail::Chapters, &ask_again);
+        let ending = Ending {
+            table: &table,
+            candidate: &candidate,
+            warnings: &candidate.warnings(&answers),
+            blind_spots: &candidate.blind_spots(&answers),
+            runs: None,
+        };
+        let lines = [table.lines(), ending.lines()].concat();
         // Test runners capture `println!`, but the table is worth seeing even if the test passes.
         let mut stdout = io::stdout().lock();
         for line in lines {
             _ = writeln!(stdout, "{}", printable(&line.to_string()));
         }
-        match ExamOutcome::of(&answers) {
+        match ending.outcome() {
             ExamOutcome::Passed => Ok(()),
             ExamOutcome::Inconclusive | ExamOutcome::Failed => {
                 Err(Failure::Command { words: "exam".to_owned() })

@@ -1,7 +1,11 @@
 //! What the exam and explorations say of a program with a bug, with crashes, or with random numbers of
 //! its own.
 
-use super::sandbox::{READS, Sandbox, VOTES_TWICE};
+use super::{
+    Told,
+    sandbox::{READS, Sandbox, VOTES_TWICE},
+    wavetank,
+};
 
 /// The line with which the Raft in Python answers.
 const ANSWERS: &str = "    print(json.dumps(servers[event[\"server\"]].handle(event)), flush=True)";
@@ -20,7 +24,8 @@ fn a_mistake_is_the_questions_own_also_if_a_related_check_finds_it() {
     let program = sandbox.raft("raft.py", &[(ANSWERS, reads_at_once), ("\"confirms_answers\": True, ", "")]);
     let told = sandbox.wavetank(&["exam", &program, "--only", "read-before-the-first-commit"]).exited(1);
     told.says("\n  FAILED         A new leader commits an entry before it answers reads (c2 ");
-    told.says("\nFAILED  A new leader commits an entry").says("invariant: all answers fit one order");
+    told.says("\nFAILED  read-before-the-first-commit: A new leader commits an entry")
+        .says("invariant: all answers fit one order");
     assert!(!told.stdout.contains("another bug"), "{told:?}");
 }
 
@@ -34,7 +39,7 @@ fn different_crashes_are_shown_each_and_their_questions_keep_their_rows() {
     );
     let program = sandbox.raft("raft.py", &[(READS, &crashes)]);
     let only = ["--only", "handover-never-given-up", "--only", "longer-log-of-an-older-term-wins"];
-    let told = sandbox.wavetank(&[&["exam", &program], &only[..]].concat()).exited(1);
+    let told = sandbox.wavetank(&[&["exam", &program, "--verbose"], &only[..]].concat()).exited(1);
     told.says(
         "  stopped        No server votes for a longer log whose last term is older (by another bug: Panic)",
     );
@@ -47,7 +52,7 @@ fn a_raft_that_elects_nobody_is_told_only_that() {
     let sandbox = Sandbox::with_python("elects-nobody");
     let never = ("self.random.randrange(self.election_ticks, 2 * self.election_ticks)", "10**9");
     let told = sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[never])]).exited(1);
-    told.says("  FAILED         A cluster without faults elects a leader (").says("0 passed, 1 failed");
+    told.says("\nFAILED  no-election: A cluster without faults elects a leader\n").says("0 passed, 1 failed");
     assert!(!told.stdout.contains("random runs"), "{told:?}");
 }
 
@@ -65,16 +70,66 @@ fn a_raft_that_sends_entries_with_its_next_heartbeat_reaches_the_same_questions(
     assert_eq!(lost.collect::<Vec<_>>(), [""; 0]);
 }
 
+#[track_caller]
+fn assert_fits(told: &Told, most: usize) {
+    assert!(told.stdout.lines().count() <= most, "{}", told.stdout);
+    assert!(told.stdout.lines().all(|line| line.chars().count() <= 100), "{}", told.stdout);
+}
+
+/// The lines from the verdict on.
+fn ending(told: &Told) -> &str {
+    told.stdout.rsplit("\n\n").next().unwrap_or_default()
+}
+
+#[test]
+fn a_pass_has_a_line_for_each_chapter_unless_it_is_verbose() {
+    let told = wavetank(&["exam", "--until", "0"]).exited(0);
+    assert_fits(&told, 20);
+    told.says("\n  passed         the basics: 2 passed\n").says("\npassed: 145 questions: ");
+    let verbose = wavetank(&["exam", "--only", "no-write", "--verbose"]).exited(0);
+    verbose.says("\nthe basics\n  passed         A leader commits a write, and answers its client\n");
+}
+
 #[test]
 #[ignore = "needs python3"]
-fn a_failed_question_is_in_the_last_line() {
+fn a_broken_invariant_comes_last_and_a_question_without_its_premise_is_not_reached() {
+    let sandbox = Sandbox::with_python("right-question");
+    let program = sandbox.raft("raft.py", &[(" and up_to_date:", ":")]);
+    let told = sandbox.wavetank(&["exam", &program]).exited(1);
+    assert_fits(&told, 70);
+    assert_eq!(told.stdout.matches("\nFAILED  ").count(), 1, "{told:?}");
+    told.says("\nFAILED  up-to-date-check-dropped: ").says("votes n3, with its log to 1@3");
+    told.says("\n  FAILED         longer-log-of-an-older-term-wins (LeaderCompleteness)\n");
+    assert!(ending(&told).ends_with("--only up-to-date-check-dropped --trace\n"), "{told:?}");
+    assert!(!told.stdout.contains("random runs"), "{told:?}");
+    let refused = sandbox.wavetank(&["exam", &program, "--only", "timer-reset-by-a-refused-request"]);
+    refused.exited(3).says("  not reached    A request that a server refuses");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_failed_question_comes_after_random_runs_that_pass() {
     let sandbox = Sandbox::with_python("last-line");
     // No check of random runs sees this.
     let keeps_timer = ("candidate\n            self.wait_for_election()\n", "candidate\n");
     let told =
         sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[keeps_timer]), "--until", "1s"]).exited(1);
-    let last = told.stdout.lines().last().unwrap_or_default();
-    assert!(last.starts_with("FAILED: the questions above: "), "{told:?}");
+    assert_fits(&told, 70);
+    told.says(" random runs: ").says(" election timeouts after it voted for n1\n");
+    assert!(ending(&told).starts_with("FAILED: 145 questions: "), "{told:?}");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_failure_of_random_runs_comes_last_if_no_question_fails() {
+    let sandbox = Sandbox::with_python("only-runs");
+    // Questions have one seed for all servers.
+    let crashes = format!("{READS}    assert event.get('start', {{}}).get('seed', 0) == 0\n");
+    let told = sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[(READS, &crashes)]), "--until", "1s"]);
+    let told = told.exited(1);
+    assert_fits(&told, 70);
+    told.says("\n  FAILED         random runs: ").says(" violates Panic\n").says("AssertionError");
+    assert!(ending(&told).contains(" seeds failed\nto see every event: wavetank run found/"), "{told:?}");
 }
 
 #[test]

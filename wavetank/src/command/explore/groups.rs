@@ -105,7 +105,7 @@ pub(in crate::command) struct Group {
     shape: Shape,
     /// The command that shows the run event by event, or reduces it further.
     #[serde(skip)]
-    command: String,
+    pub(super) command: String,
     /// Why the scenario could not be written.
     #[serde(skip)]
     pub(super) unwritten: Option<Mistake>,
@@ -252,7 +252,7 @@ impl Group {
     }
 
     /// The report of this group, in about `most` lines at most.
-    fn report(&self, most: usize) -> Vec<Line> {
+    pub(super) fn report(&self, most: usize) -> Vec<Line> {
         match (&self.minimal, &self.whole) {
             (Some(minimal), _) => minimal.report(most),
             (None, Some((options, whole))) => report::whole(options, whole, most),

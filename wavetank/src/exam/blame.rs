@@ -1,0 +1,130 @@
+//! Decides which failed question is most likely the cause of all others.
+//!
+//! One bug fails many questions. Some only suffer from it while they set their scene: these are *stopped*.
+//! Among the others, a broken invariant comes before a failed expectation, and a simple question before
+//! one that builds on it.
+
+use wavetank_sim::checking::{checks::Violation, names};
+
+use super::grading::Answer;
+use crate::minimize::FailureKind;
+
+/// Whether two violations probably have one cause.
+fn is_same_failure(one: &Violation, other: &Violation) -> bool {
+    // Only their places tell two crashes apart.
+    let [one, other] = [one, other].map(|violation| match violation.check == names::PANIC {
+        true => FailureKind::of(violation),
+        false => FailureKind::of_check(&violation.check),
+    });
+    one == other
+}
+
+/// Puts together what has failed in the same way. The order stays, within groups and of their first members.
+pub(crate) fn grouped<'v, T>(failed: impl IntoIterator<Item = (&'v Violation, T)>) -> Vec<Vec<T>> {
+    let mut groups = Vec::<(&Violation, Vec<T>)>::new();
+    for (violation, item) in failed {
+        match groups.iter_mut().find(|(first, _)| is_same_failure(first, violation)) {
+            Some((_, alike)) => alike.push(item),
+            None => groups.push((violation, vec![item])),
+        }
+    }
+    groups.into_iter().map(|(_, alike)| alike).collect()
+}
+
+/// How near to its bug a check notices a failure. The nearest comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Directness {
+    /// It names the event in which a server did something wrong.
+    Act,
+    /// It sees only what has followed: a wrong answer, or something that does not happen.
+    Consequence,
+}
+
+impl Directness {
+    pub(crate) fn of(check: &str) -> Self {
+        if names::is_about_inaction(check) || check == names::LINEARIZABILITY {
+            Self::Consequence
+        } else {
+            Self::Act
+        }
+    }
+}
+
+/// A question that has failed.
+#[derive(Clone, Copy)]
+pub(super) struct Failure<'a> {
+    pub(super) answer: &'a Answer,
+    pub(super) violation: &'a Violation,
+    /// Whether it has failed by the bug that it asks for. Otherwise another bug has stopped it.
+    pub(super) is_own: bool,
+}
+
+/// The questions that have failed, the most likely cause first.
+pub(super) fn failures(answers: &[Answer]) -> Vec<Failure<'_>> {
+    let failed = answers.iter().filter_map(|answer| Some((answer, answer.violation()?)));
+    let mut failures = Vec::new();
+    for (answer, violation) in failed.clone() {
+        let alike = failed.clone().filter(|(_, other)| is_same_failure(violation, other));
+        let alike = alike.map(|(other, _)| other).collect::<Vec<_>>();
+        failures.push(Failure { answer, violation, is_own: has_own_bug(answer, &alike) });
+    }
+    failures.sort_by_key(|Failure { answer, violation, is_own }| {
+        (Directness::of(&violation.check), !is_own, answer.question.steps().count())
+    });
+    failures
+}
+
+/// Whether a question has failed at its decisive steps, and none of those that have failed `alike` explains
+/// the failure better.
+fn has_own_bug(answer: &Answer, alike: &[&Answer]) -> bool {
+    if !answer.was_decisive {
+        return false;
+    }
+    let mut decisive = alike.iter().filter(|other| other.was_decisive);
+    let is_nearby = |other: &Answer| other.question.chapter == answer.question.chapter;
+    match fit(answer) {
+        Fit::Exact => true,
+        Fit::Related => !decisive.any(|other| fit(other) == Fit::Exact && is_nearby(other)),
+        // What also stops questions before their decisive steps is a bug of something more basic.
+        Fit::Unexpected => alike.iter().all(|other| other.was_decisive && fit(other) == Fit::Unexpected),
+    }
+}
+
+/// How well the check that has failed fits a question.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Fit {
+    /// It is the check that the question names, or one of its own expectations.
+    Exact,
+    /// It is [related](RELATED_CHECKS) to that check.
+    Related,
+    Unexpected,
+}
+
+fn fit(answer: &Answer) -> Fit {
+    let check = answer.violation().map_or("", |violation| &violation.check);
+    match answer.question.scenario.breaks() {
+        _ if check == names::EXPECTATION => Fit::Exact,
+        Some(breaks) if breaks == check => Fit::Exact,
+        Some(breaks) if are_related(breaks, check) => Fit::Related,
+        Some(_) | None => Fit::Unexpected,
+    }
+}
+
+/// Checks that notice the same bugs. Which of them fires first depends on the design of a Raft, and
+/// on what it declares.
+const RELATED_CHECKS: [&[&str]; 4] = [
+    &[names::FRESH_ANSWERS, names::LINEARIZABILITY],
+    &[names::CATCH_UP, names::STEP_DOWN, names::LIVENESS],
+    &[names::ELECTION_QUORUM, names::ELECTION_SAFETY, names::VOTES],
+    &[
+        names::COMMIT_DURABILITY,
+        names::COMMIT_TERM,
+        names::LEADER_COMPLETENESS,
+        names::LOG_MATCHING,
+        names::STATE_MACHINE_SAFETY,
+    ],
+];
+
+fn are_related(one: &str, other: &str) -> bool {
+    RELATED_CHECKS.iter().any(|checks| checks.contains(&one) && checks.contains(&other))
+}
