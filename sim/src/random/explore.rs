@@ -260,7 +260,7 @@ impl Summary {
         };
         let mut checks = self.idle_checks();
         checks.retain(|check| !invariants::depends_on_design(check));
-        idle(&checks, "these checks had nothing to decide, for want of an auditor perhaps")?;
+        idle(&checks, "these checks were never exercised")?;
         idle(&self.idle_faults(), "these faults were armed and made no difference")
     }
 
