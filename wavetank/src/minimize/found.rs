@@ -107,7 +107,8 @@ impl Found {
                 let keep = Keep { trace: true, ..Keep::default() };
                 let Report { verdict, trace, .. } =
                     run::play(&self.shrunk.options, subject, &self.shrunk.done, keep);
-                let events = trace.iter().map(|event| event.event).collect::<BTreeSet<_>>().len() as u64;
+                let events = trace.iter().filter(|event| event.what.is_in_json());
+                let events = events.map(|event| event.event).collect::<BTreeSet<_>>().len() as u64;
                 (verdict, trace, events)
             }
         };
