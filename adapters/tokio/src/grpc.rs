@@ -14,6 +14,7 @@
 
 mod rpc;
 mod unused;
+mod commands;
 mod packet;
 mod body;
 mod server;

@@ -292,7 +292,7 @@ impl<A: Application> Server for Tokio<A> {
     fn render(bytes: &[u8]) -> String {
         match message::decode::<Message>(bytes) {
             #[cfg(feature = "tonic")]
-            Ok(message) if message.is_grpc() => grpc::render(&message, &A::rpcs()),
+            Ok(message) if message.is_grpc() => grpc::render(&message, &A::rpcs(), &A::render_command),
             Ok(message) => message.render::<A::Call>(&A::render_command),
             Err(reason) => reason,
         }

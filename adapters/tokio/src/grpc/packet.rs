@@ -7,7 +7,7 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 use serde::{Deserialize, Serialize};
 use wavetank_process::message;
 
-use super::rpc::Rpc;
+use super::{commands::with_commands, rpc::Rpc};
 use crate::message::{Message, Tag};
 
 const STATUS: &str = "grpc-status";
@@ -118,12 +118,13 @@ pub(super) async fn within<T>(timeout: Option<Duration>, work: impl Future<Outpu
 }
 
 /// Renders a message of gRPC as one line.
-pub(crate) fn render(message: &Message, rpcs: &[Rpc]) -> String {
+pub(crate) fn render(message: &Message, rpcs: &[Rpc], command: &dyn Fn(&[u8]) -> String) -> String {
     let packet = Packet::decode(&message.body);
     let decoded = Rpc::find(rpcs, &packet.path).zip(packet.message()).and_then(|(rpc, bytes)| {
         if packet.is_request { (rpc.render_request)(bytes) } else { (rpc.render_response)(bytes) }
     });
-    let words = decoded.unwrap_or_else(|| {
+    let words = decoded.map(|fields| with_commands(&fields, command));
+    let words = words.unwrap_or_else(|| {
         let what = match packet.pieces.last() {
             Some(Piece::Headers(fields) | Piece::Trailers(fields)) => match fields.status() {
                 Some(code) => format!("ends with status {}", code.escape_ascii()),
