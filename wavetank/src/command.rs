@@ -114,10 +114,10 @@ enum Subcommands {
     /// Run scenarios
     Run(run::Arguments),
     /// Write scenarios for a bug report, or as tests of another project
-    #[command(visible_alias = "export")]
+    #[command(name = "export", visible_alias = "schedule")]
     Schedule(schedule::Arguments),
     /// Model checking: try every run of a small scope
-    #[command(visible_alias = "model-check")]
+    #[command(name = "model-check", visible_alias = "exhaust")]
     Exhaust(exhaust::Arguments),
     /// Show where two runs differ
     Diff(diff::Arguments),

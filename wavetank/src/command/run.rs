@@ -26,7 +26,7 @@ use super::{
     exit::{Exit, exit_codes},
     file_kind::FileKind,
     files, implementations,
-    input::{files_and_implementation, implementation_parser, written_file},
+    input::{files_and_implementation, implementation_parser, seed, written_file},
     lab, memory,
     mistake::Mistake,
     output::Output,
@@ -86,6 +86,7 @@ struct Counts {
 pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
     let (paths, implementation) =
         files_and_implementation(&arguments.paths, arguments.implementation.as_deref());
+    refuse_seed(paths, implementation)?;
     // An unknown name is a mistake of the command, and not of each file.
     implementations::known().find(implementation.map(str::to_owned).as_slice())?;
     let mut counts = Counts::default();
@@ -114,6 +115,17 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
     }
     let drawn = arguments.html.as_ref().map(|path| draw(path, &all, &played_by));
     Ok(output.written(exit, drawn))
+}
+
+/// Refuses a seed that stands in the place of the files.
+fn refuse_seed(paths: &[PathBuf], implementation: Option<&str>) -> Result<(), Mistake> {
+    let [path] = paths else { return Ok(()) };
+    let Some(seed) = path.to_str().and_then(seed).filter(|_| !path.exists()) else { return Ok(()) };
+    let flag = implementation.map(|name| format!(" {}", implementations::flag(name))).unwrap_or_default();
+    Err(Mistake::with_advice(
+        format!("there is no file {}, and `run` takes no seeds", path.display()),
+        format!("for the run of this seed: {} replay {seed}{flag}", implementations::command()),
+    ))
 }
 
 /// Writes the page with all scenarios that could be played.

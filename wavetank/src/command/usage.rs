@@ -7,7 +7,7 @@ use clap::{
     error::{ContextKind, ContextValue, ErrorKind},
 };
 
-use super::{implementations, programs};
+use super::{implementations, input, programs, shell::quoted};
 
 /// If an argument has more possible values than this, a mistake names only the one that was probably meant.
 const MANY_VALUES: usize = 12;
@@ -37,6 +37,9 @@ pub(super) fn read<A: Parser>(words: &[OsString]) -> Result<A, Error> {
         if error.get(ContextKind::SuggestedArg) == Some(&ContextValue::String("--seed".to_owned())) {
             error.insert(ContextKind::SuggestedArg, ContextValue::String("--seeds".to_owned()));
         }
+        if let Some(hint) = for_missing_word(words, &error) {
+            return Error::raw(error.kind(), hint + "\n");
+        }
         let Some(line) = with_quoted_program::<A>(words, &error) else { return error };
         let hint = format!("a program and its arguments are one word, in quotes: {line}");
         if error.kind() != ErrorKind::UnknownArgument {
@@ -46,6 +49,54 @@ pub(super) fn read<A: Parser>(words: &[OsString]) -> Result<A, Error> {
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![hint.into()]));
         error
     })
+}
+
+/// The whole message, if a subcommand or an option is missing that the other words point to.
+fn for_missing_word(words: &[OsString], error: &Error) -> Option<String> {
+    let words = words.iter().skip(1).map(|word| word.to_str()).collect::<Option<Vec<_>>>()?;
+    let line = |words: &[&[&str]]| {
+        let words = words.concat().into_iter().map(quoted).collect::<Vec<_>>();
+        format!("{} {}", implementations::command(), words.join(" "))
+    };
+    let invalid = match error.get(ContextKind::InvalidValue) {
+        Some(ContextValue::String(value)) => value.as_str(),
+        _ => "",
+    };
+    match (error.kind(), &words[..]) {
+        (ErrorKind::InvalidSubcommand, [first, ..]) => {
+            Some(format!("the subcommand is missing. Try: {}", line(&[&[subcommand_for(first)?], &words])))
+        }
+        (ErrorKind::InvalidValue, ["explore", number, rest @ ..])
+            if *number == invalid && input::seed(number).is_some() =>
+        {
+            let many = line(&[&["explore", "--seeds", number], rest]);
+            let one = line(&[&["replay", number]]);
+            Some(format!(
+                "a number needs an option. For {number} runs: {many}\nfor the run of seed {number}: {one}"
+            ))
+        }
+        (ErrorKind::MissingRequiredArgument, ["diff", run, ..]) if !run.starts_with('-') => {
+            let other = line(&[&words, &["--with", "raft-core"]]);
+            Some(format!("`diff` needs a second run, or a second implementation: {other}"))
+        }
+        _ => None,
+    }
+}
+
+/// The subcommand that takes this word as its argument.
+fn subcommand_for(word: &str) -> Option<&'static str> {
+    let path = Path::new(word);
+    let has_ending =
+        |endings: &[&str]| path.extension().is_some_and(|own| endings.iter().any(|ending| own == *ending));
+    if input::seed(word).is_some() {
+        Some("replay")
+    } else if has_ending(&["ron"]) || path.is_dir() && word.contains('/') {
+        Some("run")
+    } else if has_ending(&["jsonl", "edn"]) {
+        Some("check")
+    } else {
+        word.contains('/').then_some("exam")
+    }
 }
 
 /// Whether an error may come from a program whose command line begins with this word, without quotes.
