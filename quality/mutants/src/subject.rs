@@ -8,7 +8,7 @@ use std::{
 
 use serde::Deserialize;
 
-use crate::scratch::Scratch;
+use crate::{scratch::Scratch, screen};
 
 /// A Raft with a bug, or without.
 #[derive(Clone, Debug)]
@@ -58,7 +58,7 @@ impl Subject {
         scratch: &Scratch,
     ) -> Result<Option<Vec<Failed>>, String> {
         let mut exam = self.exam(scratch);
-        exam.args(["--until", "0"]).args(only.iter().flat_map(|question| ["--only", question]));
+        exam.args(["--json", "--until", "0"]).args(only.iter().flat_map(|question| ["--only", question]));
         let output = exam.output().map_err(|error| format!("the exam does not run: {error}"))?;
         let mut failed = Vec::new();
         for text in String::from_utf8_lossy(&output.stdout).lines() {
@@ -82,7 +82,7 @@ impl Subject {
     /// When the exam cannot be run.
     pub(crate) fn failed_run(&self, scratch: &Scratch) -> Result<Option<String>, String> {
         let unusable = |error| format!("the exam does not run: {error}");
-        let mut exam = self.exam(scratch).stdout(Stdio::piped()).spawn().map_err(unusable)?;
+        let mut exam = self.exam(scratch).arg("--json").stdout(Stdio::piped()).spawn().map_err(unusable)?;
         let mut found = None;
         for text in BufReader::new(exam.stdout.take().expect("it was asked for")).lines() {
             let line = read(&text.map_err(unusable)?)?;
@@ -97,9 +97,19 @@ impl Subject {
         Ok(found.map(|violation| violation.check))
     }
 
+    /// How what an exam with its defaults prints for people is too long or too wide, if it is.
+    ///
+    /// # Errors
+    /// When the exam cannot be run.
+    pub(crate) fn excess(&self, scratch: &Scratch) -> Result<Option<String>, String> {
+        let output =
+            self.exam(scratch).output().map_err(|error| format!("the exam does not run: {error}"))?;
+        Ok(screen::excess(&output))
+    }
+
     fn exam(&self, scratch: &Scratch) -> Command {
         let mut command = scratch.program(if let Self::Tiny(_) = self { "tiny" } else { "wavetank" });
-        command.current_dir(&scratch.programs).stderr(Stdio::null()).args(["exam", "--json"]);
+        command.current_dir(&scratch.programs).stderr(Stdio::null()).arg("exam");
         match self {
             Self::Core(bug) | Self::Tiny(bug) => command.env("MISTAKE", bug),
             Self::Program(interpreter, file) => command.arg(format!("{interpreter} ./{}", file.display())),
