@@ -138,7 +138,7 @@ func (s *Server) Log() []Entry { return s.log }
 func (s *Server) ReplaceLog(after uint64, entries ...Entry) {
 	last := uint64(len(s.log))
 	if last < after {
-		s.Fatalf("it writes entry %d, but its log ends at %d", after+1, last)
+		s.Fatalf("it writes an entry at index %d, but its log ends at index %d", after+1, last)
 	}
 	for len(entries) > 0 && after < last && s.log[after].equal(entries[0]) {
 		after++

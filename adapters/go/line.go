@@ -73,10 +73,17 @@ type answer struct {
 type declaration struct {
 	*answer
 	*Program
-	Supports          []string `json:"supports"`
-	ElectionTicks     int      `json:"election_ticks,omitempty"`
-	OwnSnapshots      bool     `json:"own_snapshots"`
-	ServersPerProcess int      `json:"servers_per_process"`
+	Supports          []string    `json:"supports"`
+	ElectionTicks     int         `json:"election_ticks,omitempty"`
+	OwnSnapshots      bool        `json:"own_snapshots"`
+	ServersPerProcess int         `json:"servers_per_process"`
+	Vocabulary        *Vocabulary `json:"vocabulary,omitempty"`
+}
+
+// A failure is the only field of the answer that ends a run.
+type failure struct {
+	Check
+	Message string `json:"message"`
 }
 
 type newEntries struct {

@@ -114,6 +114,16 @@ type Program struct {
 	Endures []string `json:"endures,omitempty"`
 	// Semantics says where the library's design differs from etcd's.
 	Semantics Semantics `json:"semantics"`
+	// Vocabulary lets reports speak of the library in its own words.
+	Vocabulary *Vocabulary `json:"-"`
+}
+
+// A Vocabulary says what the authors of a library call the things that reports speak of.
+type Vocabulary struct {
+	// LastServerIsZero says that n1 is their server 1, and the last one their server 0.
+	LastServerIsZero bool `json:"last_server_is_zero,omitempty"`
+	// Words has words of reports, each with what it means in their code.
+	Words map[string]string `json:"words,omitempty"`
 }
 
 // Semantics has the fields that docs/reference.md describes under this name.
@@ -171,14 +181,14 @@ func (p *Program) serve(questions io.Reader, answers io.Writer) error {
 	lines.Buffer(make([]byte, bufferBytes), maxLineBytes)
 	for lines.Scan() {
 		if err := in.read(lines.Bytes()); err != nil {
-			return fmt.Errorf("pass this program to wavetank, which writes its input: %w", err)
+			return fmt.Errorf("this program is not run by hand: try `wavetank exam %s` (%w)", os.Args[0], err)
 		}
 		if in.Stop {
 			delete(servers, in.Server)
 			continue
 		}
 		if in.Start != nil {
-			servers[in.Server] = newServer(p, in.Start)
+			servers[in.Server] = newServer(p, in.Start, unsent)
 		}
 		server, ok := servers[in.Server]
 		if !ok {
@@ -186,7 +196,7 @@ func (p *Program) serve(questions io.Reader, answers io.Writer) error {
 		}
 		w.line = unsent.AvailableBuffer()
 		if a := server.answer(&in); in.Start != nil {
-			w.value("", p.declare(a))
+			w.value("", p.declare(a, in.Start))
 		} else {
 			w.answer(a)
 		}
@@ -223,13 +233,18 @@ func (p *Program) tick() time.Duration {
 	return p.ElectionTimeout / fixedElectionTicks
 }
 
-func (p *Program) declare(a *answer) *declaration {
+func (p *Program) declare(a *answer, from *start) *declaration {
 	d := &declaration{
 		answer:            a,
 		Program:           p,
 		Supports:          []string{"limits", "incarnation"},
 		OwnSnapshots:      true,
 		ServersPerProcess: serversPerProcess,
+	}
+	// Only the starts by which wavetank reads the declarations lack limits. Other answers are part
+	// of the hash of a run, which must not depend on how reports are worded.
+	if from.Limits == nil {
+		d.Vocabulary = p.Vocabulary
 	}
 	if p.Reads {
 		d.Supports = append(d.Supports, "read")

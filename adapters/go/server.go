@@ -1,6 +1,7 @@
 package wavetank
 
 import (
+	"bufio"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -27,6 +28,7 @@ type Server struct {
 	disk
 	watch
 	program *Program
+	unsent  *bufio.Writer // the answers of all servers
 	raft    Raft
 	started chan struct{} // closed when raft is set
 
@@ -59,7 +61,7 @@ const callsPerIncarnation = 10_000_000
 // maxClockOffset bounds the difference between the clocks of two servers.
 const maxClockOffset = 10 * 24 * time.Hour
 
-func newServer(p *Program, from *start) *Server {
+func newServer(p *Program, from *start, unsent *bufio.Writer) *Server {
 	s := &Server{
 		ID:                from.ID,
 		Voters:            from.Voters,
@@ -70,6 +72,7 @@ func newServer(p *Program, from *start) *Server {
 		disk:              newDisk(from),
 		watch:             watch{freshTerm: from.Term},
 		program:           p,
+		unsent:            unsent,
 		lastCall:          from.Incarnation * callsPerIncarnation,
 		inputs:            make(chan *input, 1),
 		answers:           make(chan *answer, 1),
@@ -122,7 +125,7 @@ func (s *Server) handle(in *input) {
 func (s *Server) start() {
 	raft, err := s.program.Start(s)
 	if err != nil {
-		s.Fatalf("cannot start: %v", err)
+		s.Failf(Check{Name: "Start"}, "it cannot start: %v", err)
 	}
 	s.raft = raft
 	close(s.started)
@@ -209,8 +212,26 @@ func (s *Server) Reached(moment string) {
 	}
 }
 
-// Fatalf fails the run with this message. It is for an adapter that sees its library break a rule.
-func (s *Server) Fatalf(format string, args ...any) {
-	fmt.Fprintf(os.Stderr, "n%d: %s\n", s.ID, fmt.Sprintf(format, args...))
+// A Check is one of the adapter's own, for a rule that wavetank cannot see.
+type Check struct {
+	// Name is a capitalised word, such as ApplyOrder.
+	Name string `json:"check"`
+	// Invariant says what must always hold.
+	Invariant string `json:"invariant,omitempty"`
+}
+
+// Failf fails the run, because the library has violated a check. It does not return.
+func (s *Server) Failf(check Check, format string, args ...any) {
+	var w writer
+	w.value(`{"fail":`, failure{check, fmt.Sprintf(format, args...)})
+	w.raw("}\n")
+	// If wavetank has gone, there is nobody to tell.
+	_, _ = s.unsent.Write(w.line)
+	_ = s.unsent.Flush()
 	os.Exit(1)
+}
+
+// Fatalf is [Server.Failf] for a check that needs no name of its own.
+func (s *Server) Fatalf(format string, args ...any) {
+	s.Failf(Check{Name: "Assertion"}, format, args...)
 }

@@ -9,9 +9,9 @@
 //! Outside Rust, add it to `Program` in `adapters/go`, and to `docs/any-language.md`. In a rolling
 //! upgrade, the cluster has the value of the old version, unless `Derived::declaration` combines the two.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use serde::de::DeserializeOwned;
+use serde::{Deserialize, de::DeserializeOwned};
 
 use crate::{
     options::Setup,
@@ -36,6 +36,8 @@ pub struct Declaration {
     pub enforces: BTreeSet<String>,
     /// The names of its coverage points. A test fails if no run reaches one of them.
     pub moments: &'static [&'static str],
+    /// What its authors call the things that reports speak of.
+    pub vocabulary: Vocabulary,
     /// Whether it is a program behind the pipe. Its name is then a command line.
     pub is_program: bool,
     /// The settings of a scenario's cluster that do not reach it. Reports leave them out.
@@ -54,11 +56,23 @@ impl Default for Declaration {
             endures: BTreeSet::new(),
             enforces: BTreeSet::new(),
             moments: &[],
+            vocabulary: Vocabulary::default(),
             is_program: false,
             untold_settings: Vec::new(),
             has_chosen_configuration: false,
         }
     }
+}
+
+/// What the authors of an implementation call the things that reports speak of.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Vocabulary {
+    /// Whether their servers count from 0: n1 is their server 1, and the last one their server 0.
+    pub last_server_is_zero: bool,
+    /// Words of reports, each with what it means in their code. A report explains those that it uses.
+    pub words: BTreeMap<String, String>,
 }
 
 /// Gets each field that a program may declare, with its name in the pipe.
@@ -81,6 +95,7 @@ impl Declaration {
             endures,
             enforces,
             moments,
+            vocabulary,
             is_program: _,
             untold_settings: _,
             has_chosen_configuration: _,
@@ -92,6 +107,7 @@ impl Declaration {
         fields.field("endures", endures);
         fields.field("enforces", enforces);
         fields.names("moments", moments);
+        fields.field("vocabulary", vocabulary);
         fields.field("election_ticks", election_ticks);
         fields.field("cluster_sizes", cluster_sizes);
         fields.field("founding_entry", founding_entry);

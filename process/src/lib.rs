@@ -49,9 +49,9 @@ pub use adapter::{
 #[doc(hidden)]
 pub use compat::Chance;
 pub use database::{Database, OnDisk};
-pub use declaration::Declaration;
 #[doc(hidden)]
 pub use declaration::DeclaredFields;
+pub use declaration::{Declaration, Vocabulary};
 pub use log_store::{DiskQueue, LogStore, StoreError, StoreEvent};
 pub use message_kind::MessageKind;
 pub use observation::{Description, Observation, Promise, Role};

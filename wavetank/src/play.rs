@@ -9,7 +9,7 @@ use wavetank_sim::{
         event::{Event, Fingerprint, What},
     },
     random::run::{self, Report, Verdict},
-    script::{Condition, Failure, Instead, Played, Player, Step},
+    script::{Condition, Failure, Instead, Played, Player, ScenarioCluster, Step},
 };
 
 use crate::files::{
@@ -164,6 +164,39 @@ fn awaits_convergence(step: &Step) -> bool {
         Step::RunUntil { condition: Condition::Converged, .. }
             | Step::RunAmong { until: Some(Condition::Converged), .. }
     )
+}
+
+/// Puts a setting of the first cluster back to its value in the second.
+type ResetSetting = fn(&mut ScenarioCluster, ScenarioCluster);
+
+/// The settings that only an implementation reads, and may ignore.
+const RAFT_SETTINGS: [(&str, ResetSetting); 7] = [
+    ("pre_vote", |cluster, usual| cluster.pre_vote = usual.pre_vote),
+    ("check_quorum", |cluster, usual| cluster.check_quorum = usual.check_quorum),
+    ("heartbeat_ticks", |cluster, usual| cluster.heartbeat_ticks = usual.heartbeat_ticks),
+    ("max_message_bytes", |cluster, usual| cluster.max_message_bytes = usual.max_message_bytes),
+    ("max_inflight_messages", |cluster, usual| cluster.max_inflight_messages = usual.max_inflight_messages),
+    ("snapshots", |cluster, usual| cluster.snapshots = usual.snapshots),
+    ("tuning", |cluster, usual| cluster.tuning = usual.tuning),
+];
+
+/// The settings of a scenario that a report leaves out: those that the implementation is `untold`, and those
+/// without which the run `is_same`. That takes a run for each unusual one.
+pub(crate) fn unread_settings(
+    scenario: &Scenario,
+    mut untold: Vec<&'static str>,
+    is_same: impl Fn(&Scenario) -> bool,
+) -> Vec<&'static str> {
+    let mut plainest = scenario.clone();
+    for (name, reset) in RAFT_SETTINGS {
+        let mut plainer = plainest.clone();
+        reset(plainer.cluster_mut(), ScenarioCluster::default());
+        if !untold.contains(&name) && plainer.cluster() != plainest.cluster() && is_same(&plainer) {
+            untold.push(name);
+            plainest = plainer;
+        }
+    }
+    untold
 }
 
 /// Plays a scenario with one expectation negated: that of the `expect` or `run_until` at this

@@ -5,18 +5,17 @@
 
 mod line;
 mod legend;
-
-use std::collections::BTreeMap;
+mod run;
 
 pub(crate) use line::{Line, Tone};
+pub(crate) use run::describe;
 
 use wavetank_sim::{
     checking::{checks::Violation, invariants},
-    cluster::{ClusterOptions, event::Event},
+    cluster::event::Event,
     environment::time::Time,
     failure::story::{self, Level},
     random::{
-        fault_injector::FaultCounters,
         run::{Report, Verdict},
         swarm::RunOptions,
     },
@@ -243,8 +242,10 @@ fn split_at_width(text: &mut String) -> String {
 
 /// What the words of an outline mean, and those of the state.
 fn legend(outline: &Outline<'_>, violation: &Violation, trace: &[Event]) -> Vec<Line> {
-    let legend = legend::of(outline.iter().map(|(_, line)| line), trace, &violation.about.state);
-    legend.as_deref().map(paragraph).unwrap_or_default()
+    let lines = outline.iter().map(|(_, line)| line);
+    let ours = legend::of(lines.clone(), trace, &violation.about.state);
+    let theirs = legend::in_their_code(lines, trace, violation);
+    ours.into_iter().chain(theirs).flat_map(|legend| paragraph(&legend)).collect()
 }
 
 /// An entry of the trace on a single line, cut to a readable length. Log messages may have several
@@ -384,39 +385,6 @@ impl<'a> Drawing<'a> {
             scenario: found.scenario.as_ref(),
             command,
         }
-    }
-}
-
-/// A run in two lines: the cluster, and how often each fault took effect.
-pub(crate) fn describe(options: &RunOptions, report: &Report) -> [String; 2] {
-    [describe_cluster(&options.tank), describe_faults(&report.faults)]
-}
-
-fn describe_cluster(cluster: &ClusterOptions) -> String {
-    let ClusterOptions { voters, learners, spares, raft, tick, clients, .. } = cluster;
-    let on = |on: bool| if on { "on" } else { "off" };
-    let counted =
-        |number: u64, thing: &str| format!("{number} {thing}{}", if number == 1 { "" } else { "s" });
-    let others = [(learners, counted(*learners, "learner")), (spares, format!("{spares} to be added"))];
-    let others = others.into_iter().filter(|(number, _)| 0 < **number);
-    let others = others.map(|(_, words)| format!(" and {words}")).collect::<String>();
-    format!(
-        "{}{others}, {}, PreVote {}, CheckQuorum {}, election timeout {} to {} ticks of {tick}",
-        counted(*voters, "server"),
-        counted(clients.len() as u64, "client"),
-        on(raft.pre_vote),
-        on(raft.check_quorum),
-        raft.election_timeout_ticks,
-        2 * raft.election_timeout_ticks - 1,
-    )
-}
-
-fn describe_faults(faults: &BTreeMap<String, FaultCounters>) -> String {
-    let struck = faults.iter().filter(|(_, counters)| 0 < counters.fired);
-    let struck = struck.map(|(name, counters)| format!("{} {}", name.replace('_', " "), counters.fired));
-    match struck.collect::<Vec<_>>().join(", ") {
-        none if none.is_empty() => "no fault was injected".to_owned(),
-        struck => format!("injected faults: {struck}"),
     }
 }
 

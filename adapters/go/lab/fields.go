@@ -223,7 +223,7 @@ func (s sought) whyMissing(fields []field, example string) string {
 		return fmt.Sprintf("%s: %v", f.name, err)
 	}
 	if ok && f.tag == s.tag {
-		return fmt.Sprintf("%s has the tag, but is no field like this one: %s", f.name, example)
+		return fmt.Sprintf("%s has the tag, but needs a type like this: %s", f.name, example)
 	}
 	return fmt.Sprintf("add a tag, as in: %s `wavetank:%q`", example, s.tag)
 }

@@ -36,7 +36,15 @@ func Main(solution Solution) {
 	describe := flags.Bool("describe", false, "print what was recognised in the solution")
 	flags.Parse(os.Args[1:])
 
-	shape, err := tryOut(solution)
+	var shape *shape
+	var err error
+	try := func() { shape, err = tryOut(solution) }
+	if *describe {
+		try()
+	} else {
+		// What the solution logs in the trial would be taken for the log of the first server.
+		quietly(try)
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(2)
@@ -58,6 +66,7 @@ func Main(solution Solution) {
 		Moments:          moments,
 		LacksPersistence: shape.savesNothing,
 		Semantics:        wavetank.Semantics{Writes: "before_next_input"},
+		Vocabulary:       shape.vocabulary(),
 	})
 }
 
@@ -86,7 +95,7 @@ func (s Solution) make(env environment) (peer, reflect.Value, error) {
 	function := reflect.ValueOf(s.Make)
 	t := function.Type()
 	if t.NumIn() != 4 || t.NumOut() != 1 || t.In(2).Kind() != reflect.Pointer || t.In(3).Kind() != reflect.Chan {
-		return nil, reflect.Value{}, fmt.Errorf("its Make is a %s, and not the lab's function", t)
+		return nil, reflect.Value{}, fmt.Errorf("Make has the type %s, which is not the lab's", t)
 	}
 	var ends []*labrpc.ClientEnd
 	for to := range env.servers {
@@ -100,7 +109,7 @@ func (s Solution) make(env environment) (peer, reflect.Value, error) {
 		Attach(state, snapshot []byte, saved func(state, snapshot []byte))
 	})
 	if !ok {
-		return nil, reflect.Value{}, fmt.Errorf("its Make takes a %s, and not the lab's persister", t.In(2))
+		return nil, reflect.Value{}, fmt.Errorf("Make takes a %s instead of the lab's persister", t.In(2))
 	}
 	disk.Attach(env.state, env.snapshot, env.saved)
 	applyCh := reflect.MakeChan(reflect.ChanOf(reflect.BothDir, t.In(3).Elem()), 0)
@@ -108,7 +117,7 @@ func (s Solution) make(env environment) (peer, reflect.Value, error) {
 	args := []reflect.Value{reflect.ValueOf(ends), reflect.ValueOf(env.me), persister, applyCh}
 	made, ok := function.Call(args)[0].Interface().(peer)
 	if !ok {
-		return nil, reflect.Value{}, errors.New("the result of its Make lacks the lab's Start or GetState")
+		return nil, reflect.Value{}, errors.New("the result of Make lacks the lab's Start or GetState")
 	}
 	return made, applyCh, nil
 }
@@ -117,7 +126,7 @@ func (s Solution) make(env environment) (peer, reflect.Value, error) {
 func handle(p peer, method string, encoded []byte) (args, reply reflect.Value) {
 	handler := reflect.ValueOf(p).MethodByName(method)
 	if !handler.IsValid() || handler.Type().NumIn() != 2 {
-		panic(fmt.Sprintf("the solution calls Raft.%s, which is no handler of an RPC", method))
+		panic(fmt.Sprintf("the solution calls Raft.%s, which is not an RPC handler", method))
 	}
 	args = reflect.New(handler.Type().In(0))
 	wavetank.Decode(encoded, args.Interface())

@@ -88,7 +88,7 @@ func wholeLog(committed []wavetank.Entry, last snapshot, held []entry, hasNoOps 
 		held = held[:len(held)-1]
 	}
 	if uint64(len(committed)) < last.Position {
-		return nil, fmt.Errorf("has a snapshot up to index %d, which it neither took nor received", last.Position)
+		return nil, fmt.Errorf("follows a snapshot up to index %d, which it neither took nor received", last.Position)
 	}
 	if last.Position == 0 && len(held) > 0 && 1 < held[0].position {
 		return nil, fmt.Errorf("begins at index %d, but the persister has no snapshot. "+
@@ -101,12 +101,25 @@ func wholeLog(committed []wavetank.Entry, last snapshot, held []entry, hasNoOps 
 			return nil, fmt.Errorf("has an entry without a term at index %d", position)
 		}
 		if e.position != 0 && e.position != position {
-			return nil, fmt.Errorf("has the command of index %d at index %d, counted from %s",
-				e.position, position, last.describe())
+			return nil, fmt.Errorf("has the command of index %d at index %d, counted from %s: %s",
+				e.position, position, last.describe(), describeShift(e.position, position))
 		}
 		log = append(log, wavetank.Entry{Term: uint64(e.term), Command: e.command})
 	}
 	return log, nil
+}
+
+// describeShift says why the command of one index is at another one.
+func describeShift(own, actual uint64) string {
+	switch {
+	case own == actual+1:
+		return "an entry before it is missing"
+	case own > actual:
+		return fmt.Sprintf("%d entries before it are missing", own-actual)
+	case own+1 == actual:
+		return "there is one entry too many before it"
+	}
+	return fmt.Sprintf("there are %d entries too many before it", actual-own)
 }
 
 func (s snapshot) describe() string {

@@ -38,6 +38,7 @@ type node struct {
 	// unshown is the state at the last Save, until wavetank is told of it. A solution may save
 	// twice in a row, and the first state need not be whole.
 	unshown  *state
+	savedBy  stack
 	coverage coverage
 	commit   uint64
 	service  service
@@ -88,6 +89,7 @@ func (n *node) awaitPeer() {
 			saved: func(state, snapshot []byte) {
 				n.Put(keyState, state)
 				n.Put(keySnapshot, snapshot)
+				n.savedBy = callers()
 				savedInMake = n.peer == nil
 				if !savedInMake {
 					n.unshown = n.inMemory()
@@ -208,7 +210,7 @@ func (n *node) role() (wavetank.Role, wavetank.ID) {
 func (n *node) askRole() {
 	if !n.asking.IsZero() {
 		if waited := time.Since(n.asking); waited > deadlockTimeouts*n.ElectionTimeout {
-			n.Fatalf("deadlock: GetState has not returned for %v. "+
+			n.Failf(checkDeadlock, "GetState has not returned for %v. "+
 				"Does a goroutine hold the lock while it sends on a channel, such as applyCh?", waited)
 		}
 		return
@@ -231,9 +233,9 @@ func (n *node) showSaved() {
 	}
 	log, err := n.wholeLog(n.unshown)
 	if err != nil && n.shape.savesNothing {
-		n.Fatalf("its log %v", err)
+		n.Failf(checkLog, "it has a log that %v", err)
 	} else if err != nil {
-		n.Fatalf("the log that it saves %v", err)
+		n.Failf(checkLog, "it saves a log that %v\nsaved in %v", err, n.savedBy)
 	}
 	n.SetTerm(n.unshown.term, n.unshown.vote)
 	n.ReplaceLog(0, log...)
@@ -252,13 +254,13 @@ func (n *node) checkRecovery() {
 	const advice = "Do persist and readPersist handle it, and does Make keep it?"
 	s := n.inMemory()
 	if s.term < n.Term() {
-		n.Fatalf("after a restart it has term %d, but it had saved term %d. %s", s.term, n.Term(), advice)
+		n.Failf(checkRecovery, "after a restart it has term %d, but it had saved term %d. %s", s.term, n.Term(), advice)
 	}
 	if s.term == n.Term() && s.vote == 0 && n.Vote() != 0 {
-		n.Fatalf("after a restart it has lost its vote of term %d. %s", s.term, advice)
+		n.Failf(checkRecovery, "after a restart it has lost its vote of term %d. %s", s.term, advice)
 	}
 	if log, err := n.wholeLog(s); err == nil && len(log) < len(n.Log()) {
-		n.Fatalf("after a restart its log ends at index %d, but it had saved %d entries. %s",
+		n.Failf(checkRecovery, "after a restart its log ends at index %d, but it had saved %d entries. %s",
 			len(log), len(n.Log()), advice)
 	}
 }
@@ -276,7 +278,7 @@ func (n *node) Propose(command string) error {
 	}
 	log, err := n.wholeLog(n.inMemory())
 	if err != nil {
-		n.Fatalf("its log %v", err)
+		n.Failf(checkLog, "its log in memory %v", err)
 	}
 	if _, _, leads := n.peer.Start(label(uint64(len(log)+1), command)); !leads {
 		return errNotLeader

@@ -35,19 +35,19 @@ func (n *node) applyCommand(message reflect.Value) {
 		return
 	}
 	if index != n.service.applied+1 {
-		n.Fatalf("applyCh gets index %d after index %d", index, n.service.applied)
+		n.Failf(checkApplyCh, "applyCh gets CommandIndex %d, but %d comes next", index, n.service.applied+1)
 	}
 	n.service.applied = index
 
 	position, command := unlabel(message.FieldByName("Command"))
 	if position == 0 && !n.shape.hasNoOps {
-		n.Fatalf("applyCh gets a command at index %d that was not passed to Start", index)
+		n.Failf(checkApplyCh, "applyCh gets CommandIndex %d with a command that was never passed to Start", index)
 	}
 	if position == 0 {
 		return
 	}
 	if position != index && !n.shape.hasNoOps {
-		n.Fatalf("applyCh gets the command of index %d with index %d", position, index)
+		n.Failf(checkApplyCh, "applyCh gets CommandIndex %d with the command of index %d", index, position)
 	}
 	n.service.unchecked = append(n.service.unchecked, entry{position: position, command: command})
 	if (index+1)%snapshotInterval == 0 && !n.shape.savesNothing {
@@ -77,7 +77,7 @@ func (n *node) applySnapshot(message reflect.Value) {
 		return
 	}
 	if actual := findSnapshot(data).CommandIndex; actual != uint64(index) {
-		n.Fatalf("applyCh gets a snapshot with index %d, but its bytes cover the commands up to %d", index, actual)
+		n.Failf(checkApplyCh, "applyCh gets SnapshotIndex %d with a snapshot that was taken at index %d", index, actual)
 	}
 	n.Reached(momentSnapshotApplied)
 	n.service.applied = uint64(index)
@@ -88,7 +88,7 @@ func (n *node) checkApplied() {
 	log := n.Log()
 	for _, e := range n.service.unchecked {
 		if uint64(len(log)) < e.position || log[e.position-1].Command != e.command {
-			n.Fatalf("applyCh gets a command of index %d that is not in the log that it has saved", e.position)
+			n.Failf(checkApplyCh, "applyCh gets a command of index %d, but the log in the persister lacks it", e.position)
 		}
 		n.commit = max(n.commit, e.position)
 	}

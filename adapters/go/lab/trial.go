@@ -38,7 +38,6 @@ func (s *shape) String() string {
 	const missing = "none yet"
 	text := fmt.Sprintf(`term: %s, vote: %s, log: %s, commit index: %s
 election timeout: about %v
-In reports, n1 is your server 1, n2 your server 2, and so on. The last one is your server 0.
 `, s.term.name, s.vote.name, cmp.Or(s.log.name, missing), cmp.Or(s.commit.name, missing), s.electionTimeout)
 	if s.savesNothing {
 		text += "Your solution saves nothing yet, so it is tested without crashes and snapshots.\n"

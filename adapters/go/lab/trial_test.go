@@ -73,8 +73,8 @@ func TestTheAdviceNamesWhatIsMissing(t *testing.T) {
 		{&withTaggedLog[[]*oddTerm]{}, "journal: the term of its entries was not recognised"},
 		{&withLog[[]taggedTerm]{}, ""},
 		{&withLog[[]oddCommand]{}, "lab.oddCommand needs a field of type any"},
-		{&withTaggedLog[[]int]{}, "journal has the tag, but is no field like this one: log []struct"},
-		{&oddVote{}, "choice has the tag, but is no field like this one: votedFor int"},
+		{&withTaggedLog[[]int]{}, "journal has the tag, but needs a type like this: log []struct"},
+		{&oddVote{}, "choice has the tag, but needs a type like this: votedFor int"},
 		{&idle{}, "add a tag, as in: currentTerm int `wavetank:\"term\"`"},
 	}
 	for _, test := range tests {

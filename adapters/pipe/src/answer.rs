@@ -36,8 +36,22 @@ pub(crate) struct ProgramAnswer<'a> {
     pub(crate) ticks: Option<u64>,
     /// What the program's own state machine contains.
     pub(crate) applied: Option<OwnState<'a>>,
+    /// A check of the program's own that has failed. Such an answer needs no other field.
+    pub(crate) fail: Option<FailedCheck>,
     /// The fields that belong to a [`ProgramDeclaration`], unread. Only the trial reads them.
     pub(crate) declared: Vec<(&'static str, &'a RawValue)>,
+}
+
+/// A bug that a program has found in its Raft. It is also the payload of the panic that ends the run.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct FailedCheck {
+    /// The name of the check.
+    pub check: String,
+    /// What the server has done wrong.
+    pub message: String,
+    /// What must always hold.
+    pub invariant: Option<String>,
 }
 
 /// Values of the program's own, by name.
@@ -109,12 +123,13 @@ enum AnswerField {
     Reached,
     Ticks,
     Applied,
+    Fail,
     Other(String),
 }
 
 /// The names of these fields, for the message about an unknown one.
 const FIELD_NAMES: &str = "`role`, `term`, `vote`, `leader`, `commit`, `log`, `send`, `install`, `reads`, \
-                           `refuse`, `refused`, `store`, `reached`, `ticks`, `applied`";
+                           `refuse`, `refused`, `store`, `reached`, `ticks`, `fail`, `applied`";
 
 // This is not derived: serde cannot both refuse unknown fields and leave some to another type.
 impl<'a> Deserialize<'a> for ProgramAnswer<'a> {
@@ -154,11 +169,15 @@ impl<'a> Visitor<'a> for AnswerVisitor {
                 AnswerField::Reached => answer.reached = fields.next_value()?,
                 AnswerField::Ticks => answer.ticks = fields.next_value()?,
                 AnswerField::Applied => answer.applied = fields.next_value()?,
+                AnswerField::Fail => answer.fail = fields.next_value()?,
                 AnswerField::Other(name) => {
                     let name = declaring_field(&name).map_err(M::Error::custom)?;
                     answer.declared.push((name, fields.next_value()?));
                 }
             }
+        }
+        if answer.fail.is_some() {
+            return Ok(answer);
         }
         answer.role = role.ok_or_else(|| M::Error::missing_field("role"))?;
         answer.term = term.ok_or_else(|| M::Error::missing_field("term"))?;

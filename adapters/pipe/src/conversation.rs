@@ -4,7 +4,11 @@ use std::{cell::RefCell, mem, rc::Rc};
 
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::{input::ProgramInput, program::Program, wrong::WrongAnswer};
+use crate::{
+    input::ProgramInput,
+    program::{Program, ServerLog},
+    wrong::WrongAnswer,
+};
 
 /// One server's share of a program. The program is told when this is dropped.
 #[derive(Debug)]
@@ -18,6 +22,7 @@ pub(crate) struct Conversation {
     digest: u128,
     /// A buffer for computing it.
     digested: Vec<u8>,
+    log: ServerLog,
 }
 
 /// Carries out the line that answers an input. Returns the reason if the program refuses.
@@ -27,7 +32,7 @@ pub(crate) type Listener<'a> =
 impl Conversation {
     pub(crate) fn new(program: Rc<RefCell<Program>>) -> Self {
         let server = program.borrow_mut().new_server();
-        Self { program, server, untold_ticks: 0, digest: 0, digested: Vec::new() }
+        Self { program, server, untold_ticks: 0, digest: 0, digested: Vec::new(), log: ServerLog::default() }
     }
 
     pub(crate) fn digest(&self) -> u128 {
@@ -61,13 +66,18 @@ impl Conversation {
         let mut program = self.program.borrow_mut();
         let line = match read(&mut program) {
             Ok(line) => line,
-            Err(report) => program.fail(report),
+            Err(report) => {
+                program.log_to(&mut self.log);
+                program.fail(report)
+            }
         };
         self.digested.clear();
         self.digested.extend_from_slice(&self.digest.to_le_bytes());
         self.digested.extend_from_slice(line.as_bytes());
         self.digest = xxh3_128(&self.digested);
-        listener(input, line).unwrap_or_else(|wrong| wrong.end(&mut program))
+        let heard = listener(input, line);
+        program.log_to(&mut self.log);
+        heard.unwrap_or_else(|wrong| wrong.end(&mut program))
     }
 
     /// Ends the program because of an error in its answers.

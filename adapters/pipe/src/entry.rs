@@ -38,7 +38,7 @@ impl JsonEntry {
         }
         let command = |text: String| {
             let bytes = from_text(&text);
-            bytes.ok_or_else(|| format!("it puts {text:?} into the log, which nobody has proposed"))
+            bytes.ok_or_else(|| format!("its log has the command {text:?}, which was never proposed"))
         };
         let payload = match (self.command, self.change) {
             (Some(_), Some(_)) => return Err("an entry has a command and a membership change".to_owned()),

@@ -41,4 +41,4 @@ pub use program::{
 };
 pub use trial::cannot_start;
 #[doc(hidden)]
-pub use wrong::CommittedRemoved;
+pub use {answer::FailedCheck, wrong::CommittedRemoved};

@@ -87,14 +87,14 @@ impl ProgramLog {
     pub(crate) fn replace(&mut self, after: u64, entries: Vec<Entry>) -> Result<LogSlice, String> {
         let Some(before) = self.id_at(after) else {
             return Err(format!(
-                "it puts entries behind {after}, and its log goes from {} to {}",
+                "it writes entries after index {after}, but its log goes from index {} to {}",
                 self.base.index.0,
                 self.last_index()
             ));
         };
         self.entries.truncate((after - self.base.index.0) as usize);
         self.entries.extend(entries.iter().cloned());
-        LogSlice::new(before, entries).map_err(|error| format!("this is no valid log: {error}"))
+        LogSlice::new(before, entries).map_err(|error| format!("its log is invalid: {error}"))
     }
 
     /// Removes the entries up to `to`, if the log contains them.

@@ -67,7 +67,7 @@ impl<'a> MessageHead<'a> {
         let fields = message.parse::<Value>().ok()?;
         ["term", "votes_for", "holds", "snapshot"].iter().find_map(|name| {
             let value = fields.get(name).filter(|value| !value.is_null() && !value.is_u64())?;
-            Some(format!("`{name}` is {value}, and not a number from 0 on"))
+            Some(format!("`{name}` is {value}, but must be a non-negative integer"))
         })
     }
 

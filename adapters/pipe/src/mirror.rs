@@ -94,6 +94,9 @@ impl Mirror {
         line: &str,
     ) -> Result<Option<String>, WrongAnswer> {
         let mut answer = ProgramAnswer::read(line).map_err(|error| format!("invalid answer: {error}"))?;
+        if let Some(failed) = answer.fail {
+            return Err(WrongAnswer::of_check(failed));
+        }
         // Only these two answers say what the program's own state machine contains.
         if let (ProgramInput::Start(_) | ProgramInput::Apply(_), Some(OwnState { index, state })) =
             (input, &answer.applied)
@@ -133,7 +136,9 @@ impl Mirror {
         if last_index < commit {
             // An old snapshot may have replaced the log.
             self.keeps_committed(last_index)?;
-            return Err(format!("it commits {commit} entries, and its log has {last_index}").into());
+            return Err(
+                format!("its commit index is {commit}, but its log ends at index {last_index}").into()
+            );
         }
         // A program may report a snapshot as committed only when the snapshot is durable.
         let commit = commit.max(self.log.covered());
@@ -154,7 +159,7 @@ impl Mirror {
     /// Replaces the log by a snapshot.
     fn install(&mut self, snapshot: &SnapshotMeta) -> Result<(), String> {
         if self.snapshots.offered.take() != Some(snapshot.last) {
-            return Err(format!("it installs a snapshot of {}, which has not come", snapshot.last));
+            return Err(format!("it installs a snapshot up to {}, which it has not received", snapshot.last));
         }
         // Writes of the old log no longer make anything durable.
         self.writes.cut(self.writes.durable().min(snapshot.last.index.0));
@@ -207,8 +212,7 @@ impl Mirror {
 
     fn reach(&mut self, moment: &str) -> Result<(), String> {
         let declared = self.declaration.common.moments.iter().find(|declared| **declared == moment);
-        let undeclared =
-            || format!("it has reached {moment:?}, which its answer to `start` lacks in `moments`");
+        let undeclared = || format!("it has {moment:?} in `reached`, but did not declare it in `moments`");
         self.undrained.reached.push(declared.ok_or_else(undeclared)?);
         Ok(())
     }

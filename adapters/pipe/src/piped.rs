@@ -61,11 +61,11 @@ impl Piped {
             return Err("it lists `apply`, which does not work together with snapshots".to_owned());
         }
         if contained != 0 && !self.supports(Extra::Apply) {
-            return Err("it says `applied`, and does not list `apply` in `supports`".to_owned());
+            return Err("it reports `applied`, but does not list `apply` in `supports`".to_owned());
         }
         if last < contained {
             return Err(format!(
-                "its own state machine contains the entries up to {contained}, and its log only those up to {last}"
+                "its own state machine has applied index {contained}, but its log ends at index {last}"
             ));
         }
         Ok(())
@@ -271,8 +271,9 @@ impl Adapter for Piped {
             self.ask(&ProgramInput::Apply(index.0));
             let said = self.mirror.applied.own_index;
             if said != index.0 {
-                self.conversation
-                    .complain(format!("it was asked to apply up to {index}, and says `applied` {said}"));
+                self.conversation.complain(format!(
+                    "it was asked to apply up to index {index}, but reports index {said} in `applied`"
+                ));
             }
         }
     }

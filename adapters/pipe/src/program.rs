@@ -5,6 +5,7 @@ mod words;
 mod aliases;
 mod group;
 mod errors;
+mod logs;
 mod pipes;
 
 use std::{
@@ -19,7 +20,7 @@ use std::{
 
 use litemap::LiteMap;
 use raft_core::NodeId;
-use wavetank_process::ProgramMistake;
+use wavetank_process::{ProgramMistake, logging};
 
 use crate::{
     answer::ProgramAnswer,
@@ -30,6 +31,8 @@ pub use aliases::{command_line, start_as};
 use errors::LastWords;
 use group::ProcessGroup;
 pub use group::is_any_running;
+use logs::Printed;
+pub(crate) use logs::ServerLog;
 use pipes::{Broken, MAX_LINE_MIB, Pipes, Wait};
 pub use words::plain_words;
 
@@ -186,12 +189,34 @@ impl Program {
     ) -> Result<&str, String> {
         if !self.pipes.unread.is_empty() {
             self.answer = mem::take(&mut self.pipes.unread);
-            return Err(self.end_with_report("it has written more than one line in answer to one"));
+            return Err(self.end_with_report("it answered one input with several lines"));
         }
         self.pipes.errors.begin_anew();
+        self.prepare_log();
         let wait = &mut self.wait();
         let sent = self.send(server, first, second, wait);
         self.read_answer(sent, wait)
+    }
+
+    /// Begins to keep what the program prints if a trace is kept, and otherwise stops that.
+    fn prepare_log(&mut self) {
+        if !logging::is_collecting() {
+            self.pipes.printed = None;
+        } else if self.pipes.printed.is_none() {
+            // That is from a run without a trace.
+            self.pipes.read_waiting_errors();
+            self.pipes.printed = Some(Printed::default());
+        }
+    }
+
+    /// Passes what the program has printed for its last answer to the trace, if one is kept.
+    pub(crate) fn log_to(&mut self, log: &mut ServerLog) {
+        if self.pipes.printed.is_some() {
+            self.pipes.read_waiting_errors();
+        }
+        if let Some(printed) = &mut self.pipes.printed {
+            log.write(printed);
+        }
     }
 
     /// Waits for the answer to the second question.
@@ -213,7 +238,7 @@ impl Program {
         }
         self.has_ever_answered = true;
         if str::from_utf8(&self.answer).is_err() {
-            self.answer = b"bytes that are no text in UTF-8".to_vec();
+            self.answer = b"bytes that are not valid UTF-8".to_vec();
             return Err(self.end_with_report("invalid answer"));
         }
         Ok(str::from_utf8(&self.answer).expect("it is text"))
@@ -303,12 +328,15 @@ impl Program {
     }
 
     fn report_exit(&mut self) -> String {
-        let mut what = format!("it has ended instead of answering{}", self.last_status());
-        if let Some(LastWords { error, place }) = self.pipes.errors.crash() {
+        let mut what = format!("it exited without an answer{}", self.last_status());
+        if let Some(LastWords { error, place, callers }) = self.pipes.errors.crash() {
             what += &format!(": {error}");
             if let Some(place) = place {
                 what += &format!("\n  it crashed at: {place}");
-                self.crash_place = Some(place.to_string());
+                what.extend(callers.iter().map(|caller| format!("\n  called from: {caller}")));
+                self.crash_place = Some(place);
+                // That is a bug of the Raft. The report shows its input in words, and the trace its whole stack.
+                return format!("{}: {what}", self.name);
             }
         }
         self.report(&what)
@@ -358,13 +386,13 @@ impl Program {
         } else if self.has_answered() {
             report += "\n  it answered with an empty line";
         }
-        report += &format!("\n  it was told: {}", shown(&self.question));
+        report += &format!("\n  its input was: {}", shown(&self.question));
         // A program that writes both answers together may have failed at the second line.
         if !self.has_answered() && self.is_next_written && !self.next_question.is_empty() {
             report += &format!("\n  and then: {}", shown(&self.next_question));
         }
         if self.has_answered() && !answer.trim_start().starts_with('{') {
-            report += "\n  standard output is for answers alone: whatever else it has to say belongs to standard error";
+            report += "\n  standard output is only for answers: print logs to standard error";
         }
         let errors = self.last_errors();
         if !errors.is_empty() {

@@ -33,7 +33,9 @@ impl OpenReads {
     pub(crate) fn close(&mut self, answer: ReadAnswer) -> Result<Option<(RequestId, ReadOutcome)>, String> {
         let ReadAnswer { read, index } = answer;
         let request = self.requests.remove(&read);
-        let request = request.ok_or_else(|| format!("it answers the read {read}, which is not open"))?;
+        let request = request.ok_or_else(|| {
+            format!("it answers read {read}, which was never requested or is answered already")
+        })?;
         Ok(match index {
             Some(index) => Some((request, ReadOutcome::At(LogIndex(index)))),
             // The client has asked again, and its later request may still be answered.

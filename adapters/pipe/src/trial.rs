@@ -78,7 +78,7 @@ fn ask(command: &str) -> Result<Option<ProgramDeclaration>, TrialFailure> {
     let declaration = ProgramDeclaration::read(&first.declared).map_err(|reason| failure(&reason, true))?;
     // A program that forgets its term gives the same answer, and the checks find that.
     if second.term < TERM && program::answers_stop(command, &id) {
-        let what = "it answers `stop`, which has no answer, so each later answer would be taken for that to another line";
+        let what = "it answers `stop`, which must get no answer: all later answers would be off by one line";
         return Err(failure(what, true));
     }
     match declaration.out_of_range() {

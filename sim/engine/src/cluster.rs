@@ -21,6 +21,8 @@
 
 pub mod implementation;
 pub mod action;
+#[doc(hidden)]
+pub mod backdrop;
 pub mod event;
 mod causes;
 mod panics;
@@ -270,6 +272,13 @@ impl Cluster {
         }
         let checks = CheckSet::new(checks);
         let mut world = World::new(options, observed, founding, recorder, checks, choices, keep);
+        let election_timeout = world.options.tick * world.options.raft.election_timeout_ticks;
+        world.note(None, || {
+            let vocabulary = programs[0].declaration().vocabulary.clone();
+            let backdrop =
+                backdrop::Backdrop { servers: simulated.len() as u64, election_timeout, vocabulary };
+            What::Opened { backdrop: Arc::new(backdrop) }
+        });
         if simulated.iter().any(|server| server.declared.semantics.links == Links::Ordered) {
             world.network.keep_order();
         }

@@ -6,6 +6,7 @@
 
 mod logs;
 mod distance;
+mod timers;
 mod topic;
 mod wording;
 
@@ -55,6 +56,8 @@ pub enum Level {
 struct ToldLine<'t> {
     line: Line<'t>,
     distance: usize,
+    /// How long the server had waited for this. Lines that differ only in that say the same.
+    waited: Option<String>,
 }
 
 /// A step of a scenario, and what followed from it. Before the first step, there is none.
@@ -117,7 +120,8 @@ impl<'t> Story<'t> {
         }
         let consequences = steps.iter().map(|step| step.consequences.len()).sum::<usize>();
         let count_steps = |steps: &[ToldStep<'_>]| steps.iter().filter(|step| step.words.is_some()).count();
-        let least = consequences.min(FEW).min(most / 2);
+        // What the servers did explains more than the steps that set the scene.
+        let least = consequences.min(most / 2);
         // A line that says what is left out would take the place of a single step.
         if count_steps(&steps) + least <= most.saturating_add(1) {
             let room = most.saturating_sub(count_steps(&steps));
@@ -227,8 +231,8 @@ enum ToldAs {
     Step {
         intervenes: bool,
     },
-    /// With its distance from the violation.
-    Consequence(usize),
+    /// With its distance from the violation, and how long it was [waited](ToldLine::waited) for.
+    Consequence(usize, Option<String>),
 }
 
 /// All steps, each with everything that followed and explains the violation.
@@ -239,6 +243,7 @@ fn told<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<ToldStep<'t>> {
     let needed = chosen.keys().map(|place| &trace[*place]).collect::<Vec<_>>();
     let has_steps = needed.iter().any(|event| matches!(event.what, What::Step { .. }));
     let mut texts = wording::texts(violation, trace, &changes, &early);
+    let mut waits = timers::waits(violation, trace);
     let mut steps = vec![ToldStep::default()];
     let mut tell = |text: String, event: &'t Event, told_as: ToldAs| {
         let line = Line { text, event: Some(event) };
@@ -246,8 +251,12 @@ fn told<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<ToldStep<'t>> {
             ToldAs::Step { intervenes } => {
                 steps.push(ToldStep { words: Some(line), intervenes, times: 1, ..ToldStep::default() });
             }
-            ToldAs::Consequence(distance) => {
-                steps.last_mut().expect("there is one").consequences.push(ToldLine { line, distance });
+            ToldAs::Consequence(distance, waited) => {
+                steps.last_mut().expect("there is one").consequences.push(ToldLine {
+                    line,
+                    distance,
+                    waited,
+                });
             }
         }
     };
@@ -265,7 +274,7 @@ fn told<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<ToldStep<'t>> {
         // then.
         while answers.front().is_some_and(|(sent, ..)| *sent < event.event + u64::from(begins)) {
             let (_, answer, text, distance) = answers.pop_front().expect("it is there");
-            tell(text, answer, ToldAs::Consequence(distance));
+            tell(text, answer, ToldAs::Consequence(distance, None));
         }
         match &event.what {
             What::Step { words } => {
@@ -280,7 +289,7 @@ fn told<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<ToldStep<'t>> {
             }
             // The step already says what was done. Only immediate consequences are added.
             What::Done { effect: Effect::Crashed(_), .. } if has_steps => {
-                tell(event.what.to_string(), event, ToldAs::Consequence(distance));
+                tell(event.what.to_string(), event, ToldAs::Consequence(distance, None));
             }
             What::Done { .. } if has_steps && !recovers => (),
             // Without a scenario, the actions are the steps.
@@ -291,18 +300,18 @@ fn told<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<ToldStep<'t>> {
             what @ What::Message(message)
                 if message.known_kind() == MessageKind::Reply && answered.contains(&event.event) =>
             {
-                tell(what.to_string(), event, ToldAs::Consequence(FAR));
+                tell(what.to_string(), event, ToldAs::Consequence(FAR, None));
             }
             what => tell(
                 texts.remove(&place).unwrap_or_else(|| what.to_string()),
                 event,
-                ToldAs::Consequence(distance),
+                ToldAs::Consequence(distance, waits.campaigns.remove(&place)),
             ),
         }
     }
     let silent = names::is_about_inaction(&violation.check).then(|| silence(violation, trace));
-    let last = act.into_iter().chain(silent.into_iter().flatten());
-    let last = last.map(|text| ToldLine { line: Line { text, event: None }, distance: 0 });
+    let last = act.into_iter().chain(silent.into_iter().flatten()).chain(waits.overdue);
+    let last = last.map(|text| ToldLine { line: Line { text, event: None }, distance: 0, waited: None });
     steps.last_mut().expect("there is one").consequences.extend(last);
     steps
 }
@@ -362,7 +371,7 @@ fn silence(violation: &Violation, trace: &[Event]) -> impl Iterator<Item = Strin
 /// What happens this often is what a cluster does all the time.
 const OFTEN: usize = 10;
 
-/// A summary has room for this many consequences, however many steps there are.
+/// Consequences up to this distance may be shown, however little room there is.
 const FEW: usize = 8;
 
 impl<'t> ToldStep<'t> {
@@ -423,7 +432,8 @@ impl<'t> ToldStep<'t> {
             }
             (Level::Step, line)
         });
-        words.into_iter().chain(self.consequences.into_iter().map(|ToldLine { mut line, .. }| {
+        words.into_iter().chain(self.consequences.into_iter().map(|ToldLine { mut line, waited, .. }| {
+            line.text.extend(waited.map(|waited| format!(", {waited}")));
             line.text.insert_str(0, "    ");
             (Level::Consequence, line)
         }))

@@ -270,9 +270,10 @@ impl TracedRun {
         let mut parts = Vec::<Part<'_>>::new();
         let mut committed = Committed::default();
         // The last line is the verdict, which is no event.
-        for line in
-            self.lines.iter().filter(|line| line["text"].is_string() && (by_steps || is_noticed(line)))
-        {
+        let events = self.lines.iter().filter(|line| line["text"].is_string());
+        // What a Raft logs may differ between equal runs.
+        let events = events.filter(|line| line["kind"] != "logged");
+        for line in events.filter(|line| by_steps || is_noticed(line)) {
             if !by_steps || is_step(line) || parts.is_empty() {
                 let known =
                     parts.last_mut().filter(|_| by_steps).map(|part| part.end(&mut committed).clone());

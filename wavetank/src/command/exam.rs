@@ -154,9 +154,9 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     if !json {
         let blind_spots = &questions.blind_spots;
         let runs = runs.as_ref();
-        output.report(
-            &Ending { table: &table, candidate: &candidate, warnings: &warnings, blind_spots, runs }.lines(),
-        );
+        let ending = Ending { table: &table, candidate: &candidate, warnings: &warnings, blind_spots, runs };
+        // The explanation plays its question again, with other settings.
+        output.report(&interrupt.cutoff(None).enter(|| ending.lines()));
     } else if only.is_empty() && !has_runs {
         // Programs that ask a single question read its line as the last one.
         let summary = Object::default().with("implementation", programs[0].name());

@@ -104,6 +104,9 @@ pub(super) fn cut_off(examine: &str, title: &str, reason: &str, json: bool, outp
 
 /// Prints a trace, with its important lines highlighted.
 pub(super) fn trace(output: &mut Output, events: &[Event]) {
+    if let Some(numbers) = Event::backdrop(events).and_then(|backdrop| backdrop.server_numbers()) {
+        output.line(format_args!("in your code: {numbers}"));
+    }
     for event in events.iter().filter(|event| event.what.has_line()) {
         let line = event.numbered();
         match event.what {

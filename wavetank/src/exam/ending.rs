@@ -113,11 +113,7 @@ impl Ending<'_> {
         let title = match is_own {
             true => format!("{}: {}", question.name(), question.rule()),
             // The rule of the question would mislead.
-            false => format!(
-                "a bug that violates {} has stopped the question {}",
-                violation.check,
-                question.name()
-            ),
+            false => format!("{}, in the question {}", violation.check, question.name()),
         };
         // If several questions fit, it is not known whose bug this is.
         let is_only = is_own && self.table.failures.iter().filter(|failure| failure.is_own).count() == 1;

@@ -20,7 +20,7 @@ use wavetank_sim::{
 use super::catalogue::Question;
 use crate::{
     determinism,
-    files::mistake::Cause,
+    files::{mistake::Cause, scenario::Scenario},
     hangs::{Hangs, MAX_HANGS},
     play::{self, Asked},
     report::Tone,
@@ -73,6 +73,7 @@ pub(crate) struct Answer {
     pub(super) was_decisive: bool,
     /// Whether the question was asked twice, and the two runs differed.
     pub(crate) is_unrepeatable: bool,
+    has_hung: bool,
     warnings: Warnings,
 }
 
@@ -87,6 +88,7 @@ impl Answer {
             hash: Fingerprint::default(),
             was_decisive: false,
             is_unrepeatable: false,
+            has_hung: false,
             warnings: Warnings::default(),
         }
     }
@@ -116,7 +118,10 @@ impl Answer {
     /// no use. If it only breaks an invariant, another question may name the rule.
     pub(crate) fn ends_exam(&self) -> bool {
         let is_fatal = match &self.grade {
-            Grade::Failed(violation) => [names::EXPECTATION, names::PANIC].contains(&&*violation.check),
+            Grade::Failed(violation) => {
+                [names::EXPECTATION, names::PANIC].contains(&&*violation.check)
+                    || violation.about.is_self_reported
+            }
             Grade::Open(open, _) => *open == Open::Endless,
             Grade::Passed => false,
         };
@@ -249,6 +254,7 @@ impl Candidate<'_, '_> {
         let play = || end.apply(|| self.answer_once(question));
         let (answer, has_hung) = supervisor.hangs.watch(|| format!("question {}", question.name()), play);
         let mut answer = answer?;
+        answer.has_hung = has_hung;
         let fails = answer.violation().is_some();
         if !has_hung && (fails || is_repeated) {
             if is_repeated {
@@ -292,14 +298,21 @@ impl Candidate<'_, '_> {
             hash,
             was_decisive,
             is_unrepeatable: false,
+            has_hung: false,
             warnings,
         }
     }
 
-    /// The unusual settings of a question's cluster as text, without those that the implementation never reads.
+    /// The unusual settings of a question's cluster as text, without those that the implementation has not read.
     pub(super) fn settings_read_in(&self, answer: &Answer) -> Option<String> {
+        let is_same = |plainer: &Scenario| {
+            let hash = || play::ask(plainer, (self.subject)()).outcome.hash;
+            // Each hang would be waited for again.
+            !answer.has_hung && Cutoff::current().apply(hash) == Some(answer.hash)
+        };
         let scenario = &answer.question.scenario;
-        scenario.cluster().settings_without(&(self.subject)().programs[0].declared().untold_settings)
+        let untold = (self.subject)().programs[0].declared().untold_settings;
+        scenario.cluster().settings_without(&play::unread_settings(scenario, untold, is_same))
     }
 
     /// What the checks could not see. An implementation that has only crashed or hung is not tried.

@@ -108,7 +108,7 @@ impl<'a> Table<'a> {
                     ]);
                 }
                 (Detail::Verbose, None) => {
-                    lines.extend([Line::EMPTY, Line::strong(name)].into_iter().chain(rows))
+                    lines.extend([Line::EMPTY, Line::strong(name)].into_iter().chain(rows));
                 }
             }
         }

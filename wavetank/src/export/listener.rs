@@ -275,6 +275,7 @@ impl Listener {
             | What::Step { .. }
             | What::Members { .. }
             | What::Reached { .. }
+            | What::Opened { .. }
             | What::Logged { .. }
             | What::Entries { .. }
             | What::File { .. }

@@ -108,7 +108,6 @@ impl Scenario {
     }
 
     /// The scenario's cluster, to play it with other settings.
-    #[cfg(feature = "cli")]
     pub(crate) fn cluster_mut(&mut self) -> &mut ScenarioCluster {
         &mut self.cluster
     }

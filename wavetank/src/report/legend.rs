@@ -1,6 +1,7 @@
 //! Explains this project's own words, as far as a report uses them.
 
 use wavetank_sim::{
+    checking::{checks::Violation, invariants},
     cluster::event::Event,
     failure::story::Line,
     script::{Messages, Step},
@@ -51,8 +52,15 @@ const WORDS: [Word; 12] = [
     },
 ];
 
-/// How traces write entries, and what that means.
-const NOTATIONS: [(&str, &str); 2] = [("@", "1@2: the entry of term 1 at index 2"), ("0@0", "0@0: no entry")];
+/// How traces write entries and times, and what that means.
+const NOTATIONS: [(&str, &str); 3] = [
+    ("@", "1@2: the entry of term 1 at index 2"),
+    ("0@0", "0@0: no entry"),
+    (" election timeouts after ", "a timer should fire after 1 to 2 election timeouts"),
+];
+
+/// The most characters of the words that an implementation explains.
+const MAX_THEIR_WORDS: usize = 380;
 
 /// The legend for these lines and this state; `None` if they need none.
 pub(super) fn of<'l, 't: 'l>(
@@ -82,6 +90,32 @@ pub(super) fn of<'l, 't: 'l>(
         }
     }
     if meanings.is_empty() { None } else { Some(format!("({})", meanings.join("; "))) }
+}
+
+/// What the servers and the words of a report are in the code of the implementation, if that has declared it.
+pub(super) fn in_their_code<'l, 't: 'l>(
+    lines: impl Iterator<Item = &'l Line<'t>>,
+    trace: &[Event],
+    violation: &Violation,
+) -> Option<String> {
+    let backdrop = Event::backdrop(trace)?;
+    let mut texts = vec![violation.message.clone()];
+    texts.extend(invariants::broken_by(violation));
+    texts.extend(violation.about.state.iter().cloned());
+    texts.extend(lines.map(|line| line.text.clone()));
+    let words =
+        texts.iter().flat_map(|text| text.split(|letter: char| !letter.is_alphabetic() && letter != '_'));
+
+    // The words of the violation come first, and so have room.
+    let mut meanings = Vec::from_iter(backdrop.server_numbers());
+    for (word, meaning) in words.filter_map(|word| backdrop.vocabulary.words.get_key_value(word)) {
+        let meaning = format!("{word}: {meaning}");
+        let length = meanings.iter().map(String::len).sum::<usize>() + meaning.len();
+        if length <= MAX_THEIR_WORDS && !meanings.contains(&meaning) {
+            meanings.push(meaning);
+        }
+    }
+    if meanings.is_empty() { None } else { Some(format!("in your code: {}", meanings.join("; "))) }
 }
 
 fn has_nth(step: &Step) -> bool {

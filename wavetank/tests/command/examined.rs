@@ -123,8 +123,10 @@ fn a_failed_question_comes_after_random_runs_that_pass() {
 #[ignore = "needs python3"]
 fn a_failure_of_random_runs_comes_last_if_no_question_fails() {
     let sandbox = Sandbox::with_python("only-runs");
-    // Questions have one seed for all servers.
-    let crashes = format!("{READS}    assert event.get('start', {{}}).get('seed', 0) == 0\n");
+    // Only random runs vary the timeouts.
+    let crashes = format!(
+        "{READS}    assert 'propose' not in event or servers[event['server']].election_ticks == 10\n"
+    );
     let told = sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[(READS, &crashes)]), "--until", "1s"]);
     let told = told.exited(1);
     assert_fits(&told, 70);

@@ -14,6 +14,7 @@ mod limits;
 mod other_rafts;
 mod pages;
 mod programs;
+mod reported;
 mod sandbox;
 mod screen;
 mod searched;

@@ -231,17 +231,23 @@ fn an_answer_without_end_is_refused() {
 
 #[test]
 #[ignore = "needs python3"]
-fn a_crash_is_shown_with_the_beginning_and_the_end_of_its_report() {
+fn a_crash_is_shown_with_its_callers_or_else_with_both_ends_of_its_last_words() {
     let sandbox = Sandbox::with_python("last-words");
-    let crashes = format!(
-        "{READS}    print('a log ' * 900, file=sys.stderr)\n    if 'campaign' in event: \
-         sys.exit('TypeError: no tide\\n' + '    at wave (sea.js:4:2)\\n' * 900 + 'the last line')\n"
-    );
-    let program = sandbox.raft("raft.py", &[(READS, &crashes)]);
     sandbox.write("leads.ron", PASSES);
-    let told = sandbox.wavetank(&["run", "leads.ron", &program]).exited(1);
-    told.says("(exit status: 1): TypeError: no tide\n  it crashed at: wave (sea.js:4:2)\n");
-    told.says("bytes are left out here").says("the last line");
+    let crash_with = |line: &str| {
+        let crashes = format!(
+            "{READS}    print('a log ' * 900, file=sys.stderr)\n    if 'campaign' in event: \
+             sys.exit('TypeError: no tide\\n' + '    {line}\\n' * 900 + 'the last line')\n"
+        );
+        let program = sandbox.raft("raft.py", &[(READS, &crashes)]);
+        sandbox.wavetank(&["run", "leads.ron", &program]).exited(1)
+    };
+    let told = crash_with("at wave (sea.js:4:2)");
+    told.says(
+        "(exit status: 1): TypeError: no tide\n  it crashed at: wave (sea.js:4:2)\n  called from: wave",
+    );
+    assert!(!told.stdout.contains("a log"), "{told:?}");
+    crash_with("no frame").says("bytes are left out here").says("the last line");
 }
 
 #[test]

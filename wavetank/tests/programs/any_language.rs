@@ -134,6 +134,7 @@ fn the_examples_pass_the_exam() {
         let output = wavetank.args(["exam", program, "--until", "0"]).output().expect("the command is there");
         let page = String::from_utf8_lossy(&output.stdout);
         assert!(output.status.success() && page.contains(" passed, 0 failed, "), "{page}");
+        assert!(page.lines().count() <= 20, "{page}");
     }
 }
 
@@ -277,7 +278,7 @@ fn a_program_that_does_not_answer_as_it_should_is_told_so() {
         (
             "says_more.py",
             &examples::python(&[("flush=True)", "flush=True); print('debug', flush=True)")]),
-            "standard output is for answers alone",
+            "standard output is only for answers",
         ),
         (
             "answers_stop.py",
@@ -285,12 +286,12 @@ fn a_program_that_does_not_answer_as_it_should_is_told_so() {
                 "continue",
                 "print('{\"role\":\"follower\",\"term\":0,\"commit\":0}', flush=True); continue",
             )]),
-            "it answers `stop`, which has no answer",
+            "it answers `stop`, which must get no answer",
         ),
         (
             "commits.py",
             "while line := input():\n  if 'stop' not in line: print('{\"role\":\"follower\",\"term\":0,\"commit\":7}', flush=True)",
-            "it commits 7 entries, and its log has 0",
+            "its commit index is 7, but its log ends at index 0",
         ),
     ] {
         let verdict = verdict(&python(name, source), 0);

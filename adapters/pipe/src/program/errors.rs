@@ -14,11 +14,12 @@ const SHOWN: usize = 1_500;
 /// How many characters are shown of the line that names an error.
 const SHOWN_ERROR: usize = 200;
 
+/// How many callers of the innermost frame are shown.
+const SHOWN_CALLERS: usize = 3;
+
 /// The beginning and the end of a program's standard error.
 #[derive(Debug, Default)]
 pub(super) struct StandardError {
-    /// The end of what came before the last question.
-    earlier: Vec<u8>,
     beginning: Vec<u8>,
     /// How many bytes were dropped between the beginning and the end.
     left_out: usize,
@@ -32,6 +33,8 @@ pub(super) struct LastWords {
     pub(super) error: String,
     /// The innermost frame of the stack.
     pub(super) place: Option<String>,
+    /// The next frames of the program's own code. The bug is often in a caller.
+    pub(super) callers: Vec<String>,
 }
 
 impl StandardError {
@@ -43,20 +46,17 @@ impl StandardError {
         self.left_out += keep_end(&mut self.end, KEPT);
     }
 
-    /// A new question is asked.
+    /// A new question is asked. Earlier lines may be those of other runs.
     pub(super) fn begin_anew(&mut self) {
-        self.earlier.append(&mut self.beginning);
-        self.earlier.append(&mut self.end);
-        keep_end(&mut self.earlier, SHOWN);
+        self.beginning.clear();
+        self.end.clear();
         self.left_out = 0;
     }
 
-    /// The text that is shown. Earlier lines come first, if there is room for them.
+    /// The text that is shown.
     pub(super) fn text(&self) -> String {
         let mut kept = [&self.beginning[..], &self.end].concat();
-        if kept.len() <= SHOWN {
-            kept.splice(..0, self.earlier.iter().copied());
-        } else if 2 * SHOWN < kept.len() {
+        if 2 * SHOWN < kept.len() {
             let middle = SHOWN..kept.len() - SHOWN;
             let gap = format!("\n({} bytes are left out here)\n", self.left_out + middle.len());
             kept.splice(middle, gap.into_bytes());
@@ -71,13 +71,21 @@ impl StandardError {
         let lines = text.lines().filter(|line| !line.trim().is_empty()).collect::<Vec<_>>();
         let named = lines.iter().rposition(|line| names_an_error(line));
         let (before, after) = lines.split_at(named.or(lines.len().checked_sub(1))?);
-        let python_frame = before.iter().rfind(|line| line.starts_with("  File \""));
-        let place = python_frame.or_else(|| after.iter().find(|line| is_frame(line)));
-        Some(LastWords {
-            error: shortened(after[0].trim(), SHOWN_ERROR),
-            place: place.map(|line| line.trim().trim_start_matches("at ").to_owned()),
-        })
+        let mut frames = before.iter().rev().filter(|line| line.starts_with("  File \"")).collect::<Vec<_>>();
+        if frames.is_empty() {
+            frames.extend(after.iter().filter(|line| is_frame(line)));
+        }
+        let mut frames = frames.into_iter().map(|line| line.trim().trim_start_matches("at ").to_owned());
+        let place = frames.next();
+        let own_folder = place.as_deref().and_then(folder);
+        let callers = frames.filter(|frame| folder(frame) == own_folder).take(SHOWN_CALLERS).collect();
+        Some(LastWords { error: shortened(after[0].trim(), SHOWN_ERROR), place, callers })
     }
+}
+
+/// The folder of the file in a frame, if the frame names one.
+fn folder(frame: &str) -> Option<&str> {
+    frame.split([' ', '(', '"']).find_map(|word| Some(word.rsplit_once('/')?.0))
 }
 
 /// Drops all but the last bytes, and returns how many were dropped.
@@ -118,7 +126,7 @@ mod tests {
         assert!(text.contains("(397011 bytes are left out here)") && text.len() < 3 * SHOWN, "{text}");
         errors.begin_anew();
         errors.add(b"brief\n");
-        assert!(errors.text().ends_with("last\nbrief"));
+        assert_eq!(errors.text(), "brief");
     }
 
     #[test]
@@ -127,21 +135,25 @@ mod tests {
                       File \"r.py\", line 4, in f\n    raise KeyError(3)\nKeyError: 3\n";
         let node = "r.js:4\n  throw new TypeError('x');\n  ^\n\nTypeError: x\n    at f (r.js:4:9)\n    \
                     at g (r.js:8:1)\n\nNode.js v18.19.0\n";
-        let go = "panic: no entry\n\ngoroutine 1 [running]:\nmain.f()\n\t./r.go:4 +0x27\nmain.main()\n\t./r.go:8\n";
+        let go = "panic: no entry\n\ngoroutine 1 [running]:\nmain.f()\n\t./r.go:4 +0x27\nmain.main()\n\t./r.go:8\n\
+                  lib.Run()\n\t/lib/run.go:2\n";
         let rust = "thread 'main' panicked at r.rs:4:5:\nno entry\nnote: run with `RUST_BACKTRACE=1`\n";
-        for (report, error, place) in [
-            (python, "KeyError: 3", Some("File \"r.py\", line 4, in f")),
-            (node, "TypeError: x", Some("f (r.js:4:9)")),
-            (go, "panic: no entry", Some("./r.go:4 +0x27")),
-            (rust, "thread 'main' panicked at r.rs:4:5:", None),
-            ("a log\nI have had enough\n", "I have had enough", None),
+        for (report, error, frames) in [
+            (
+                python,
+                "KeyError: 3",
+                &["File \"r.py\", line 4, in f", "File \"r.py\", line 9, in <module>"][..],
+            ),
+            (node, "TypeError: x", &["f (r.js:4:9)", "g (r.js:8:1)"]),
+            (go, "panic: no entry", &["./r.go:4 +0x27", "./r.go:8"]),
+            (rust, "thread 'main' panicked at r.rs:4:5:", &[]),
+            ("a log\nI have had enough\n", "I have had enough", &[]),
         ] {
             let mut errors = StandardError::default();
             errors.add(report.as_bytes());
-            assert_eq!(
-                errors.crash(),
-                Some(LastWords { error: error.to_owned(), place: place.map(str::to_owned) })
-            );
+            let words = errors.crash().unwrap();
+            assert_eq!(words.error, error);
+            assert_eq!(words.place.into_iter().chain(words.callers).collect::<Vec<_>>(), frames);
         }
         assert_eq!(StandardError::default().crash(), None);
     }

@@ -8,7 +8,7 @@ use std::{
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
-use super::errors::StandardError;
+use super::{errors::StandardError, logs::Printed};
 
 /// The most mebibytes of a line.
 pub(super) const MAX_LINE_MIB: usize = 64;
@@ -59,6 +59,8 @@ pub(super) struct Pipes {
     /// What was read from standard output, and is part of no line yet.
     pub(super) unread: Vec<u8>,
     pub(super) errors: StandardError,
+    /// The same bytes for a trace; `None` while none is kept.
+    pub(super) printed: Option<Printed>,
 }
 
 impl Pipes {
@@ -74,6 +76,7 @@ impl Pipes {
             chunk: vec![0; CHUNK],
             unread: Vec::new(),
             errors: StandardError::default(),
+            printed: None,
         })
     }
 
@@ -124,8 +127,13 @@ impl Pipes {
     pub(super) fn read_last_errors(&mut self, time: Duration) {
         let began = Instant::now();
         while self.error.is_some() && began.elapsed() < time {
-            _ = self.round(PollFlags::empty());
+            _ = self.round(PollFlags::empty(), ROUND);
         }
+    }
+
+    /// Reads what standard error holds now.
+    pub(super) fn read_waiting_errors(&mut self) {
+        _ = self.round(PollFlags::empty(), Duration::ZERO);
     }
 
     /// Waits until standard output can be read (`IN`), or standard input be written (`OUT`).
@@ -136,7 +144,7 @@ impl Pipes {
             }
             let began = wait.is_timed.then(Instant::now);
             wait.is_timed = true;
-            let is_ready = self.round(wanted).map_err(Broken::Other)?;
+            let is_ready = self.round(wanted, ROUND).map_err(Broken::Other)?;
             if let Some(began) = began {
                 // The time for which this process was stopped, as in a debugger, does not count.
                 wait.left = wait.left.saturating_sub(began.elapsed().min(2 * ROUND));
@@ -152,7 +160,7 @@ impl Pipes {
 
     /// Waits for one round, and returns whether the wanted pipe is ready. Standard error is read
     /// meanwhile, because the program would block if that pipe were full.
-    fn round(&mut self, wanted: PollFlags) -> io::Result<bool> {
+    fn round(&mut self, wanted: PollFlags, length: Duration) -> io::Result<bool> {
         let awaited = match wanted {
             PollFlags::IN => Some(PollFd::new(&self.output, wanted)),
             PollFlags::OUT => self.input.as_ref().map(|input| PollFd::new(input, wanted)),
@@ -165,7 +173,7 @@ impl Pipes {
             (Some(only), None) | (None, Some(only)) => &mut [only],
             (None, None) => &mut [],
         };
-        let timeout = Timespec::try_from(ROUND).expect("a round is short");
+        let timeout = Timespec::try_from(length).expect("a round is short");
         match poll(pipes, Some(&timeout)) {
             Ok(_) | Err(rustix::io::Errno::INTR) => (),
             Err(error) => return Err(error.into()),
@@ -175,7 +183,12 @@ impl Pipes {
         let has_errors = pipes.last().is_some_and(has_news);
         if let Some(error) = self.error.as_mut().filter(|_| has_errors) {
             match error.read(&mut self.chunk) {
-                Ok(count @ 1..) => self.errors.add(&self.chunk[..count]),
+                Ok(count @ 1..) => {
+                    self.errors.add(&self.chunk[..count]);
+                    if let Some(printed) = &mut self.printed {
+                        printed.add(&self.chunk[..count]);
+                    }
+                }
                 Ok(0) | Err(_) => self.error = None,
             }
         }

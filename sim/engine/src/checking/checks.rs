@@ -297,6 +297,10 @@ pub struct About {
     /// The panic of a process, if its place in the source is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub panic: Option<Box<Panicked>>,
+    /// Whether a program has found the violation itself, and has ended with it. Then `clause` is its
+    /// whole invariant.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_self_reported: bool,
 }
 
 /// A panic, or the crash of a program in another language.

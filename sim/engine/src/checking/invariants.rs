@@ -83,6 +83,7 @@ pub fn broken_by(violation: &Violation) -> Option<String> {
     let clause = rule.map(Rule::as_clause).or_else(|| about.clause.as_deref().map(str::to_owned));
     match (clause, source) {
         (Some(clause), Some(source)) => Some(format!("{clause} ({source}).")),
+        (Some(clause), None) if about.is_self_reported => Some(clause),
         _ => of(check).map(str::to_owned),
     }
 }

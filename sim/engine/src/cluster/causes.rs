@@ -2,12 +2,12 @@
 
 use litemap::LiteMap;
 use wavetank_process::{
-    branches,
+    Control, branches,
     raft_core::{NodeId, Term},
 };
 
 use super::{
-    action::Effect,
+    action::{Action, Effect},
     event::{Event, Loss, Message, What},
 };
 use crate::checking::{checks::Violation, names};
@@ -42,6 +42,8 @@ impl Violation {
                 What::Lost { .. } | What::GaveUp { .. } => false,
                 What::Reached { branch, .. } if SAID_BY_MEMBERS.contains(branch) => false,
                 what if !what.has_line() || what.is_chatter() => false,
+                // Many Rafts campaign only when their timer fires. A step then waits for that.
+                What::Refused { from: None, .. } if follows_order_to_campaign(trace, place) => false,
                 // A wrong answer is explained by the messages from and to clients, and by the
                 // leaders at that time.
                 What::Message(Message { from, to, .. }) if self.check == names::LINEARIZABILITY => {
@@ -95,6 +97,14 @@ impl Violation {
         }
         numbers
     }
+}
+
+/// Whether the event at this position is part of an order to campaign.
+fn follows_order_to_campaign(trace: &[Event], place: usize) -> bool {
+    let mut earlier = trace[..place].iter().rev().take_while(|event| event.event == trace[place].event);
+    earlier.any(|event| {
+        matches!(event.what, What::Done { action: Action::Order { control: Control::Campaign, .. }, .. })
+    })
 }
 
 /// The line with the new members says the same as these, in plainer words.

@@ -20,7 +20,10 @@ use crate::{
         checks::About,
         members::{Members, listed},
     },
-    cluster::action::{Action, Effect, WrongStart},
+    cluster::{
+        action::{Action, Effect, WrongStart},
+        backdrop::Backdrop,
+    },
     environment::{
         disk::{CrashReport, Damage, DiskFault, DiskOperation},
         network::Endpoint,
@@ -56,6 +59,12 @@ pub struct Event {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum What {
+    /// The run begins. This is for reports: text and JSON do not have it.
+    #[doc(hidden)]
+    Opened {
+        #[serde(skip)]
+        backdrop: Arc<Backdrop>,
+    },
     /// A remark in a scenario about the steps that follow.
     Remark {
         /// The text of the remark.
@@ -314,6 +323,15 @@ impl Event {
         }
     }
 
+    /// What reports have to know of the cluster of a trace. A trace that no run has made lacks it.
+    #[doc(hidden)]
+    pub fn backdrop(trace: &[Self]) -> Option<&Backdrop> {
+        match &trace.first()?.what {
+            What::Opened { backdrop } => Some(backdrop),
+            _ => None,
+        }
+    }
+
     /// The line of a text trace. It begins with the event's number, at which a
     /// [debugger](crate::limits::debugger) can stop.
     pub fn numbered(&self) -> String {
@@ -340,6 +358,7 @@ impl fmt::Display for What {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Remark { words } | Self::Step { words } => f.write_str(words),
+            Self::Opened { .. } => f.write_str("the run begins"),
             Self::Begun { step } => f.write_str(step.name()),
             Self::Message(Message { from, to, words, .. }) => write!(f, "{from} → {to}  {words}"),
             Self::Lost { message: Message { from, to, words, .. }, reason } => {
@@ -408,12 +427,12 @@ impl What {
     /// Whether this has a line of its own in a text trace. Entries that came with a message have
     /// none.
     pub fn has_line(&self) -> bool {
-        !matches!(self, Self::Entries { is_own: false, .. } | Self::Begun { .. })
+        !matches!(self, Self::Entries { is_own: false, .. }) && self.is_in_json()
     }
 
     /// Whether a trace in JSON has this.
     pub fn is_in_json(&self) -> bool {
-        !matches!(self, Self::Begun { .. })
+        !matches!(self, Self::Opened { .. } | Self::Begun { .. })
     }
 
     /// The two events with which a step begins. `words` is the step as its author has written it.
@@ -442,7 +461,8 @@ impl What {
             | Self::Refused { server, .. }
             | Self::Halted { server, .. } => About::default().servers([*server]),
             Self::Done { action, .. } => About::default().servers(action.servers()),
-            Self::Remark { .. }
+            Self::Opened { .. }
+            | Self::Remark { .. }
             | Self::Begun { .. }
             | Self::Step { .. }
             | Self::GaveUp { .. }

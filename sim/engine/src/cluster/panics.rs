@@ -9,7 +9,7 @@ use std::{
     sync::Once,
 };
 
-use wavetank_pipe::{CommittedRemoved, ProgramCrash};
+use wavetank_pipe::{CommittedRemoved, FailedCheck, ProgramCrash};
 use wavetank_process::{ProgramMistake, Unsupported};
 
 use crate::checking::{
@@ -35,16 +35,19 @@ pub(crate) enum Panic {
     OfProgram { words: String, place: Option<String> },
     /// Such a program has removed a committed entry, and cannot go on.
     Removed(CommittedRemoved),
+    /// Such a program has checks of its own, and one of them has failed.
+    Reported(FailedCheck),
     /// The process uses something that wavetank cannot simulate.
     Unsupported(String),
 }
 
 impl Panic {
     /// The check under which this is reported.
-    pub(crate) fn check(&self) -> &'static str {
+    pub(crate) fn check(&self) -> &str {
         match self {
             Self::InRust { .. } | Self::OfProgram { .. } => names::PANIC,
             Self::Removed(_) => names::MONOTONIC,
+            Self::Reported(failed) => &failed.check,
             Self::Unsupported(_) => names::UNSUPPORTED,
         }
     }
@@ -53,9 +56,9 @@ impl Panic {
     pub(crate) fn told_of(&self, who: impl Display) -> String {
         match self {
             Self::InRust { words, place } => format!("{words} ({who} panicked at {place})"),
-            Self::OfProgram { words, .. } | Self::Removed(CommittedRemoved { report: words, .. }) => {
-                format!("{who} runs {words}")
-            }
+            Self::OfProgram { words, .. } => format!("{who} runs {words}"),
+            Self::Removed(CommittedRemoved { report: words, .. })
+            | Self::Reported(FailedCheck { message: words, .. }) => format!("{who}: {words}"),
             Self::Unsupported(words) => format!("this is a limit of wavetank, and no bug: {who} {words}"),
         }
     }
@@ -66,6 +69,11 @@ impl Panic {
             Self::Removed(removed) => {
                 About { clause: Some(COMMITTED_KEPT.into()), ..About::default() }.indexes([removed.index])
             }
+            Self::Reported(FailedCheck { invariant, .. }) => About {
+                clause: invariant.as_deref().map(Box::from),
+                is_self_reported: true,
+                ..About::default()
+            },
             _ => About { panic: self.details().map(Box::new), ..About::default() },
         }
     }
@@ -75,7 +83,7 @@ impl Panic {
         let (words, place) = match self {
             Self::InRust { words, place } => (words, place),
             Self::OfProgram { words, place } => (words, place.as_ref()?),
-            Self::Removed(_) | Self::Unsupported(_) => return None,
+            Self::Removed(_) | Self::Reported(_) | Self::Unsupported(_) => return None,
         };
         let is_program = matches!(self, Self::OfProgram { .. });
         Some(Panicked { message: words.clone(), place: place.clone(), is_program })
@@ -88,6 +96,9 @@ impl Panic {
         if let Some(removed) = payload.downcast_ref::<CommittedRemoved>() {
             return Self::Removed(removed.clone());
         }
+        if let Some(failed) = payload.downcast_ref::<FailedCheck>() {
+            return Self::Reported(failed.clone());
+        }
         if let Some(Unsupported(words)) = payload.downcast_ref() {
             return Self::Unsupported(words.clone());
         }
@@ -97,7 +108,7 @@ impl Panic {
         let words = payload.downcast_ref::<&str>().copied();
         let words = words.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
         Self::InRust {
-            words: words.unwrap_or("a panic without a word").to_owned(),
+            words: words.unwrap_or("a panic without a message").to_owned(),
             place: location.map_or_else(|| "an unknown place".to_owned(), ToString::to_string),
         }
     }
@@ -109,6 +120,7 @@ impl Violation {
     #[must_use]
     pub fn ends_process(&self) -> bool {
         [names::PANIC, names::UNSUPPORTED].contains(&&*self.check)
+            || self.about.is_self_reported
             || self.about.clause.as_deref() == Some(COMMITTED_KEPT)
     }
 }

@@ -97,7 +97,7 @@ impl<'t> Past<'t> {
         let remark = match self.asked {
             _ if is_early => format!("{to} is still starting"),
             _ if is_stranger && message.known_kind() == MessageKind::RequestVote => {
-                format!("{from} is no member for {to}")
+                format!("{from} is not in {to}'s configuration")
             }
             Some((client, asked)) if sent < asked && asked < event.event => {
                 format!("sent before {client} asked")

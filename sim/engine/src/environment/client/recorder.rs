@@ -9,7 +9,8 @@ use litemap::LiteMap;
 
 use bytes::Bytes;
 use linearizability::{
-    Budget, Ending, History, Online, OperationId, OutcomeCounts, Progress, RecordError, Verdict, Violation,
+    Budget, Ending, EventKind, History, Online, OperationId, OutcomeCounts, Progress, RecordError, Verdict,
+    Violation,
 };
 use wavetank_process::{ClientId, StateHasher};
 
@@ -120,7 +121,12 @@ pub(super) struct Recorded<W: Workload> {
     pub(super) history: History<W::Input, W::Output>,
     /// Checks the history while it is recorded.
     online: Online<W::Specification>,
+    /// See [`Recorder::be_brief`].
+    is_brief: bool,
 }
+
+/// How many of the latest refusals are tried as the reason for a violation.
+const TRIED_REFUSALS: usize = 8;
 
 impl<W: Workload> Recorded<W> {
     pub(super) fn new(workload: W) -> Self {
@@ -128,12 +134,42 @@ impl<W: Workload> Recorded<W> {
             online: Online::new(workload.specification(), Budget::default()),
             history: History::default(),
             clients: LiteMap::new(),
+            is_brief: false,
             workload,
         }
     }
 
     fn client(&mut self, client: ClientId) -> &mut W {
         self.clients.entry(client).or_insert_with(|| self.workload.clone())
+    }
+
+    /// The refused operation that explains a violation by having taken effect. No proof names it, since the
+    /// checker takes a refused operation for one that never happened.
+    fn wrongly_refused(&self, violation: &Violation) -> Option<OperationId> {
+        let events =
+            self.history.events().get(..violation.first_bad.0 as usize).filter(|_| !self.is_brief)?;
+        let refused = events.iter().rev().filter(|event| event.kind == EventKind::Fail);
+        let explains = |suspect: &OperationId| {
+            let mut history = History::default();
+            for event in events {
+                let id = event.operation;
+                let operation = self.history.operation(id).expect("its event is there");
+                match (event.kind, &operation.ending) {
+                    (EventKind::Invoke, _) => {
+                        _ = recorded(history.invoke(operation.client, operation.input.clone(), 0));
+                    }
+                    (_, Ending::Completed { output, .. }) => {
+                        recorded(history.complete(id, output.clone(), 0));
+                    }
+                    (EventKind::Fail, _) if id != *suspect => recorded(history.fail(id)),
+                    _ => recorded(history.abandon(id)),
+                }
+            }
+            let mut online = Online::new(self.workload.specification(), Budget::default());
+            online.be_brief();
+            matches!(online.advance(&history), Progress::Explained)
+        };
+        refused.map(|event| event.operation).take(TRIED_REFUSALS).find(explains)
     }
 }
 
@@ -181,18 +217,28 @@ impl<W: Workload> Recorder for Recorded<W> {
     fn judge(&mut self) -> Option<String> {
         match self.online.advance(&self.history) {
             Progress::Explained | Progress::Unknown(_) => None,
-            Progress::Violation(violation) => Some(explain(&self.history, violation)),
+            Progress::Violation(violation) => {
+                let violation = violation.clone();
+                Some(self.explain(&violation))
+            }
         }
     }
 
     fn be_brief(&mut self) {
+        self.is_brief = true;
         self.online.be_brief();
     }
 
     fn fork(&self) -> Option<Box<dyn Recorder>> {
         let (workload, history) = (self.workload.clone(), self.history.clone());
         let online = self.online.again(workload.specification(), &history);
-        Some(Box::new(Self { workload, clients: self.clients.clone(), history, online }))
+        Some(Box::new(Self {
+            workload,
+            clients: self.clients.clone(),
+            history,
+            online,
+            is_brief: self.is_brief,
+        }))
     }
 
     fn hash_state(&self, state: &mut StateHasher) -> bool {
@@ -213,7 +259,7 @@ impl<W: Workload> Recorder for Recorded<W> {
     }
 
     fn explain(&self, violation: &Violation) -> String {
-        explain(&self.history, violation)
+        explain(&self.history, violation, self.wrongly_refused(violation))
     }
 
     fn write(&self) -> Option<String> {
@@ -244,7 +290,11 @@ fn recorded<T>(result: Result<T, RecordError>) -> T {
     result.unwrap_or_else(|error| panic!("a client's record does not fit its history: {error}"))
 }
 
-fn explain<I: fmt::Display, O: fmt::Display>(history: &History<I, O>, violation: &Violation) -> String {
+fn explain<I: fmt::Display, O: fmt::Display>(
+    history: &History<I, O>,
+    violation: &Violation,
+    wrongly_refused: Option<OperationId>,
+) -> String {
     let told = |operation: &linearizability::Operation<I, O>| {
         let linearizability::Operation { id, client, input, ending, .. } = operation;
         let number =
@@ -265,5 +315,8 @@ fn explain<I: fmt::Display, O: fmt::Display>(history: &History<I, O>, violation:
     let proof = proof.map(|operation| format!("\n  {}", told(operation))).collect::<String>();
     let these = if proof.is_empty() { "" } else { "\nthese operations prove it, whatever the others did:" };
     let keys = violation.keys.join(", ");
-    format!("{last}, which no order of the operations on {keys} explains{these}{proof}")
+    let refusal = wrongly_refused.and_then(|id| history.operation(id)).map(told);
+    let refusal =
+        refusal.map(|refused| format!("\n{refused}, but it seems to have taken effect")).unwrap_or_default();
+    format!("{last}, which no order of the operations on {keys} explains{these}{proof}{refusal}")
 }

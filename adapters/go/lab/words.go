@@ -1,0 +1,93 @@
+package lab
+
+import (
+	"fmt"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"wavetank"
+)
+
+// The checks of the lab's own interface.
+var (
+	checkApplyCh = wavetank.Check{
+		Name: "ApplyCh",
+		Invariant: "applyCh gets each committed command once, in the order of the log. " +
+			"A snapshot stands for the commands that it covers.",
+	}
+	checkLog = wavetank.Check{
+		Name: "SavedLog",
+		Invariant: "the log continues right after the persister's snapshot, " +
+			"and each command stays at the index that Start gave it.",
+	}
+	checkRecovery = wavetank.Check{
+		Name:      "Recovery",
+		Invariant: "Make restores the term, the vote and the log from the persister (paper, Figure 2).",
+	}
+	checkDeadlock = wavetank.Check{
+		Name:      "Deadlock",
+		Invariant: "no goroutine holds the lock while it waits for a channel or an RPC.",
+	}
+)
+
+// vocabulary says what the words of reports mean in a solution.
+func (s *shape) vocabulary() *wavetank.Vocabulary {
+	saved := fmt.Sprintf("%s, %s and %s as they were last saved with the persister",
+		s.term.name, s.vote.name, s.log.name)
+	return &wavetank.Vocabulary{
+		LastServerIsZero: true,
+		Words: map[string]string{
+			"durable":   saved,
+			"disk":      "the persister",
+			"commit":    s.commit.name,
+			"commits":   "raises " + s.commit.name,
+			"applied":   "sent on applyCh",
+			"applies":   "sends on applyCh",
+			"holds":     "in a reply, the last index that it accepts",
+			"votes_for": "who gets the sender's vote",
+			"put":       "Start is called",
+			"get":       "Start is called",
+			"restart":   "Make is called with the same persister",
+			"restarts":  "Make is called with the same persister",
+		},
+	}
+}
+
+// A stack is the calls that have led to one of the persister.
+type stack [12]uintptr
+
+func callers() (s stack) {
+	runtime.Callers(2, s[:])
+	return s
+}
+
+// shownCalls is enough for a handler, a helper, and persist.
+const shownCalls = 3
+
+// String lists the solution's own functions, the innermost first.
+func (s stack) String() string {
+	var calls []string
+	frames := runtime.CallersFrames(s[:])
+	for more := true; more && len(calls) < shownCalls; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		if isOwn(frame.Function) {
+			name := frame.Function[strings.LastIndex(frame.Function, "/")+1:]
+			name = name[strings.Index(name, ".")+1:]
+			name = strings.TrimPrefix(name, "(*Raft).")
+			calls = append(calls, fmt.Sprintf("%s (%s:%d)", name, filepath.Base(frame.File), frame.Line))
+		}
+	}
+	return strings.Join(calls, ", called by ")
+}
+
+// isOwn reports whether the student has written the function of this name.
+func isOwn(function string) bool {
+	for _, prefix := range []string{"wavetank.", "wavetank/", "runtime.", "reflect.", "sync.", "time."} {
+		if strings.HasPrefix(function, prefix) {
+			return false
+		}
+	}
+	return function != "" && !strings.Contains(function, ".(*Persister).")
+}

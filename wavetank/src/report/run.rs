@@ -1,0 +1,74 @@
+//! Describes a whole run in two lines: its cluster, and its faults.
+//!
+//! A Raft may ignore any setting, and not every fault has a counter. So both lines go by the trace.
+
+use wavetank_process::{MessageKind, Role};
+use wavetank_sim::{
+    cluster::{
+        ClusterOptions,
+        action::Action,
+        event::{Event, What},
+    },
+    random::{run::Report, swarm::RunOptions},
+};
+
+/// The cluster, and how often each fault took effect.
+pub(crate) fn describe(options: &RunOptions, report: &Report) -> [String; 2] {
+    [cluster(&options.tank, &report.trace), faults(report)]
+}
+
+fn counted(number: u64, thing: &str) -> String {
+    format!("{number} {thing}{}", if number == 1 { "" } else { "s" })
+}
+
+fn cluster(cluster: &ClusterOptions, trace: &[Event]) -> String {
+    let ClusterOptions { voters, learners, spares, raft, tick, clients, .. } = cluster;
+    let mut servers = counted(*voters, "server");
+    if 0 < *learners {
+        servers += &format!(" and {}", counted(*learners, "learner"));
+    }
+    if 0 < *spares {
+        servers += &format!(" and {spares} to be added");
+    }
+    let mut parts = vec![servers, counted(clients.len() as u64, "client")];
+    if trace.iter().any(is_pre_vote) {
+        parts.push("PreVote on".to_owned());
+    }
+    if raft.check_quorum && trace.iter().any(steps_down_in_its_term) {
+        parts.push("CheckQuorum on".to_owned());
+    }
+    let timeout = *tick * raft.election_timeout_ticks;
+    parts.push(format!("election timeout {timeout} to {}", timeout * 2));
+    parts.join(", ")
+}
+
+fn is_pre_vote(event: &Event) -> bool {
+    let (What::Message(message) | What::Lost { message, .. }) = &event.what else { return false };
+    message.known_kind() == MessageKind::RequestPreVote
+}
+
+fn steps_down_in_its_term(event: &Event) -> bool {
+    let What::State { before: Some(before), now, .. } = &event.what else { return false };
+    before.role == Role::Leader && now.role != Role::Leader && before.term == now.term
+}
+
+fn faults(Report { faults, trace, .. }: &Report) -> String {
+    let struck = faults.iter().filter(|(_, counters)| 0 < counters.fired);
+    let struck = struck.map(|(name, counters)| format!("{} {}", name.replace('_', " "), counters.fired));
+    let struck = struck.collect::<Vec<_>>();
+    if !struck.is_empty() {
+        return format!("injected faults: {}", struck.join(", "));
+    }
+    // The actions of a scenario, of a saved run and of a short term that has not ended are not counted.
+    let lost = trace.iter().filter(|event| matches!(event.what, What::Lost { .. })).count() as u64;
+    let is_fault = |event: &Event| match &event.what {
+        What::Done { action, .. } => !matches!(action, Action::Start(_) | Action::Order { .. }),
+        _ => false,
+    };
+    match (lost, trace.iter().any(is_fault)) {
+        (0, false) => "no fault was injected".to_owned(),
+        (0, true) => "the trace shows its faults".to_owned(),
+        (_, false) => format!("{} lost", counted(lost, "message")),
+        (_, true) => format!("{} lost; the trace shows its other faults", counted(lost, "message")),
+    }
+}
