@@ -49,6 +49,8 @@ type Limits struct {
 	InflightMessages int  `json:"inflight_messages"` // unanswered, to one follower
 	PreVote          bool `json:"pre_vote"`
 	CheckQuorum      bool `json:"check_quorum"`
+	SnapshotEntries  int  `json:"snapshot_entries"` // between two snapshots; 0 for the library's usual
+	KeptEntries      int  `json:"kept_entries"`     // in the log behind a snapshot, with SnapshotEntries
 }
 
 // trialLimits are for the starts by which wavetank reads the declarations.

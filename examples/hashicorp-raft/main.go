@@ -95,6 +95,10 @@ func configure(s *wavetank.Server) *raft.Config {
 	c.SnapshotInterval = s.ElectionTimeout
 	c.SnapshotThreshold = 8 << rand.N(3)
 	c.TrailingLogs = 2 << rand.N(3)
+	if s.Limits.SnapshotEntries > 0 {
+		c.SnapshotThreshold = uint64(s.Limits.SnapshotEntries)
+		c.TrailingLogs = uint64(s.Limits.KeptEntries)
+	}
 	if !*snapshots {
 		c.SnapshotInterval = 1000 * time.Hour
 	}

@@ -1,8 +1,11 @@
 package lab
 
-import "reflect"
+import (
+	"cmp"
+	"reflect"
+)
 
-// snapshotInterval is that of the course's tester.
+// snapshotInterval is that of the course's tester. Most runs have another one.
 const snapshotInterval = 10
 
 // A service reads applyCh and takes snapshots, as the course's tester does.
@@ -50,7 +53,8 @@ func (n *node) applyCommand(message reflect.Value) {
 		n.Failf(checkApplyCh, "applyCh gets CommandIndex %d with the command of index %d", index, position)
 	}
 	n.service.unchecked = append(n.service.unchecked, entry{position: position, command: command})
-	if (index+1)%snapshotInterval == 0 && !n.shape.savesNothing {
+	interval := cmp.Or(n.Limits.SnapshotEntries, snapshotInterval)
+	if (index+1)%uint64(interval) == 0 && !n.shape.savesNothing {
 		n.takeSnapshot(index, position)
 	}
 }

@@ -93,6 +93,11 @@ pub(crate) struct JsonLimits {
     inflight_messages: usize,
     pre_vote: bool,
     check_quorum: bool,
+    /// For a program that takes snapshots by itself: after how many entries, and how many it keeps behind one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    snapshot_entries: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kept_entries: Option<u64>,
 }
 
 /// About as many bytes as a command of the key-value store has.
@@ -100,7 +105,10 @@ const ENTRY_BYTES: u64 = 32;
 
 impl From<&RaftOptions> for JsonLimits {
     fn from(options: &RaftOptions) -> Self {
+        let snapshot_entries = options.snapshots.snapshot_every_entries;
         Self {
+            snapshot_entries,
+            kept_entries: snapshot_entries.map(|_| options.snapshots.keep_entries_behind_snapshot),
             message_entries: (options.max_message_bytes / ENTRY_BYTES).max(1),
             message_bytes: options.max_message_bytes,
             inflight_messages: options.max_inflight_messages,
