@@ -35,7 +35,7 @@ pub(crate) mod shrink {
     use rayon::prelude::*;
 
     use crate::failure::shrink::{
-        BATCH, Budget, Oracle, Progress, Reduced, Shrunk, search, without_needless_inputs,
+        BATCH, Budget, Oracle, Progress, Reduced, Shrunk, Work, search, without_needless_inputs,
     };
     use wavetank_engine::{
         cluster::{Entry, Subject},
@@ -79,8 +79,8 @@ pub(crate) mod shrink {
             so_far.runs = runs;
             progress(&so_far)
         };
-        let budget = &mut Budget::new(most_runs, go_on);
-        let Reduced { script, shrunk, .. } = search(recording, &oracle, budget)?;
+        let budget = &mut Budget::new(Work::Runs(most_runs), go_on);
+        let Reduced { script, shrunk, .. } = search(recording, None, &oracle, budget)?;
         // Without a script, the search has left out inputs already.
         Some(if script.is_some() { without_needless_inputs(shrunk, None, &oracle, budget) } else { shrunk })
     }

@@ -15,6 +15,8 @@
 //! 2. What makes a [`failure`] easy to understand: its story, a shorter run, its turning point.
 
 pub mod cluster;
+#[doc(hidden)]
+pub mod signature;
 pub mod random;
 pub mod failure;
 mod compat;

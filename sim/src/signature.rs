@@ -1,82 +1,85 @@
-//! Tells the failures of one bug from those of another, before anything is shrunk.
+//! Says whether two violations are the same failure. Shrinking, the groups of an exploration, tests and
+//! the exam all ask here.
 
-use wavetank_sim::checking::{
-    checks::{Panicked, Violation},
-    names,
-};
+use wavetank_engine::checking::{checks::Violation, names};
 
-/// How many words of a message say what has happened. Later ones tend to give details.
-const FIRST_WORDS: usize = 4;
-
-/// What a violation is like. Those of one kind probably have one cause.
+/// What a violation is, without the servers, terms and indexes in which it happened to show.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct FailureKind<'v> {
-    pub(crate) check: &'v str,
-    /// Words of the message, without names and numbers.
-    words: Vec<&'v str>,
-    /// The place in the source, which tells one panic from another.
-    place: Option<&'v str>,
+pub struct Signature {
+    check: String,
+    rule: Option<String>,
+    clause: Option<Box<str>>,
+    /// Where a process has crashed.
+    place: Option<String>,
 }
 
-impl<'v> FailureKind<'v> {
-    pub(crate) fn of(violation: &'v Violation) -> Self {
-        let check = &*violation.check;
-        let panic = violation.about.panic.as_deref();
-        let words = match (check, panic) {
-            // It is chance which condition or which operation fails first.
-            (names::LIVENESS | names::LINEARIZABILITY, _) => Vec::new(),
-            (_, Some(Panicked { is_program: false, .. })) => Vec::new(),
-            // The first line says what a program has done wrong.
-            (names::PANIC, _) => plain_words(violation.message.lines().next().unwrap_or_default()).collect(),
-            _ => plain_words(&violation.message).take(FIRST_WORDS).collect(),
+impl Signature {
+    /// The signature of this violation.
+    pub fn of(Violation { check, message, about, .. }: &Violation) -> Self {
+        // For a cluster that is stuck, it is chance which demand it misses first.
+        let clause = about.clause.clone().filter(|_| check != names::LIVENESS);
+        let place = match &about.panic {
+            Some(panic) => Some(panic.place.clone()),
+            // A program may end without a stack. Then its last words are all that tells where.
+            None if check == names::PANIC => {
+                Some(without_numbers(message.lines().next().unwrap_or_default()))
+            }
+            None => None,
         };
-        Self { check, words, place: panic.map(|panic| &*panic.place) }
+        Self { check: check.clone(), rule: about.rule.clone(), clause, place }
     }
 
-    /// The kind that has all violations of a check.
-    pub(crate) fn of_check(check: &'v str) -> Self {
-        Self { check, words: Vec::new(), place: None }
+    /// The check that finds the violation.
+    pub fn check(&self) -> &str {
+        &self.check
     }
 }
 
-/// The words of a text that have no digit, and so name no server, term or index.
-fn plain_words(text: &str) -> impl Iterator<Item = &str> {
-    text.split_whitespace().filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()))
+/// The words of a line that have no digit, and so name no server, term or index.
+fn without_numbers(line: &str) -> String {
+    let words = line.split_whitespace().filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()));
+    words.collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::*;
 
-    fn are_alike(check: &str, messages: [&str; 2]) -> bool {
-        let [one, other] = messages.map(|message| Violation::new(check, 1, message.to_owned()));
-        FailureKind::of(&one) == FailureKind::of(&other)
-    }
-
-    /// A panic, as an exploration has saved it.
-    fn panic(message: &str, place: &str) -> Violation {
-        let panic = serde_json::json!({"message": message, "place": place, "is_program": false});
-        let mut violation = Violation::new("Panic", 1, message.to_owned());
-        violation.about.panic = serde_json::from_value(panic).unwrap();
-        violation
+    fn signature(check: &str, message: &str, about: Value) -> Signature {
+        let about = serde_json::from_value(about).unwrap();
+        Signature::of(&Violation { about, ..Violation::new(check, 1, message.to_owned()) })
     }
 
     #[test]
-    fn failures_are_alike_if_they_differ_only_in_names_and_numbers() {
-        assert!(are_alike("Liveness", ["there is no leader", "c1 waits for an answer"]));
-        assert!(are_alike("Votes", ["n1 took back its vote in t3", "n2 took back its vote in t5"]));
-        assert!(!are_alike("Votes", ["n1 took back its vote in t3", "n1 voted twice in t3"]));
+    fn rules_and_clauses_tell_failures_apart_and_servers_do_not() {
+        let of = |about| signature("Monotonic", "", about);
+        assert_eq!(of(json!({"clause": "a", "servers": [1]})), of(json!({"clause": "a", "servers": [2]})));
+        assert_ne!(of(json!({"clause": "a"})), of(json!({"clause": "b"})));
+        assert_ne!(of(json!({"rule": "a"})), of(json!({})));
     }
 
     #[test]
-    fn panics_are_alike_if_they_have_one_place() {
-        assert_ne!(
-            FailureKind::of(&panic("x", "src/a.rs:3:5")),
-            FailureKind::of(&panic("x", "src/b.rs:7:9"))
-        );
-        assert_eq!(
-            FailureKind::of(&panic("no key", "src/a.rs:3:5")),
-            FailureKind::of(&panic("no value", "src/a.rs:3:5"))
-        );
+    fn all_ways_to_be_stuck_are_one_failure() {
+        let stuck = |clause| signature(names::LIVENESS, clause, json!({"clause": clause}));
+        assert_eq!(stuck("a leader is elected"), stuck("clients are served"));
+    }
+
+    #[test]
+    fn crashes_are_the_same_if_they_have_one_place() {
+        let crash = |message, place| {
+            let panic = json!({"message": message, "place": place, "is_program": false});
+            signature(names::PANIC, message, json!({"panic": panic}))
+        };
+        assert_ne!(crash("x", "src/a.rs:3:5"), crash("x", "src/b.rs:7:9"));
+        assert_eq!(crash("no key", "src/a.rs:3:5"), crash("no value", "src/a.rs:3:5"));
+    }
+
+    #[test]
+    fn without_a_place_the_last_words_count() {
+        let ended = |message| signature(names::PANIC, message, json!({}));
+        assert_eq!(ended("n1: index 4 comes twice\nmore"), ended("n2: index 7 comes twice"));
+        assert_ne!(ended("n1: index 4 comes twice"), ended("n1: index 4 is missing"));
     }
 }

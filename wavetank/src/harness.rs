@@ -44,8 +44,8 @@
 //! WAVETANK_SCENARIO=FILE cargo test -p my-raft my_raft_keeps_its_promises -- --exact --nocapture
 //! ```
 //!
-//! Before it reports a failure, the test shrinks the run for five seconds: it removes events that
-//! the failure does not need. `WAVETANK_SHRINK=60` allows a minute for this, and
+//! Before it reports a failure, the test shrinks the run: it removes events that the failure does not
+//! need. That takes the same work on every computer. `WAVETANK_SHRINK=60` allows a minute instead, and
 //! `WAVETANK_SHRINK=0` turns it off. The result is written beside the test's source as a
 //! [`scenario`](crate::scenario), in `scenarios/NAME_OF_THE_TEST`. Keep the file there: the test plays its scenarios
 //! first, and fails at once if one of them still violates an invariant. The whole trace is written
@@ -480,7 +480,7 @@ impl Harness {
     /// ask for instead.
     fn test(&self, place: Place, kept: Option<&Path>) -> Result<Summary, Failure> {
         self.model.validate()?;
-        directions::shrink_time()?;
+        directions::shrink_effort()?;
         match Directions::from_environment()? {
             Directions::Command(words) => self.run_subcommand(words, &place),
             Directions::Scenario(path) if !path.exists() => {
@@ -650,8 +650,8 @@ impl Harness {
             options: &|seed| self.options(seed),
         };
         tested.keep_warnings(summary);
-        let time = directions::shrink_time().unwrap_or_default();
-        tested.explain(summary, time, &Cutoff::NEVER).iter().for_each(announce_warning);
+        let effort = directions::shrink_effort().unwrap_or_default();
+        tested.explain(summary, effort, &Cutoff::NEVER).iter().for_each(announce_warning);
     }
 
     /// The configuration that a seed stands for.

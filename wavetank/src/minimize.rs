@@ -1,6 +1,6 @@
 //! The one way from a failing run to what a report shows. Tests, warnings and all subcommands take it.
 //!
-//! [`minimize`] does four things, within one time limit:
+//! [`minimize`] does four things, within one [`Limit`]:
 //!
 //! 1. The simulator [shrinks](crate::shrink) the run to a script.
 //! 2. The script is written as a scenario, and played for an [`Account`] of what happens (`found.rs`).
@@ -12,7 +12,7 @@
 
 mod found;
 mod needs;
-mod kind;
+mod limit;
 
 use std::{
     ops::ControlFlow,
@@ -22,19 +22,16 @@ use std::{
 
 use wavetank_sim::{
     checking::checks::{About, Violation},
-    cluster::{
-        Entry, Subject,
-        event::{Event, What},
-    },
+    cluster::event::{Event, What},
     environment::time::Time,
-    failure::shrink::{self, Progress, Reduced},
-    limits::{cutoff::Cutoff, stopwatch::Stopwatch},
-    random::swarm::RunOptions,
+    failure::shrink::{self, OtherFailure, Progress, Reduced, Work},
+    limits::stopwatch::Stopwatch,
     script::Script,
 };
 
 pub use found::{Account, Found, Stage, find};
-pub(crate) use kind::FailureKind;
+pub(crate) use limit::{Effort, Limit};
+pub(crate) use wavetank_sim::failure::shrink::FailingRun;
 
 use crate::files::scenario::text;
 
@@ -44,72 +41,19 @@ const TIME_TO_DESCRIBE: Duration = Duration::from_millis(800);
 /// How long after that it may still be played on the correct implementation.
 const TIME_FOR_CORE: Duration = Duration::from_millis(300);
 
-/// The result is played twice to describe it. Each time may take as long as the search needed to begin.
-const PLAYS_TO_DESCRIBE: u32 = 2;
-
-/// At most this part of the time is kept for that.
-const MAX_SHARE_TO_DESCRIBE: u32 = 3;
+/// A try in which a program hangs takes seconds, and few events. So such a failure is shrunk for this time.
+const TIME_FOR_HANGS: Duration = Duration::from_secs(30);
 
 /// About how many [lines](Account::lines) an account has.
 pub(crate) const ACCOUNT_LINES: usize = 11;
-
-/// A run that has failed.
-pub(crate) struct FailingRun<'r, 'a> {
-    pub(crate) options: &'r RunOptions,
-    pub(crate) subject: &'r (dyn Fn() -> Subject<'a> + Sync),
-    pub(crate) violation: &'r Violation,
-    pub(crate) recording: &'r [Entry],
-}
-
-/// When the search for a shorter run ends.
-#[derive(Clone, Debug)]
-pub(crate) struct Limit {
-    /// About how many runs it may take.
-    pub(crate) runs: u64,
-    pub(crate) cutoff: Cutoff,
-    /// A later cutoff, up to which the needed faults are looked for.
-    pub(crate) end: Cutoff,
-    /// How long after its start this stopwatch reaches the cutoff, if that is known.
-    deadline: Option<(Arc<Stopwatch>, Duration)>,
-}
-
-impl Limit {
-    /// About this many runs, up to a cutoff.
-    pub(crate) fn until(runs: u64, cutoff: &Cutoff) -> Self {
-        Self { runs, cutoff: cutoff.clone(), end: cutoff.clone(), deadline: None }
-    }
-
-    /// About this many runs, within a time from now on, and not after a cutoff. The last tenth of the time is
-    /// for the needed faults, which say most if the search has to end early.
-    pub(crate) fn within(runs: u64, time: Duration, cutoff: &Cutoff) -> Self {
-        let for_search = time / 10 * 9;
-        let end = cutoff.or(&Cutoff::after(time));
-        Self { end, ..Self::until(runs, &cutoff.or(&Cutoff::after(for_search))) }.due_in(Some(for_search))
-    }
-
-    /// The same limit, whose cutoff is known to come within this time from now on.
-    pub(crate) fn due_in(self, time: Option<Duration>) -> Self {
-        Self { deadline: time.map(|time| (Arc::new(Stopwatch::start()), time)), ..self }
-    }
-
-    /// The cutoff of the search. Once it is known how long a play takes, it leaves time for the last ones.
-    fn of_search(&self, time_of_play: &Arc<OnceLock<Duration>>) -> Cutoff {
-        let Some((stopwatch, time)) = self.deadline.clone() else { return self.cutoff.clone() };
-        let time_of_play = Arc::clone(time_of_play);
-        let is_time_to_describe = move || {
-            let Some(play) = time_of_play.get() else { return false };
-            let kept = (*play * PLAYS_TO_DESCRIBE).min(time / MAX_SHARE_TO_DESCRIBE);
-            time - kept <= stopwatch.elapsed()
-        };
-        self.cutoff.or(&Cutoff::when(is_time_to_describe))
-    }
-}
 
 /// The shortest failing run that was found, and what happens in it.
 #[derive(Clone, Debug)]
 pub(crate) struct Minimal {
     pub(crate) found: Found,
     pub(crate) account: Account,
+    /// Failures with other signatures that the search has met.
+    pub(crate) others: Vec<OtherFailure>,
 }
 
 /// Shrinks a run, and describes the result. `None` if its recording does not fail in the same way, or was
@@ -119,27 +63,31 @@ pub(crate) fn minimize(
     limit: &Limit,
     progress: &mut dyn FnMut(Progress<'_>),
 ) -> Option<Minimal> {
-    let FailingRun { options, subject, violation, recording } = *run;
+    let FailingRun { subject, violation, .. } = *run;
     let check = &violation.check;
-    let Limit { runs, cutoff, end, .. } = limit;
+    let Limit { work, cutoff, end, .. } = limit;
+    let hangs_before = wavetank_pipe::hangs();
+    let mut is_hang = None;
     let stopwatch = Stopwatch::start();
     let time_of_play = Arc::new(OnceLock::new());
     let go_on = &mut |so_far: Progress<'_>| {
         // The search has played the whole run when it first tells its progress.
         time_of_play.get_or_init(|| stopwatch.elapsed());
+        let is_hang = *is_hang.get_or_insert_with(|| hangs_before < wavetank_pipe::hangs());
         progress(so_far);
+        if is_hang && matches!(work, Work::Events(_)) && TIME_FOR_HANGS < stopwatch.elapsed() {
+            return ControlFlow::Break(());
+        }
         ControlFlow::Continue(())
     };
-    let reduced = limit
-        .of_search(&time_of_play)
-        .enter(|| shrink::reduce(options, subject, check, recording, *runs, go_on))?;
+    let (reduced, others) = limit.of_search(&time_of_play).enter(|| shrink::reduce_run(run, *work, go_on))?;
 
     let played = cutoff.delayed(TIME_TO_DESCRIBE).apply(|| {
         let found = Found::of(reduced.clone(), subject(), check);
         let account = found.describe(subject(), ACCOUNT_LINES)?;
-        Some(Minimal { found, account })
+        Some((found, account))
     });
-    let Minimal { mut found, mut account } = played.unwrap_or_else(|| unplayed(reduced, violation))?;
+    let (mut found, mut account) = played.unwrap_or_else(|| unplayed(reduced, violation))?;
     account.needs = end.enter(|| found.needed_faults(&account, subject, || ControlFlow::Continue(())));
 
     if let Some(scenario) = &found.scenario
@@ -151,11 +99,11 @@ pub(crate) fn minimize(
     if let (Some(scenario), [only]) = (&mut found.scenario, subject().programs) {
         scenario.untold_settings = only.declared().untold_settings;
     }
-    Some(Minimal { found, account })
+    Some(Minimal { found, account, others })
 }
 
 /// The result of a search, without playing it. The search has seen that its script fails.
-fn unplayed(Reduced { script, shrunk, .. }: Reduced, violation: &Violation) -> Option<Minimal> {
+fn unplayed(Reduced { script, shrunk, .. }: Reduced, violation: &Violation) -> Option<(Found, Account)> {
     let script = script.filter(Script::has_names)?;
     let check = &violation.check;
     let story = format!("These steps violate {check}.");
@@ -171,7 +119,7 @@ fn unplayed(Reduced { script, shrunk, .. }: Reduced, violation: &Violation) -> O
     let violation = Violation { message, about, ..violation.clone() };
     let account = Account::of(violation, trace.collect(), 0);
     let found = Found { runs: shrunk.runs, shrunk, scenario: Some(scenario), ended_early: true };
-    Some(Minimal { found, account })
+    Some((found, account))
 }
 
 #[cfg(test)]

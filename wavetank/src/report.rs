@@ -61,6 +61,15 @@ impl Minimal {
     pub(crate) fn report(&self, most: usize) -> Vec<Line> {
         steps(&self.account, self.found.settings(), most)
     }
+
+    /// A line for each other failure that shrinking has met.
+    pub(crate) fn other_failures(&self) -> Vec<String> {
+        let line = |other: &wavetank_sim::failure::shrink::OtherFailure| {
+            let finding = other.violation.message.lines().next().unwrap_or_default();
+            in_one_line(&format!("a shorter run also violated {}: {finding}", other.violation.check))
+        };
+        self.others.iter().map(line).collect()
+    }
 }
 
 /// The report of a failure with the steps that lead to it, in about `most` lines. `settings` are

@@ -7,7 +7,7 @@
 
 pub(crate) mod blind_spot;
 
-use std::{collections::BTreeMap, slice, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, slice, sync::Arc};
 
 use serde::Serialize;
 use wavetank_sim::{
@@ -31,7 +31,7 @@ use wavetank_sim::{
 };
 
 use crate::{
-    minimize::{FailingRun, Limit, Minimal, minimize},
+    minimize::{Effort, FailingRun, Limit, Minimal, minimize},
     report::{self, Line, Tone},
 };
 
@@ -218,26 +218,26 @@ impl Tested<'_> {
         });
     }
 
-    /// Explains the warnings of a summary. They share this time, and end at the cutoff.
-    pub(crate) fn explain(&self, summary: &Summary, time: Duration, cutoff: &Cutoff) -> Vec<Warning> {
-        let share = time / u32::try_from(summary.warnings.len().max(1)).unwrap_or(u32::MAX);
+    /// Explains the warnings of a summary. They share this effort, and end at the cutoff.
+    pub(crate) fn explain(&self, summary: &Summary, effort: Effort, cutoff: &Cutoff) -> Vec<Warning> {
+        let share = effort.share(summary.warnings.len());
         let warning = |(rule, warned): (&String, &Warned)| {
             let mut warning = Warning::of_rule(rule, &**self.program)?;
             warning.runs = warned.runs;
             warning.seed = warned.seeds.first().copied();
-            self.add_details(&mut warning, &warned.seeds, &cutoff.or(&Cutoff::after(share)));
+            self.add_details(&mut warning, &warned.seeds, &share.minor_limit(cutoff));
             Some(warning)
         };
         summary.warnings.iter().filter_map(warning).collect()
     }
 
     /// Repeats these seeds with the rule enforced, and shrinks the run that fails soonest.
-    fn add_details(&self, warning: &mut Warning, seeds: &[u64], cutoff: &Cutoff) {
+    fn add_details(&self, warning: &mut Warning, seeds: &[u64], limit: &Limit) {
         let Ok(strict) = implementation::enforcing(Arc::clone(self.program), &warning.rule) else { return };
         let subject = &|| self.subject(&strict);
         let failure = |seed: &u64| -> Option<(u64, Report, Violation)> {
             let keep = Keep { recording: true, ..Keep::default() };
-            let whole = cutoff.apply(|| run::run(&(self.options)(*seed), subject(), *seed, keep))?;
+            let whole = limit.cutoff.apply(|| run::run(&(self.options)(*seed), subject(), *seed, keep))?;
             let Verdict::Fail(violation) = whole.verdict.clone() else { return None };
             Some((*seed, whole, violation))
         };
@@ -245,9 +245,9 @@ impl Tested<'_> {
         let Some((seed, whole, violation)) = &soonest else { return };
         warning.seed = Some(*seed);
         warning.describe(violation);
-        let run =
-            FailingRun { options: &(self.options)(*seed), subject, violation, recording: &whole.recording };
-        if let Some(minimal) = minimize(&run, &Limit::until(u64::MAX, cutoff), &mut |_| ()) {
+        let options = &(self.options)(*seed);
+        let run = FailingRun { options, subject, violation, recording: &whole.recording, script: None };
+        if let Some(minimal) = minimize(&run, limit, &mut |_| ()) {
             warning.add_steps(minimal);
         }
     }

@@ -6,10 +6,11 @@
 //!
 //! 1. The recording is written as a script that goes exactly as the run did.
 //! 2. Random edits are tried (`edits.rs`): a part is left out, or exact steps give way to plain
-//!    ones. An edit stays if the script is simpler, and the *oracle* (`oracle.rs`) says that the same
-//!    check still finds a violation.
+//!    ones. An edit stays if the script is simpler, and the *oracle* (`oracle.rs`) says that it
+//!    still fails with the same [`Signature`].
 //! 3. Where no edit helps, the search looks for a way around (`walk.rs`).
-//! 4. While the script is long, the search also tries short ones with the same kinds of steps (`sketch.rs`).
+//! 4. While the script is long, the search also tries short ones with the same kinds of steps
+//!    (`sketch.rs`), or with the same elections and logs (`outline.rs`).
 //!
 //! If no script fails as the run did, the recording itself is reduced (`delta.rs`).
 //!
@@ -17,19 +18,21 @@
 //! caused by a step, but by time that passes without a recovery. So only the phase with faults
 //! is reduced, and after each reduced phase the cluster has to recover (`recovery.rs`, `best.rs`).
 //!
-//! The search is limited by a *budget* of runs (`budget.rs`), not by time. The number of candidates
-//! that are tried at a time does not depend on the number of threads. So the same run shrinks to the
+//! The search is limited by a *budget* of runs or events (`budget.rs`), not by time. The number of
+//! candidates that are tried at a time does not depend on the number of threads. So the same run shrinks to the
 //! same script on every computer.
 
 mod transcript;
 mod oracle;
-mod budget;
-mod delta;
 mod rng;
 mod part;
-mod edits;
 mod settings;
+mod edits;
 mod simplicity;
+mod budget;
+mod delta;
+mod outline;
+mod retelling;
 mod sketch;
 mod best;
 mod walk;
@@ -39,13 +42,15 @@ mod renumber;
 use std::ops::ControlFlow;
 
 pub(crate) use budget::{BATCH, Budget};
-pub use budget::{Progress, first};
+pub use budget::{Progress, Work, first};
 pub(crate) use delta::without_needless_inputs;
-use oracle::Failing;
 pub(crate) use oracle::Oracle;
+use oracle::{Attempt, Failing};
 pub use oracle::{Shrunk, violates};
+use outline::Outline;
 use sketch::Model;
 use wavetank_engine::{
+    checking::{checks::Violation, names},
     cluster::{Entry, MAX_EVENT, Subject},
     limits::cutoff,
     random::{run, swarm::RunOptions},
@@ -54,9 +59,10 @@ use wavetank_engine::{
 
 #[doc(hidden)]
 pub use crate::compat::shrink::*;
+use crate::signature::Signature;
 
-/// The most sketches for a run with leases that no script with equal clocks follows.
-const SKETCHES_FOR_LEASES: u64 = 1_000;
+/// The most sketches for a run whose own script does not fail.
+const SKETCHES_TO_BEGIN: u64 = 1_000;
 
 /// The result of [`reduce`].
 #[derive(Clone, Debug)]
@@ -65,8 +71,29 @@ pub struct Reduced {
     pub script: Option<Script>,
     /// The recording of that script, or else the inputs of the run that could not be left out.
     pub shrunk: Shrunk,
-    /// Whether the search was interrupted, or had used up its runs.
+    /// Whether the search was interrupted, or had used up its budget.
     pub ended_early: bool,
+}
+
+/// A failing run, and everything that a search needs to know of it.
+#[derive(Clone, Copy)]
+#[doc(hidden)]
+#[expect(missing_debug_implementations, reason = "it has a closure")]
+pub struct FailingRun<'r, 'a> {
+    pub options: &'r RunOptions,
+    pub subject: &'r (dyn Fn() -> Subject<'a> + Sync),
+    pub violation: &'r Violation,
+    pub recording: &'r [Entry],
+    /// The script that has led to the recording, if one has. The result has no more steps.
+    pub script: Option<&'r Script>,
+}
+
+/// Another failure that a search has met.
+#[derive(Clone, Debug)]
+#[doc(hidden)]
+pub struct OtherFailure {
+    pub violation: Violation,
+    pub script: Script,
 }
 
 /// Reduces a run that violates this check, in about `most_runs` runs at most. `go_on` may end the
@@ -80,15 +107,44 @@ pub fn reduce<'a>(
     most_runs: u64,
     go_on: &mut dyn FnMut(Progress<'_>) -> ControlFlow<()>,
 ) -> Option<Reduced> {
-    // The same cluster, without random faults, and with the recovery phase of a scenario.
-    let options = &run::scripted(options.programs.clone(), options.tank.clone());
+    let options = &scripted(options);
     let oracle = Oracle::new(options, subject, check, run::RECOVERY_LIMIT);
-    search(recording, &oracle, &mut Budget::new(most_runs, go_on))
+    search(recording, None, &oracle, &mut Budget::new(Work::Runs(most_runs), go_on))
+}
+
+/// Like [`reduce`], with any amount of work. Also returns the other failures that the search has met.
+#[doc(hidden)]
+pub fn reduce_run(
+    run: &FailingRun<'_, '_>,
+    work: Work,
+    go_on: &mut dyn FnMut(Progress<'_>) -> ControlFlow<()>,
+) -> Option<(Reduced, Vec<OtherFailure>)> {
+    let options = &scripted(run.options);
+    let signature = Signature::of(run.violation);
+    let oracle = Oracle::new(options, run.subject, signature.check(), run::RECOVERY_LIMIT).only(&signature);
+    let budget = &mut Budget::new(work, go_on);
+    if oracle.has_quick_events() {
+        budget.count_quick_events();
+    }
+    let reduced = search(run.recording, run.script, &oracle, budget)?;
+    let confirmed = |other: &Failing| {
+        let oracle = Oracle::new(options, run.subject, other.signature.check(), run::RECOVERY_LIMIT);
+        let Failing { violation, script, .. } =
+            oracle.only(&other.signature).attempt(&other.script).failing?;
+        Some(OtherFailure { violation, script })
+    };
+    Some((reduced, budget.others().iter().filter_map(confirmed).collect()))
+}
+
+/// The same cluster, without random faults, and with the recovery phase of a scenario.
+fn scripted(options: &RunOptions) -> RunOptions {
+    run::scripted(options.programs.clone(), options.tank.clone())
 }
 
 /// Searches for the simplest script, or else for the shortest recording.
 pub(crate) fn search(
     recording: &[Entry],
+    given: Option<&Script>,
     oracle: &Oracle<'_, '_>,
     budget: &mut Budget<'_>,
 ) -> Option<Reduced> {
@@ -96,12 +152,24 @@ pub(crate) fn search(
     if recording.iter().any(|input| MAX_EVENT < input.event) {
         return None;
     }
-    let whole = failing_script(recording, oracle, budget);
+    let given = given.and_then(|script| counted(oracle.attempt(script), budget));
+    let whole = given
+        .clone()
+        .or_else(|| counted(oracle.attempt_recording(&recovery::own(recording, oracle.check)), budget));
     let has_leases = oracle.needs_equal_clocks(&oracle.options.tank);
     // The search for a sketch may use up the time in which this could be played.
     let played = (whole.is_none() && has_leases).then(|| failing_recording(recording, oracle)).flatten();
-    let whole = whole.or_else(|| with_equal_clocks(played.as_ref()?, recording, oracle, budget));
-    let script = whole.map(|whole| simplified(&whole, oracle, budget));
+    let may_fail_otherwise = played.is_some() || oracle.check == names::LIVENESS;
+    let whole = match whole {
+        None if may_fail_otherwise => another_beginning(recording, oracle, budget).continue_value().flatten(),
+        whole => whole,
+    };
+    let signature = whole.as_ref().map(|whole| whole.signature.clone());
+    let oracle = &signature.as_ref().map_or(*oracle, |signature| oracle.only(signature));
+    let script = whole.map(|whole| simplified(&whole, oracle, budget)).map(|simplified| match given {
+        Some(given) if given.script.steps.len() < simplified.steps.len() => given.script,
+        Some(_) | None => simplified,
+    });
 
     // Callers get a recording in any case.
     let of_script = script.as_ref().and_then(|script| recording_of(script, recording.len(), oracle));
@@ -109,53 +177,64 @@ pub(crate) fn search(
     budget.end_if_cut_off();
     let shrunk = match (&script, failing) {
         (Some(_), Some(failing)) => failing,
-        // There was no time to record the script.
-        (Some(_), None) if cutoff::has_come() => Shrunk::of(oracle.options, recording.to_vec()),
+        // There was no time to record the script, or its recording is longer than that of the run.
+        (Some(_), None) => Shrunk::of(oracle.options, recording.to_vec()),
         // An input takes the time of its server with it. With a clock that lags, a correct lease fails too.
         (None, Some(failing)) if has_leases => failing,
         (None, Some(failing)) => without_needless_inputs(failing, None, oracle, budget),
         // The failure does not happen again: the implementation is not deterministic, or the time is over.
-        (_, None) => return None,
+        (None, None) => return None,
     };
     let shrunk = Shrunk { runs: budget.runs(), ..shrunk };
-    Some(Reduced { script, shrunk, ended_early: budget.is_over() })
+    Some(Reduced { script, shrunk, ended_early: budget.has_ended_early() })
 }
 
-/// A script that goes as the run did, and fails in the same way.
-fn failing_script(recording: &[Entry], oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Option<Failing> {
-    for variant in recovery::variants(recording, oracle.check) {
-        budget.count_run();
-        if let Some(failing) = oracle.failing_script_of(oracle.options, &variant) {
-            return Some(failing);
-        }
-    }
-    None
+/// The failing script of an attempt that is made whatever is left of the budget.
+fn counted(attempt: Attempt, budget: &mut Budget<'_>) -> Option<Failing> {
+    budget.count_run(attempt.events);
+    attempt.failing
 }
 
-/// A failing sketch, for a run with leases whose clocks have jumped. With equal clocks, its own steps take
-/// another course.
-fn with_equal_clocks(
-    failing: &Shrunk,
+/// A failing script for a run whose own script passes. With equal clocks, the steps of a run with leases
+/// take another course, and a cluster that was stuck may recover with other choices. So half of the events
+/// go to other recoveries, and half to sketches.
+fn another_beginning(
     recording: &[Entry],
     oracle: &Oracle<'_, '_>,
     budget: &mut Budget<'_>,
-) -> Option<Failing> {
-    let script = oracle.script_of(oracle.options, recording)?;
-    let model = Model::of(&script, oracle.takes_campaign(&script.cluster));
-    let numbers = (0..SKETCHES_FOR_LEASES).collect::<Vec<_>>();
-    for batch in numbers.chunks(BATCH) {
-        let found = budget
-            .try_scripts(Progress::of_recording(failing), batch, |number| model.attempt(*number, oracle));
-        if let Some((_, sketch)) = found.continue_value()? {
-            return Some(sketch);
+) -> ControlFlow<(), Option<Failing>> {
+    let own = recovery::own(recording, oracle.check);
+    let Some(script) = oracle.script_of(oracle.options, &own) else { return ControlFlow::Break(()) };
+    let outline = Outline::of(&script, oracle);
+    let model = Model::of(&script, oracle.takes_campaign(&script.cluster)).with(outline.as_ref());
+    let whole = Shrunk::of(oracle.options, recording.to_vec());
+    let progress = Progress::of_recording(&whole);
+    let mut variants = recovery::variants(recording, oracle.check).skip(1).peekable();
+    let mut numbers = (0..SKETCHES_TO_BEGIN).peekable();
+    let mut events_of_sketches = 0;
+    while variants.peek().is_some() || numbers.peek().is_some() {
+        let events_before = budget.events();
+        let is_turn_of_sketches = 2 * events_of_sketches < events_before || variants.peek().is_none();
+        let found = if is_turn_of_sketches && numbers.peek().is_some() {
+            let batch = numbers.by_ref().take(BATCH).collect::<Vec<_>>();
+            let found = budget.try_scripts(progress, &batch, |number| model.attempt(*number, oracle))?;
+            events_of_sketches += budget.events() - events_before;
+            found
+        } else {
+            let batch = variants.by_ref().take(BATCH).collect::<Vec<_>>();
+            budget.try_scripts(progress, &batch, |variant| oracle.attempt_recording(variant))?
+        };
+        if let Some((_, failing)) = found {
+            return ControlFlow::Continue(Some(failing));
         }
     }
-    None
+    ControlFlow::Continue(None)
 }
 
 /// The recording of the run, if it fails in the same way when it is played.
 fn failing_recording(recording: &[Entry], oracle: &Oracle<'_, '_>) -> Option<Shrunk> {
-    let mut variants = recovery::variants(recording, oracle.check);
+    // A search for a script has tried the later ones.
+    let mut variants = recovery::variants(recording, oracle.check).take(BATCH);
     variants.find_map(|variant| oracle.failing_inputs(oracle.options, &variant))
 }
 
@@ -163,7 +242,7 @@ fn failing_recording(recording: &[Entry], oracle: &Oracle<'_, '_>) -> Option<Shr
 fn simplified(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Script {
     let simplest = walk::simplest(whole, oracle, budget);
     let script = with_low_numbers(simplest, oracle);
-    if budget.is_over() {
+    if cutoff::has_come() {
         return script;
     }
     // If the failure needs what `recover` orders, these orders become steps.

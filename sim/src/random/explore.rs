@@ -25,6 +25,7 @@ use wavetank_engine::{
 
 #[doc(hidden)]
 pub use crate::compat::explore::*;
+use crate::signature::Signature;
 
 /// What a summary keeps of a run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -213,8 +214,12 @@ impl Summary {
     /// The runs that fail like the first failure, the shortest first, because a short run is the
     /// easiest to understand.
     pub fn shortest_failures(&self) -> Vec<&Outcome> {
-        let check = self.failed.first().and_then(Outcome::check);
-        let alike = self.failures_looked_at().filter(|outcome| outcome.check() == check);
+        let signature = |outcome: &Outcome| match &outcome.verdict {
+            Verdict::Fail(violation) => Some(Signature::of(violation)),
+            Verdict::Pass | Verdict::Inconclusive(_) => None,
+        };
+        let first = self.failed.first().and_then(signature);
+        let alike = self.failures_looked_at().filter(|outcome| signature(outcome) == first);
         let mut alike = alike.collect::<Vec<_>>();
         alike.sort_by_key(|outcome| (outcome.events, outcome.seed));
         alike

@@ -36,7 +36,7 @@ use super::{
 };
 use crate::{
     files::saved::SavedRun,
-    minimize::Limit,
+    minimize::Effort,
     search::{self, Unsearched},
 };
 
@@ -156,14 +156,16 @@ fn search(
     if let Ending::Violation { violation, recording } = &searched.ending {
         let path = shrink::usual_path(folder.unwrap_or(Path::new(FOLDER)), &violation.check, &target);
         let target = target.with_recording(recording.clone());
-        let left = arguments.until.map_or(Duration::MAX, |until| until.saturating_sub(wall));
-        let cutoff = interrupt.cutoff(Some(left.clamp(MIN_SHRINK_TIME, shrink::USUAL_TIME)));
-        let limit = Limit::until(shrink::USUAL_RUNS, &cutoff);
+        let left = arguments.until.map(|until| until.saturating_sub(wall).max(MIN_SHRINK_TIME));
+        let cutoff = interrupt.cutoff(left);
+        let limit = Effort::Usual.limit(&cutoff);
         if let Some(whole) = target.record(&cutoff)?
             && let Some(minimal) = shrink::with_progress(&target, &whole, &limit, Shown::Progress)
         {
             if !arguments.json {
-                shrink::print(&minimal, output);
+                let run = path.display().to_string();
+                let longer = shrink::longer_command(&run, &target.implementation(), Effort::Usual);
+                shrink::print(&minimal, &longer, output);
             }
             written = Some(shrink::write(&path, &minimal.found));
             ended_early = minimal.found.ended_early;

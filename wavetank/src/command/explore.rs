@@ -16,6 +16,7 @@ use std::{
 
 use crate::{
     exam::Counts,
+    minimize::Effort,
     warning::{Tested, Warning, blind_spot::BlindSpots},
 };
 use clap::Args;
@@ -43,7 +44,6 @@ use super::{
     output::Output,
     progress::Progress,
     render::{self, Object, count},
-    shrink,
 };
 
 /// Run random clusters on all cores, and summarize the results
@@ -210,7 +210,7 @@ pub(super) fn explore_program(
         questions,
     };
     let folder = arguments.output.as_deref().unwrap_or(Path::new(FOLDER));
-    let exit = found.print(folder, arguments.shrink_time.limit(), interrupt, arguments.json, output)?;
+    let exit = found.print(folder, arguments.shrink_time.effort(), interrupt, arguments.json, output)?;
     Ok(output.written(exit, [kept]))
 }
 
@@ -329,19 +329,19 @@ impl Exploration<'_> {
     pub(super) fn print(
         &self,
         folder: &Path,
-        time: Duration,
+        effort: Effort,
         interrupt: &Interrupt,
         json: bool,
         output: &mut Output,
     ) -> Result<Exit, Mistake> {
         let stopwatch = Stopwatch::start();
         let groups =
-            groups::groups(self.implementation, folder, &self.summary.failed, time, !json, interrupt)?;
+            groups::groups(self.implementation, folder, &self.summary.failed, effort, !json, interrupt)?;
         // Failures matter more, so warnings get the time that is left.
-        let left = time.saturating_sub(stopwatch.elapsed());
+        let left = effort.after(stopwatch.elapsed());
         // Without shrinking, there are still trials.
-        let for_trials = if time.is_zero() { shrink::USUAL_TIME } else { left };
-        let cutoff = interrupt.cutoff(Some(left));
+        let for_trials = if effort.is_none() { groups::TIME_WITHOUT_SHRINKING } else { left.time() };
+        let cutoff = interrupt.cutoff(Some(left.time()));
         let trials = interrupt.cutoff(Some(for_trials)).delayed(TIME_FOR_TRIALS);
         let blind_spots = trials.apply(|| self.blind_spots());
         let (warnings, are_complete) = self.warnings(left, &cutoff, &trials);
@@ -364,9 +364,9 @@ impl Exploration<'_> {
         Ok(output.written(self.exit(), groups.into_iter().filter_map(|group| group.unwritten).map(Err)))
     }
 
-    /// The warnings that apply to the implementation, with the steps that are found in this time, and whether
+    /// The warnings that apply to the implementation, with the steps that are found with this effort, and whether
     /// their trials have ended in time.
-    fn warnings(&self, time: Duration, cutoff: &Cutoff, trials: &Cutoff) -> (Vec<Warning>, bool) {
+    fn warnings(&self, effort: Effort, cutoff: &Cutoff, trials: &Cutoff) -> (Vec<Warning>, bool) {
         if self.summary.warnings.is_empty() {
             return (Vec::new(), true);
         }
@@ -379,7 +379,7 @@ impl Exploration<'_> {
         let mut summary = self.summary.clone();
         trials.enter(|| tested.keep_warnings(&mut summary));
         let are_complete = !trials.is_due() || summary.warnings.len() == self.summary.warnings.len();
-        (tested.explain(&summary, time, cutoff), are_complete)
+        (tested.explain(&summary, effort, cutoff), are_complete)
     }
 
     /// What the checks could not see, unless the exam has said that already.

@@ -8,6 +8,8 @@ use std::{
 use clap::Args;
 use wavetank_sim::random::explore::Summary;
 
+use crate::minimize::Effort;
+
 use super::{
     duration::parse_limit,
     exit::{Exit, exit_codes},
@@ -103,6 +105,6 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
         wall,
         questions: None,
     };
-    let time = arguments.until.unwrap_or(arguments.shrink_time.limit());
-    found.print(Path::new(FOLDER), time, &Interrupt::watch()?, arguments.json, output)
+    let effort = arguments.until.map_or(arguments.shrink_time.effort(), Effort::For);
+    found.print(Path::new(FOLDER), effort, &Interrupt::watch()?, arguments.json, output)
 }

@@ -7,7 +7,7 @@ use crate::{
         page::{self, Drawing},
         saved::SavedRun,
     },
-    minimize::{Limit, Minimal},
+    minimize::{Effort, Minimal},
     warning::Warning,
 };
 use clap::Args;
@@ -110,8 +110,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         Verdict::Fail(_)
             if difference.is_none() && (arguments.html.is_some() || !(arguments.json || arguments.trace)) =>
         {
-            let time = arguments.until.or(Some(shrink::USUAL_TIME));
-            let limit = Limit::until(shrink::USUAL_RUNS, &Interrupt::watch()?.cutoff(time)).due_in(time);
+            let limit = Effort::of(arguments.until).limit(&Interrupt::watch()?.cutoff(None));
             shrink::with_progress(&target, &report, &limit, shrink::Shown::Progress)
         }
         _ => None,
@@ -178,8 +177,8 @@ pub(super) fn verdict_of(target: &Target, report: &Report, difference: Option<&V
 fn draw(arguments: &Arguments, target: &Target, report: &Report, short: Option<&Minimal>) -> String {
     let given = &arguments.given;
     let whole = Drawing::of_run(&target.options, report, given.command("replay"));
-    let short =
-        short.map(|Minimal { found, account }| Drawing::of_found(found, account, given.command("shrink")));
+    let short = short
+        .map(|Minimal { found, account, .. }| Drawing::of_found(found, account, given.command("shrink")));
     page::page(&target.title(), &short.into_iter().chain([whole]).collect::<Vec<_>>())
 }
 
@@ -299,7 +298,13 @@ impl Replayed<'_> {
                 output.lines(violation);
                 output.line("");
                 output.line("the shortest run found that fails in the same way:");
-                shrink::print(minimal, output);
+                let run = &self.arguments.given.target;
+                let longer = shrink::longer_command(
+                    run,
+                    &self.target.implementation(),
+                    Effort::of(self.arguments.until),
+                );
+                shrink::print(minimal, &longer, output);
                 output.line("");
                 let command = self.arguments.given.command("shrink");
                 output.hint(format_args!("to keep this as a scenario: {command}"));

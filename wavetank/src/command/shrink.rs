@@ -10,18 +10,19 @@ use crate::{
     files::{
         page::{self, Drawing},
         saved::SavedRun,
-        scenario,
+        scenario::{self, Scenario},
     },
-    minimize::{FailingRun, Found, Limit, Minimal, minimize},
+    minimize::{Effort, FailingRun, Found, Limit, Minimal, minimize},
     play, report,
 };
 use clap::Args;
 use wavetank_sim::{
     checking::{checks::Violation, names},
-    failure::shrink,
+    failure::shrink::{self, Work},
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     random::run::{Report, Verdict},
     script::Script,
+    signature::Signature,
 };
 
 use super::{
@@ -41,8 +42,9 @@ use super::{
 
 /// Reduce a failing run to a minimal scenario
 ///
-/// Looks for the shortest run that violates the same check, and writes it as a scenario: a few steps that can be read, and kept as
-/// a test. The result is the same on every machine, unless `--until` or Ctrl-C ends it.
+/// Looks for the shortest run that fails in the same way, and writes it as a scenario: a few steps that can be read, and kept as
+/// a test. It goes on while it finds fewer steps, or as long as `--runs` or `--until` says. The result is the same on every
+/// machine, unless `--until` or Ctrl-C ends it.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
@@ -59,8 +61,8 @@ pub(super) struct Arguments {
     #[command(flatten)]
     given: GivenRun,
     /// About how many runs to try at most
-    #[arg(long, value_name = "N", default_value_t = USUAL_RUNS, value_parser = parse_count, allow_negative_numbers = true)]
-    runs: u64,
+    #[arg(long, value_name = "N", value_parser = parse_count, allow_negative_numbers = true)]
+    runs: Option<u64>,
     /// Stop after this time, as in 30s or 5m, with the shortest scenario so far
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     until: Option<Duration>,
@@ -75,9 +77,6 @@ pub(super) struct Arguments {
     html: Option<PathBuf>,
 }
 
-/// The default number of runs. It is enough for nearly every failure.
-pub(super) const USUAL_RUNS: u64 = 200_000;
-
 /// What is shown while a run is shrunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Shown {
@@ -85,9 +84,6 @@ pub(super) enum Shown {
     /// Also the fewest steps so far, from time to time.
     Previews,
 }
-
-/// The time limit for shrinking when the user waits for other results, as in `explore`.
-pub(super) const USUAL_TIME: Duration = Duration::from_secs(30);
 
 /// The time before the fewest steps so far are shown, and before fewer ones are.
 const PREVIEW_INTERVAL: Duration = Duration::from_secs(5);
@@ -111,7 +107,11 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let title = target.title();
     let interrupt = Interrupt::watch()?;
     let cutoff = interrupt.cutoff(arguments.until);
-    let limit = Limit::until(arguments.runs, &cutoff).due_in(arguments.until);
+    let limit = match (arguments.runs, arguments.until) {
+        (None, None) => Effort::Usual.limit(&cutoff),
+        (runs, until) => Limit::until(Work::Runs(runs.unwrap_or(u64::MAX)), &cutoff).due_in(until),
+    };
+    let given = target.scenario().map(Scenario::whole_script);
     let listed = cutoff.apply(|| target.listed()).transpose()?;
     let whole = listed.as_ref().map_or(Ok(None), |target| target.record(&cutoff))?;
     let Some((target, whole)) = listed.zip(whole) else {
@@ -129,12 +129,12 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         ));
     };
     let shown = if arguments.json { Shown::Progress } else { Shown::Previews };
-    let Some(minimal) = with_progress(&target, &whole, &limit, shown) else {
+    let Some(minimal) = from_script(&target, &whole, given.as_ref(), &limit, shown) else {
         let ended = cutoff.is_due().then(|| interrupt.reason());
         print_unshrunk(arguments, &target, &whole, violation, ended, output);
         return Ok(Exit::of(&whole.verdict));
     };
-    let Minimal { found, account } = &minimal;
+    let Minimal { found, account, .. } = &minimal;
     let path =
         arguments.save.clone().unwrap_or_else(|| usual_path(Path::new(FOLDER), &violation.check, &target));
     let shorter = match arguments.save {
@@ -159,10 +159,15 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
             .with("events_before", whole.events)
             .with("events_after", account.events)
             .with("runs", found.runs)
-            .with("ended_early", found.ended_early);
+            .with("ended_early", found.ended_early)
+            .with_list(
+                "other_failures",
+                &minimal.others.iter().map(|other| &other.violation).collect::<Vec<_>>(),
+            );
         output.json(&line);
     } else {
-        print(&minimal, output);
+        let run = written.as_ref().unwrap_or(&arguments.given.target);
+        print(&minimal, &longer_command(run, &target.implementation(), Effort::of(arguments.until)), output);
         print_file(found, &target, &whole, written.as_ref().ok(), output);
         if let Some(steps) = shorter {
             let steps = count(steps as u64, "step");
@@ -215,7 +220,7 @@ fn print_unshrunk(
 }
 
 /// The number of steps of the scenario in this file, if it is shorter than the one found and still
-/// fails the same check.
+/// fails in the same way.
 fn steps_of_shorter(
     path: &Path,
     target: &Target,
@@ -224,13 +229,13 @@ fn steps_of_shorter(
     cutoff: &Cutoff,
 ) -> Option<usize> {
     let present = scenario::load(path).ok()?;
-    let steps = present.steps().count();
+    let steps = present.whole_script().steps.len();
     if found.steps() <= steps {
         return None;
     }
     let still_fails = || {
         let verdict = play::play(&present, target.subject()).verdict;
-        matches!(verdict, Ok(Verdict::Fail(again)) if again.check == violation.check)
+        matches!(verdict, Ok(Verdict::Fail(again)) if Signature::of(&again) == Signature::of(violation))
     };
     // Without time to play it, the shorter scenario is kept.
     cutoff.delayed(TIME_FOR_EARLIER).apply(still_fails).unwrap_or(true).then_some(steps)
@@ -270,12 +275,26 @@ fn is_wrong_from_the_start(target: &Target, whole: &Report) -> bool {
 /// Shrinks a failing run within a limit. Returns `None` if the run does not fail when it is played
 /// from its list of actions, if nothing can be left out, or if it is cut off before it has a result.
 pub(super) fn with_progress(target: &Target, whole: &Report, limit: &Limit, shown: Shown) -> Option<Minimal> {
+    from_script(target, whole, None, limit, shown)
+}
+
+/// The same for a run that this script has led to.
+fn from_script(
+    target: &Target,
+    whole: &Report,
+    script: Option<&Script>,
+    limit: &Limit,
+    shown: Shown,
+) -> Option<Minimal> {
     let Verdict::Fail(violation) = &whole.verdict else { return None };
     if limit.cutoff.is_due() || is_wrong_from_the_start(target, whole) {
         return None;
     }
     let stopwatch = Stopwatch::start();
-    let mut progress = Progress::up_to(limit.runs, "runs");
+    let mut progress = match limit.work {
+        Work::Runs(most) if most < u64::MAX => Progress::up_to(most, "runs"),
+        Work::Runs(_) | Work::Events(_) => Progress::without_end("runs"),
+    };
     let mut previewed_steps = PREVIEW_STEPS;
     let mut next_preview = PREVIEW_INTERVAL;
     let show = &mut |shrink::Progress { runs, left, script, .. }: shrink::Progress<'_>| {
@@ -299,6 +318,7 @@ pub(super) fn with_progress(target: &Target, whole: &Report, limit: &Limit, show
         subject: &|| target.subject(),
         violation,
         recording: &whole.recording,
+        script,
     };
     minimize(&run, limit, show)
 }
@@ -311,14 +331,25 @@ fn preview(Script { cluster, steps }: &Script) -> String {
     heading.into_iter().chain(steps).map(|line| line + "\n").collect()
 }
 
-/// Prints the violation, and how it came about.
-pub(super) fn print(minimal: &Minimal, output: &mut Output) {
+/// The command that shrinks a seed or a file for longer than this effort has.
+pub(super) fn longer_command(run: &str, implementation: &str, effort: Effort) -> String {
+    let command = implementations::command();
+    let flag = implementations::flag(implementation);
+    format!("{command} shrink {run} {flag} --until {}m", effort.longer().as_secs().div_ceil(60))
+}
+
+/// Prints the violation, and how it came about. `longer` is the command that goes on shrinking it.
+pub(super) fn print(minimal: &Minimal, longer: &str, output: &mut Output) {
     output.styled(FAILED, format_args!("{} is violated", minimal.account.violation.check), "");
-    let ended_early = minimal.found.ended_early;
-    output.report(&minimal.report(report::MAX_LINES - CLOSING_LINES - usize::from(ended_early)));
-    if ended_early {
-        output.line("the search ended early: with more time or runs, `shrink` may find fewer steps");
+    let before = minimal.found.notice_if_long(longer);
+    let mut after = minimal.other_failures();
+    if minimal.found.ended_early && before.is_empty() {
+        after
+            .push("the search ended early: with more time or runs, `shrink` may find fewer steps".to_owned());
     }
+    before.iter().for_each(|line| output.line(line));
+    output.report(&minimal.report(report::MAX_LINES - CLOSING_LINES - before.len() - after.len()));
+    after.iter().for_each(|line| output.line(line));
 }
 
 /// Prints what can be done with the file.

@@ -4,19 +4,16 @@
 //! Among the others, a broken invariant comes before a failed expectation, and a simple question before
 //! one that builds on it.
 
-use wavetank_sim::checking::{checks::Violation, names};
+use wavetank_sim::{
+    checking::{checks::Violation, names},
+    signature::Signature,
+};
 
 use super::grading::Answer;
-use crate::minimize::FailureKind;
 
 /// Whether two violations probably have one cause.
 fn is_same_failure(one: &Violation, other: &Violation) -> bool {
-    // Only their places tell two crashes apart.
-    let [one, other] = [one, other].map(|violation| match violation.check == names::PANIC {
-        true => FailureKind::of(violation),
-        false => FailureKind::of_check(&violation.check),
-    });
-    one == other
+    Signature::of(one) == Signature::of(other)
 }
 
 /// Puts together what has failed in the same way. The order stays, within groups and of their first members.

@@ -2,6 +2,8 @@
 
 use std::{env, path::PathBuf, time::Duration};
 
+use crate::minimize::Effort;
+
 /// The variable that names the one seed to run.
 pub(super) const SEED: &str = "WAVETANK_SEED";
 /// The variable that says how many seeds to run.
@@ -16,13 +18,11 @@ pub(super) const COMMAND: &str = "WAVETANK";
 /// The variable that limits the seconds for shrinking a failing run.
 pub(super) const SHRINK: &str = "WAVETANK_SHRINK";
 
-/// The time limit for shrinking a failing run.
-pub(super) fn shrink_time() -> Result<Duration, DirectionError> {
+/// How much a failing run is shrunk.
+pub(super) fn shrink_effort() -> Result<Effort, DirectionError> {
     let seconds = env::var_os(SHRINK).map(|value| number(SHRINK, value.to_string_lossy().into_owned()));
-    seconds.transpose().map(|seconds| seconds.map_or(USUAL_SHRINK_TIME, Duration::from_secs))
+    Ok(Effort::of(seconds.transpose()?.map(Duration::from_secs)))
 }
-
-const USUAL_SHRINK_TIME: Duration = Duration::from_secs(5);
 
 /// How a test is run.
 #[derive(Clone, Debug, PartialEq, Eq)]

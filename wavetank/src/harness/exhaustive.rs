@@ -9,6 +9,7 @@ use std::{
 use wavetank_sim::{
     cluster::Keep,
     exhaustive::{Ending, Searched},
+    limits::cutoff::Cutoff,
     limits::{memory::MemoryLimit, stopwatch::Stopwatch},
     random::run::{self, Verdict},
 };
@@ -90,10 +91,10 @@ impl Harness {
             unreachable!("it was found that there is a violation")
         };
         let options = scope.run_options(vec![self.program.name().to_owned()]);
-        let time = directions::shrink_time().unwrap_or_default();
-        let short = self.shrink(&options, &violation, &recording, &super::reduce::limit(time));
+        let limit = directions::shrink_effort().unwrap_or_default().limit(&Cutoff::NEVER);
+        let short = self.shrink(&options, &violation, &recording, None, &limit);
         let mut path = Path::new(scope.path()).to_owned();
-        if let Some(Minimal { found: Found { scenario: Some(scenario), .. }, account }) = &short {
+        if let Some(Minimal { found: Found { scenario: Some(scenario), .. }, account, .. }) = &short {
             let folder = self.directory.clone().unwrap_or_else(place::usual_directory);
             let name = format!("{}-{}.ron", place.plain_name(), account.violation.check.to_lowercase());
             if let WrittenFile::Written(written) = WrittenFile::write(folder.join(name), scenario.source()) {

@@ -18,7 +18,7 @@ use wavetank_sim::{
 };
 
 use super::{
-    directions::{DirectionError, SHRINK, shrink_time},
+    directions::{DirectionError, SHRINK, shrink_effort},
     place::{self, Place},
 };
 use crate::{
@@ -369,6 +369,12 @@ impl FailedRun {
         }
     }
 
+    /// The command that shrinks the run for longer.
+    fn longer_command(&self) -> String {
+        let seconds = shrink_effort().unwrap_or_default().longer().as_secs();
+        format!("{SHRINK}={seconds} {}", self.replay_command())
+    }
+
     fn write_next(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let line = self.place.line;
         writeln!(f, "\nthe test       {}:{}", line.file(), line.line())?;
@@ -388,9 +394,8 @@ impl FailedRun {
             return write!(f, "run it again   {command}");
         };
         file.tell(f, "the scenario")?;
-        if found.ended_early {
-            let longer = 12 * shrink_time().unwrap_or_default().as_secs().max(5);
-            writeln!(f, "ended early    to look longer for fewer steps: {SHRINK}={longer} {command}")?;
+        if found.ended_early && !found.is_long() {
+            writeln!(f, "ended early    to look longer for fewer steps: {}", self.longer_command())?;
         }
         match file {
             WrittenFile::Written(path) => {
@@ -408,7 +413,10 @@ impl fmt::Display for FailedRun {
         writeln!(f, "{}", self.headline())?;
         let report = match &self.short {
             Some(MinimalScenario { found, account, .. }) => {
-                report::steps(account, found.settings(), report::MAX_LINES - usize::from(found.ended_early))
+                let notice = found.notice_if_long(&self.longer_command());
+                notice.iter().try_for_each(|line| writeln!(f, "{line}"))?;
+                let other_lines = notice.len().max(usize::from(found.ended_early));
+                report::steps(account, found.settings(), report::MAX_LINES - other_lines)
             }
             None => report::whole(&self.options, &self.report, report::MAX_LINES - NEXT_LINES),
         };

@@ -10,19 +10,25 @@ use std::{
 use wavetank_sim::{
     checking::{checks::Violation, names},
     cluster::{Entry, Keep},
-    limits::cutoff::Cutoff,
+    failure::shrink::Progress,
+    limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     random::{
         explore::{self, Summary},
         run::Report,
         swarm::RunOptions,
     },
+    script::Script,
+    signature::Signature,
 };
 
 use super::{
-    BrokenScenario, FailedRun, Failure, Harness, MinimalScenario, Origin, Place, WrittenFile, directions,
-    place,
+    BrokenScenario, FailedRun, Failure, Harness, MinimalScenario, Origin, Place, WrittenFile, announce,
+    directions, place,
 };
-use crate::minimize::{ACCOUNT_LINES, Account, FailingRun, Limit, Minimal, minimize};
+use crate::minimize::{ACCOUNT_LINES, Account, Effort, FailingRun, Limit, Minimal, minimize};
+
+/// The time between two lines of progress.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 thread_local! {
     /// The last result of [`Harness::shrink_once`] in this test. A test that proptest repeats has a new
@@ -63,7 +69,7 @@ impl Harness {
         place: Place,
         kept: Option<&Path>,
     ) -> Failure {
-        let time = directions::shrink_time().unwrap_or_default();
+        let effort = directions::shrink_effort().unwrap_or_default();
         let mut failed = FailedRun {
             program: self.program.name().to_owned(),
             seed,
@@ -77,34 +83,37 @@ impl Harness {
         };
         // What wavetank refuses is no bug to explain.
         let bug = failed.violation().filter(|violation| violation.check != names::UNSUPPORTED);
-        if let Some(violation) = bug.filter(|_| !time.is_zero()) {
-            failed.short = self.minimal_scenario(&failed, violation, kept, time);
+        if let Some(violation) = bug.filter(|_| !effort.is_none()) {
+            failed.short = self.minimal_scenario(&failed, violation, kept, effort);
         }
         Failure::Run(Box::new(failed.written_to(self.directory.as_deref())))
     }
 
-    /// Shrinks a failing run within this time, and writes the result to a file as a scenario.
+    /// Shrinks a failing run with this effort, and writes the result to a file as a scenario.
     fn minimal_scenario(
         &self,
         failed: &FailedRun,
         violation: &Violation,
         kept: Option<&Path>,
-        time: Duration,
+        effort: Effort,
     ) -> Option<MinimalScenario> {
         let FailedRun { options, seed, place, .. } = failed;
         let kept = kept.filter(|_| self.directory.is_none());
         let shrink = || {
             let name = self.program.name();
             let check = &violation.check;
-            let seconds = time.as_secs();
-            eprintln!("seed {seed} of {name} violates {check}; shrinking it, for {seconds} seconds at most");
-            let limit = limit(time);
+            let how_long = match effort {
+                Effort::Usual => String::new(),
+                Effort::For(time) => format!(", for {} seconds at most", time.as_secs()),
+            };
+            eprintln!("seed {seed} of {name} violates {check}; shrinking it{how_long}");
+            let limit = effort.limit(&Cutoff::NEVER);
             let keep = Keep { recording: true, ..Keep::default() };
             let whole = limit.cutoff.apply(|| self.report(options, *seed, keep))?;
-            self.shrink(options, violation, &whole.recording, &limit)
+            self.shrink(options, violation, &whole.recording, None, &limit)
         };
         let is_generated = failed.origin == Origin::Given;
-        let Minimal { found, account } =
+        let Minimal { found, account, .. } =
             if is_generated { self.shrink_once(violation, shrink)? } else { shrink()? };
         // A long scenario does not belong among the sources.
         let kept = kept.filter(|_| !found.is_long());
@@ -120,7 +129,7 @@ impl Harness {
         Some(MinimalScenario { found, account, file })
     }
 
-    /// The result of `shrink`, or its last result if that fails for the same cause. While proptest shrinks
+    /// The result of `shrink`, or its last result if that is the same failure. While proptest shrinks
     /// a case, it fails hundreds of times, and each failure would take seconds.
     pub(super) fn shrink_once(
         &self,
@@ -130,7 +139,7 @@ impl Harness {
         // The same thread may have tested another implementation before.
         let is_still_shown = |minimal: &Minimal| {
             let again = minimal.found.describe(self.subject(), ACCOUNT_LINES);
-            again.is_some_and(|again| cause(&again.violation) == cause(violation))
+            again.is_some_and(|again| Signature::of(&again.violation) == Signature::of(violation))
         };
         let shrunk = SHRUNK.take().filter(is_still_shown).or_else(shrink);
         SHRUNK.set(shrunk.clone());
@@ -143,10 +152,25 @@ impl Harness {
         options: &RunOptions,
         violation: &Violation,
         recording: &[Entry],
+        script: Option<&Script>,
         limit: &Limit,
     ) -> Option<Minimal> {
-        let run = FailingRun { options, subject: &|| self.subject(), violation, recording };
-        minimize(&run, limit, &mut |_| ())
+        let run = FailingRun { options, subject: &|| self.subject(), violation, recording, script };
+        let stopwatch = Stopwatch::start();
+        let mut next_line = PROGRESS_INTERVAL;
+        let show = &mut |Progress { runs, left, .. }: Progress<'_>| {
+            if next_line <= stopwatch.elapsed() {
+                next_line += PROGRESS_INTERVAL;
+                let name = self.program.name();
+                announce(&format!(
+                    "{name} violates {}, now in {left} steps, after {runs} runs",
+                    violation.check
+                ));
+            }
+        };
+        let minimal = minimize(&run, limit, show)?;
+        minimal.other_failures().iter().for_each(|line| eprintln!("{line}"));
+        Some(minimal)
     }
 
     /// The failure of the scenario in this file.
@@ -154,14 +178,4 @@ impl Harness {
         let program = self.program.name().to_owned();
         Failure::Scenario(Box::new(BrokenScenario { program, path, account, place: place.clone() }))
     }
-}
-
-/// The limit of a test for shrinking: any number of runs, within this time.
-pub(super) fn limit(time: Duration) -> Limit {
-    Limit::within(u64::MAX, time, &Cutoff::NEVER)
-}
-
-/// What tells the violations of two bugs apart: the check, the rule, and the place of a panic.
-fn cause(Violation { check, about, .. }: &Violation) -> (&str, Option<&str>, Option<&str>) {
-    (check, about.rule.as_deref(), about.panic.as_ref().map(|panic| &*panic.place))
 }

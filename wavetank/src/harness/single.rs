@@ -8,6 +8,7 @@ use std::{cell::RefCell, collections::BTreeSet, path::Path};
 use wavetank_sim::{
     checking::{checks::Violation, invariants::Warnings},
     cluster::{ClusterOptions, Keep},
+    limits::cutoff::Cutoff,
     random::{
         run::{Report, Verdict},
         swarm::RunOptions,
@@ -219,12 +220,13 @@ impl Harness {
 
     /// A minimal scenario for a generated script, and its account.
     fn shrink_generated(&self, scenario: &Scenario, violation: &Violation) -> Option<(Scenario, Account)> {
-        let Minimal { found, account } = self.shrink_once(violation, || {
+        let Minimal { found, account, .. } = self.shrink_once(violation, || {
             let keep = Keep { recording: true, ..Keep::default() };
             let (whole, _) = scenario.play_in_test(self.subject(), Skipping::Impossible, keep).ok()?;
             let options = scenario.run_options(vec![self.program.name().to_owned()]);
-            let time = directions::shrink_time().ok().filter(|time| !time.is_zero())?;
-            self.shrink(&options, violation, &whole.recording, &super::reduce::limit(time))
+            let effort = directions::shrink_effort().ok().filter(|effort| !effort.is_none())?;
+            let script = Some(&scenario.whole_script());
+            self.shrink(&options, violation, &whole.recording, script, &effort.limit(&Cutoff::NEVER))
         })?;
         Some((found.scenario?, account))
     }

@@ -96,6 +96,18 @@ impl Found {
         MAX_READABLE_STEPS < self.steps()
     }
 
+    /// The lines with which the report of a long result begins. `command` goes on shrinking it.
+    pub(crate) fn notice_if_long(&self, command: &str) -> Vec<String> {
+        if !self.is_long() {
+            return Vec::new();
+        }
+        let steps = self.steps();
+        vec![
+            format!("this still has {steps} steps, which may hide the cause. For fewer:"),
+            format!("  {command}"),
+        ]
+    }
+
     /// Repeats the shrunk run and describes what happens, in about `most` lines at most.
     pub fn describe(&self, subject: Subject<'_>, most: usize) -> Option<Account> {
         let (verdict, trace, events) = match &self.scenario {

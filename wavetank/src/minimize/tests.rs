@@ -6,7 +6,7 @@ use wavetank_process::{Boot, Description, Process, Role};
 use wavetank_sim::{
     checking::checks::{Check, Fact, Finding, ObservedServer},
     cluster::{
-        Keep,
+        Keep, Subject,
         implementation::{self, Audit, Implementation},
     },
     environment::{
@@ -14,7 +14,8 @@ use wavetank_sim::{
         time::Span,
     },
     failure::shrink::Shrunk,
-    random::{fault_injector::Budget, run::Verdict},
+    limits::cutoff::Cutoff,
+    random::{fault_injector::Budget, run::Verdict, swarm::RunOptions},
     script::{ScenarioCluster, Step},
 };
 
@@ -160,9 +161,10 @@ fn a_slash_in_the_name_of_an_adapter_does_not_make_it_a_program() {
     let (whole, _) = scenario.play_in_test(subject(), Skipping::Impossible, keep).unwrap();
     let Verdict::Fail(violation) = &whole.verdict else { panic!("{}", whole.verdict) };
     let options = scenario.run_options(vec![forked[0].name().to_owned()]);
-    let run = FailingRun { options: &options, subject: &subject, violation, recording: &whole.recording };
+    let recording = &whole.recording;
+    let run = FailingRun { options: &options, subject: &subject, violation, recording, script: None };
     // With so few runs, the settings stay as they are.
-    let minimal = minimize(&run, &Limit::until(3, &Cutoff::NEVER), &mut |_| ()).unwrap();
+    let minimal = minimize(&run, &Limit::until(Work::Runs(3), &Cutoff::NEVER), &mut |_| ()).unwrap();
     let settings = minimal.found.settings().unwrap();
     assert!(settings.contains("pre_vote: false"), "{settings}");
 }

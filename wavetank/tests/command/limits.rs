@@ -148,7 +148,7 @@ fn a_scenario_that_stays_long_is_kept_away_from_the_sources() {
     let program = hanging(&sandbox, "event['server'] > 24");
     let told =
         signalled(&sandbox, "TERM", &["explore", &program, "--first-seed", "6", "--seeds", "1"]).exited(1);
-    told.says("for fewer steps: wavetank shrink target/wavetank/monotonic-6.ron");
+    told.says("For fewer:\n  wavetank shrink target/wavetank/monotonic-6.ron");
     assert!(sandbox.read("target/wavetank/monotonic-6.ron").contains("breaks: Monotonic"));
     assert!(!sandbox.0.join("found").exists());
 }

@@ -19,6 +19,7 @@ mod sandbox;
 mod screen;
 mod searched;
 mod shells;
+mod shrunk;
 mod surroundings;
 mod told;
 mod warned;

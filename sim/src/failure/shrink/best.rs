@@ -54,7 +54,7 @@ impl<'s, 'a> Best<'s, 'a> {
     }
 
     /// Notes a script that fails for the [quick oracle](Self::quick_oracle).
-    pub(super) fn offer(&mut self, failing: &Failing, budget: &Budget<'_>) -> Result<(), Disproved> {
+    pub(super) fn offer(&mut self, failing: &Failing, budget: &mut Budget<'_>) -> Result<(), Disproved> {
         let simplest = self.unproven.as_ref().unwrap_or(&self.proven);
         if is_simpler(&failing.script, &simplest.script) {
             self.unproven = Some(failing.clone());
@@ -68,10 +68,11 @@ impl<'s, 'a> Best<'s, 'a> {
     }
 
     /// Proves the script that waits for that, if there is one.
-    pub(super) fn prove(&mut self, budget: &Budget<'_>) -> Result<(), Disproved> {
+    pub(super) fn prove(&mut self, budget: &mut Budget<'_>) -> Result<(), Disproved> {
         let Some(unproven) = self.unproven.take() else { return Ok(()) };
         if ends_with_recovery(&unproven.script) {
-            let Attempt { failing, events } = self.oracle.attempt(&unproven.script);
+            let Attempt { failing, events, .. } = self.oracle.attempt(&unproven.script);
+            budget.count_events(events);
             self.next_proof = budget.events() + SEARCH_PER_PROOF * events;
             let Some(failing) = failing else {
                 self.recovery_limit = self.oracle.recovery_limit.min(2 * self.recovery_limit);

@@ -1,4 +1,4 @@
-//! Tries candidates in parallel, and counts their runs against the budget of a search.
+//! Tries candidates in parallel, and counts their runs and events against the budget of a search.
 
 use std::{ops::ControlFlow, sync::OnceLock};
 
@@ -8,10 +8,25 @@ use wavetank_engine::{
     script::Script,
 };
 
-use super::oracle::{Attempt, Failing, Shrunk};
+use super::{
+    oracle::{Attempt, Failing, Shrunk},
+    simplicity::is_simpler,
+};
 
 /// How many candidates are tried in parallel. It is the same for any number of threads.
 pub(crate) const BATCH: usize = 4;
+
+/// A search waits this many events for a shorter script, times the square of its steps.
+const PATIENCE_PER_SQUARED_STEP: u64 = 600;
+
+/// It waits as if a script had at least this many steps, so that its settings get simpler too.
+const LEAST_STEPS_TO_WAIT_FOR: u64 = 7;
+
+/// An event of a Raft that can be copied is this many times as quick as one behind a pipe or on tokio.
+const QUICK_EVENTS_FOR_ONE: u64 = 8;
+
+/// The most other failures that a search remembers.
+const MOST_OTHERS: usize = 2;
 
 /// Tries candidates in parallel. Returns the first for which `attempt` returns something, with its
 /// position. Candidates after it need not be tried.
@@ -50,19 +65,59 @@ impl<'p> Progress<'p> {
     }
 }
 
-/// How many runs a search has taken, and whether it may take more.
+/// How much a search may do. Unlike time, this is the same on every computer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Work {
+    /// About this many runs.
+    Runs(u64),
+    /// About this many events of a slow Raft. The search ends sooner if it stops gaining.
+    Events(u64),
+}
+
+/// Why a search has ended before it had tried everything.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Ending {
+    /// Its result has stayed the same for so long that a shorter one is unlikely.
+    NoGain,
+    /// It was interrupted, or has done all the work that it may do.
+    Early,
+}
+
+/// How much work a search has done, and whether it may do more.
 pub(crate) struct Budget<'b> {
+    work: Work,
+    /// How many events of this Raft count as one.
+    events_for_one: u64,
     runs: u64,
-    most_runs: u64,
-    /// The events of the scripts that were tried. Unlike time, they are the same on every computer.
     events: u64,
+    /// The fewest steps so far, and after how many events the search had them.
+    fewest_steps: usize,
+    events_at_gain: u64,
+    /// Scripts that fail in another way than the run, the simplest for each signature.
+    others: Vec<Failing>,
     go_on: &'b mut dyn FnMut(Progress<'_>) -> ControlFlow<()>,
-    is_over: bool,
+    ending: Option<Ending>,
 }
 
 impl<'b> Budget<'b> {
-    pub(crate) fn new(most_runs: u64, go_on: &'b mut dyn FnMut(Progress<'_>) -> ControlFlow<()>) -> Self {
-        Self { runs: 0, most_runs, events: 0, go_on, is_over: false }
+    pub(crate) fn new(work: Work, go_on: &'b mut dyn FnMut(Progress<'_>) -> ControlFlow<()>) -> Self {
+        Self {
+            work,
+            events_for_one: 1,
+            runs: 0,
+            events: 0,
+            fewest_steps: usize::MAX,
+            events_at_gain: 0,
+            others: Vec::new(),
+            go_on,
+            ending: None,
+        }
+    }
+
+    /// Lets events count less, because this Raft is quick.
+    pub(super) fn count_quick_events(&mut self) {
+        self.events_for_one = QUICK_EVENTS_FOR_ONE;
     }
 
     pub(super) fn runs(&self) -> u64 {
@@ -73,18 +128,55 @@ impl<'b> Budget<'b> {
         self.events
     }
 
+    pub(super) fn others(&self) -> &[Failing] {
+        &self.others
+    }
+
     /// Whether the search has had to end.
     pub(super) fn is_over(&self) -> bool {
-        self.is_over
+        self.ending.is_some()
+    }
+
+    /// Whether more work might have found a shorter run.
+    pub(super) fn has_ended_early(&self) -> bool {
+        self.ending == Some(Ending::Early)
     }
 
     /// Counts a run that is made whatever is left.
-    pub(super) fn count_run(&mut self) {
+    pub(super) fn count_run(&mut self, events: u64) {
         self.runs += 1;
+        self.events += events;
+    }
+
+    /// Counts the events of a run that only confirms another one.
+    pub(super) fn count_events(&mut self, events: u64) {
+        self.events += events;
     }
 
     pub(super) fn end_if_cut_off(&mut self) {
-        self.is_over |= cutoff::has_come();
+        if cutoff::has_come() {
+            self.ending = Some(Ending::Early);
+        }
+    }
+
+    /// Why the search has to end now, with a result of this many steps, if it has to.
+    fn ending_with(&mut self, steps: usize) -> Option<Ending> {
+        let most_events = match self.work {
+            Work::Runs(most) => return (most <= self.runs).then_some(Ending::Early),
+            Work::Events(most) => most,
+        };
+        let events = self.events / self.events_for_one;
+        if steps < self.fewest_steps {
+            self.fewest_steps = steps;
+            self.events_at_gain = events;
+        }
+        // The longer a script is, the more a shorter one is worth.
+        let steps = LEAST_STEPS_TO_WAIT_FOR.max(steps as u64);
+        let patience = PATIENCE_PER_SQUARED_STEP.saturating_mul(steps.saturating_mul(steps));
+        if patience < events - self.events_at_gain {
+            return Some(Ending::NoGain);
+        }
+        (most_events <= events).then_some(Ending::Early)
     }
 
     /// Like [`first`], but breaks if the search has to end. `best` is its result so far.
@@ -95,9 +187,11 @@ impl<'b> Budget<'b> {
         attempt: impl Fn(&C) -> Option<R> + Sync,
     ) -> ControlFlow<(), Option<(usize, R)>> {
         self.end_if_cut_off();
-        let is_spent = self.is_over || self.most_runs <= self.runs;
-        if is_spent || (self.go_on)(Progress { runs: self.runs, ..best }).is_break() {
-            self.is_over = true;
+        self.ending = self.ending.or_else(|| self.ending_with(best.left));
+        if !self.is_over() && (self.go_on)(Progress { runs: self.runs, ..best }).is_break() {
+            self.ending = Some(Ending::Early);
+        }
+        if self.is_over() {
             return ControlFlow::Break(());
         }
         let found = first(candidates, attempt);
@@ -117,14 +211,28 @@ impl<'b> Budget<'b> {
         candidates: &[C],
         attempt: impl Fn(&C) -> Attempt + Sync,
     ) -> ControlFlow<(), Option<(usize, Failing)>> {
-        let counted = candidates.iter().map(|candidate| (candidate, OnceLock::new())).collect::<Vec<_>>();
-        let found = self.try_batch(best, &counted, |(candidate, count)| {
-            let Attempt { failing, events } = attempt(candidate);
-            _ = count.set(events);
+        let noted = candidates.iter().map(|candidate| (candidate, OnceLock::new())).collect::<Vec<_>>();
+        let found = self.try_batch(best, &noted, |(candidate, note)| {
+            let Attempt { failing, other, events } = attempt(candidate);
+            _ = note.set((other, events));
             failing
         })?;
-        let tried = found.as_ref().map_or(counted.len(), |(position, _)| position + 1);
-        self.events += counted[..tried].iter().filter_map(|(_, count)| count.get()).sum::<u64>();
+        let tried = found.as_ref().map_or(noted.len(), |(position, _)| position + 1);
+        for (other, events) in noted.into_iter().take(tried).filter_map(|(_, note)| note.into_inner()) {
+            self.events += events;
+            if let Some(other) = other {
+                self.note_other(other);
+            }
+        }
         ControlFlow::Continue(found)
+    }
+
+    fn note_other(&mut self, other: Failing) {
+        let has_room = self.others.len() < MOST_OTHERS;
+        match self.others.iter_mut().find(|known| known.signature == other.signature) {
+            Some(known) if is_simpler(&other.script, &known.script) => *known = other,
+            None if has_room => self.others.push(other),
+            Some(_) | None => (),
+        }
     }
 }

@@ -42,7 +42,10 @@ pub(crate) fn without_needless_inputs(
             (failing.done.len() < inputs.len()).then_some(failing)
         };
         let best = best_script.map_or_else(|| Progress::of_recording(&recording), Progress::of_script);
-        match budget.try_batch(best, &starts, fails_without_chunk) {
+        let runs_before = budget.runs();
+        let found = budget.try_batch(best, &starts, fails_without_chunk);
+        budget.count_events((budget.runs() - runs_before) * inputs.len() as u64);
+        match found {
             ControlFlow::Break(()) => break,
             ControlFlow::Continue(None) => next += BATCH * chunk,
             ControlFlow::Continue(Some((position, shorter))) => {

@@ -173,6 +173,9 @@ fn with_a_simpler_step(part: &mut Part<'_>) -> Option<Script> {
         Step::Redeliver(messages) => *step = Step::Deliver(messages.clone()),
         Step::Complete(_, nth) if 1 < nth.get() => *nth = NonZeroUsize::new(rng.below(nth.get()))?,
         Step::Deliver(_) | Step::SettleAmong(_) | Step::Complete(..) => *step = Step::Settle,
+        Step::RunAmong { servers, .. } if servers.is_empty() => *step = Step::Settle,
+        Step::RunAmong { servers, .. } if rng.coin() => servers.clear(),
+        Step::RunAmong { servers, .. } => *step = Step::SettleAmong(mem::take(servers)),
         Step::Skew { forward: time, .. } | Step::RunFor(time) if *time != rounded(*time) => {
             *time = rounded(*time);
         }
@@ -320,7 +323,9 @@ fn step_without(gone: u64, mut step: Step) -> Option<Step> {
     // A step with lists of servers can do without one of them, as long as any is left.
     let mut lists = match &mut step {
         Step::SettleAmong(servers) => vec![servers],
-        Step::Elect { by, .. } if !by.is_empty() => vec![by],
+        Step::Elect { by: servers, .. } | Step::RunAmong { servers, .. } if !servers.is_empty() => {
+            vec![servers]
+        }
         Step::Change(Change { add, learn, remove, .. }) => vec![add, learn, remove],
         _ => Vec::new(),
     };

@@ -1,10 +1,7 @@
 //! The oracle decides whether a script, or a recording, still fails like the run that is shrunk.
 
 use wavetank_engine::{
-    checking::{
-        checks::{About, Violation},
-        names,
-    },
+    checking::{checks::Violation, names},
     cluster::{Cluster, ClusterOptions, Entry, Keep, Subject, action::Action},
     limits::cutoff::{self, Cutoff},
     random::{
@@ -15,7 +12,13 @@ use wavetank_engine::{
 };
 
 use super::transcript::transcript;
-use crate::random::trial::Feature;
+use crate::{random::trial::Feature, signature::Signature};
+
+/// To start the servers of a run takes about as long as this many events.
+const EVENTS_TO_START: u64 = 20;
+
+/// To start a program again after its crash takes about as long as this many events.
+const EVENTS_TO_RESTART: u64 = 1_500;
 
 /// The recording of a failing run, as far as it has been reduced.
 #[derive(Clone, Debug, PartialEq)]
@@ -39,10 +42,7 @@ impl Shrunk {
 /// Whether a script violates a check. Steps that cannot be taken are skipped.
 pub fn violates(script: &Script, subject: Subject<'_>, check: &str) -> bool {
     let player = played(script, subject, Keep::default());
-    is_violated(check, &conclude(player, run::RECOVERY_LIMIT).verdict)
-}
-
-fn is_violated(check: &str, verdict: &Verdict) -> bool {
+    let verdict = conclude(player, run::RECOVERY_LIMIT).verdict;
     matches!(verdict, Verdict::Fail(violation) if violation.check == check)
 }
 
@@ -67,28 +67,19 @@ fn conclude(player: Player, recovery_limit: u64) -> Report {
 #[derive(Clone)]
 pub(super) struct Failing {
     pub(super) script: Script,
-    violation: Violation,
+    pub(super) violation: Violation,
+    pub(super) signature: Signature,
     /// How many steps of the recovery phase have begun by then.
     pub(super) recovery_steps: usize,
-}
-
-impl Failing {
-    /// Whether two violations break the same part of their invariant, and have the same place if they are
-    /// panics. All violations of liveness count as one part.
-    pub(super) fn is_like(&self, other: &Self) -> bool {
-        let [ours, theirs] = [self, other].map(|failing| &failing.violation.about);
-        let place = |about: &About| about.panic.as_ref().map(|panic| panic.place.clone());
-        // For a cluster that is stuck, it is chance which demand it misses first.
-        let has_same_clause = self.violation.check == names::LIVENESS || ours.clause == theirs.clause;
-        ours.rule == theirs.rule && has_same_clause && place(ours) == place(theirs)
-    }
 }
 
 /// What has come of playing a script.
 #[derive(Default)]
 pub(super) struct Attempt {
     pub(super) failing: Option<Failing>,
-    /// How many events it took to find that out.
+    /// The script, if it seems to fail in another way. The oracle for that failure may not agree.
+    pub(super) other: Option<Failing>,
+    /// How many events it took to find that out, or would have taken as long.
     pub(super) events: u64,
 }
 
@@ -99,6 +90,8 @@ pub(crate) struct Oracle<'s, 'a> {
     /// The configuration of the whole run.
     pub(super) options: &'s RunOptions,
     pub(super) check: &'s str,
+    /// The failure, once it is known. Until then, any violation of the check will do.
+    pub(super) signature: Option<&'s Signature>,
     /// The time limit of the recovery phase, in longest election timeouts.
     pub(super) recovery_limit: u64,
     /// After how many steps of the recovery phase a script has passed.
@@ -116,7 +109,33 @@ impl<'s, 'a> Oracle<'s, 'a> {
     ) -> Self {
         let has_own_lease =
             names::is_about_answers(check) && Feature::Leases.is_in(subject(), &options.tank) == Some(true);
-        Self { subject, options, check, recovery_limit, recovery_steps: usize::MAX, has_own_lease }
+        let recovery_steps = usize::MAX;
+        Self { subject, options, check, signature: None, recovery_limit, recovery_steps, has_own_lease }
+    }
+
+    /// The same oracle for only this failure of its check.
+    pub(super) fn only(self, signature: &'s Signature) -> Self {
+        Self { signature: Some(signature), ..self }
+    }
+
+    fn is_wanted(&self, violation: &Violation) -> bool {
+        let is_same = |wanted: &Signature| *wanted == Signature::of(violation);
+        violation.check == self.check && self.signature.is_none_or(is_same)
+    }
+
+    fn has_program(&self) -> bool {
+        (self.subject)().programs.iter().any(|program| program.declared().is_program)
+    }
+
+    /// Whether the servers run on this thread, and can be copied. Their events take little time.
+    pub(super) fn has_quick_events(&self) -> bool {
+        if self.has_program() {
+            return false;
+        }
+        let voters = self.options.tank.voters;
+        let cluster = ScenarioCluster { voters, by_hand: Some(Vec::new()), ..ScenarioCluster::default() };
+        let started = Script { cluster, steps: vec![Step::Settle] };
+        played(&started, (self.subject)(), Keep::default()).cluster().fork().is_ok()
     }
 
     /// The same oracle with a shorter recovery phase. What it accepts may be a cluster that is only slow.
@@ -140,10 +159,10 @@ impl<'s, 'a> Oracle<'s, 'a> {
 
 /// Scripts.
 impl Oracle<'_, '_> {
-    /// Whether a run with this verdict violates the check.
+    /// Whether a run with this verdict fails in the same way.
     pub(super) fn accepts(&self, verdict: &Verdict) -> bool {
         // A program that is cut off seems to crash.
-        is_violated(self.check, verdict) && !cutoff::has_come()
+        matches!(verdict, Verdict::Fail(violation) if self.is_wanted(violation)) && !cutoff::has_come()
     }
 
     /// Whether a script violates the check, and all of its steps are taken.
@@ -190,19 +209,30 @@ impl Oracle<'_, '_> {
         }
         let Concluded { violation, events, steps } =
             run::conclude_early(player, self.recovery_limit, self.recovery_steps);
+        let events = events + self.events_beside(violation.as_ref());
         // A program that is cut off seems to crash.
-        let violation = violation.filter(|violation| violation.check == self.check && !cutoff::has_come());
-        match violation {
-            None => Attempt { failing: None, events },
-            // A step that could not be taken may still have had an effect.
-            Some(_) if has_impossible_step || self.is_unfair(&taken) => {
-                let again = self.attempt(&taken);
-                Attempt { failing: again.failing, events: events + again.events }
-            }
-            Some(violation) => {
-                Attempt { failing: Some(Failing { script: taken, violation, recovery_steps: steps }), events }
-            }
+        let Some(violation) = violation.filter(|_| !cutoff::has_come()) else {
+            return Attempt { events, ..Attempt::default() };
+        };
+        let is_wanted = self.is_wanted(&violation);
+        // A step that could not be taken may still have had an effect.
+        if is_wanted && (has_impossible_step || self.is_unfair(&taken)) {
+            let again = self.attempt(&taken);
+            return Attempt { events: events + again.events, ..again };
         }
+        let signature = Signature::of(&violation);
+        let is_certain = !depends_on_time(&violation.check) && violation.check != names::UNSUPPORTED;
+        let failing = Some(Failing { script: taken, violation, signature, recovery_steps: steps });
+        if is_wanted {
+            return Attempt { failing, other: None, events };
+        }
+        Attempt { failing: None, other: failing.filter(|_| is_certain), events }
+    }
+
+    /// What a run that ends with this violation costs beside its events.
+    fn events_beside(&self, violation: Option<&Violation>) -> u64 {
+        let has_crashed = violation.is_some_and(Violation::ends_process) && self.has_program();
+        EVENTS_TO_START + if has_crashed { EVENTS_TO_RESTART } else { 0 }
     }
 
     /// Whether a correct Raft may fail in this script. Without PreVote and CheckQuorum, a removed server
@@ -239,9 +269,12 @@ impl Oracle<'_, '_> {
         Cutoff::current().apply(write)
     }
 
-    /// That script, if it violates the check.
-    pub(super) fn failing_script_of(&self, options: &RunOptions, recording: &[Entry]) -> Option<Failing> {
-        self.attempt(&self.script_of(options, recording)?).failing
+    /// Plays that script, for a recording of the whole run's cluster.
+    pub(super) fn attempt_recording(&self, recording: &[Entry]) -> Attempt {
+        let Some(script) = self.script_of(self.options, recording) else { return Attempt::default() };
+        let attempt = self.attempt(&script);
+        // Writing the script has played it too.
+        Attempt { events: attempt.events + recording.len() as u64, ..attempt }
     }
 
     /// The recording of a script, if it violates the check.
@@ -270,6 +303,12 @@ impl Oracle<'_, '_> {
         }
         recording
     }
+}
+
+/// Whether a correct Raft violates this check if a script stalls its disks or moves its clocks. Scripts
+/// avoid that only for the check that they are about.
+fn depends_on_time(check: &str) -> bool {
+    names::is_about_inaction(check) || names::is_about_answers(check) || check == names::STEP_DOWN
 }
 
 /// The position of the input with which the recovery phase begins.

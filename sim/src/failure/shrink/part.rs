@@ -50,6 +50,9 @@ const NEW_STEPS: [(NewStep, usize); 10] = [
 /// The most servers that are drawn for a `settle_among`.
 const MOST_SETTLING: usize = 4;
 
+/// Time passes too in one of this many steps that let messages arrive.
+pub(super) const RUN_ONE_IN: usize = 4;
+
 /// The shortest random time is this fraction of an election timeout.
 const SHORTEST_FRACTION: u64 = 16;
 
@@ -103,6 +106,10 @@ impl<'p> Part<'p> {
         };
         let all = (1..=self.script.cluster.servers()).map(Server::Number);
         let among = all.filter(|server| named.contains(&EndpointName::Server(*server))).collect::<Vec<_>>();
+        // Some Rafts send entries only when a timer fires.
+        if self.script.cluster.by_hand.is_none() && self.rng.one_in(RUN_ONE_IN) {
+            return Step::RunAmong { servers: among, until: None };
+        }
         if among.is_empty() { Step::Settle } else { Step::SettleAmong(among) }
     }
 

@@ -44,6 +44,11 @@ pub(super) fn variants<'r>(recording: &'r [Entry], check: &str) -> Box<dyn Itera
     )
 }
 
+/// The first of the [`variants`].
+pub(super) fn own(recording: &[Entry], check: &str) -> Vec<Entry> {
+    variants(recording, check).next().expect("a run is a variant of itself")
+}
+
 /// The recording up to `end`, and then `stop`, which begins the recovery. Seed 0 keeps the choices of `stop`.
 fn recovering(recording: &[Entry], end: usize, stop: &Entry, seed: u64) -> Vec<Entry> {
     // Beyond its own end of the faults, the recording has the marks of a recovery.

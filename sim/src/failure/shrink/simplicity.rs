@@ -69,7 +69,7 @@ fn difficulty(step: &Step) -> usize {
 fn has_detail(step: &Step) -> bool {
     match step {
         Step::Change(change) => change.transition != TransitionName::Automatic,
-        Step::Elect { by, .. } => !by.is_empty(),
+        Step::Elect { by: servers, .. } | Step::RunAmong { servers, .. } => !servers.is_empty(),
         Step::LosePower(_, fates) => fates.given().is_none(),
         Step::Skew { forward: time, .. } | Step::RunFor(time) => *time != rounded(*time),
         Step::Deliver(messages) | Step::Redeliver(messages) => messages.nth_last.is_some(),

@@ -5,6 +5,8 @@
 //! arranges these anew, between elections and deliveries that are chosen by the state of the cluster. So
 //! nearly every step of it has an effect, and it needs no `campaign`.
 //!
+//! Most sketches begin with a [retelling](super::retelling) of the run.
+//!
 //! Invariant: a sketch stops a server, breaks a disk, repeats a message or gives an order only if its
 //! *model*, the long script, does so. It never destroys durable data. It may stall a disk, unless the
 //! check would take that for a server that does nothing.
@@ -24,7 +26,9 @@ use wavetank_process::raft_core::NodeId;
 
 use super::{
     oracle::{Attempt, Oracle},
-    part::random_time,
+    outline::Outline,
+    part::{RUN_ONE_IN, random_time},
+    retelling::{Means, Retelling, STALL_REQUESTS},
     rng::Rng,
 };
 
@@ -39,8 +43,11 @@ const MOST_SPARES: u64 = 2;
 /// The most entries between two snapshots, in a sketch that takes them early.
 const MOST_ENTRIES: usize = 3;
 
-/// A disk that stalls completes fewer requests than this before: a write and its sync.
-const STALL_REQUESTS: usize = 3;
+/// One in this many sketches is random from its beginning.
+const RANDOM_ONE_IN: u64 = 3;
+
+/// The most random steps after a retelling.
+const MOST_STEPS_AFTER_RETELLING: usize = 8;
 
 /// How many election timeouts pass in the end, for the checks that find that something does not happen.
 const LAST_WAIT: u64 = 11;
@@ -92,6 +99,7 @@ pub(super) struct Model<'m> {
     repeats_messages: bool,
     loses_server: bool,
     takes_campaign: bool,
+    outline: Option<&'m Outline>,
 }
 
 impl<'m> Model<'m> {
@@ -107,23 +115,42 @@ impl<'m> Model<'m> {
             repeats_messages: script.steps.iter().any(|step| matches!(step, Step::Redeliver(_))),
             loses_server: script.steps.iter().any(|step| matches!(step, Step::Abandon(_))),
             takes_campaign,
+            outline: None,
         }
+    }
+
+    /// The same model for a run with this outline.
+    pub(super) fn with(self, outline: Option<&'m Outline>) -> Self {
+        Self { outline, ..self }
     }
 
     /// Plays the sketch of this number. The first one is empty: the recovery phase alone finds many bugs.
     pub(super) fn attempt(&self, number: u64, oracle: &Oracle<'_, '_>) -> Attempt {
         let mut rng = Rng::numbered(number);
-        let cluster = self.cluster(&mut rng);
+        let mut cluster = self.cluster(&mut rng);
         let mut moves = USUAL_MOVES.to_vec();
         moves.extend(OTHER_MOVES.into_iter().filter(|_| rng.coin()));
         // Nothing would end the stall before the last wait.
         moves.retain(|(drawn, _)| *drawn != SketchMove::Stall || !ends_with_wait(oracle.check));
         let borrowed = self.borrowed.iter().filter(|_| rng.coin()).collect();
         let mut steps_left = if number == 0 { 0 } else { MOST_STEPS - rng.below(MOST_STEPS * 3 / 4) };
+        let outline = self.outline.filter(|_| !number.is_multiple_of(RANDOM_ONE_IN));
+        let mut retelling = outline.map(|outline| {
+            steps_left = if rng.coin() { 0 } else { rng.below(MOST_STEPS_AFTER_RETELLING + 1) };
+            let Self { takes_campaign, repeats_messages, .. } = *self;
+            let means =
+                Means { takes_campaign, repeats_messages, stalls_disks: !ends_with_wait(oracle.check) };
+            Retelling::of(outline, &mut cluster, means, &mut rng)
+        });
         let mut end = self.end(&cluster, oracle.check, &mut rng).into_iter();
         let mut sketch = Sketch { model: self, cluster: &cluster, moves, borrowed, rng };
         let mut planned = Vec::new().into_iter();
         oracle.attempt_steps(&cluster, &mut |now| {
+            while let Some(step) = retelling.as_mut().and_then(|it| it.next_step(now, &mut sketch.rng)) {
+                if is_sensible(&step, now) {
+                    return Some(step);
+                }
+            }
             while planned.as_slice().is_empty() && 0 < steps_left {
                 planned = sketch.next_move(now).into_iter();
                 // A move without steps counts too, so that every sketch ends.
@@ -290,6 +317,9 @@ impl Sketch<'_> {
         let among = now.ids().map(Server::from).filter(|server| Some(*server) == leader || self.rng.coin());
         let among = among.collect::<Vec<_>>();
         let is_part = (1..now.servers().len()).contains(&among.len());
+        if self.rng.one_in(RUN_ONE_IN) {
+            return Step::RunAmong { servers: if is_part { among } else { Vec::new() }, until: None };
+        }
         if is_part { Step::SettleAmong(among) } else { Step::Settle }
     }
 
@@ -318,12 +348,9 @@ impl Sketch<'_> {
 
     /// One member is permanently lost, if none is yet.
     fn abandonment(&mut self, now: &Cluster) -> Option<Vec<Step>> {
-        // Before their first entry, the servers of some implementations do not know their cluster.
-        let has_entry = |id| now.shown(id).is_some_and(|shown| 0 < shown.last.index.0);
-        let mut members = now.ids().filter(|id| now.latest_members().contains(*id));
         // A change that is under way may need the lost server.
         let changes_members = self.borrowed.iter().any(|kind| matches!(kind[0], Step::Change(_)));
-        if !self.model.loses_server || changes_members || !members.all(has_entry) {
+        if !self.model.loses_server || changes_members || !know_their_cluster(now, None) {
             return None;
         }
         let server = self.any_server(now);
@@ -350,6 +377,14 @@ fn ends_with_wait(check: &str) -> bool {
     matches!(check, names::CATCH_UP | names::STEP_DOWN)
 }
 
+/// Whether all members but this one run, and have an entry. Before their first one, the servers of some
+/// implementations do not know their cluster.
+fn know_their_cluster(now: &Cluster, but: Option<Server>) -> bool {
+    let members = now.ids().filter(|id| now.latest_members().contains(*id));
+    let mut others = members.filter(|id| Some(Server::from(*id)) != but);
+    others.all(|id| now.shown(id).is_some_and(|shown| 0 < shown.last.index.0))
+}
+
 /// Whether the operator of a random run may give this order. A Raft may trust its operator.
 fn is_sensible(step: &Step, now: &Cluster) -> bool {
     let members = now.latest_members();
@@ -363,6 +398,7 @@ fn is_sensible(step: &Step, now: &Cluster) -> bool {
         Step::Update { server, .. } => {
             now.ids().any(|id| Server::from(id) == *server && members.contains(id))
         }
+        Step::Abandon(server) => know_their_cluster(now, Some(*server)),
         _ => true,
     }
 }

@@ -11,7 +11,10 @@ use wavetank_engine::{
         Keep,
         implementation::{self, Audit, Implementation},
     },
-    environment::time::Span,
+    environment::{
+        choices::{Choices, Random},
+        time::Span,
+    },
 };
 use wavetank_process::{Boot, Description, Process};
 
@@ -185,6 +188,56 @@ fn no_sketch_fails_on_a_correct_raft() {
     }
 }
 
+/// The exact script of a random run, up to its recovery phase.
+fn exact_script(seed: u64, oracle: &Oracle<'_, '_>) -> Script {
+    let keep = Keep { recording: true, ..Keep::default() };
+    let mut recording = run::run(oracle.options, (oracle.subject)(), seed, keep).recording;
+    recording.truncate(oracle::end_of_faults(&recording).map_or(recording.len(), |end| end + 1));
+    oracle.script_of(oracle.options, &recording).expect("there is time")
+}
+
+/// A retelling has the faults of its run in other states of the cluster.
+#[test]
+fn no_retelling_fails_on_a_correct_raft() {
+    let programs = [core()];
+    let subject = || Subject::new(&programs);
+    let checks = [names::LIVENESS, names::CATCH_UP, names::STEP_DOWN, names::FRESH_ANSWERS];
+    let mut events = 0;
+    for (seed, check) in (0..12).zip(checks.into_iter().cycle()) {
+        let options = RunOptions::choose(&*programs[0], &mut Choices::new(Random::new(seed)));
+        let oracle = Oracle::new(&options, &subject, check, run::RECOVERY_LIMIT);
+        let mut script = exact_script(seed, &oracle);
+        script.steps.retain(|step| check == names::LIVENESS || *step != Step::Recover);
+        let outline = Outline::of(&script, &oracle);
+        let model = Model::of(&script, true).with(outline.as_ref());
+        for number in 1..25 {
+            let attempt = model.attempt(number, &oracle);
+            let failing =
+                attempt.failing.or(attempt.other).map(|failing| (failing.violation, failing.script));
+            assert_eq!(failing, None, "seed {seed}, {check}, sketch {number}");
+            events += attempt.events;
+        }
+    }
+    assert!(20_000 < events, "the retellings have only {events} events");
+}
+
+#[test]
+fn usual_work_goes_on_while_it_gains() {
+    let runs_with = |most_events, steps_after: fn(u64) -> usize| {
+        let go_on = &mut |_: Progress<'_>| ControlFlow::Continue(());
+        let mut budget = Budget::new(Work::Events(most_events), go_on);
+        let in_vain = |(): &()| Attempt { events: 10_000, ..Attempt::default() };
+        let best = |runs| Progress { left: steps_after(runs), ..Progress::default() };
+        while budget.try_scripts(best(budget.runs()), &[()], in_vain).is_continue() {}
+        (budget.runs(), budget.has_ended_early())
+    };
+    let (stuck, has_ended_early) = runs_with(u64::MAX, |_| 10);
+    assert!(!has_ended_early);
+    assert_eq!(runs_with(u64::MAX, |runs| if runs < 3 { 11 } else { 10 }), (3 + stuck, false));
+    assert!(stuck < runs_with(u64::MAX, |_| 20).0, "a long script is worth more");
+    assert_eq!(runs_with(50_000, |_| 1_000), (5, true));
+}
+
 #[test]
 fn a_cluster_that_only_recovers_late_never_becomes_the_best_script() {
     let programs = [core()];
@@ -196,6 +249,8 @@ fn a_cluster_that_only_recovers_late_never_becomes_the_best_script() {
         |script: &Script| oracle.quick(0, usize::MAX).attempt(script).failing.expect("it is late");
     let mut best = Best::new(without_time(&longer), oracle);
     let go_on = &mut |_: Progress<'_>| ControlFlow::Continue(());
-    assert!(best.offer(&without_time(&script(&["recover"])), &Budget::new(1, go_on)).is_err());
+    assert!(
+        best.offer(&without_time(&script(&["recover"])), &mut Budget::new(Work::Runs(1), go_on)).is_err()
+    );
     assert_eq!(best.proven().script, longer);
 }

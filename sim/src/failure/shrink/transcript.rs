@@ -241,7 +241,7 @@ impl Transcript<'_> {
 
 /// Names one of these messages, counted from the last one. So the name stays right if earlier steps are
 /// left out.
-fn name_among<'m>(
+pub(super) fn name_among<'m>(
     all: impl Iterator<Item = &'m InFlight<Packet>>,
     InFlight { id, from, to, payload, .. }: &InFlight<Packet>,
 ) -> Messages {

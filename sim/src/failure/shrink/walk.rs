@@ -7,7 +7,7 @@
 //! 2. It *wanders*: a random walk among scripts that are as long, or one step longer.
 //! 3. If the script is still hard to read, it starts again from the whole run, with other random edits.
 //!
-//! All this takes many runs of long scripts. So while no script is readable, half of the events go to
+//! All this takes many runs of long scripts. So while no script is readable, most of the events go to
 //! [sketches](super::sketch), and to descents from those that fail.
 //!
 //! Scripts are compared by `is_simpler`, which looks first at their `length`: the number of steps, and a few
@@ -26,6 +26,7 @@ use super::{
     delta::without_needless_inputs,
     edits::{self, Edit},
     oracle::{Failing, Oracle},
+    outline::Outline,
     part::Part,
     rng::Rng,
     simplicity::{READABLE_STEPS, is_readable, is_simpler, length},
@@ -33,7 +34,10 @@ use super::{
 };
 
 /// Edits get this many events before the first sketch. Their result is nearer to the run.
-const EVENTS_BEFORE_SKETCHES: u64 = 20_000;
+const EVENTS_BEFORE_SKETCHES: u64 = 10_000;
+
+/// While a script is too long to sweep, sketches get this many times the events of edits.
+const SKETCHES_FOR_EXACT_EDIT: u64 = 3;
 
 /// One batch of sketches in this many has all steps of the recovery phase.
 const WHOLE_RECOVERY_ONE_IN: u64 = 4;
@@ -50,6 +54,9 @@ const EDITS_FOR_EACH_STEP: usize = 60;
 
 /// A script counts as this many steps longer for that, since its settings are edited too.
 const STEPS_FOR_SETTINGS: usize = 3;
+
+/// A longer script is not swept.
+const MOST_STEPS_TO_SWEEP: usize = 150;
 
 /// The most edits that are drawn to fill one batch.
 const EDITS_FOR_BATCH: usize = 60;
@@ -81,6 +88,7 @@ pub(super) fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Bu
         best: Best::new(whole.clone(), *oracle),
         here: whole.clone(),
         takes_campaign: oracle.takes_campaign(&whole.script.cluster),
+        outline: Outline::of(&whole.script, oracle),
         sketches: Sketches::default(),
         budget,
         rng: Rng::new(),
@@ -90,12 +98,21 @@ pub(super) fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Bu
     walk.best.proven().script.clone()
 }
 
+/// The script without up to this many steps from `start` on.
+fn without_steps(script: &Script, start: usize, count: usize) -> Script {
+    let mut script = script.clone();
+    script.steps.drain(start..script.steps.len().min(start + count));
+    script
+}
+
 struct Walk<'w, 'a, 'b> {
     best: Best<'w, 'a>,
     /// The script that is edited next. It fails too, at least with a short recovery phase.
     here: Failing,
     /// Whether the implementation takes an order to campaign.
     takes_campaign: bool,
+    /// What has happened in the whole run.
+    outline: Option<Outline>,
     sketches: Sketches,
     budget: &'w mut Budget<'b>,
     rng: Rng,
@@ -149,6 +166,7 @@ impl Walk<'_, '_, '_> {
 
     /// Tries edits that make the script simpler, until too many in a row were in vain.
     fn descend(&mut self) -> ControlFlow<()> {
+        self.sweep()?;
         let mut descent = Descent::default();
         while descent.edits_in_vain < self.patience() {
             self.try_sketches()?;
@@ -175,6 +193,34 @@ impl Walk<'_, '_, '_> {
             }
         }
         self.prove();
+        ControlFlow::Continue(())
+    }
+
+    /// Leaves out halves of the script, then quarters and so on, down to single steps. Random edits need
+    /// many more runs to find all needless steps.
+    fn sweep(&mut self) -> ControlFlow<()> {
+        // Exact steps depend on each other, so few parts can be left out as a whole.
+        if MOST_STEPS_TO_SWEEP < self.here.script.steps.len() {
+            return ControlFlow::Continue(());
+        }
+        let mut size = self.here.script.steps.len();
+        while 1 < size {
+            size = size.div_ceil(2);
+            let mut next = 0;
+            while next < self.here.script.steps.len() {
+                let starts = (next..self.here.script.steps.len()).step_by(size).take(BATCH);
+                let shorter = starts.map(|start| without_steps(&self.here.script, start, size));
+                let shorter = shorter.collect::<Vec<_>>();
+                let steps_before = self.here.script.steps.len();
+                let position = self.go_to_first_failing(&shorter, self.recovery_steps())?;
+                // After a proof that has failed, the search is back at a longer script.
+                if steps_before < self.here.script.steps.len() {
+                    return ControlFlow::Continue(());
+                }
+                let has_gained = self.here.script.steps.len() < steps_before;
+                next += size * position.filter(|_| has_gained).unwrap_or(BATCH);
+            }
+        }
         ControlFlow::Continue(())
     }
 
@@ -246,7 +292,7 @@ impl Walk<'_, '_, '_> {
         // The progress goes on showing the best script.
         let needed =
             without_needless_inputs(recording, Some(&self.best.proven().script), &oracle, self.budget);
-        oracle.failing_script_of(&needed.options, &needed.done)
+        oracle.attempt(&oracle.script_of(&needed.options, &needed.done)?).failing
     }
 
     /// Goes from one failing script to a similar one, even if that is no simpler. Once a script is shorter
@@ -298,9 +344,7 @@ impl Walk<'_, '_, '_> {
             return ControlFlow::Continue(());
         }
         self.sketches.are_under_way = true;
-        while !self.best.is_readable()
-            && EVENTS_BEFORE_SKETCHES + 2 * self.sketches.events < self.budget.events()
-        {
+        while !self.best.is_readable() && self.is_turn_of_sketches() {
             let events_before = self.budget.events();
             if let Some(sketch) = self.failing_sketch()? {
                 self.descend_from(sketch)?;
@@ -312,19 +356,21 @@ impl Walk<'_, '_, '_> {
         ControlFlow::Continue(())
     }
 
-    /// The first of a batch of sketches that fails like the present script.
+    fn is_turn_of_sketches(&self) -> bool {
+        let of_edits = self.budget.events() - self.sketches.events.min(self.budget.events());
+        let is_exact = MOST_STEPS_TO_SWEEP < self.here.script.steps.len();
+        let share = if is_exact { SKETCHES_FOR_EXACT_EDIT } else { 1 };
+        self.sketches.events < share * of_edits.saturating_sub(EVENTS_BEFORE_SKETCHES)
+    }
+
+    /// The first of a batch of sketches that fails.
     fn failing_sketch(&mut self) -> ControlFlow<(), Option<Failing>> {
         let batch = self.sketches.batches;
         self.sketches.batches += 1;
         let is_whole = batch.is_multiple_of(WHOLE_RECOVERY_ONE_IN);
         let oracle = self.best.quick_oracle(if is_whole { usize::MAX } else { self.recovery_steps() });
-        let model = Model::of(&self.here.script, self.takes_campaign);
-        let attempt = |number: &u64| {
-            let mut attempt = model.attempt(*number, &oracle);
-            // A sketch is far from the run, and so may meet another bug.
-            attempt.failing.take_if(|failing| !failing.is_like(&self.here));
-            attempt
-        };
+        let model = Model::of(&self.here.script, self.takes_campaign).with(self.outline.as_ref());
+        let attempt = |number: &u64| model.attempt(*number, &oracle);
         let numbers = (batch * BATCH as u64..).take(BATCH).collect::<Vec<_>>();
         let found =
             self.budget.try_scripts(Progress::of_script(&self.best.proven().script), &numbers, attempt)?;

@@ -11,11 +11,7 @@ use wavetank_sim::{
     },
 };
 
-use super::{
-    Arguments, Exploration, Explored, TIME_FOR_TRIALS, first_line,
-    groups::{self, ShrinkTime},
-    run_seeds,
-};
+use super::{Arguments, Exploration, Explored, TIME_FOR_TRIALS, first_line, groups, run_seeds};
 use crate::{
     command::{
         exit::Exit,
@@ -27,6 +23,7 @@ use crate::{
         render::{count, number},
     },
     exam::{Directness, ExamOutcome, Explanation, REPORT_LINES, RandomRuns, grouped, row},
+    minimize::Effort,
     report::{self, Line, Tone},
     warning::Warning,
 };
@@ -69,8 +66,8 @@ pub(in crate::command) fn run(
 
     // A warning gets a sentence here, so its run is not shrunk.
     let no_time = interrupt.cutoff(Some(Duration::ZERO));
-    let trials = interrupt.cutoff(Some(ShrinkTime::default().limit())).delayed(TIME_FOR_TRIALS);
-    let (warnings, _) = found.warnings(Duration::ZERO, &no_time, &trials);
+    let trials = interrupt.cutoff(Some(groups::TIME_WITHOUT_SHRINKING)).delayed(TIME_FOR_TRIALS);
+    let (warnings, _) = found.warnings(Effort::For(Duration::ZERO), &no_time, &trials);
 
     let outcome = outcome_of(found.exit());
     let (tone, word) = outcome.words();
@@ -120,9 +117,8 @@ fn explain(
     interrupt: &Interrupt,
 ) -> Result<(Explanation, Option<Mistake>), Mistake> {
     let shortest = alike[0];
-    let time = ShrinkTime::default().limit();
     let mut groups =
-        groups::groups(implementation, Path::new(FOLDER), slice::from_ref(shortest), time, true, interrupt)?;
+        groups::groups(implementation, Path::new(FOLDER), slice::from_ref(shortest), Effort::Usual, true, interrupt)?;
     let group = groups.pop().expect("a failure has a group");
     let title = format!("{} violates {}", seeds(alike), shortest.check().unwrap_or_default());
     let report = group.report(REPORT_LINES);

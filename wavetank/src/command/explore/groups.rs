@@ -1,9 +1,8 @@
-//! Groups failures that look alike, and reduces one of each group to a minimal scenario.
+//! Groups failures by their signatures, and reduces one of each group to a minimal scenario.
 
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
-    mem::{Discriminant, discriminant},
     path::Path,
     time::Duration,
 };
@@ -22,30 +21,27 @@ use crate::{
         target::Target,
     },
     determinism,
-    minimize::{FailureKind, Found, Limit, Minimal},
+    minimize::{Effort, Limit, Minimal},
     report::{self, Line},
 };
 use clap::Args;
 use serde::Serialize;
 use wavetank_sim::{
     checking::names,
-    cluster::{Keep, action::Action},
+    cluster::Keep,
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     random::{
         explore::Outcome,
         run::{Report, Verdict},
         swarm::RunOptions,
     },
-    script::Step,
+    signature::Signature,
 };
 
 use super::first_line;
 
-/// How many failures of a kind are shrunk, if the scenarios of the first ones stay long.
+/// How many failures of a group are tried, if the first ones cannot be shrunk.
 const TRIED: usize = 3;
-
-/// A scenario with at most this many steps is short enough.
-const FEW_STEPS: usize = 10;
 
 /// How many kinds of failures are listed after the first one, which is reported in full.
 const MAX_LISTED: usize = 3;
@@ -53,8 +49,8 @@ const MAX_LISTED: usize = 3;
 /// With more steps than this, further shrinking is suggested instead of the trace.
 const MANY_STEPS: usize = 20;
 
-/// The most runs for shrinking one failure.
-const RUNS: u64 = 10_000;
+/// Without shrinking, runs are still repeated for their reports, within this time.
+pub(super) const TIME_WITHOUT_SHRINKING: Duration = Duration::from_secs(30);
 
 /// What is said of a failing seed that passes when it is repeated for its report.
 const ANOTHER_RUN: &str = "This seed is another run now. Unless the code has changed, the cause is this:";
@@ -62,18 +58,18 @@ const ANOTHER_RUN: &str = "This seed is another run now. Unless the code has cha
 /// The time limit for shrinking failures.
 #[derive(Debug, Default, Args)]
 pub(in crate::command) struct ShrinkTime {
-    /// The time limit for shrinking all failures; 0 shrinks none [default: 30s]
+    /// The time for shrinking all failures; 0 shrinks none [default: while it finds fewer steps]
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]
     shrink: Option<Duration>,
 }
 
 impl ShrinkTime {
-    pub(in crate::command) fn limit(&self) -> Duration {
-        self.shrink.unwrap_or(shrink::USUAL_TIME)
+    pub(in crate::command) fn effort(&self) -> Effort {
+        Effort::of(self.shrink)
     }
 }
 
-/// Failures of the same kind.
+/// Failures with the same signature.
 #[derive(Debug, Default, Serialize)]
 pub(in crate::command) struct Group {
     /// The check that failed.
@@ -82,7 +78,7 @@ pub(in crate::command) struct Group {
     seeds: u64,
     /// The number of further seeds that fail in this way.
     others: u64,
-    /// The seed with the shortest scenario.
+    /// The seed that was shrunk.
     seed: u64,
     /// The violation, in one line.
     message: String,
@@ -101,35 +97,15 @@ pub(in crate::command) struct Group {
     /// If there is none, the whole run, for the group that is reported in full.
     #[serde(skip)]
     whole: Option<(RunOptions, Report)>,
+    /// The command that shrinks the run for longer.
     #[serde(skip)]
-    shape: Shape,
+    longer_command: String,
     /// The command that shows the run event by event, or reduces it further.
     #[serde(skip)]
     pub(super) command: String,
     /// Why the scenario could not be written.
     #[serde(skip)]
     pub(super) unwritten: Option<Mistake>,
-}
-
-/// What a minimal run does, without the names and numbers in which equal failures may differ.
-#[derive(Debug, Default, PartialEq, Eq)]
-enum Shape {
-    /// The run was not shrunk.
-    #[default]
-    Unknown,
-    /// The names of the steps of a scenario.
-    Steps(Vec<&'static str>),
-    /// The kinds of the inputs of a saved run.
-    Inputs(Vec<Discriminant<Action>>),
-}
-
-impl Shape {
-    fn of(found: &Found) -> Self {
-        match &found.scenario {
-            Some(scenario) => Self::Steps(scenario.whole_script().steps.iter().map(Step::name).collect()),
-            None => Self::Inputs(found.shrunk.done.iter().map(|input| discriminant(&input.action)).collect()),
-        }
-    }
 }
 
 /// Whether a check sees only the consequences of a mistake. Another check may report the mistake
@@ -147,52 +123,47 @@ pub(in crate::command) fn groups(
     implementation: &str,
     folder: &Path,
     failed: &[Outcome],
-    time: Duration,
+    effort: Effort,
     are_told: bool,
     interrupt: &Interrupt,
 ) -> Result<Vec<Group>, Mistake> {
     let mut kinds = BTreeMap::<_, Vec<&Outcome>>::new();
     for outcome in failed {
         if let Verdict::Fail(violation) = &outcome.verdict {
-            kinds.entry(FailureKind::of(violation)).or_default().push(outcome);
+            kinds.entry(Signature::of(violation)).or_default().push(outcome);
         }
     }
     let mut kinds = kinds.into_iter().collect::<Vec<_>>();
     // A run that cannot be repeated makes all other failures doubtful.
-    kinds.sort_by_key(|(FailureKind { check, .. }, outcomes)| {
-        (*check != names::DETERMINISM, is_consequence(check), Reverse(outcomes.len()))
+    kinds.sort_by_key(|(signature, outcomes)| {
+        let check = signature.check();
+        (check != names::DETERMINISM, is_consequence(check), Reverse(outcomes.len()))
     });
     let stopwatch = Stopwatch::start();
-    // Without shrinking, runs are still repeated for their reports.
-    let end = interrupt.cutoff(Some(if time.is_zero() { shrink::USUAL_TIME } else { time }));
+    let end = interrupt.cutoff(Some(if effort.is_none() { TIME_WITHOUT_SHRINKING } else { effort.time() }));
     let mut groups = Vec::new();
-    for (place, (FailureKind { check, .. }, mut outcomes)) in kinds.iter().cloned().enumerate() {
-        // The first group is reported in full, so it gets the most time.
-        let left = time.saturating_sub(stopwatch.elapsed());
-        let until = stopwatch.elapsed() + if place + 1 < kinds.len() { left / 2 } else { left };
+    for (place, (signature, mut outcomes)) in kinds.iter().cloned().enumerate() {
+        let check = signature.check();
+        // The first group is reported in full, so it gets the most.
+        let share = effort.after(stopwatch.elapsed()).share(if place + 1 < kinds.len() { 2 } else { 1 });
+        let limit = if place == 0 { share.limit(&end) } else { share.minor_limit(&end) };
         outcomes.sort_by_key(|outcome| (outcome.events, outcome.seed));
-        let mut best = None::<Group>;
-        for (tried, outcome) in outcomes.iter().take(TRIED).enumerate() {
-            let left = until.saturating_sub(stopwatch.elapsed());
-            let share = if tried + 1 < TRIED.min(outcomes.len()) { left * 2 / 3 } else { left };
-            if best.as_ref().is_some_and(|best| best.steps <= FEW_STEPS || share.is_zero()) {
-                break;
-            }
+        let mut best = None;
+        for outcome in outcomes.iter().take(TRIED) {
             if end.is_due() || check == names::DETERMINISM {
-                best = best.or_else(|| Some(Group::unshrunk(implementation, check, outcome)));
                 break;
             }
-            let mut group = group(implementation, folder, check, outcome, share, &end)?;
-            match &mut best {
-                Some(best) if best.shape == group.shape => best.seeds += 1,
-                Some(best) if best.weight() <= group.weight() => (),
-                _ => {
-                    group.seeds = 1;
-                    best = Some(group);
-                }
+            let group = group(implementation, folder, outcome, effort, &limit, &end)?;
+            let is_last = group.minimal.is_some() || limit.cutoff.is_due();
+            if group.minimal.is_some() || best.is_none() {
+                best = Some(group);
+            }
+            if is_last {
+                break;
             }
         }
-        groups.extend(best.map(|best| Group { others: outcomes.len() as u64 - best.seeds, ..best }));
+        let best = best.unwrap_or_else(|| Group::unshrunk(implementation, check, outcomes[0]));
+        groups.push(Group { others: outcomes.len() as u64 - best.seeds, ..best });
     }
     if let Some(first) = groups.first_mut().filter(|first| are_told && first.check != names::DETERMINISM) {
         first.add_whole_run(implementation, &end)?;
@@ -234,11 +205,6 @@ impl Group {
         message.lines().next().unwrap_or_default()
     }
 
-    /// How hard the failure of this group is to understand.
-    fn weight(&self) -> (bool, usize) {
-        (self.file.is_none(), self.steps)
-    }
-
     /// Repeats the run with its trace, if the report of this group has no shrunk run to show.
     fn add_whole_run(&mut self, implementation: &str, cutoff: &Cutoff) -> Result<(), Mistake> {
         if self.minimal.is_some() {
@@ -264,16 +230,16 @@ impl Group {
     }
 }
 
-/// A failure that is shrunk for this time, and not after the `end`.
+/// A failure that is shrunk within a limit. Its run is not repeated after the `end`.
 fn group(
     implementation: &str,
     folder: &Path,
-    check: &str,
     outcome: &Outcome,
-    time: Duration,
+    effort: Effort,
+    limit: &Limit,
     end: &Cutoff,
 ) -> Result<Group, Mistake> {
-    let limit = Limit::within(RUNS, time, end);
+    let check = outcome.check().unwrap_or_default();
     let target = Target::find(&outcome.seed.to_string(), Some(implementation))?;
     let Some(whole) = target.record(end)? else { return Ok(Group::unshrunk(implementation, check, outcome)) };
     if whole.hash != outcome.hash && !matches!(whole.verdict, Verdict::Fail(_)) {
@@ -285,15 +251,14 @@ fn group(
     let flag = implementations::flag(implementation);
     let steps = whole.recording.len();
     let mut group = Group { steps, ..Group::unshrunk(implementation, check, outcome) };
-    let Some(minimal) = shrink::with_progress(&target, &whole, &limit, Shown::Progress) else {
-        group.ended_early = !time.is_zero() && limit.cutoff.is_due();
+    let Some(minimal) = shrink::with_progress(&target, &whole, limit, Shown::Progress) else {
+        group.ended_early = !effort.is_none() && limit.cutoff.is_due();
         return Ok(group);
     };
-    let Minimal { found, account } = &minimal;
+    let Minimal { found, account, .. } = &minimal;
     group.steps = found.steps();
     group.ended_early = found.ended_early;
     group.message = account.violation.message.lines().next().unwrap_or_default().to_owned();
-    group.shape = Shape::of(found);
     // The usual folder is among the user's sources, where only what can be read belongs.
     let folder =
         if found.is_long() && folder == Path::new(FOLDER) { Path::new(FOLDER_FOR_LONG) } else { folder };
@@ -305,9 +270,10 @@ fn group(
         }
         Err(mistake) => group.unwritten = Some(mistake),
     }
-    if found.is_long() || found.ended_early && MANY_STEPS < group.steps {
-        let run = group.file.clone().unwrap_or_else(|| outcome.seed.to_string());
-        group.command = format!("for fewer steps: {command} shrink {run} {flag}");
+    let run = group.file.clone().unwrap_or_else(|| outcome.seed.to_string());
+    group.longer_command = shrink::longer_command(&run, implementation, effort);
+    if !found.is_long() && found.ended_early && MANY_STEPS < group.steps {
+        group.command = format!("for fewer steps: {}", group.longer_command);
     }
     group.minimal = Some(minimal);
     Ok(group)
@@ -345,8 +311,18 @@ pub(super) fn print(implementation: &str, groups: &[Group], output: &mut Output)
         alike => format!(", as do {} others", number(alike)),
     };
     output.styled(FAILED, format_args!("seed {seed} of {implementation} violates {check}"), alike);
-    let room = report::MAX_LINES - 2 * others.len().min(MAX_LISTED);
+    let (before, after) = match &first.minimal {
+        // What shrinking has met is most likely among the other groups, if there are any.
+        Some(minimal) if others.is_empty() => {
+            (minimal.found.notice_if_long(&first.longer_command), minimal.other_failures())
+        }
+        Some(minimal) => (minimal.found.notice_if_long(&first.longer_command), Vec::new()),
+        None => (Vec::new(), Vec::new()),
+    };
+    let room = report::MAX_LINES - 2 * others.len().min(MAX_LISTED) - before.len() - after.len();
+    before.iter().for_each(|line| output.line(line));
     output.report(&first.report(room));
+    after.iter().for_each(|line| output.line(line));
     output.line(format_args!("{}{command}", if first.ended_early { "the search ended early; " } else { "" }));
     output.line("");
     print_others(others, output);

@@ -1,0 +1,207 @@
+//! What has happened in a run, in the words of Raft: who was elected, what was ordered, and how far each
+//! log had come by then.
+//!
+//! An exact script has a step for every timer and every write, and each depends on those before it. So
+//! its beginning cannot be left out. An outline has the state of the cluster at each of its moments, and
+//! can be [retold](super::retelling) from any of them.
+
+use std::{collections::BTreeMap, mem};
+
+use wavetank_engine::{
+    checking::members::Members,
+    cluster::{Cluster, Keep, Packet},
+    environment::network::InFlight,
+    script::{ClientName, EndpointName, Messages, Script, Server, Shrinking, Step},
+};
+use wavetank_process::{Observation, Role, raft_core::NodeId};
+
+use super::oracle::{Oracle, played};
+
+pub(super) struct Outline {
+    pub(super) moments: Vec<Moment>,
+    /// The state after the last of them.
+    pub(super) end: State,
+    /// The requests that have made the log of a leader longer.
+    pub(super) writes: Vec<Step>,
+    pub(super) clients: u64,
+}
+
+pub(super) struct Moment {
+    pub(super) before: State,
+    pub(super) happening: Happening,
+    /// Whether it may change the course of the run. The others only show in the states that follow.
+    pub(super) is_turn: bool,
+}
+
+#[derive(Clone, PartialEq)]
+pub(super) enum Happening {
+    Step(Step),
+    /// The election timer of a server fires.
+    Candidacy(Server),
+    /// The timer of a leader fires, and it sends messages.
+    Heartbeat(Server),
+    /// The timer of a leader fires, and it steps down.
+    Resignation(Server),
+    /// A message arrives in a later term, or once more.
+    LateMessage {
+        messages: Messages,
+        is_of_earlier_term: bool,
+    },
+}
+
+#[derive(Clone)]
+pub(super) struct State {
+    /// The servers that run.
+    pub(super) running: BTreeMap<NodeId, Observation>,
+    /// Those of them that wait for their disks.
+    pub(super) writing: Vec<NodeId>,
+    pub(super) members: Members,
+    sent_messages: usize,
+}
+
+impl State {
+    fn of(cluster: &Cluster) -> Self {
+        Self {
+            running: cluster.ids().filter_map(|id| Some((id, cluster.shown(id)?))).collect(),
+            writing: cluster.ids().filter(|id| !cluster.open_requests(*id).is_empty()).collect(),
+            members: cluster.latest_members().clone(),
+            sent_messages: cluster.messages().len(),
+        }
+    }
+
+    fn shown(&self, server: Server) -> Option<&Observation> {
+        self.running.get(&id_of(server)?)
+    }
+
+    pub(super) fn leaders(&self) -> impl Iterator<Item = NodeId> {
+        self.running.iter().filter(|(_, shown)| shown.role == Role::Leader).map(|(id, _)| *id)
+    }
+}
+
+/// A server that a step names by its number.
+pub(super) fn id_of(server: Server) -> Option<NodeId> {
+    if let Server::Number(number) = server { NodeId::new(number) } else { None }
+}
+
+impl Outline {
+    /// The outline of an exact script. `None` for other scripts: they are outlines already.
+    pub(super) fn of(script: &Script, oracle: &Oracle<'_, '_>) -> Option<Self> {
+        script.cluster.by_hand.as_ref()?;
+        let beginning = Script { cluster: script.cluster.clone(), steps: Vec::new() };
+        let mut player = played(&beginning, (oracle.subject)(), Keep::default());
+        let end = State::of(player.cluster());
+        let mut outline =
+            Self { moments: Vec::new(), end, writes: Vec::new(), clients: script.cluster.clients };
+        let mut requests = BTreeMap::new();
+        for step in &script.steps {
+            let late = late_message(step, player.cluster());
+            _ = player.take(step);
+            let after = State::of(player.cluster());
+            match late {
+                Some(late) => outline.add(late, true),
+                None => outline.add_step(step, &after, &mut requests),
+            }
+            let before = mem::replace(&mut outline.end, after);
+            outline.add_elections(&before);
+        }
+        Some(outline)
+    }
+
+    fn add(&mut self, happening: Happening, is_turn: bool) {
+        self.moments.push(Moment { before: self.end.clone(), happening, is_turn });
+    }
+
+    /// `requests` has the last request of each client, by its number.
+    fn add_step(&mut self, step: &Step, after: &State, requests: &mut BTreeMap<u64, Step>) {
+        match step {
+            Step::Wake(server) => self.add_timer(*server, after),
+            Step::Deliver(messages) => {
+                if let (Some(EndpointName::Client(ClientName(client))), Some(EndpointName::Server(to))) =
+                    (messages.from, messages.to)
+                    && let Some(request) = requests.get(&client)
+                {
+                    self.add_request(request.clone(), to, after);
+                }
+                let all_so_far = Messages { nth_last: None, ..messages.clone() };
+                self.add(Happening::Step(Step::Deliver(all_so_far)), false);
+            }
+            Step::Drop(_) | Step::Duplicate(_) | Step::Hold(_) | Step::Release(_) => {
+                self.add(Happening::Step(step.clone()), false);
+            }
+            Step::Retry { .. } | Step::Recover => (),
+            _ => match (step.shrinking(), step.endpoints().first()) {
+                // A request counts when it arrives.
+                (Shrinking::Request, Some(EndpointName::Client(ClientName(client)))) => {
+                    requests.insert(*client, step.clone());
+                }
+                (Shrinking::Repeatable | Shrinking::Other, _) => {
+                    self.add(Happening::Step(step.clone()), true)
+                }
+                (Shrinking::Request | Shrinking::Input | Shrinking::Time | Shrinking::Destroys, _) => (),
+            },
+        }
+    }
+
+    fn add_request(&mut self, mut request: Step, to: Server, after: &State) {
+        request.for_each_server(&mut |server| *server = to);
+        let last_entry = |state: &State| state.shown(to).map(|shown| shown.last);
+        if last_entry(&self.end) != last_entry(after) {
+            self.writes.push(request.clone());
+        }
+        self.add(Happening::Step(request), false);
+    }
+
+    fn add_timer(&mut self, server: Server, after: &State) {
+        let (Some(before), Some(now)) = (self.end.shown(server), after.shown(server)) else { return };
+        let has_sent = self.end.sent_messages < after.sent_messages;
+        let has_changed = (before.role, before.term) != (now.role, now.term);
+        match before.role {
+            Role::Leader if has_changed => self.add(Happening::Resignation(server), true),
+            Role::Leader if has_sent => self.add(Happening::Heartbeat(server), false),
+            _ if has_sent || has_changed => self.add(Happening::Candidacy(server), true),
+            _ => (),
+        }
+    }
+
+    /// Adds the servers that have become leaders since this state.
+    fn add_elections(&mut self, before: &State) {
+        let is_new = |leader: &NodeId| before.leaders().all(|earlier| earlier != *leader);
+        for leader in self.end.leaders().filter(is_new).collect::<Vec<_>>() {
+            let server = Server::from(leader);
+            // `elect` begins the election itself.
+            let candidacy = self.moments.iter_mut().rfind(|it| it.happening == Happening::Candidacy(server));
+            if let Some(candidacy) = candidacy {
+                candidacy.is_turn = false;
+            }
+            let term = self.end.running[&leader].term;
+            let voters = self.end.running.iter().filter(|(_, it)| it.term == term && it.vote == Some(leader));
+            let by = voters.map(|(id, _)| Server::from(*id)).filter(|voter| *voter != server).collect();
+            self.add(Happening::Step(Step::Elect { server, by, even_if_refused: false }), true);
+        }
+    }
+}
+
+/// What happens in this step, if it delivers a late message to a server.
+fn late_message(step: &Step, cluster: &Cluster) -> Option<Happening> {
+    let (messages, among) = match step {
+        Step::Deliver(messages) => (messages, cluster.network().in_flight().collect::<Vec<_>>()),
+        Step::Redeliver(messages) => (messages, cluster.messages().iter().collect()),
+        _ => return None,
+    };
+    let (Some(EndpointName::Server(_)), Some(EndpointName::Server(to))) = (messages.from, messages.to) else {
+        return None;
+    };
+    let mut latest_first = among.into_iter().rev().filter(|message| is_named(message, messages));
+    let message = latest_first.nth(messages.nth_last?.get() - 1)?;
+    let term = message.payload.description.as_ref()?.term;
+    let is_of_earlier_term = term < cluster.shown(id_of(to)?)?.term;
+    let is_late = is_of_earlier_term || matches!(step, Step::Redeliver(_));
+    is_late.then(|| Happening::LateMessage { messages: messages.clone(), is_of_earlier_term })
+}
+
+/// Whether a message has the kind, the sender and the receiver of these.
+pub(super) fn is_named(message: &InFlight<Packet>, Messages { kind, from, to, .. }: &Messages) -> bool {
+    *from == Some(EndpointName::of(message.from))
+        && *to == Some(EndpointName::of(message.to))
+        && kind.as_ref().is_some_and(|kind| kind.0 == message.payload.kind())
+}

@@ -1,0 +1,136 @@
+//! When the search for a shorter run ends.
+//!
+//! By default that is after an amount of work, so a busy computer gives the same report as an idle one.
+//! A user may choose a time instead.
+
+use std::{
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use wavetank_sim::{
+    failure::shrink::Work,
+    limits::{cutoff::Cutoff, stopwatch::Stopwatch},
+};
+
+/// The usual work for the failure that is reported in full, in events of a slow Raft.
+const USUAL_EVENTS: u64 = 1_200_000;
+
+/// The usual work for a failure that is only listed, and for a warning.
+const MINOR_EVENTS: u64 = USUAL_EVENTS / 24;
+
+/// The usual work ends after this time, if a Raft or a computer is very slow.
+const LAST_RESORT: Duration = Duration::from_secs(300);
+
+/// The result is played twice to describe it. Each time may take as long as the search needed to begin.
+const PLAYS_TO_DESCRIBE: u32 = 2;
+
+/// At most this part of the time is kept for that.
+const MAX_SHARE_TO_DESCRIBE: u32 = 3;
+
+/// How much shrinking a user has asked for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Effort {
+    #[default]
+    Usual,
+    /// As much as this time allows.
+    For(Duration),
+}
+
+impl Effort {
+    pub(crate) fn of(time: Option<Duration>) -> Self {
+        time.map_or(Self::Usual, Self::For)
+    }
+
+    /// The time after which it ends in any case.
+    pub(crate) fn time(self) -> Duration {
+        match self {
+            Self::Usual => LAST_RESORT,
+            Self::For(time) => time,
+        }
+    }
+
+    pub(crate) fn is_none(self) -> bool {
+        self.time().is_zero()
+    }
+
+    /// The time to suggest if this effort was not enough.
+    pub(crate) fn longer(self) -> Duration {
+        match self {
+            Self::Usual => 2 * LAST_RESORT,
+            Self::For(time) => 12 * time.max(Duration::from_secs(5)),
+        }
+    }
+
+    /// The effort that is left after this time.
+    pub(crate) fn after(self, spent: Duration) -> Self {
+        match self {
+            Self::Usual => Self::Usual,
+            Self::For(time) => Self::For(time.saturating_sub(spent)),
+        }
+    }
+
+    /// The effort for one of this many failures. Only a time is shared.
+    pub(crate) fn share(self, failures: usize) -> Self {
+        match self {
+            Self::Usual => Self::Usual,
+            Self::For(time) => Self::For(time / u32::try_from(failures.max(1)).unwrap_or(u32::MAX)),
+        }
+    }
+
+    /// The limit for a failure that is reported in full, from now on, and not after a cutoff.
+    pub(crate) fn limit(self, cutoff: &Cutoff) -> Limit {
+        self.limit_with(USUAL_EVENTS, cutoff)
+    }
+
+    /// The same for a failure that is only listed, or for a warning.
+    pub(crate) fn minor_limit(self, cutoff: &Cutoff) -> Limit {
+        self.limit_with(MINOR_EVENTS, cutoff)
+    }
+
+    fn limit_with(self, usual_events: u64, cutoff: &Cutoff) -> Limit {
+        let work = match self {
+            Self::Usual => Work::Events(usual_events),
+            Self::For(_) => Work::Runs(u64::MAX),
+        };
+        // The last tenth of the time is for the needed faults, which say most if the search has to end early.
+        let for_search = self.time() / 10 * 9;
+        let limit = Limit::until(work, &cutoff.or(&Cutoff::after(for_search))).due_in(Some(for_search));
+        Limit { end: cutoff.or(&Cutoff::after(self.time())), ..limit }
+    }
+}
+
+/// When one search ends.
+#[derive(Clone, Debug)]
+pub(crate) struct Limit {
+    pub(crate) work: Work,
+    pub(crate) cutoff: Cutoff,
+    /// A later cutoff, up to which the needed faults are looked for.
+    pub(crate) end: Cutoff,
+    /// How long after its start this stopwatch reaches the cutoff, if that is known.
+    deadline: Option<(Arc<Stopwatch>, Duration)>,
+}
+
+impl Limit {
+    /// This much work, up to a cutoff.
+    pub(crate) fn until(work: Work, cutoff: &Cutoff) -> Self {
+        Self { work, cutoff: cutoff.clone(), end: cutoff.clone(), deadline: None }
+    }
+
+    /// The same limit, whose cutoff is known to come within this time from now on.
+    pub(crate) fn due_in(self, time: Option<Duration>) -> Self {
+        Self { deadline: time.map(|time| (Arc::new(Stopwatch::start()), time)), ..self }
+    }
+
+    /// The cutoff of the search. Once it is known how long a play takes, it leaves time for the last ones.
+    pub(super) fn of_search(&self, time_of_play: &Arc<OnceLock<Duration>>) -> Cutoff {
+        let Some((stopwatch, time)) = self.deadline.clone() else { return self.cutoff.clone() };
+        let time_of_play = Arc::clone(time_of_play);
+        let is_time_to_describe = move || {
+            let Some(play) = time_of_play.get() else { return false };
+            let kept = (*play * PLAYS_TO_DESCRIBE).min(time / MAX_SHARE_TO_DESCRIBE);
+            time - kept <= stopwatch.elapsed()
+        };
+        self.cutoff.or(&Cutoff::when(is_time_to_describe))
+    }
+}

@@ -1,0 +1,65 @@
+//! What shrinking makes of a failure: the same failure, in fewer steps, on every computer.
+
+use super::sandbox::{Sandbox, VOTES_TWICE};
+
+/// With this edit, a server crashes when a conflict cuts its log.
+const CRASHES_AT_A_CONFLICT: (&str, &str) = (
+    "        self.log[after + 1:] = entries",
+    "        if after < self.last_index(): raise KeyError('cut')\n        self.log[after + 1:] = entries",
+);
+
+/// With this one, it crashes much sooner in a smaller cluster.
+const CRASHES_WITH_ONE_PEER: (&str, &str) = (
+    "    def propose(self, command):",
+    "    def propose(self, command):\n        if len(self.peers) == 1: raise ValueError('one peer')",
+);
+
+#[test]
+#[ignore = "needs python3"]
+fn another_crash_is_reported_beside_the_first_and_not_in_its_place() {
+    let sandbox = Sandbox::with_python("two-crashes");
+    let program = sandbox.raft("raft.py", &[CRASHES_AT_A_CONFLICT, CRASHES_WITH_ONE_PEER]);
+    let shrunk =
+        sandbox.wavetank(&["shrink", "1", &program, "--runs", "100", "--json"]).exited(1).last_json();
+    let message = |violation: &serde_json::Value| violation["message"].as_str().expect("text").to_owned();
+    assert!(message(&shrunk["violation"]).contains("KeyError"), "{shrunk}");
+    assert!(message(&shrunk["other_failures"][0]).contains("ValueError"), "{shrunk}");
+    sandbox.wavetank(&["run", "found/panic-1.ron"]).exited(1).says("KeyError");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_result_has_no_more_steps_than_its_scenario() {
+    let sandbox = Sandbox::with_python("three-steps");
+    let program = sandbox.raft("raft.py", &[(" and up_to_date:", ":")]);
+    let script = "script: [elect(server: n1, by: [n3]), settle_among([n1, n3])], then: [elect(server: n2)]";
+    sandbox.write("bug.ron", &format!("Scenario(story: \"s\", breaks: LeaderCompleteness, {script})"));
+    let shrunk = sandbox.wavetank(&["shrink", "bug.ron", &program, "--runs", "1", "--json"]).exited(1);
+    assert_eq!(shrunk.last_json()["steps"], 3);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn the_usual_work_gives_one_result_with_any_number_of_threads() {
+    let sandbox = Sandbox::with_python("usual-work");
+    let program = sandbox.raft("raft.py", &[VOTES_TWICE]);
+    let result = |threads| {
+        let shrunk = sandbox.wavetank(&["shrink", "6", &program, "--json", "--threads", threads]).exited(1);
+        (shrunk.last_json(), sandbox.read("found/monotonic-6.ron"))
+    };
+    let (shrunk, scenario) = result("1");
+    assert!(shrunk["steps"].as_u64().is_some_and(|steps| steps <= 5), "{scenario}");
+    assert_eq!(shrunk["ended_early"], false);
+    assert_eq!(result("3"), (shrunk, scenario));
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_long_report_says_so_first() {
+    let sandbox = Sandbox::with_python("still-long");
+    let program = sandbox.raft("raft.py", &[VOTES_TWICE]);
+    let told = sandbox.wavetank(&["shrink", "6", &program, "--runs", "1"]).exited(1);
+    let lines = told.stdout.lines().collect::<Vec<_>>();
+    assert!(lines[1].starts_with("this still has "), "{told:?}");
+    assert!(lines[2].starts_with("  wavetank shrink found/monotonic-6.ron "), "{told:?}");
+}
