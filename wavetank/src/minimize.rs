@@ -15,6 +15,7 @@ mod needs;
 mod limit;
 
 use std::{
+    cell::LazyCell,
     ops::ControlFlow,
     sync::{Arc, OnceLock},
     time::Duration,
@@ -22,7 +23,10 @@ use std::{
 
 use wavetank_sim::{
     checking::checks::{About, Violation},
-    cluster::event::{Event, What},
+    cluster::{
+        Subject,
+        event::{Event, What},
+    },
     environment::time::Time,
     failure::shrink::{self, OtherFailure, Progress, Reduced, Work},
     limits::stopwatch::Stopwatch,
@@ -33,7 +37,10 @@ pub use found::{Account, Found, Stage, find};
 pub(crate) use limit::{Effort, Limit};
 pub(crate) use wavetank_sim::failure::shrink::FailingRun;
 
-use crate::files::scenario::text;
+use crate::{
+    files::scenario::{Scenario, text},
+    play,
+};
 
 /// How long after the cutoff the result may still be played.
 const TIME_TO_DESCRIBE: Duration = Duration::from_millis(800);
@@ -97,9 +104,23 @@ pub(crate) fn minimize(
         found.scenario = Some(for_any_raft);
     }
     if let (Some(scenario), [only]) = (&mut found.scenario, subject().programs) {
-        scenario.untold_settings = only.declared().untold_settings;
+        let untold = only.declared().untold_settings;
+        let unread =
+            cutoff.delayed(TIME_FOR_CORE).apply(|| unread_settings(scenario, untold.clone(), subject));
+        scenario.untold_settings = unread.unwrap_or(untold);
     }
     Some(Minimal { found, account, others })
+}
+
+/// The settings of a scenario without which it is the same run.
+fn unread_settings<'a>(
+    scenario: &Scenario,
+    untold: Vec<&'static str>,
+    subject: impl Fn() -> Subject<'a>,
+) -> Vec<&'static str> {
+    let hash = |scenario: &Scenario| play::play(scenario, subject()).hash;
+    let whole = LazyCell::new(|| hash(scenario));
+    play::unread_settings(scenario, untold, |plainer| hash(plainer) == *whole)
 }
 
 /// The result of a search, without playing it. The search has seen that its script fails.

@@ -117,8 +117,14 @@ fn explain(
     interrupt: &Interrupt,
 ) -> Result<(Explanation, Option<Mistake>), Mistake> {
     let shortest = alike[0];
-    let mut groups =
-        groups::groups(implementation, Path::new(FOLDER), slice::from_ref(shortest), Effort::Usual, true, interrupt)?;
+    let mut groups = groups::groups(
+        implementation,
+        Path::new(FOLDER),
+        slice::from_ref(shortest),
+        Effort::Usual,
+        true,
+        interrupt,
+    )?;
     let group = groups.pop().expect("a failure has a group");
     let title = format!("{} violates {}", seeds(alike), shortest.check().unwrap_or_default());
     let report = group.report(REPORT_LINES);
