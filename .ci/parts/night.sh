@@ -12,8 +12,9 @@ part_interface() {
     need git xz-utils:xz
     export PATH=$PATH:$tools/bin
     if ! command -v cargo-semver-checks > /dev/null; then
+        # Optimising its 300 dependencies would take longer than all its checks.
         step "installing cargo-semver-checks" cargo install --locked --root "$tools" \
-            --profile "$(amount release dev)" cargo-semver-checks
+            --profile dev --config 'profile.dev.package."*".opt-level=0' cargo-semver-checks
     fi
     step "against the last release" quality/compat/api ${SMALL:+--package wavetank-raft}
 }

@@ -646,7 +646,7 @@ fn two_runs_are_the_same_up_to_where_they_differ() {
     wavetank(&["diff", before, "3"]).exited(2).complains(":2: EOF while parsing");
     fs::remove_file(before).expect("it is there");
 
-    wavetank(&["diff", "3"]).exited(2).complains("<OTHER>");
+    wavetank(&["diff", "3"]).exited(2).complains("wavetank diff 3 --with raft-core");
 }
 
 #[test]
