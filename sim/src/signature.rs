@@ -20,8 +20,9 @@ impl Signature {
         let clause = about.clause.clone().filter(|_| check != names::LIVENESS);
         let place = match &about.panic {
             Some(panic) => Some(panic.place.clone()),
-            // A program may end without a stack. Then its last words are all that tells where.
-            None if check == names::PANIC => {
+            // A program may end without a stack, or fail without naming its rule. Then only its words
+            // tell where.
+            None if check == names::PANIC || (about.is_self_reported && clause.is_none()) => {
                 Some(without_numbers(message.lines().next().unwrap_or_default()))
             }
             None => None,
@@ -81,5 +82,7 @@ mod tests {
         let ended = |message| signature(names::PANIC, message, json!({}));
         assert_eq!(ended("n1: index 4 comes twice\nmore"), ended("n2: index 7 comes twice"));
         assert_ne!(ended("n1: index 4 comes twice"), ended("n1: index 4 is missing"));
+        let asserted = |message| signature("Assertion", message, json!({"is_self_reported": true}));
+        assert_ne!(asserted("n1: index 4 comes twice"), asserted("n1: index 4 is missing"));
     }
 }

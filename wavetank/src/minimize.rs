@@ -29,7 +29,7 @@ use wavetank_sim::{
     },
     environment::time::Time,
     failure::shrink::{self, OtherFailure, Progress, Reduced, Work},
-    limits::stopwatch::Stopwatch,
+    limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     script::Script,
 };
 
@@ -95,6 +95,8 @@ pub(crate) fn minimize(
         Some((found, account))
     });
     let (mut found, mut account) = played.unwrap_or_else(|| unplayed(reduced, violation))?;
+    let has_hung = hangs_before < wavetank_pipe::hangs();
+    let end = if has_hung { end.or(&Cutoff::after(TIME_FOR_HANGS)) } else { end.clone() };
     account.needs = end.enter(|| found.needed_faults(&account, subject, || ControlFlow::Continue(())));
 
     if let Some(scenario) = &found.scenario
@@ -105,8 +107,9 @@ pub(crate) fn minimize(
     }
     if let (Some(scenario), [only]) = (&mut found.scenario, subject().programs) {
         let untold = only.declared().untold_settings;
-        let unread =
-            cutoff.delayed(TIME_FOR_CORE).apply(|| unread_settings(scenario, untold.clone(), subject));
+        let look = || unread_settings(scenario, untold.clone(), subject);
+        // Each hang would be waited for again.
+        let unread = if has_hung { None } else { cutoff.delayed(TIME_FOR_CORE).apply(look) };
         scenario.untold_settings = unread.unwrap_or(untold);
     }
     Some(Minimal { found, account, others })

@@ -64,11 +64,16 @@ impl Minimal {
 
     /// A line for each other failure that shrinking has met.
     pub(crate) fn other_failures(&self) -> Vec<String> {
+        self.other_failures_among(|_| true)
+    }
+
+    /// The same for some checks only.
+    pub(crate) fn other_failures_among(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
         let line = |other: &wavetank_sim::failure::shrink::OtherFailure| {
             let finding = other.violation.message.lines().next().unwrap_or_default();
             in_one_line(&format!("a shorter run also violated {}: {finding}", other.violation.check))
         };
-        self.others.iter().map(line).collect()
+        self.others.iter().filter(|other| is_wanted(&other.violation.check)).map(line).collect()
     }
 }
 

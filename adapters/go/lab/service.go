@@ -92,7 +92,11 @@ func (n *node) checkApplied() {
 	log := n.Log()
 	for _, e := range n.service.unchecked {
 		if uint64(len(log)) < e.position || log[e.position-1].Command != e.command {
-			n.Failf(checkApplyCh, "applyCh gets a command of index %d, but the log in the persister lacks it", e.position)
+			whose := "the log in the persister"
+			if n.shape.savesNothing {
+				whose = "its log"
+			}
+			n.Failf(checkApplyCh, "applyCh gets a command of index %d, but %s lacks it", e.position, whose)
 		}
 		n.commit = max(n.commit, e.position)
 	}

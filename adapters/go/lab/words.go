@@ -35,7 +35,7 @@ var (
 func (s *shape) vocabulary() *wavetank.Vocabulary {
 	saved := fmt.Sprintf("%s, %s and %s as they were last saved with the persister",
 		s.term.name, s.vote.name, s.log.name)
-	return &wavetank.Vocabulary{
+	vocabulary := &wavetank.Vocabulary{
 		LastServerIsZero: true,
 		Words: map[string]string{
 			"durable":   saved,
@@ -52,6 +52,15 @@ func (s *shape) vocabulary() *wavetank.Vocabulary {
 			"restarts":  "Make is called with the same persister",
 		},
 	}
+	if s.savesNothing {
+		vocabulary.Words["durable"] = "what it has in memory, since it saves nothing yet"
+		delete(vocabulary.Words, "disk")
+	}
+	if s.commit.name == "" {
+		delete(vocabulary.Words, "commit")
+		delete(vocabulary.Words, "commits")
+	}
+	return vocabulary
 }
 
 // A stack is the calls that have led to one of the persister.

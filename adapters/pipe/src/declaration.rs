@@ -151,7 +151,8 @@ impl ProgramDeclaration {
         if !self.supports(Extra::Limits) {
             untold.extend(["pre_vote", "check_quorum", "max_message_bytes", "max_inflight_messages"]);
         }
-        if !self.takes_snapshots() {
+        // The limits tell a program that takes its own snapshots how often to take them.
+        if !(self.takes_snapshots() || self.own_snapshots && self.supports(Extra::Limits)) {
             untold.push("snapshots");
         }
         untold.push("tuning");

@@ -64,6 +64,9 @@ pub(crate) fn try_out(command: &str) -> Result<&'static ProgramDeclaration, Tria
 /// The term in which the second server starts. No earlier answer contains it.
 const TERM: u64 = 7;
 
+/// The check that a program fails if it cannot start a server.
+const FAILED_START: &str = "Start";
+
 fn ask(command: &str) -> Result<Option<ProgramDeclaration>, TrialFailure> {
     // A separate process: in the one that runs use, superfluous answers would disturb them.
     let mut program = Program::start(command).map_err(|words| TrialFailure { words, has_started: false })?;
@@ -94,7 +97,13 @@ fn start_twice(
     id: &NodeId,
 ) -> Result<Option<[String; 2]>, TrialFailure> {
     let first = start(command, program, StartInput::alone(id))?;
-    let Some(first) = first.filter(|line| ProgramAnswer::read(line).is_ok()) else { return Ok(None) };
+    let Some(first) = first else { return Ok(None) };
+    let Ok(answer) = ProgramAnswer::read(&first) else { return Ok(None) };
+    // Nothing has happened to this server yet, so the cause is how the program is set up.
+    if let Some(failed) = answer.fail.filter(|failed| failed.check == FAILED_START) {
+        let words = format!("{command} cannot be started. It says:\n{}", failed.message);
+        return Err(TrialFailure { words, has_started: false });
+    }
     let second = start(command, program, StartInput { term: TERM, ..StartInput::alone(id) })?;
     Ok(second.map(|second| [first, second]))
 }

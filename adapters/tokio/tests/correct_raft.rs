@@ -53,8 +53,9 @@ fn an_answer_that_comes_too_late_is_not_heard() {
     let _shared = HOOK.read();
     let seed = 1_798_380_321_556;
     match correct::<Plain>().enforce("leadership-kept").seeds(seed..seed + 1).try_run() {
-        // One seed does not inject every fault.
-        Ok(_) | Err(Failure::Idle { .. }) => (),
+        Ok(_) => (),
+        // One seed does not inject every fault, nor reach every check.
+        Err(Failure::Idle { checks, .. }) => assert!(!checks.iter().any(|idle| idle == "StepDown")),
         Err(failure) => panic!("{failure}"),
     }
 }

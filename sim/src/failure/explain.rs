@@ -114,7 +114,9 @@ impl Explained {
         let rising = self.points.windows(2).filter(|pair| MIN_RISE <= rise([&pair[0], &pair[1]]));
         rising.map(|pair| {
             let (before, after) = (pair[0], pair[1]);
-            Jump { before, after, events: &self.trace[before.told..after.told] }
+            // A program may log more in one play than in the one that the trace is of.
+            let end = after.told.min(self.trace.len());
+            Jump { before, after, events: &self.trace[before.told.min(end)..end] }
         })
     }
 

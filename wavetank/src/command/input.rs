@@ -38,9 +38,7 @@ impl TypedValueParser for ImplementationParser {
             }
             Some(program) if implementation::is_piped(program) => Ok(program.to_owned()),
             // Only a `/` tells it from the name of an implementation.
-            Some(folder) if Path::new(folder).is_dir() && !implementations::known().has(folder) => {
-                Ok(format!("{folder}/"))
-            }
+            Some(folder) if Path::new(folder).is_dir() && !is_name(folder) => Ok(format!("{folder}/")),
             Some(name) => self.0.parse_ref(command, argument, value).map_err(|error| match advice(name) {
                 Some(advice) => Error::raw(ErrorKind::ValueValidation, advice).with_cmd(command),
                 None => error,
@@ -54,9 +52,17 @@ impl TypedValueParser for ImplementationParser {
     }
 }
 
+/// The implementations that a build has only with the feature of their name.
+const BEHIND_FEATURES: [&str; 2] = ["raft-rs", "openraft"];
+
+/// Whether this is the name of an implementation, in this build or another.
+fn is_name(word: &str) -> bool {
+    implementations::known().has(word) || BEHIND_FEATURES.contains(&word)
+}
+
 /// What to use instead of an unknown name.
 fn advice(name: &str) -> Option<String> {
-    if ["raft-rs", "openraft"].contains(&name) {
+    if BEHIND_FEATURES.contains(&name) {
         return Some(format!(
             "{name} is not in this build: it needs the feature `{name}` of the package `wavetank`. In a clone of its repository, this has it: \
              cargo run --release -p wavetank --features {name} --\n"

@@ -44,7 +44,7 @@ use super::{
 ///
 /// Looks for the shortest run that fails in the same way, and writes it as a scenario: a few steps that can be read, and kept as
 /// a test. It goes on while it finds fewer steps, or as long as `--runs` or `--until` says. The result is the same on every
-/// machine, unless `--until` or Ctrl-C ends it.
+/// machine, unless time or Ctrl-C ends it.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",

@@ -66,7 +66,8 @@ pub(super) fn failures(answers: &[Answer]) -> Vec<Failure<'_>> {
         failures.push(Failure { answer, violation, is_own: has_own_bug(answer, &alike) });
     }
     failures.sort_by_key(|Failure { answer, violation, is_own }| {
-        (Directness::of(&violation.check), !is_own, answer.question.steps().count())
+        // If others have failed beside it, the Raft cannot write yet, and its author knows that.
+        (answer.ends_exam(), Directness::of(&violation.check), !is_own, answer.question.steps().count())
     });
     failures
 }

@@ -201,6 +201,9 @@ const REPEATED_QUESTIONS: usize = 5;
 /// Why the exam ends after its first questions.
 const NO_BASICS: &str = "every other question needs a leader and a write, so make these work first";
 
+/// Why only questions about elections follow them.
+const NO_WRITE: &str = "they need a write, so make that work next";
+
 /// The implementation that takes the exam.
 pub(crate) struct Candidate<'c, 'a> {
     pub(crate) subject: &'c (dyn Fn() -> Subject<'a> + Sync),
@@ -233,9 +236,10 @@ impl Candidate<'_, '_> {
             // In the first week of a course, a Raft elects leaders and does nothing else.
             let is_begun = (self.subject)().programs[0].declared().setup.lacks_persistence;
             let only_elects = is_begun && answers[0].grade == Grade::Passed;
+            let why = if only_elects { NO_WRITE } else { NO_BASICS };
             answers.extend(left.iter().map(|question| match only_elects && !question.needs_log() {
                 true => answer(question),
-                false => Answer::unplayed(question, Open::NotAsked, NO_BASICS),
+                false => Answer::unplayed(question, Open::NotAsked, why),
             }));
         } else {
             answers.par_extend(others.par_iter().map(answer));

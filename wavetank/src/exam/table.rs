@@ -94,8 +94,9 @@ impl<'a> Table<'a> {
         let is_over = self.answers.iter().any(Answer::ends_exam);
         for chapter in self.answers.chunk_by(|one, next| one.question.chapter == next.question.chapter) {
             let name = chapter[0].question.chapter;
-            if is_over && !chapter[0].question.is_basic() {
-                break;
+            let is_unasked = chapter.iter().all(|answer| answer.reason(Open::NotAsked).is_some());
+            if is_over && is_unasked && !chapter[0].question.is_basic() {
+                continue;
             }
             let rows = chapter.iter().map(|answer| self.question_row(answer));
             match (self.detail, unsupported(chapter)) {
@@ -127,7 +128,11 @@ impl<'a> Table<'a> {
             (Tone::Open, Open::NotReached.words()),
         ];
         let count = |result: &str| chapter.iter().filter(|answer| self.result(answer) == result).count();
-        let results = by_weight.into_iter().filter(|(_, result)| 0 < count(result)).collect::<Vec<_>>();
+        let mut results = by_weight.into_iter().filter(|(_, result)| 0 < count(result)).collect::<Vec<_>>();
+        if self.answers.iter().any(Answer::ends_exam) {
+            // What such a Raft was not asked, it cannot do yet.
+            results.sort_by_key(|(_, result)| *result == Open::NotAsked.words());
+        }
         let counts = results.iter().map(|(_, result)| format!("{} {}", count(result), result.to_lowercase()));
         let (tone, result) = results[0];
         let name = chapter[0].question.chapter;

@@ -58,7 +58,7 @@ impl Effort {
     pub(crate) fn longer(self) -> Duration {
         match self {
             Self::Usual => 2 * LAST_RESORT,
-            Self::For(time) => 12 * time.max(Duration::from_secs(5)),
+            Self::For(time) => time.max(Duration::from_secs(5)).saturating_mul(12),
         }
     }
 

@@ -7,7 +7,7 @@
 #![expect(clippy::disallowed_methods, reason = "it waits for other processes")]
 
 use std::{
-    fs,
+    env, fs,
     ops::ControlFlow,
     process::{Child, Command, Stdio},
     sync::atomic::{AtomicU64, Ordering},
@@ -218,6 +218,15 @@ fn the_first_hang_is_shown_at_once_and_the_third_is_the_last() {
 }
 
 #[test]
+#[ignore = "needs ten seconds"]
+fn a_program_has_ten_seconds_for_an_answer() {
+    let sandbox = Sandbox::new("ten-seconds");
+    let mut command = sandbox.command(&["replay", "0", "sh -c 'sleep 100'", "--until", "0"]);
+    let told = told(command.env_remove("WAVETANK_ANSWER_SECONDS"));
+    assert!(format!("{told:?}").contains("it has not answered for 10 seconds"), "{told:?}");
+}
+
+#[test]
 fn a_search_that_is_cut_off_anywhere_goes_on_to_the_same_result() {
     let scope = "Scenario(story: \"s\", cluster: (voters: 2, pre_vote: false), may: (campaign: 2))";
     let scope = scenario::parse("scope.ron", scope).unwrap();
@@ -250,6 +259,13 @@ fn a_search_that_is_cut_off_anywhere_goes_on_to_the_same_result() {
 #[test]
 #[ignore = "needs python3"]
 fn a_test_shrinks_no_longer_than_it_says() {
+    // The variable must not reach other tests.
+    if env::var_os("WAVETANK_SHRINK").is_none() {
+        let mut again = Command::new(env::current_exe().unwrap());
+        again.args(["limits::a_test_shrinks_no_longer_than_it_says", "--exact", "--ignored"]);
+        told(again.env("WAVETANK_SHRINK", "2")).exited(0).says("1 passed");
+        return;
+    }
     let sandbox = Sandbox::with_python("harness");
     // After a few runs each answer takes seconds, which is not yet a hang.
     let slows_down = format!(

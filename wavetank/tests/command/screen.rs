@@ -25,7 +25,7 @@ fn shrink_has_room_for_its_closing_lines() {
     let script = format!("[campaign(n1), settle, {writes}]");
     sandbox.write("long.ron", &format!(r#"Scenario(story: "s", breaks: Panic, script: {script})"#));
     let told = sandbox.wavetank(&["shrink", "long.ron", &program, "--runs", "1"]).exited(1);
-    told.says("steps are left out here");
+    told.says("this still has 60 steps").says(" other steps)");
     assert!(told.stdout.lines().count() <= LINES && told.stdout.lines().all(is_narrow), "{told:?}");
 }
 

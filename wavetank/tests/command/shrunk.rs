@@ -20,7 +20,7 @@ fn another_crash_is_reported_beside_the_first_and_not_in_its_place() {
     let sandbox = Sandbox::with_python("two-crashes");
     let program = sandbox.raft("raft.py", &[CRASHES_AT_A_CONFLICT, CRASHES_WITH_ONE_PEER]);
     let shrunk =
-        sandbox.wavetank(&["shrink", "1", &program, "--runs", "100", "--json"]).exited(1).last_json();
+        sandbox.wavetank(&["shrink", "1", &program, "--runs", "200", "--json"]).exited(1).last_json();
     let message = |violation: &serde_json::Value| violation["message"].as_str().expect("text").to_owned();
     assert!(message(&shrunk["violation"]).contains("KeyError"), "{shrunk}");
     assert!(message(&shrunk["other_failures"][0]).contains("ValueError"), "{shrunk}");

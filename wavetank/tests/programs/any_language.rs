@@ -319,6 +319,10 @@ fn a_program_that_is_not_there_is_a_wrong_argument_and_no_failed_run() {
         ("./nothing-here --fast", "cannot be started: no such file"),
         ("sh ./nothing-here.sh", "cannot be started. It says:\n"),
         ("./Cargo.toml", "cannot be started: permission denied"),
+        (
+            r#"sh -c 'read -r _; echo "{\"fail\":{\"check\":\"Start\",\"message\":\"no key\"}}"; cat'"#,
+            "cannot be started. It says:\nno key",
+        ),
         // It is there, and finds that something else is missing.
         ("sh -c 'echo no module named tides >&2; exit 3' ./raft", "It says:\nno module named tides"),
     ] {

@@ -157,7 +157,15 @@ fn ends_with_a_stale_read(program: &Arc<dyn Implementation>, seed: u64) -> bool 
 /// `shrink::shrink` is a retired function, which users may still call.
 #[test]
 fn a_failing_run_shrinks_to_the_actions_that_it_needs() {
-    hunt::shrinks(&adapter::<messages::CountsRefusals>(), "ElectionQuorum", 18);
+    hunt::shrinks(&adapter::<messages::CountsRefusals>(), "ElectionQuorum", 18, false);
+}
+
+#[test]
+#[ignore = "needs many runs"]
+fn failures_of_other_parts_shrink_to_their_actions_also_on_one_thread() {
+    hunt::shrinks(&adapter::<adapters::ForgetsVoteAtRestart>(), "Recovery", 20, true);
+    hunt::shrinks(&adapter::<adapters::ReadsLocally>(), "FreshAnswers", 40, false);
+    hunt::shrinks(&adapter::<adapters::NeverCampaigns>(), "Liveness", 4, false);
 }
 
 /// Whether two servers keep missing each other is decided by chance after the faults. The repeated run makes other choices.

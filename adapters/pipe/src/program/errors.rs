@@ -71,6 +71,15 @@ impl StandardError {
         let lines = text.lines().filter(|line| !line.trim().is_empty()).collect::<Vec<_>>();
         let named = lines.iter().rposition(|line| names_an_error(line));
         let (before, after) = lines.split_at(named.or(lines.len().checked_sub(1))?);
+        // Rust names the place first, and the error in the next line.
+        if let ([_, error, ..], Some((_, place))) = (after, after[0].split_once(" panicked at ")) {
+            let place = Some(place.trim_end_matches(':').to_owned());
+            return Some(LastWords {
+                error: shortened(error.trim(), SHOWN_ERROR),
+                place,
+                callers: Vec::new(),
+            });
+        }
         let mut frames = before.iter().rev().filter(|line| line.starts_with("  File \"")).collect::<Vec<_>>();
         if frames.is_empty() {
             frames.extend(after.iter().filter(|line| is_frame(line)));
@@ -146,7 +155,7 @@ mod tests {
             ),
             (node, "TypeError: x", &["f (r.js:4:9)", "g (r.js:8:1)"]),
             (go, "panic: no entry", &["./r.go:4 +0x27", "./r.go:8"]),
-            (rust, "thread 'main' panicked at r.rs:4:5:", &[]),
+            (rust, "no entry", &["r.rs:4:5"]),
             ("a log\nI have had enough\n", "I have had enough", &[]),
         ] {
             let mut errors = StandardError::default();

@@ -20,8 +20,13 @@ pub(crate) fn passes_and_repeats<D: Design>(harness: Harness) {
     let number = |name, usual| env::var(name).map_or(usual, |number| number.parse().unwrap());
     let first = number("FIRST_SEED", 0);
     match harness.seeds(first..first + number("SEEDS", 2)).try_run() {
-        // A few seeds do not inject every fault.
-        Ok(_) | Err(Failure::Idle { .. }) => (),
+        Ok(_) => (),
+        // A few seeds do not inject every fault, nor reach every check.
+        Err(Failure::Idle { checks, .. }) => {
+            for needed in ["CommitDurability", "Linearizability"] {
+                assert!(!checks.iter().any(|idle| idle == needed), "{needed} was never exercised");
+            }
+        }
         Err(failure) => panic!("{failure}"),
     }
     let hash = || run_seed_of(&implementation::server::<Tokio<Server<D>>>(), first, Keep::default()).hash;

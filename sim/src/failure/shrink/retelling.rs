@@ -287,7 +287,7 @@ impl Planned {
         let happening = match self {
             Self::Happening(happening) => happening,
             Self::CatchUp(servers) => {
-                let shown = servers.iter().filter_map(|server| now.shown(id_of(*server)?));
+                let shown = servers.iter().filter_map(|server| shown(now, *server));
                 let ends = shown.map(|shown| (shown.last.term, shown.last.index)).collect::<BTreeSet<_>>();
                 return (1 < ends.len()).then_some(Step::RunAmong { servers, until: None });
             }
@@ -309,6 +309,11 @@ impl Planned {
     }
 }
 
+/// What a server shows. A plan may name spares that its cluster had no room for.
+fn shown(now: &Cluster, server: Server) -> Option<Observation> {
+    now.shown(id_of(server).filter(|id| now.ids().any(|known| known == *id))?)
+}
+
 /// The step that delivers an old message of this kind on this link, often a recent one.
 fn late_delivery(
     messages: &Messages,
@@ -318,7 +323,7 @@ fn late_delivery(
     rng: &mut Rng,
 ) -> Option<Step> {
     let Some(EndpointName::Server(to)) = messages.to else { return None };
-    let term = now.shown(id_of(to)?)?.term;
+    let term = shown(now, to)?.term;
     let mut fitting = now.messages().iter().filter(|message| is_named(message, messages)).collect::<Vec<_>>();
     fitting.retain(|message| {
         let is_earlier = message.payload.description.as_ref().is_some_and(|told| told.term < term);

@@ -127,8 +127,11 @@ fn explain(
     )?;
     let group = groups.pop().expect("a failure has a group");
     let title = format!("{} violates {}", seeds(alike), shortest.check().unwrap_or_default());
-    let report = group.report(REPORT_LINES);
-    Ok((Explanation { title, report, command: group.command }, group.unwritten))
+    let before = group.notice_if_long().iter().flat_map(|line| report::command(line)).collect::<Vec<_>>();
+    let after = group.failures_met(&[]).into_iter().map(Line::plain).collect::<Vec<_>>();
+    let room = REPORT_LINES.saturating_sub(before.len() + after.len());
+    let report = [before, group.report(room), after].concat();
+    Ok((Explanation { title, report, command: group.next_command() }, group.unwritten))
 }
 
 /// `seed 17`, or `seed 17, like 3 others,`.

@@ -74,7 +74,7 @@ impl ShrinkTime {
 pub(in crate::command) struct Group {
     /// The check that failed.
     check: String,
-    /// The number of shrunk seeds that lead to these steps.
+    /// The number of seeds that were shrunk, which is one.
     seeds: u64,
     /// The number of further seeds that fail in this way.
     others: u64,
@@ -102,7 +102,7 @@ pub(in crate::command) struct Group {
     longer_command: String,
     /// The command that shows the run event by event, or reduces it further.
     #[serde(skip)]
-    pub(super) command: String,
+    command: String,
     /// Why the scenario could not be written.
     #[serde(skip)]
     pub(super) unwritten: Option<Mistake>,
@@ -217,6 +217,22 @@ impl Group {
         Ok(())
     }
 
+    /// What comes before the report, if that still has many steps.
+    pub(super) fn notice_if_long(&self) -> Vec<String> {
+        self.minimal.iter().flat_map(|minimal| minimal.found.notice_if_long(&self.longer_command)).collect()
+    }
+
+    /// The other failures that shrinking has met, unless one of the `listed` groups has their check.
+    pub(super) fn failures_met(&self, listed: &[Self]) -> Vec<String> {
+        let is_new = |check: &str| listed.iter().all(|group| group.check != check);
+        self.minimal.iter().flat_map(|minimal| minimal.other_failures_among(is_new)).collect()
+    }
+
+    /// What to run after the report, and why.
+    pub(super) fn next_command(&self) -> String {
+        format!("{}{}", if self.ended_early { "the search ended early; " } else { "" }, self.command)
+    }
+
     /// The report of this group, in about `most` lines at most.
     pub(super) fn report(&self, most: usize) -> Vec<Line> {
         match (&self.minimal, &self.whole) {
@@ -304,26 +320,20 @@ impl First {
 /// Reports the first group in full, and lists the others.
 pub(super) fn print(implementation: &str, groups: &[Group], output: &mut Output) {
     let Some((first, others)) = groups.split_first() else { return };
-    let Group { check, seeds, others: more, seed, command, .. } = first;
+    let Group { check, seeds, others: more, seed, .. } = first;
     let alike = match seeds + more - 1 {
         0 => String::new(),
         1 => ", as does 1 other".to_owned(),
         alike => format!(", as do {} others", number(alike)),
     };
     output.styled(FAILED, format_args!("seed {seed} of {implementation} violates {check}"), alike);
-    let (before, after) = match &first.minimal {
-        // What shrinking has met is most likely among the other groups, if there are any.
-        Some(minimal) if others.is_empty() => {
-            (minimal.found.notice_if_long(&first.longer_command), minimal.other_failures())
-        }
-        Some(minimal) => (minimal.found.notice_if_long(&first.longer_command), Vec::new()),
-        None => (Vec::new(), Vec::new()),
-    };
+    let before = first.notice_if_long();
+    let after = first.failures_met(others);
     let room = report::MAX_LINES - 2 * others.len().min(MAX_LISTED) - before.len() - after.len();
     before.iter().for_each(|line| output.line(line));
     output.report(&first.report(room));
     after.iter().for_each(|line| output.line(line));
-    output.line(format_args!("{}{command}", if first.ended_early { "the search ended early; " } else { "" }));
+    output.line(first.next_command());
     output.line("");
     print_others(others, output);
 }

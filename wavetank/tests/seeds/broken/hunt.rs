@@ -98,7 +98,7 @@ fn assert_same_alone<T: PartialEq + Debug + Send>(found: &T, find: impl Fn() -> 
 }
 
 /// Asserts that the first run which this check finds shrinks to at most so many things that are done, each of them needed.
-pub(crate) fn shrinks(program: &Arc<dyn Implementation>, check: &str, most: usize) {
+pub(crate) fn shrinks(program: &Arc<dyn Implementation>, check: &str, most: usize, compare_threads: bool) {
     let seed = hunt(check, 0..20, |seed| match run(program, seed).verdict {
         Verdict::Fail(violation) => violation.check,
         Verdict::Pass | Verdict::Inconclusive(_) => "(none)".to_owned(),
@@ -106,7 +106,11 @@ pub(crate) fn shrinks(program: &Arc<dyn Implementation>, check: &str, most: usiz
     let whole = run::run_seed_of(program, seed, Keep { recording: true, ..Keep::default() }).recording;
     let subject = || Subject::new(slice::from_ref(program));
     let go_on = |_: &Shrunk| ControlFlow::Continue(());
-    let shrunk = shrink(&options(program, seed), subject, check, &whole, 20_000, go_on).expect("it fails");
+    let find = || shrink(&options(program, seed), subject, check, &whole, 20_000, go_on).expect("it fails");
+    let shrunk = find();
+    if compare_threads {
+        assert_same_alone(&shrunk, find);
+    }
     assert!(shrunk.is_minimal && shrunk.done.len() <= most, "seed {seed}: {} are left", shrunk.done.len());
     let fails = |done: &[Entry]| match run::play(&shrunk.options, subject(), done, Keep::default()).verdict {
         Verdict::Fail(violation) => violation.check == check,
