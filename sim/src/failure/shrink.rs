@@ -161,7 +161,12 @@ pub(crate) fn search(
     let played = (whole.is_none() && has_leases).then(|| failing_recording(recording, oracle)).flatten();
     let may_fail_otherwise = played.is_some() || oracle.check == names::LIVENESS;
     let whole = match whole {
-        None if may_fail_otherwise => another_beginning(recording, oracle, budget).continue_value().flatten(),
+        None if may_fail_otherwise => match another_beginning(recording, oracle, budget) {
+            ControlFlow::Continue(found) => found,
+            // A limit of runs is one for shrinking. However low it is, the run itself is repeated.
+            ControlFlow::Break(()) if budget.is_of_runs() => with_any_recovery(recording, oracle, budget),
+            ControlFlow::Break(()) => None,
+        },
         whole => whole,
     };
     let signature = whole.as_ref().map(|whole| whole.signature.clone());
@@ -229,6 +234,18 @@ fn another_beginning(
         }
     }
     ControlFlow::Continue(None)
+}
+
+/// The script of the run with the first other recovery that fails, whatever is left of the budget.
+fn with_any_recovery(
+    recording: &[Entry],
+    oracle: &Oracle<'_, '_>,
+    budget: &mut Budget<'_>,
+) -> Option<Failing> {
+    let others = recovery::variants(recording, oracle.check).skip(1);
+    others
+        .take_while(|_| !cutoff::has_come())
+        .find_map(|variant| counted(oracle.attempt_recording(&variant), budget))
 }
 
 /// The recording of the run, if it fails in the same way when it is played.

@@ -120,6 +120,10 @@ impl<'b> Budget<'b> {
         self.events_for_one = QUICK_EVENTS_FOR_ONE;
     }
 
+    pub(super) fn is_of_runs(&self) -> bool {
+        matches!(self.work, Work::Runs(_))
+    }
+
     pub(super) fn runs(&self) -> u64 {
         self.runs
     }
