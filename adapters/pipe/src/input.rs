@@ -15,6 +15,7 @@ use crate::{
 /// Something that happens to a server.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
+#[expect(clippy::large_enum_variant, reason = "an input is written at once, and never stored")]
 pub(crate) enum ProgramInput<'a> {
     /// The server's process has started.
     Start(StartInput<'a>),

@@ -135,7 +135,7 @@ impl Outline {
                     requests.insert(*client, step.clone());
                 }
                 (Shrinking::Repeatable | Shrinking::Other, _) => {
-                    self.add(Happening::Step(step.clone()), true)
+                    self.add(Happening::Step(step.clone()), true);
                 }
                 (Shrinking::Request | Shrinking::Input | Shrinking::Time | Shrinking::Destroys, _) => (),
             },
