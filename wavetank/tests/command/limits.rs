@@ -221,7 +221,7 @@ fn the_first_hang_is_shown_at_once_and_the_third_is_the_last() {
 #[ignore = "needs ten seconds"]
 fn a_program_has_ten_seconds_for_an_answer() {
     let sandbox = Sandbox::new("ten-seconds");
-    let mut command = sandbox.command(&["replay", "0", "sh -c 'sleep 100'", "--until", "0"]);
+    let mut command = sandbox.command(&["replay", "0", "sh -c 'sleep 100' ./raft", "--until", "0"]);
     let told = told(command.env_remove("WAVETANK_ANSWER_SECONDS"));
     assert!(format!("{told:?}").contains("it has not answered for 10 seconds"), "{told:?}");
 }

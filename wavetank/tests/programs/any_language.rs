@@ -320,7 +320,7 @@ fn a_program_that_is_not_there_is_a_wrong_argument_and_no_failed_run() {
         ("sh ./nothing-here.sh", "cannot be started. It says:\n"),
         ("./Cargo.toml", "cannot be started: permission denied"),
         (
-            r#"sh -c 'read -r _; echo "{\"fail\":{\"check\":\"Start\",\"message\":\"no key\"}}"; cat'"#,
+            r#"sh -c 'read -r _; echo "{\"fail\":{\"check\":\"Start\",\"message\":\"no key\"}}"; cat' ./raft"#,
             "cannot be started. It says:\nno key",
         ),
         // It is there, and finds that something else is missing.
