@@ -227,7 +227,7 @@ func (s *Server) Failf(check Check, format string, args ...any) {
 	var w writer
 	w.value(`{"fail":`, failure{check, fmt.Sprintf(format, args...)})
 	w.raw("}\n")
-	// If wavetank has gone, there is nobody to tell.
+	// If wavetank has gone, the error cannot be reported.
 	_, _ = s.unsent.Write(w.line)
 	_ = s.unsent.Flush()
 	os.Exit(1)

@@ -1,4 +1,4 @@
-//! What has happened in a run, in the words of Raft: who was elected, what was ordered, and how far each
+//! What has happened in a run, in the words of Raft: its elections, what was ordered, and how far each
 //! log had come by then.
 //!
 //! An exact script has a step for every timer and every write, and each depends on those before it. So
