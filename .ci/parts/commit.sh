@@ -89,27 +89,17 @@ part_go() {
     test_go 1.26
 }
 
-part_workspace() {
-    need python3 nodejs:node curl gcc openssl
-    local programs ignored=()
-    programs=$(test_programs_of "${other_packages[@]}")
-    if has_fuse; then
-        ignored=(--include-ignored)
-    else
-        programs=$(grep -vx -- --test=power_loss <<< "$programs")
-        not_tested "power losses on real files, and other ignored tests. This needs FUSE"
-        step "programs of releases" tests_named programs_of_releases cargo_wide test --test stored_data -- --ignored
+part_tokio() {
+    need python3 nodejs:node gcc
+    # The code in the pages needs the flags too. The last three have features that `cargo test` lacks.
+    local packages=(--package={wavetank-tokio,on-tonic,doctests,compat,mutants,mistakes})
+    local ignored=(--include-ignored)
+    if ! has_fuse; then
+        ignored+=(--skip a_mounted_disk)
+        not_tested "what real disks keep. This needs FUSE"
     fi
-    mapfile -t programs <<< "$programs"
-    # The part `server` runs torture.
-    step "adapters, tonic, the server, power losses, old files, and that each mutant fits" \
-        cargo_wide test --no-fail-fast --lib --bins "${programs[@]}" -- "${ignored[@]}" --skip torture_passes
-    step "what needs a feature of wavetank" \
-        tests_named "logs:: strategies:: other_rafts:: histories_of_raft_rs histories_of_openraft golden_hashes::" \
-        cargo_wide test --no-fail-fast --test api --test command --test seeds --
-    step "scenarios with another Raft" tests_named "another_implementation published_code" \
-        cargo_wide test --test scenarios --
-    step "the code in the pages" cargo_wide test --no-fail-fast --doc
+    step "tokio, tonic, the code in the pages, old files, and that each mutant fits" \
+        env RUSTFLAGS="$tokio_flags" cargo test --locked --no-fail-fast "${packages[@]}" -- "${ignored[@]}"
 }
 
 # Tests these examples with their bugs, and without.
@@ -124,15 +114,11 @@ test_examples_twice() {
     step "without" test_examples "$@" --no-fail-fast --tests --features fixed -- "${ignored[@]}"
 }
 
-part_examples() {
-    test_examples_twice --workspace --exclude openraft-app
-}
+# Those of the guides for Rust. The parts `go` and `ignored` run those of the two other guides.
+examples_of_guides=(tiny-raft async-raft-adapter)
 
-part_release() {
-    step "the main job" cargo run --release --locked -- explore --seeds 1000
-    step "scenarios" cargo run --release --locked -- run scenarios
-    step "every run of elections" cargo run --release --locked -- model-check scenarios/scopes/elections.ron
-    step "optimised runs are the same" .ci/test_optimised_hashes raft-core
+part_examples() {
+    test_examples_twice "${examples_of_guides[@]/#/--package=}"
 }
 
 part_wheel() {
@@ -148,14 +134,4 @@ part_wheel() {
     # With this profile, it is the build of `cargo test`.
     step "building it" env MATURIN_PEP517_ARGS="--profile dev" python3 -m pip wheel --quiet --wheel-dir "$wheels" .
     step "without Rust and a clone" env GO="${GO:-$tools/go-1.26/bin/go}" .ci/test_wheel "$wheels"/*.whl
-}
-
-part_compat() {
-    if [[ -z ${COMPAT_DIR:-} ]]; then
-        not_tested "programs of released versions. This needs COMPAT_DIR"
-        return
-    fi
-    need python3
-    write_profile
-    step "what is released still works" env COMPAT_TARGET="$CARGO_TARGET_DIR" "$COMPAT_DIR/compat"
 }

@@ -2,6 +2,52 @@
 # The parts of .ci/run for the night. With SMALL=1 they run little, and compile what is compiled only
 # for them without optimisation.
 
+# ---- Other builds of the simulator
+
+part_workspace() {
+    need python3 nodejs:node curl gcc openssl
+    local programs ignored=()
+    programs=$(test_programs_of "${other_packages[@]}")
+    if has_fuse; then
+        ignored=(--include-ignored)
+    else
+        programs=$(grep -vx -- --test=power_loss <<< "$programs")
+        not_tested "power losses on real files, and other ignored tests. This needs FUSE"
+        step "programs of releases" tests_named programs_of_releases cargo_wide test --test stored_data -- --ignored
+    fi
+    mapfile -t programs <<< "$programs"
+    # The part `server` runs torture.
+    step "adapters, the server and power losses" \
+        cargo_wide test --no-fail-fast --lib --bins "${programs[@]}" -- "${ignored[@]}" --skip torture_passes
+    step "what needs a feature of wavetank" \
+        tests_named "logs:: strategies:: other_rafts:: histories_of_raft_rs histories_of_openraft golden_hashes::" \
+        cargo_wide test --no-fail-fast --test api --test command --test seeds --
+    step "scenarios with another Raft" tests_named "another_implementation published_code" \
+        cargo_wide test --test scenarios --
+    step "the code in the pages" cargo_wide test --no-fail-fast --doc
+}
+
+part_release() {
+    step "the main job" cargo run --release --locked -- explore --seeds 1000
+    step "scenarios" cargo run --release --locked -- run scenarios
+    step "every run of elections" cargo run --release --locked -- model-check scenarios/scopes/elections.ron
+    step "optimised runs are the same" .ci/test_optimised_hashes raft-core
+}
+
+part_compat() {
+    if [[ -z ${COMPAT_DIR:-} ]]; then
+        not_tested "programs of released versions. This needs COMPAT_DIR"
+        return
+    fi
+    need python3
+    write_profile
+    step "what is released still works" env COMPAT_TARGET="$CARGO_TARGET_DIR" "$COMPAT_DIR/compat"
+}
+
+part_other_examples() {
+    test_examples_twice --workspace --exclude openraft-app "${examples_of_guides[@]/#/--exclude=}"
+}
+
 # ---- Other tools and versions
 
 part_documentation() {
@@ -67,6 +113,16 @@ part_other_seeds() {
     # Not new ones: two more of its known bugs are too rare for a rule that excuses them.
     step "TiKV's raft" .ci/explore_other_raft raft-rs --seeds "$(amount 2000 20)"
     step "openraft" .ci/explore_other_raft openraft --seeds "$(amount 2000 20)" "$(new_seeds)"
+}
+
+part_slurm() {
+    if ((EUID != 0)) || ! command -v dpkg > /dev/null; then
+        not_tested "the array for Slurm. This needs Debian, and root"
+        return
+    fi
+    need slurm-wlm:slurmd munge:munged
+    step "the command" build_command
+    step "an array on this computer alone" .ci/test_slurm "$CARGO_TARGET_DIR/debug"
 }
 
 part_scopes() {

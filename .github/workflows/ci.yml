@@ -28,7 +28,7 @@ jobs:
             .ci/run --list night >> names
           else
             # What breaks these should not be merged, and here they cost no waiting.
-            printf '%s\n' documentation interface oldest-rust >> names
+            printf '%s\n' workspace release other-examples documentation interface oldest-rust >> names
           fi
           echo "names=$(jq --raw-input . names | jq --slurp --compact-output .)" >> "$GITHUB_OUTPUT"
   run:
