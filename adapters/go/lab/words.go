@@ -45,7 +45,7 @@ func (s *shape) vocabulary() *wavetank.Vocabulary {
 			"applied":   "sent on applyCh",
 			"applies":   "sends on applyCh",
 			"holds":     "in a reply, the last index that it accepts",
-			"votes_for": "who gets the sender's vote",
+			"votes_for": "the candidate that the sender votes for",
 			"put":       "Start is called",
 			"get":       "Start is called",
 			"restart":   "Make is called with the same persister",

@@ -1,7 +1,7 @@
 //! Shrinks the first failing run of each bug, and shows how many steps are left.
 //!
 //! What a user sees of a failure is its minimal scenario. A long one explains nothing, and a late
-//! one is not waited for. So each failure has to get short within the time limit of the explorer.
+//! one is not waited for. So each failure has to get short with the usual work.
 //! And it has to pass on the correct sources, or it would show something else than the bug.
 
 use crate::{
@@ -12,8 +12,7 @@ use crate::{
 /// A scenario with at most this many steps is short enough.
 const FEW_STEPS: u64 = 15;
 
-/// The share of `raft-core`'s failures that must get that short, in percent. The limit is one of time, so a
-/// few depend on the computer.
+/// The share of `raft-core`'s failures that must get that short, in percent.
 pub(crate) const SHORT_PERCENT: usize = 98;
 
 /// The same for Rafts that are slower, and cannot be copied.

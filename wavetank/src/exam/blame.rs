@@ -4,6 +4,8 @@
 //! Among the others, a broken invariant comes before a failed expectation, and a simple question before
 //! one that builds on it.
 
+use std::collections::BTreeMap;
+
 use wavetank_sim::{
     checking::{checks::Violation, names},
     signature::Signature,
@@ -18,14 +20,16 @@ fn is_same_failure(one: &Violation, other: &Violation) -> bool {
 
 /// Puts together what has failed in the same way. The order stays, within groups and of their first members.
 pub(crate) fn grouped<'v, T>(failed: impl IntoIterator<Item = (&'v Violation, T)>) -> Vec<Vec<T>> {
-    let mut groups = Vec::<(&Violation, Vec<T>)>::new();
+    let mut groups = Vec::new();
+    let mut places = BTreeMap::new();
     for (violation, item) in failed {
-        match groups.iter_mut().find(|(first, _)| is_same_failure(first, violation)) {
-            Some((_, alike)) => alike.push(item),
-            None => groups.push((violation, vec![item])),
-        }
+        let place = *places.entry(Signature::of(violation)).or_insert_with(|| {
+            groups.push(Vec::new());
+            groups.len() - 1
+        });
+        groups[place].push(item);
     }
-    groups.into_iter().map(|(_, alike)| alike).collect()
+    groups
 }
 
 /// How near to its bug a check notices a failure. The nearest comes first.

@@ -9,12 +9,9 @@ use std::{
 };
 
 use wavetank_sim::{
-    failure::shrink::Work,
+    failure::shrink::{USUAL_EVENTS, Work},
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
 };
-
-/// The usual work for the failure that is reported in full, in events of a slow Raft.
-const USUAL_EVENTS: u64 = 1_200_000;
 
 /// The usual work for a failure that is only listed, and for a warning.
 const MINOR_EVENTS: u64 = USUAL_EVENTS / 24;

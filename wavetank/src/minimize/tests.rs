@@ -168,3 +168,8 @@ fn a_slash_in_the_name_of_an_adapter_does_not_make_it_a_program() {
     let settings = minimal.found.settings().unwrap();
     assert!(settings.contains("pre_vote: false"), "{settings}");
 }
+
+#[test]
+fn a_longer_time_is_suggested_even_after_the_longest() {
+    assert_eq!(Effort::For(Duration::MAX).longer(), Duration::MAX);
+}

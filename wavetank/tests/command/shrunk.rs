@@ -29,6 +29,20 @@ fn another_crash_is_reported_beside_the_first_and_not_in_its_place() {
 
 #[test]
 #[ignore = "needs python3"]
+fn explore_also_lists_the_other_crash() {
+    let sandbox = Sandbox::with_python("two-crashes-explored");
+    let program = sandbox.raft("raft.py", &[CRASHES_AT_A_CONFLICT, CRASHES_WITH_ONE_PEER]);
+    let told =
+        sandbox.wavetank(&["explore", &program, "--first-seed", "1", "--seeds", "1", "--json"]).exited(1);
+    let lines = told.stdout.lines().map(|line| serde_json::from_str(line).expect("JSON"));
+    let lines = lines.collect::<Vec<serde_json::Value>>();
+    let group = lines.iter().find(|line| line["steps"].is_u64()).expect("a failure has a group");
+    assert!(group["message"].to_string().contains("KeyError"), "{group}");
+    assert!(group["other_failures"][0]["message"].to_string().contains("ValueError"), "{group}");
+}
+
+#[test]
+#[ignore = "needs python3"]
 fn a_result_has_no_more_steps_than_its_scenario() {
     let sandbox = Sandbox::with_python("three-steps");
     let program = sandbox.raft("raft.py", &[(" and up_to_date:", ":")]);

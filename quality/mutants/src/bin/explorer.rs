@@ -3,8 +3,8 @@
 //!
 //! - `explorer BUG SEEDS FIRST FINDS` runs at most so many seeds from the first one on, until so many have
 //!   failed. It prints one line of JSON: how far it came, and what it found.
-//! - `explorer shrink BUG SEEDS ENOUGH` shrinks the first run that fails among these seeds, as `wavetank
-//!   shrink` does, until `ENOUGH` steps are left. Then it plays the result without the bug.
+//! - `explorer shrink BUG SEEDS ENOUGH` shrinks the first run that fails among these seeds, with the
+//!   usual work, or until `ENOUGH` steps are left. Then it plays the result without the bug.
 //! - `explorer shrink-on-tokio BUG SEEDS ENOUGH` does the same with the core as a task of tokio.
 //! - `explorer shrink-program MUTANT CORRECT SEEDS ENOUGH` does the same with two command lines.
 
@@ -14,7 +14,7 @@ mod database;
 #[path = "../../../../adapters/tokio/tests/correct_raft/raft.rs"]
 mod on_tokio;
 
-use std::{env, ops::ControlFlow, process::ExitCode, slice, sync::Arc, time::Duration};
+use std::{env, ops::ControlFlow, process::ExitCode, slice, sync::Arc};
 
 use database::SavedKv;
 use serde_json::{Value, json};
@@ -23,8 +23,8 @@ use wavetank::{
     explore::{Outcome, Summary, explore_implementation},
     implementation::{self, Implementation},
     run::{Keep, Subject, Verdict, run_seed_of},
-    scenario::{self, Found, Stage},
-    shrink,
+    scenario::Found,
+    shrink::{self, FailingRun, Progress, USUAL_EVENTS, Work},
     stopwatch::Stopwatch,
     swarm::RunOptions,
 };
@@ -47,11 +47,6 @@ fn on_tokio_with_bug(bug: &str) -> Arc<dyn Implementation> {
     mistakes::choose(bug);
     implementation::server::<wavetank_tokio::Tokio<on_tokio::Server<Plain>>>()
 }
-
-/// The limits for `explorer shrink`: as many runs as `wavetank shrink` tries, and a time that a user
-/// would wait.
-const SHRINKING_RUNS: u64 = 200_000;
-const SHRINKING_TIME: Duration = Duration::from_secs(120);
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();
@@ -137,19 +132,29 @@ fn shrink(
     let failure = |seed: &u64| {
         let report = run_seed_of(mutant, *seed, Keep { recording: true, ..Keep::default() });
         let Verdict::Fail(violation) = report.verdict else { return None };
-        Some((violation.check, report.recording))
+        Some((violation, report.recording))
     };
-    let Some((place, (check, recording))) = shrink::first(&seeds, failure) else { return Ok(Value::Null) };
+    let Some((place, (violation, recording))) = shrink::first(&seeds, failure) else {
+        return Ok(Value::Null);
+    };
     let seed = seeds[place];
     let options = RunOptions::choose(&**mutant, &mut Choices::new(Random::new(seed)));
 
     let stopwatch = Stopwatch::start();
-    let go_on = |Stage { left, .. }| match enough < left && stopwatch.elapsed() < SHRINKING_TIME {
+    let go_on = &mut |Progress { left, .. }: Progress<'_>| match enough < left {
         true => ControlFlow::Continue(()),
         false => ControlFlow::Break(()),
     };
     let subject = || Subject::new(slice::from_ref(mutant));
-    let found = scenario::find(&options, subject, &check, &recording, SHRINKING_RUNS, go_on);
+    let run = FailingRun {
+        options: &options,
+        subject: &subject,
+        violation: &violation,
+        recording: &recording,
+        script: None,
+    };
+    let reduced = shrink::reduce_run(&run, Work::Events(USUAL_EVENTS), go_on);
+    let found = reduced.map(|(reduced, _)| Found::of(reduced, subject(), &violation.check));
     let seconds = stopwatch.elapsed().as_secs_f64();
 
     mistakes::mend();
@@ -157,7 +162,7 @@ fn shrink(
     let accusation = found.as_ref().and_then(|found| violation_of(found, without_bug));
     Ok(json!({
         "seed": seed,
-        "check": check,
+        "check": violation.check,
         "accusation": accusation,
         "actions": recording.len(),
         "steps": found.as_ref().map(Found::steps),

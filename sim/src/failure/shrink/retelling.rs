@@ -337,3 +337,22 @@ fn late_delivery(
         None => Step::Redeliver(name_among(now.messages().iter(), message)),
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use wavetank_engine::{
+        cluster::{Keep, Subject, implementation},
+        script::Script,
+    };
+
+    use super::{super::oracle::played, *};
+
+    #[test]
+    fn a_server_that_had_no_room_in_the_cluster_is_left_out() {
+        let core = [implementation::built_in().remove(0)];
+        let script = Script { cluster: ScenarioCluster::default(), steps: vec![Step::Settle] };
+        let player = played(&script, Subject::new(&core), Keep::default());
+        assert!(shown(player.cluster(), Server::Number(1)).is_some());
+        assert!(shown(player.cluster(), Server::Number(MOST_SERVERS + 1)).is_none());
+    }
+}

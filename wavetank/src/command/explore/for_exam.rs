@@ -1,14 +1,10 @@
 //! The random runs of an exam. The exam prints their results among its own, and explains one failure only.
 
-use std::{cmp::Reverse, path::Path, slice, sync::Arc, time::Duration};
+use std::{path::Path, slice, sync::Arc, time::Duration};
 
 use wavetank_sim::{
-    checking::names,
     cluster::implementation::{Audit, Implementation},
-    random::{
-        explore::{Outcome, Summary},
-        run::Verdict,
-    },
+    random::explore::{Outcome, Summary},
 };
 
 use super::{Arguments, Exploration, Explored, TIME_FOR_TRIALS, first_line, groups, run_seeds};
@@ -22,7 +18,7 @@ use crate::{
         output::Output,
         render::{count, number},
     },
-    exam::{Directness, ExamOutcome, Explanation, REPORT_LINES, RandomRuns, grouped, row},
+    exam::{ExamOutcome, Explanation, REPORT_LINES, RandomRuns, row},
     minimize::Effort,
     report::{self, Line, Tone},
     warning::Warning,
@@ -59,7 +55,7 @@ pub(in crate::command) fn run(
         wall,
         questions: None,
     };
-    let mut kinds = kinds(&summary);
+    let mut kinds = groups::kinds(&summary.failed);
     let cause = (explains && !kinds.is_empty()).then(|| kinds.remove(0));
     let explained = cause.map(|alike| explain(&alike, program.name(), interrupt)).transpose()?;
     let (explanation, unwritten) = explained.unzip();
@@ -90,24 +86,6 @@ pub(in crate::command) fn outcome_of(exit: Exit) -> ExamOutcome {
         Exit::Violation => ExamOutcome::Failed,
         Exit::Inconclusive | Exit::BadInput => ExamOutcome::Inconclusive,
     }
-}
-
-/// The runs that have failed in the same way, the shortest first. The most likely cause is the first kind.
-fn kinds(summary: &Summary) -> Vec<Vec<&Outcome>> {
-    let mut failed = Vec::new();
-    for outcome in &summary.failed {
-        if let Verdict::Fail(violation) = &outcome.verdict {
-            failed.push((violation, outcome));
-        }
-    }
-    failed.sort_by_key(|(_, outcome)| (outcome.events, outcome.seed));
-    let mut kinds = grouped(failed);
-    kinds.sort_by_key(|alike| {
-        let check = alike[0].check().unwrap_or_default();
-        // A run that cannot be repeated makes all other failures doubtful.
-        (check != names::DETERMINISM, Directness::of(check), Reverse(alike.len()))
-    });
-    kinds
 }
 
 /// Shrinks the first of these runs. Also returns why its scenario could not be written.

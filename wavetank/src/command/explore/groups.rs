@@ -1,11 +1,6 @@
 //! Groups failures by their signatures, and reduces one of each group to a minimal scenario.
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
-    path::Path,
-    time::Duration,
-};
+use std::{cmp::Reverse, collections::BTreeSet, path::Path, time::Duration};
 
 use crate::{
     command::{
@@ -21,13 +16,14 @@ use crate::{
         target::Target,
     },
     determinism,
+    exam::{Directness, grouped},
     minimize::{Effort, Limit, Minimal},
     report::{self, Line},
 };
 use clap::Args;
 use serde::Serialize;
 use wavetank_sim::{
-    checking::names,
+    checking::{checks::Violation, names},
     cluster::Keep,
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     random::{
@@ -35,7 +31,6 @@ use wavetank_sim::{
         run::{Report, Verdict},
         swarm::RunOptions,
     },
-    signature::Signature,
 };
 
 use super::first_line;
@@ -88,6 +83,8 @@ pub(in crate::command) struct Group {
     ended_early: bool,
     /// The file with the scenario.
     file: Option<String>,
+    /// The failures with other signatures that the search has met.
+    other_failures: Vec<Violation>,
     /// All lines of the violation.
     #[serde(skip)]
     details: String,
@@ -108,10 +105,23 @@ pub(in crate::command) struct Group {
     pub(super) unwritten: Option<Mistake>,
 }
 
-/// Whether a check sees only the consequences of a mistake. Another check may report the mistake
-/// itself.
-fn is_consequence(check: &str) -> bool {
-    matches!(check, names::LIVENESS | names::LINEARIZABILITY | names::PANIC)
+/// The runs that have failed in the same way, the shortest first. The most likely cause is the first kind.
+pub(super) fn kinds(outcomes: &[Outcome]) -> Vec<Vec<&Outcome>> {
+    let mut failed = Vec::new();
+    for outcome in outcomes {
+        if let Verdict::Fail(violation) = &outcome.verdict {
+            failed.push((violation, outcome));
+        }
+    }
+    failed.sort_by_key(|(_, outcome)| (outcome.events, outcome.seed));
+    let mut kinds = grouped(failed);
+    kinds.sort_by_key(|alike| {
+        let check = alike[0].check().unwrap_or_default();
+        // A run that cannot be repeated makes all other failures doubtful. A crash often follows from a
+        // mistake that another check names.
+        (check != names::DETERMINISM, Directness::of(check), check == names::PANIC, Reverse(alike.len()))
+    });
+    kinds
 }
 
 /// Groups the failures, and shrinks the shortest run of each group. `are_told` says whether the
@@ -127,27 +137,15 @@ pub(in crate::command) fn groups(
     are_told: bool,
     interrupt: &Interrupt,
 ) -> Result<Vec<Group>, Mistake> {
-    let mut kinds = BTreeMap::<_, Vec<&Outcome>>::new();
-    for outcome in failed {
-        if let Verdict::Fail(violation) = &outcome.verdict {
-            kinds.entry(Signature::of(violation)).or_default().push(outcome);
-        }
-    }
-    let mut kinds = kinds.into_iter().collect::<Vec<_>>();
-    // A run that cannot be repeated makes all other failures doubtful.
-    kinds.sort_by_key(|(signature, outcomes)| {
-        let check = signature.check();
-        (check != names::DETERMINISM, is_consequence(check), Reverse(outcomes.len()))
-    });
+    let kinds = kinds(failed);
     let stopwatch = Stopwatch::start();
     let end = interrupt.cutoff(Some(if effort.is_none() { TIME_WITHOUT_SHRINKING } else { effort.time() }));
     let mut groups = Vec::new();
-    for (place, (signature, mut outcomes)) in kinds.iter().cloned().enumerate() {
-        let check = signature.check();
+    for (place, outcomes) in kinds.iter().enumerate() {
+        let check = outcomes[0].check().unwrap_or_default();
         // The first group is reported in full, so it gets the most.
         let share = effort.after(stopwatch.elapsed()).share(if place + 1 < kinds.len() { 2 } else { 1 });
         let limit = if place == 0 { share.limit(&end) } else { share.minor_limit(&end) };
-        outcomes.sort_by_key(|outcome| (outcome.events, outcome.seed));
         let mut best = None;
         for outcome in outcomes.iter().take(TRIED) {
             if end.is_due() || check == names::DETERMINISM {
@@ -271,7 +269,8 @@ fn group(
         group.ended_early = !effort.is_none() && limit.cutoff.is_due();
         return Ok(group);
     };
-    let Minimal { found, account, .. } = &minimal;
+    let Minimal { found, account, others } = &minimal;
+    group.other_failures = others.iter().map(|other| other.violation.clone()).collect();
     group.steps = found.steps();
     group.ended_early = found.ended_early;
     group.message = account.violation.message.lines().next().unwrap_or_default().to_owned();

@@ -274,6 +274,7 @@ func (r *Raft) Snapshot(index int, data []byte) {
 		last := r.indexes[index]
 		for hidesNoOps && last < r.hard.Commit && r.isNoOp(last+1) {
 			last++
+			log.Print("the snapshot covers a no-op")
 		}
 		data = append(binary.BigEndian.AppendUint64(nil, uint64(index)), data...)
 		// The only error says that a newer snapshot has arrived.
