@@ -111,7 +111,8 @@ impl Ending<'_> {
         let Failure { answer, violation, is_own } = *failure;
         let question = &answer.question;
         let title = match is_own {
-            true => format!("{}: {}", question.name(), question.rule()),
+            // Without these words, the rule reads like what has happened.
+            true => format!("{}: the rule is: {}", question.name(), question.rule()),
             // The rule of the question would mislead.
             false => format!("{}, in the question {}", violation.check, question.name()),
         };
@@ -119,7 +120,7 @@ impl Ending<'_> {
         let is_only = is_own && self.table.failures.iter().filter(|failure| failure.is_own).count() == 1;
         let seen = question.scenario.seen().iter().filter(|_| is_only);
         let seen = seen.take(if self.table.detail == Detail::Verbose { usize::MAX } else { 1 });
-        let seen = seen.flat_map(|seen| report::paragraph(&format!("the same bug in {seen}")));
+        let seen = seen.flat_map(|seen| report::paragraph(&format!("a bug like this was in {seen}")));
         let seen = seen.collect::<Vec<_>>();
 
         let account = Account::of(violation.clone(), answer.trace.clone(), answer.events);
@@ -161,8 +162,9 @@ impl Ending<'_> {
             count => format!("{count} questions"),
         };
         let runs = self.runs.and_then(|runs| runs.failed.as_ref());
-        let runs = runs.map(|failed| format!("; {failed}")).unwrap_or_default();
-        Line::new(tone, word, format!(": {questions}: {}{runs}", self.table.counts()))
+        // Failed runs come first, or the verdict would seem to say that nothing has failed.
+        let runs = runs.map(|failed| format!("{failed}; ")).unwrap_or_default();
+        Line::new(tone, word, format!(": {runs}{questions}: {}", self.table.counts()))
     }
 
     /// All warnings in full, and one question of each other kind of failure.

@@ -13,10 +13,11 @@ struct Word {
     meaning: &'static str,
 }
 
-const WORDS: [Word; 12] = [
+const WORDS: [Word; 13] = [
+    Word { is_in: |step| matches!(step, Step::Elect { .. }), meaning: "elect: it campaigns until it leads" },
     Word {
-        is_in: |step| matches!(step, Step::Elect { .. }),
-        meaning: "elect: it campaigns until it leads; only `by` hear it, by default all",
+        is_in: |step| matches!(step, Step::Elect { by, .. } if !by.is_empty()),
+        meaning: "by: only these hear it",
     },
     Word {
         is_in: |step| matches!(step, Step::RunAmong { .. }),

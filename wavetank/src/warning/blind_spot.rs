@@ -40,7 +40,9 @@ impl Explained {
             BlindSpot::ReplyToLeader => ("reply_to_leader", "no message is known as a reply to a leader"),
         };
         let advice = match spot {
-            BlindSpot::Vote if is_program => "add `votes_for` (in Go: `VotesFor`) to a granted vote",
+            BlindSpot::Vote if is_program => {
+                "add `votes_for` (in Go: `VotesFor`) to a granted vote. If it is there, the leader got no vote"
+            }
             BlindSpot::Vote => "describe a granted vote with `Promise::Vote`, or a `Tag` with `votes_for`",
             BlindSpot::Acknowledgement if is_program => {
                 "add `holds` (in Go: `Holds`) to a reply that accepts entries"

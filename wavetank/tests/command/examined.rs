@@ -24,7 +24,7 @@ fn a_mistake_is_the_questions_own_also_if_a_related_check_finds_it() {
     let program = sandbox.raft("raft.py", &[(ANSWERS, reads_at_once), ("\"confirms_answers\": True, ", "")]);
     let told = sandbox.wavetank(&["exam", &program, "--only", "read-before-the-first-commit"]).exited(1);
     told.says("\n  FAILED         A new leader commits an entry before it answers reads (c2 ");
-    told.says("\nFAILED  read-before-the-first-commit: A new leader commits an entry")
+    told.says("\nFAILED  read-before-the-first-commit: the rule is: A new leader commits an entry")
         .says("invariant: all answers fit one order");
     assert!(!told.stdout.contains("another bug"), "{told:?}");
 }
@@ -52,7 +52,8 @@ fn a_raft_that_elects_nobody_is_told_only_that() {
     let sandbox = Sandbox::with_python("elects-nobody");
     let never = ("self.random.randrange(self.election_ticks, 2 * self.election_ticks)", "10**9");
     let told = sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[never])]).exited(1);
-    told.says("\nFAILED  no-election: A cluster without faults elects a leader\n").says("0 passed, 1 failed");
+    told.says("\nFAILED  no-election: the rule is: A cluster without faults elects a leader\n")
+        .says("0 passed, 1 failed");
     assert!(!told.stdout.contains("random runs"), "{told:?}");
 }
 
@@ -131,7 +132,8 @@ fn a_failure_of_random_runs_comes_last_if_no_question_fails() {
     let told = told.exited(1);
     assert_fits(&told, 70);
     told.says("\n  FAILED         random runs: ").says(" violates Panic\n").says("AssertionError");
-    assert!(ending(&told).contains(" seeds failed\nto see every event: wavetank run found/"), "{told:?}");
+    assert!(ending(&told).contains(" seeds failed; 145 questions: "), "{told:?}");
+    assert!(ending(&told).contains("\nto see every event: wavetank run found/"), "{told:?}");
 }
 
 #[test]

@@ -124,7 +124,8 @@ fn the_first_signal_ends_a_search_with_what_it_has_found() {
     sandbox.wavetank(&["run", "short.ron"]).exited(1).says("Monotonic violated");
     signalled(&sandbox, "TERM", &["explain", "long.ron", &program]).exited(1).says("the search ended early");
     let told = signalled(&sandbox, "TERM", &["exam", &program]).exited(1);
-    told.says("\nFAILED  second-vote-in-a-term: A server votes").says("not asked: it was interrupted");
+    told.says("\nFAILED  second-vote-in-a-term: the rule is: A server votes")
+        .says("not asked: it was interrupted");
     assert!(!told.stdout.contains("random runs"), "{told:?}");
 }
 
