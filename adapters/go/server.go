@@ -35,6 +35,7 @@ type Server struct {
 	calls    map[uint32]*Call // those that wait for a reply
 	lastCall uint32
 
+	instant    instant
 	inputCount int    // how many inputs have come
 	out        answer // to the present input
 	// These channels are made outside the bubble, so its time stands still while it waits on them.
@@ -99,7 +100,7 @@ func (s *Server) run() {
 	// Many libraries seed their generators with the time.
 	time.Sleep(rand.N(maxClockOffset))
 	for in := range s.inputs {
-		bubble.NextInput()
+		bubble.NextInput(s.instant.next(in))
 		s.inputCount++
 		s.out = answer{Send: s.out.Send[:0]}
 		s.handle(in)
@@ -107,6 +108,29 @@ func (s *Server) run() {
 		s.finishAnswer()
 		s.answers <- &s.out
 	}
+}
+
+// An instant names an input by when it comes, and so decides the order of goroutines during it.
+//
+// Requests do not count, and neither do the pieces in which time has passed. A scenario has no step
+// for an order that was refused, and still has to go on as its run did.
+type instant struct {
+	ticks    uint64 // since the start
+	arrivals uint64 // messages and durable writes since the last tick
+}
+
+// arrivalBits is the room for [instant.arrivals] in a key.
+const arrivalBits = 20
+
+// next moves on to this input, and returns its key.
+func (i *instant) next(in *input) uint64 {
+	switch {
+	case in.Ticks > 0:
+		*i = instant{ticks: i.ticks + uint64(in.Ticks)}
+	case in.Durable != nil, in.Receive != nil:
+		i.arrivals++
+	}
+	return i.ticks<<arrivalBits + i.arrivals
 }
 
 func (s *Server) handle(in *input) {

@@ -118,3 +118,29 @@ func TestLinesThatComeTogetherAreAnsweredTogether(t *testing.T) {
 		t.Errorf("got the reads and writes %v, want %v", d.noted, want)
 	}
 }
+
+// A racer sends messages from many goroutines, in the order in which they run.
+type racer struct{ puppet }
+
+func (r racer) Propose(string) error {
+	for to := range ID(8) {
+		go r.Send(to+2, &Message{Type: "Ping"})
+	}
+	return nil
+}
+
+// A scenario has no step for a refused order, and lets time pass in other pieces than its run did.
+func TestTheOrderOfGoroutinesDependsOnlyOnTimeAndArrivals(t *testing.T) {
+	race := func(before ...string) string {
+		p := Program{Start: func(s *Server) (Raft, error) { return racer{puppet{s}}, nil }}
+		answers := answersOf(t, p, `"start":{"id":1,"seed":1}`, append(before, `"propose":"aa"`))
+		return answers[len(answers)-1]
+	}
+	plain := race(`"ticks":3`)
+	if other := race(`"ticks":1`, `"campaign":true`, `"ticks":2`); other != plain {
+		t.Errorf("after a refused order: %s\nwithout it: %s", other, plain)
+	}
+	if later := race(`"ticks":4`); later == plain {
+		t.Errorf("the order is the same at another time: %s", later)
+	}
+}

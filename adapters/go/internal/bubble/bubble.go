@@ -16,7 +16,7 @@ import (
 var hooks struct {
 	run       func(func())
 	seed      func(uint64)
-	nextInput func()
+	nextInput func(uint64)
 	wait      func()
 	nextTimer func() int64
 }
@@ -41,8 +41,9 @@ func Go(seed uint64, f func()) {
 	})
 }
 
-// NextInput draws a new order for the maps of the caller's bubble.
-func NextInput() { hooks.nextInput() }
+// NextInput begins a new order of goroutines and maps in the caller's bubble. It follows from the
+// seed and this key, and not from what has happened before.
+func NextInput(key uint64) { hooks.nextInput(key) }
 
 // Wait blocks until all other goroutines of the caller's bubble are blocked. No time passes.
 func Wait() { hooks.wait() }
