@@ -73,7 +73,11 @@ pub(in crate::command) fn run(
         row: row(tone, word, &format!("random runs: {}", counts(&found))),
         failed: (0 < failed)
             .then(|| format!("{} of {} failed", number(failed), count(summary.runs(), "seed"))),
-        others: kinds.iter().map(|alike| other_failure(alike)).chain(inconclusive(&summary)).collect(),
+        others: kinds
+            .iter()
+            .map(|alike| other_failure(alike, program.name()))
+            .chain(inconclusive(&summary))
+            .collect(),
         remarks: remarks(&**program, &summary),
         explanation,
     };
@@ -120,10 +124,12 @@ fn seeds(alike: &[&Outcome]) -> String {
     }
 }
 
-fn other_failure(alike: &[&Outcome]) -> Line {
+fn other_failure(alike: &[&Outcome], implementation: &str) -> Line {
     let seed = alike[0].seed;
     let check = alike[0].check().unwrap_or_default();
-    row(Tone::Failed, "FAILED", &format!("{} violates {check}: see `replay {seed}`", seeds(alike)))
+    // Without the flag, the seed would run on the reference Raft, and pass.
+    let flag = implementations::flag(implementation);
+    row(Tone::Failed, "FAILED", &format!("{} violates {check}: see `replay {seed} {flag}`", seeds(alike)))
 }
 
 fn inconclusive(summary: &Summary) -> Option<Line> {
