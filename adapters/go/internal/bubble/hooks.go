@@ -7,7 +7,7 @@ import "runtime"
 func init() {
 	hooks.run = runtime.WavetankRun
 	hooks.seed = runtime.WavetankSeed
-	hooks.nextInput = runtime.WavetankNextInput
+	hooks.nextInput = runtime.WavetankBeginInput
 	hooks.wait = runtime.WavetankWait
 	hooks.nextTimer = runtime.WavetankNextTimer
 }
