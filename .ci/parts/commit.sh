@@ -91,7 +91,7 @@ part_go() {
 
 part_tokio() {
     need python3 nodejs:node gcc
-    # The code in the pages needs the flags too. The last three have features that `cargo test` lacks.
+    # The code in the pages needs the flags too. The last three packages only share this build.
     local packages=(--package={wavetank-tokio,on-tonic,doctests,compat,mutants,mistakes})
     local ignored=(--include-ignored)
     if ! has_fuse; then
