@@ -14,7 +14,7 @@ use wavetank_sim::{
     checking::{checks::Violation, invariants},
     cluster::event::Event,
     environment::time::Time,
-    failure::story::{self, Level},
+    failure::story::{self, Level, Stall},
     random::{
         run::{Report, Verdict},
         swarm::RunOptions,
@@ -81,7 +81,7 @@ impl Minimal {
 /// the settings of the cluster.
 pub(crate) fn steps(account: &Account, settings: Option<String>, most: usize) -> Vec<Line> {
     let Account { violation, trace, needs, .. } = account;
-    fitted(violation, most, |mut report| {
+    fitted(violation, trace, most, |mut report| {
         // The list may be incomplete: some faults cannot be left out to see whether the run still fails.
         if !needs.is_empty() {
             report.extend(paragraph(&needed(needs)));
@@ -95,9 +95,15 @@ pub(crate) fn steps(account: &Account, settings: Option<String>, most: usize) ->
 
 /// A report that begins with the cause of a violation, and that `complete` makes whole. If the fewest steps
 /// leave it too long, the violation's message gets less room.
-fn fitted(violation: &Violation, most: usize, complete: impl Fn(Vec<Line>) -> Vec<Line>) -> Vec<Line> {
+fn fitted(
+    violation: &Violation,
+    trace: &[Event],
+    most: usize,
+    complete: impl Fn(Vec<Line>) -> Vec<Line>,
+) -> Vec<Line> {
     let invariant = invariants::broken_by(violation).map(|text| paragraph(&format!("invariant: {text}")));
-    let with = |message: Vec<Line>| complete([message, invariant.clone().unwrap_or_default()].concat());
+    let cause = [invariant.unwrap_or_default(), stall(violation, trace)].concat();
+    let with = |message: Vec<Line>| complete([message, cause.clone()].concat());
     let longest = message(violation, MAX_MESSAGE_LINES.min(most / 2 - 2));
     let room = longest.len();
     let report = with(longest);
@@ -105,6 +111,13 @@ fn fitted(violation: &Violation, most: usize, complete: impl Fn(Vec<Line>) -> Ve
         0 => report,
         excess => with(message(violation, room.saturating_sub(excess))),
     }
+}
+
+/// Where progress stops, if the violation is that a cluster is stuck.
+fn stall(violation: &Violation, trace: &[Event]) -> Vec<Line> {
+    let Some(Stall { seen, rule, .. }) = Stall::of(violation, trace) else { return Vec::new() };
+    let seen = paragraph(&format!("where it is stuck: {}", cut(&seen, MAX_SENTENCE)));
+    [seen, paragraph(&format!("in Raft, {rule}"))].concat()
 }
 
 /// The faults that a failure needs, as many as two lines hold.
@@ -138,7 +151,7 @@ pub(crate) fn whole(options: &RunOptions, run: &Report, most: usize) -> Vec<Line
     // A run without a violation is told up to its last event.
     let at_the_end = Violation::new("", *events, String::new());
     match verdict {
-        Verdict::Fail(violation) => fitted(violation, most, |report| complete(report, violation)),
+        Verdict::Fail(violation) => fitted(violation, trace, most, |report| complete(report, violation)),
         Verdict::Pass => complete(paragraph("nothing is wrong"), &at_the_end),
         Verdict::Inconclusive(reason) => {
             let advice = "This proves nothing, so it does not pass. If such runs are acceptable, allow them with `allow_inconclusive`.";

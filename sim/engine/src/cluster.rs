@@ -62,7 +62,7 @@ use crate::{
     },
     environment::{
         choices::Choices,
-        client::{KvWorkload, Recorder, recorder},
+        client::{self, KvWorkload, Recorder, recorder},
         disk::{DiskCounters, DiskFault, DiskOptions},
         network::{InFlight, Network, NetworkCounters},
         shared::Shared,
@@ -275,8 +275,12 @@ impl Cluster {
         let election_timeout = world.options.tick * world.options.raft.election_timeout_ticks;
         world.note(None, || {
             let vocabulary = programs[0].declaration().vocabulary.clone();
-            let backdrop =
-                backdrop::Backdrop { servers: simulated.len() as u64, election_timeout, vocabulary };
+            let backdrop = backdrop::Backdrop {
+                servers: simulated.len() as u64,
+                election_timeout,
+                vocabulary,
+                end: None,
+            };
             What::Opened { backdrop: Arc::new(backdrop) }
         });
         if simulated.iter().any(|server| server.declared.semantics.links == Links::Ordered) {
@@ -366,7 +370,36 @@ impl Cluster {
 
     /// Moves the trace out of the cluster.
     pub(crate) fn take_trace(&mut self) -> Vec<Event> {
-        self.world.trace.as_mut().map(std::mem::take).unwrap_or_default()
+        let mut trace = self.world.trace.as_mut().map(std::mem::take).unwrap_or_default();
+        if let Some(Event { what: What::Opened { backdrop }, .. }) = trace.first_mut() {
+            // With manual scheduling, something may fail to happen only because no step has allowed it.
+            Arc::make_mut(backdrop).end = (!self.world.is_manual).then(|| self.end());
+        }
+        trace
+    }
+
+    /// The present moment, as the end of the run.
+    fn end(&self) -> backdrop::End {
+        let healthy = |server: &ObservedServer| {
+            if self.is_faulty(server.id) || !self.simulated[server.id].is_unhindered() {
+                return None;
+            }
+            Some(backdrop::HealthyServer {
+                id: server.id,
+                state: server.observation?,
+                members: server.members().clone(),
+                durable: server.durable().cloned(),
+            })
+        };
+        let clients = self.clients.iter().map(|port| &port.client);
+        let refused =
+            clients.filter(|client| matches!(client.status(), Some(client::Status::Refused { .. })));
+        backdrop::End {
+            time: self.now(),
+            next_event: self.next_event(),
+            healthy: self.servers().iter().filter_map(healthy).collect(),
+            refused: refused.map(client::Client::id).collect(),
+        }
     }
 
     /// The recorder of the clients' operations.

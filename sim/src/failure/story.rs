@@ -2,11 +2,12 @@
 //!
 //! A violation names its servers, entries, terms and request. The events that created, changed or removed
 //! these come first, however long ago they happened (`topic.rs`). The room that is left goes to the
-//! nearest causes of the last event (`distance.rs`).
+//! nearest causes of the last event (`distance.rs`). If a cluster is stuck, `stall.rs` says where.
 
 mod logs;
 mod distance;
 mod timers;
+mod stall;
 mod topic;
 mod wording;
 
@@ -17,6 +18,7 @@ use std::{
 
 use distance::{FAR, distances};
 use logs::LogChanges;
+pub use stall::Stall;
 use topic::EarlyArrivals;
 pub use wavetank_engine::checking::invariants::checks;
 use wavetank_engine::{

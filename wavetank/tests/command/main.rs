@@ -20,6 +20,7 @@ mod screen;
 mod searched;
 mod shells;
 mod shrunk;
+mod stuck;
 mod surroundings;
 mod told;
 mod warned;
@@ -72,6 +73,11 @@ impl Told {
     fn complains(&self, text: &str) -> &Self {
         assert!(self.stderr.contains(text), "{text:?} is not in {self:?}");
         self
+    }
+
+    /// Standard output as one line, for sentences that may be wrapped anywhere.
+    fn unwrapped(&self) -> String {
+        self.stdout.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
     /// The lines of standard output, each as JSON.

@@ -284,6 +284,11 @@ impl SimulatedServer {
         self.status == Status::Up && self.unfinished.is_none()
     }
 
+    /// Whether the process runs, and its disk is not stalled.
+    pub(super) fn is_unhindered(&self) -> bool {
+        self.status == Status::Up && self.disk_stalls_after.is_none()
+    }
+
     /// Whether the server has never been started.
     pub(super) fn is_new(&self) -> bool {
         self.boot.incarnation == 0 && self.status == Status::Down

@@ -101,7 +101,7 @@ impl Timer {
     }
 }
 
-fn timeouts(tenths: u64) -> String {
+pub(super) fn timeouts(tenths: u64) -> String {
     format!("{}.{} election timeouts", tenths / 10, tenths % 10)
 }
 

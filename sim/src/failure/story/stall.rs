@@ -1,0 +1,130 @@
+//! Says where progress stops in a cluster that is stuck, and which rule of Raft concerns that place.
+//!
+//! `Liveness` only sees that there is no leader, or no answer. But progress is a chain: a timer fires, a
+//! candidate asks, voters grant, the leader sends, followers store, the leader commits, and so on. The lists
+//! below follow that chain through the last election timeouts of the trace. The first finding is reported.
+//!
+//! Invariant: this decides no verdict, and a finding says only what the trace shows. If none fits, the
+//! report has none.
+
+mod period;
+mod election;
+mod replication;
+mod service;
+
+use period::Period;
+use wavetank_engine::{
+    checking::{checks::Violation, names},
+    cluster::{
+        backdrop::HealthyServer,
+        event::{Event, What},
+    },
+    environment::time::Time,
+    script::{Condition, Step},
+};
+use wavetank_process::Role;
+
+/// What is looked for while there is no leader, for each server whose log could win an election.
+const WITHOUT_LEADER: [fn(&Period<'_>, &HealthyServer) -> Option<Stall>; 7] = [
+    election::majority_is_not_enough,
+    election::voter_is_not_asked,
+    election::votes_are_split,
+    election::voter_is_silent,
+    election::voter_refuses,
+    election::no_campaign,
+    election::pre_votes_lead_nowhere,
+];
+
+/// What is looked for between a leader and each member.
+const FOR_MEMBERS: [fn(&Period<'_>, &HealthyServer, &HealthyServer) -> Option<Stall>; 6] = [
+    replication::nothing_is_sent,
+    replication::later_term_is_not_learned,
+    replication::member_is_silent,
+    replication::snapshot_does_not_help,
+    replication::entries_do_not_help,
+    replication::commit_is_not_passed_on,
+];
+
+/// What is looked for in a leader whose members follow.
+const FOR_LEADER: [fn(&Period<'_>, &HealthyServer) -> Option<Stall>; 3] =
+    [service::entry_is_not_committed, service::entries_are_not_applied, service::stays_joint];
+
+/// Where progress stops.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub struct Stall {
+    /// What the servers did, or did not do.
+    pub seen: String,
+    /// What a correct Raft does there.
+    pub rule: &'static str,
+}
+
+impl Stall {
+    /// The stall that explains a violation at the end of this trace, if one can be seen.
+    pub fn of(violation: &Violation, trace: &[Event]) -> Option<Self> {
+        let deadline = match violation.check.as_str() {
+            names::EXPECTATION => Some(deadline_for_progress(trace)?),
+            // Otherwise the report names a broken rule already.
+            names::LIVENESS if violation.about.rule.is_none() => None,
+            _ => return None,
+        };
+        let period = Period::last(trace, deadline)?;
+        let steady = period.after_last(changes_leadership);
+        election::leaders_are_deposed(&period)
+            .or_else(|| steady.is_long().then(|| Self::in_steady(&steady, violation))?)
+            .or_else(|| service::transfer_fails(&period))
+    }
+
+    /// The stall in a period in which no server begins or ceases to lead.
+    fn in_steady(period: &Period<'_>, violation: &Violation) -> Option<Self> {
+        let Some(leader) = period.leader() else {
+            let can_win = |server: &&HealthyServer| {
+                period.has_majority(server, |voter| voter.state.last <= server.state.last)
+            };
+            let servers = period.end.healthy.iter().filter(can_win).collect::<Vec<_>>();
+            return WITHOUT_LEADER
+                .iter()
+                .find_map(|find| servers.iter().find_map(|server| find(period, server)));
+        };
+        let members = period.peers(leader);
+        let of_members = FOR_MEMBERS
+            .iter()
+            .find_map(|find| members.iter().find_map(|member| find(period, leader, member)));
+        of_members
+            .or_else(|| FOR_LEADER.iter().find_map(|find| find(period, leader)))
+            .or_else(|| service::request_is_not_served(period, leader, violation.about.client?))
+    }
+
+    /// What was seen throughout a period.
+    fn during(period: &Period<'_>, seen: &str, rule: &'static str) -> Self {
+        Self { seen: format!("in the last {}, {seen}", period.timeouts(period.length())), rule }
+    }
+}
+
+/// Until when the last step has waited, if it has waited for progress.
+fn deadline_for_progress(trace: &[Event]) -> Option<Time> {
+    let heading = trace.iter().rposition(|event| matches!(event.what, What::Step { .. }))?;
+    let Step::RunUntil { condition, within } = Event::step_at(trace, heading)? else { return None };
+    is_progress(condition).then(|| trace[heading].time + *within)
+}
+
+/// Whether a cluster fulfils a condition by electing a leader, or by committing entries.
+fn is_progress(condition: &Condition) -> bool {
+    match condition {
+        Condition::Not(unwanted) => matches!(**unwanted, Condition::NoLeader | Condition::Joint(_)),
+        Condition::Leader(_)
+        | Condition::Converged
+        | Condition::Answer(..)
+        | Condition::Voters(..)
+        | Condition::HoldsLogOf(..)
+        | Condition::CommitsLogOf(..)
+        | Condition::CommitAtLeast(..) => true,
+        _ => false,
+    }
+}
+
+fn changes_leadership(what: &What) -> bool {
+    let What::State { before: Some(before), now, .. } = what else { return false };
+    [before.role, now.role].contains(&Role::Leader) && (before.role, before.term) != (now.role, now.term)
+}

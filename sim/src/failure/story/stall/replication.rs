@@ -1,0 +1,170 @@
+//! Findings about a member that stays behind its leader.
+
+use wavetank_engine::cluster::backdrop::HealthyServer;
+
+use super::{Stall, period::Period};
+
+pub(super) fn nothing_is_sent(
+    period: &Period<'_>,
+    leader: &HealthyServer,
+    member: &HealthyServer,
+) -> Option<Stall> {
+    let is_silent = period.sent(leader.id, member.id).iter().all(|sent| sent.known_kind().is_reply());
+    (is_silent && is_awaited(period, leader, member)).then(|| {
+        let seen = format!(
+            "the leader {} sends the member {} no entries, snapshot or heartbeat",
+            leader.id, member.id
+        );
+        let rule = if lacks_compacted(leader, member) {
+            SENDS_SNAPSHOT
+        } else {
+            "a leader sends every member entries or heartbeats, and repeats what gets no answer (paper, §5.3)"
+        };
+        Stall::during(period, &seen, rule)
+    })
+}
+
+pub(super) fn later_term_is_not_learned(
+    period: &Period<'_>,
+    leader: &HealthyServer,
+    member: &HealthyServer,
+) -> Option<Stall> {
+    let is_later = leader.state.term < period.first_state(member.id).term;
+    (is_later && !period.arrived(leader.id, member.id).is_empty()).then(|| {
+        let answers = if period.answers(member.id, leader.id) { "answers it" } else { "does not answer it" };
+        let seen = format!(
+            "{} keeps leading {}. The member {} is in {}, and {answers}",
+            leader.id, leader.state.term, member.id, member.state.term
+        );
+        let rule = "a server answers a request of an earlier term with its own term, and a leader that sees a \
+                    later term steps down (paper, §5.1)";
+        Stall::during(period, &seen, rule)
+    })
+}
+
+pub(super) fn member_is_silent(
+    period: &Period<'_>,
+    leader: &HealthyServer,
+    member: &HealthyServer,
+) -> Option<Stall> {
+    let arrived = period.arrived(leader.id, member.id);
+    let [.., _, last] = arrived[..] else { return None };
+    if period.answers(member.id, leader.id) || !is_awaited(period, leader, member) {
+        return None;
+    }
+    let seen = format!("{} answers no {} of its leader {}", member.id, last.message, leader.id);
+    if !member.members.votes(leader.id) {
+        let seen = format!("{seen}. In the configuration of {}, {} is no voter", member.id, leader.id);
+        let rule = "a server follows a leader without consulting its own configuration (dissertation, §4.1)";
+        return Some(Stall::during(period, &seen, rule));
+    }
+    let rule =
+        "a follower answers every request of its leader, also one that brings nothing new (paper, Figure 2)";
+    Some(Stall::during(period, &seen, rule))
+}
+
+const SENDS_SNAPSHOT: &str = "a leader sends its snapshot whenever a follower needs compacted entries, and again if it is lost (paper, §7)";
+
+pub(super) fn snapshot_does_not_help(
+    period: &Period<'_>,
+    leader: &HealthyServer,
+    member: &HealthyServer,
+) -> Option<Stall> {
+    if !lags(period, leader, member) {
+        return None;
+    }
+    let arrived = period.arrived(leader.id, member.id);
+    let stays = format!("the log of {} stays at {}", member.id, member.state.last);
+    let is_needed = lacks_compacted(leader, member);
+    if is_needed && arrived.iter().all(|message| message.known_kind().is_of_leader()) {
+        let base = leader.durable.as_ref()?.base;
+        let seen = format!(
+            "{stays}. The leader {} has compacted its own to {base}, and sends no snapshot",
+            leader.id
+        );
+        return Some(Stall::during(period, &seen, SENDS_SNAPSHOT));
+    }
+    let snapshots = arrived.iter().filter(|message| message.known_kind().has_snapshot()).collect::<Vec<_>>();
+    let [.., _, last] = snapshots[..] else { return None };
+    let seen = format!(
+        "{stays}, although the leader {} sends it {} {} times",
+        leader.id,
+        last.message,
+        snapshots.len()
+    );
+    let rule = if is_needed {
+        "a follower installs a snapshot that is ahead of its log (paper, Figure 13)"
+    } else {
+        "a follower acknowledges a snapshot, and its leader goes on with the entries after it (paper, §7)"
+    };
+    Some(Stall::during(period, &seen, rule))
+}
+
+pub(super) fn entries_do_not_help(
+    period: &Period<'_>,
+    leader: &HealthyServer,
+    member: &HealthyServer,
+) -> Option<Stall> {
+    let arrived = period.arrived(leader.id, member.id);
+    let last = arrived.last().filter(|_| lags(period, leader, member))?;
+    let sends = match arrived.iter().all(|message| message.words == last.words) {
+        true => format!("the same {} {} times", last.message, arrived.len()),
+        false => format!("{} messages", arrived.len()),
+    };
+    let own = member.state.last;
+    let seen = format!(
+        "the leader {} sends {} {sends} and gets answers, but the log of {} stays at {own}",
+        leader.id, member.id, member.id
+    );
+    let leaders_term = leader.durable.as_ref().and_then(|log| log.term_at(own.index));
+    let conflicts = leader.state.last.index <= own.index || leaders_term.is_some_and(|term| term != own.term);
+    if conflicts {
+        let rule = "after a refusal, a leader goes back until the logs agree, and the follower replaces the \
+                    entries that conflict (paper, §5.3)";
+        return Some(Stall::during(period, &format!("{seen}, an entry that the leader lacks"), rule));
+    }
+    let rule = "a leader finds the end of a follower's log and sends what comes next, and the follower appends it, \
+                also after a snapshot (paper, §5.3)";
+    Some(Stall::during(period, &format!("{seen}, and the leader's ends at {}", leader.state.last), rule))
+}
+
+pub(super) fn commit_is_not_passed_on(
+    period: &Period<'_>,
+    leader: &HealthyServer,
+    member: &HealthyServer,
+) -> Option<Stall> {
+    (member.state.last == leader.state.last && lacks_commit(period, leader, member)).then(|| {
+        let seen = format!(
+            "the commit index of {} stays at {}, although it has the log of the leader {}, which has committed {}",
+            member.id, member.state.commit, leader.id, leader.state.commit
+        );
+        let rule = "a leader sends its commit index also with heartbeats, and a follower adopts it (paper, Figure 2)";
+        Stall::during(period, &seen, rule)
+    })
+}
+
+/// Whether a member's log has differed from its leader's all the time, and has not changed.
+fn lags(period: &Period<'_>, leader: &HealthyServer, member: &HealthyServer) -> bool {
+    let own = member.state.last;
+    let is_shorter = own.index < period.first_log_end(leader.id);
+    // Only an entry of the leader's term replaces what a follower has too much.
+    let can_replace = leader.state.last.term == leader.state.term && !period.changes_log(leader.id);
+    !period.changes_log(member.id) && own != leader.state.last && (is_shorter || can_replace)
+}
+
+/// Whether a member has committed less than its leader all the time, and nothing new.
+fn lacks_commit(period: &Period<'_>, leader: &HealthyServer, member: &HealthyServer) -> bool {
+    let commit = member.state.commit;
+    commit == period.first_state(member.id).commit && commit < period.first_state(leader.id).commit
+}
+
+/// Whether a member needs something of its leader all the time, or the leader needs a reply.
+fn is_awaited(period: &Period<'_>, leader: &HealthyServer, member: &HealthyServer) -> bool {
+    let has_uncommitted = leader.state.commit < period.first_log_end(leader.id);
+    has_uncommitted || lags(period, leader, member) || lacks_commit(period, leader, member)
+}
+
+/// Whether a member's log ends before the leader's begins.
+fn lacks_compacted(leader: &HealthyServer, member: &HealthyServer) -> bool {
+    leader.durable.as_ref().is_some_and(|log| member.state.last.index < log.base.index)
+}

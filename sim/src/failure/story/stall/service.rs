@@ -1,0 +1,159 @@
+//! Findings about a leader that does not commit, apply, answer, or do what its operator has asked.
+
+use wavetank_engine::{
+    checking::members::listed,
+    cluster::{
+        action::{Action, Effect},
+        backdrop::HealthyServer,
+        event::{Event, Message, What},
+    },
+    environment::network::Endpoint,
+};
+use wavetank_process::{
+    ClientId, Control, MessageKind, Role,
+    raft_core::{EntryId, LogIndex, NodeId},
+};
+
+use super::{
+    Stall, changes_leadership,
+    period::{MAX_TIMEOUTS, Period, states},
+};
+
+/// A client sends a request again after this many replies only if they are refusals.
+const REFUSALS: usize = 3;
+
+pub(super) fn entry_is_not_committed(period: &Period<'_>, leader: &HealthyServer) -> Option<Stall> {
+    let HealthyServer { id, state, members, durable, .. } = leader;
+    let log = durable.as_ref().filter(|_| state.commit == period.first_state(*id).commit)?;
+    let uncommitted = state.commit.next().0..=period.first_log_end(*id).0;
+    let mut entries = uncommitted.map(|index| EntryId { term: state.term, index: LogIndex(index) });
+    let entry = entries.find(|entry| log.contains(*entry))?;
+    let holds = |peer: &&HealthyServer| {
+        let is_durable = peer.durable.as_ref().is_some_and(|log| log.contains(entry));
+        is_durable && entry.index <= period.first_log_end(peer.id)
+    };
+    let peers = period.peers(leader).into_iter().filter(holds).map(|peer| peer.id);
+    let mut holders = peers.chain([*id]).filter(|holder| members.votes(*holder)).collect::<Vec<_>>();
+    holders.sort_unstable();
+    members.is_quorum(|voter| holders.contains(&voter)).then(|| {
+        let seen = format!(
+            "the leader {id} does not commit {entry}, although it is durable on {}, a majority of {members}",
+            listed(&holders)
+        );
+        let rule = "followers acknowledge what they hold, and a leader commits an entry of its term once a \
+                    majority of the voters holds it, itself included (paper, §5.3)";
+        Stall::during(period, &seen, rule)
+    })
+}
+
+pub(super) fn entries_are_not_applied(period: &Period<'_>, leader: &HealthyServer) -> Option<Stall> {
+    let HealthyServer { id, state, .. } =
+        [leader].into_iter().chain(period.peers(leader)).find(|server| {
+            let first = period.first_state(server.id);
+            server.state.applied == first.applied && first.applied < first.commit
+        })?;
+    let seen =
+        format!("{id} applies nothing after {}, although it has committed {}", state.applied, state.commit);
+    Some(Stall::during(period, &seen, "a server applies every committed entry, in order (paper, Figure 2)"))
+}
+
+pub(super) fn stays_joint(period: &Period<'_>, leader: &HealthyServer) -> Option<Stall> {
+    let HealthyServer { id, state, members, .. } = leader;
+    let is_idle = state.applied == state.last.index && !period.changes_log(*id);
+    (members.is_joint() && members.leaves_by_itself && is_idle).then(|| {
+        let seen = format!("the leader {id} appends nothing, although its joint configuration is committed");
+        let rule = "once a joint configuration is committed, any leader appends the new one (paper, §6)";
+        Stall::during(period, &seen, rule)
+    })
+}
+
+pub(super) fn request_is_not_served(
+    period: &Period<'_>,
+    leader: &HealthyServer,
+    client: ClientId,
+) -> Option<Stall> {
+    let id = leader.id;
+    let is_own = |what: &What| matches!(what, What::State { server, .. } if *server == id);
+    let elected =
+        period.trace.iter().rposition(|event| is_own(&event.what) && changes_leadership(&event.what))?;
+    let term = period.since(elected);
+
+    let request =
+        term.events().iter().rev().filter_map(arrival).find(|request| request.from == client.into())?;
+    let is_try = |event: &Event| arrival(event) == Some(request) && request.to == id.into();
+    let first_try = elected + 1 + term.events().iter().position(is_try)?;
+    let waiting = period.since(first_try);
+    let is_reply = |reply: &&Message| (reply.from, reply.to) == (Endpoint::from(id), Endpoint::from(client));
+    let replies = waiting.events().iter().filter_map(arrival).filter(is_reply).count();
+    let words = format!("`{}` of {client}", request.words);
+
+    if replies == 0 {
+        let is_idle = leader.state.applied == leader.state.last.index;
+        let seen = format!("the leader {id} does not answer {words}, although it has applied its whole log");
+        let rule = "a leader appends a command, and answers when it has applied it. It answers a read once it has \
+                    committed in its term and heard from a majority (paper, §8)";
+        return (is_idle && waiting.is_long()).then(|| Stall::during(&waiting, &seen, rule));
+    }
+    if replies < REFUSALS && !period.end.refused.contains(&client) {
+        return None;
+    }
+    let seen = format!("the leader {id} refuses {words}");
+    let Some((order, to)) = term.events().iter().rev().find_map(|event| Some((event, transfer(event)?)))
+    else {
+        let rule = "a leader takes the commands and reads of clients (paper, §5.3, §8)";
+        return Some(Stall { seen, rule });
+    };
+    let waited = term.events().iter().rfind(|event| is_try(event))?.time.since(order.time);
+    // A leader may refuse requests while the transfer has its time.
+    (period.timeout * 2 < waited).then(|| Stall {
+        seen: format!("{seen}, {} after it was told to transfer its leadership to {to}", period.timeouts(waited)),
+        rule: "a leader abandons a transfer after an election timeout, and takes commands again (dissertation, §3.10)",
+    })
+}
+
+pub(super) fn transfer_fails(period: &Period<'_>) -> Option<Stall> {
+    let order = period.trace.iter().rposition(|event| matches!(event.what, What::Done { .. }))?;
+    let to = period.healthy(transfer(&period.trace[order])?)?.id;
+    let period = period.since(order);
+    let is_recent = (period.timeout..=period.timeout * MAX_TIMEOUTS).contains(&period.length());
+    let is_reachable = period.end.healthy.iter().all(|other| other.id == to || period.connects(other.id, to));
+    let has_role = |role| states(period.events(), to).any(|now| now.role == role);
+    if !is_recent || !is_reachable || has_role(Role::Leader) || period.healthy(to)?.state.role == Role::Leader
+    {
+        return None;
+    }
+    let mut arrivals = period.events().iter().filter_map(arrival);
+    let is_told =
+        arrivals.any(|message| message.to == to.into() && message.known_kind() == MessageKind::TimeoutNow);
+    let (seen, rule) = if has_role(Role::Candidate) {
+        (
+            "campaigns, and is not elected",
+            "in a transfer, voters answer although they hear their leader (dissertation, §4.2.3)",
+        )
+    } else if is_told {
+        (
+            "gets TimeoutNow, and does not campaign",
+            "after TimeoutNow, a server campaigns at once, without a pre-vote (dissertation, §3.10)",
+        )
+    } else {
+        (
+            "gets no TimeoutNow",
+            "a leader brings its successor up to date, and then sends it TimeoutNow (dissertation, §3.10)",
+        )
+    };
+    Some(Stall::during(&period, &format!("the successor {to} {seen}"), rule))
+}
+
+fn arrival(event: &Event) -> Option<&Message> {
+    if let What::Message(message) = &event.what { Some(message) } else { None }
+}
+
+/// The successor, if a server accepts the order for a leadership transfer in this event.
+fn transfer(event: &Event) -> Option<NodeId> {
+    match &event.what {
+        What::Done { action: Action::Order { control: Control::Transfer(to), .. }, effect: Effect::Done } => {
+            Some(*to)
+        }
+        _ => None,
+    }
+}

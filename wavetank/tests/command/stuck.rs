@@ -1,0 +1,145 @@
+//! The report of a cluster that is stuck says where progress stops, and blames no correct server.
+
+use std::sync::Arc;
+
+use wavetank::{
+    implementation::{self, Implementation},
+    run::{Subject, Verdict},
+    scenario,
+};
+use wavetank_sim::failure::story::Stall;
+
+use super::{
+    examples::{self, Edit},
+    file, needs,
+    sandbox::Sandbox,
+};
+
+const HEADING: &str = "where it is stuck: ";
+
+const RANDOM_TIMEOUT: &str = "self.random.randrange(self.election_ticks, 2 * self.election_ticks)";
+const NEVER_COMMITS: Edit<'_> = ("self.commit = held_by_majority", "pass");
+
+/// A bug, a question that it fails, and a part of what is said about it.
+type Case = (Edit<'static>, &'static str, &'static str);
+
+/// Asks each question of the program that `with_bug` writes.
+fn assert_found(sandbox: &Sandbox, cases: &[Case], with_bug: impl Fn(Edit<'_>) -> String) {
+    for (bug, question, finding) in cases {
+        let told = sandbox.wavetank(&["exam", &with_bug(*bug), "--only", question]).exited(1);
+        let text = told.unwrapped();
+        let (_, rest) = text.split_once(HEADING).unwrap_or_else(|| panic!("{bug:?}: {}", told.stdout));
+        let (stall, _) = rest.split_once("steps to reproduce").expect("the steps follow");
+        assert!(stall.contains(finding), "{finding:?} is not in {stall:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn each_part_of_an_election_is_named() {
+    let sandbox = Sandbox::with_python("stuck-election");
+    let cases = [
+        // This cluster has no event at all while the step waits.
+        ((RANDOM_TIMEOUT, "10**9"), "no-election", "grants no vote, and does not campaign"),
+        ((RANDOM_TIMEOUT, "self.election_ticks"), "election-timeout-not-random", "campaign at the same time"),
+        (("for peer in self.peers:\n", "for peer in []:\n"), "no-election", "never asks the voter"),
+        (("self.answer_vote_request(sender, message)", "pass"), "no-election", "answers no RequestVote"),
+        ((" and up_to_date:", " and False:"), "no-election", "although it has not voted in them"),
+        (("        self.vote = None\n", ""), "vote-kept-in-a-later-term", "which is no candidate of"),
+        ((">= self.majority", "> len(self.voters)"), "no-election", "although it has the votes of n1 n2 n3"),
+        (("for peer in peers:", "for peer in []:"), "no-write", "a leader sends heartbeats more often"),
+    ];
+    assert_found(&sandbox, &cases, |bug| sandbox.raft("raft.py", &[bug]));
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn each_part_of_a_write_is_named() {
+    let sandbox = Sandbox::with_python("stuck-write");
+    let acknowledges = r#"self.send(leader, "AppendEntriesReply", success=True, holds=same_up_to)"#;
+    let adopts_commit = r#"min(request["commit"], same_up_to)"#;
+    let cases = [
+        ((r#"if self.role != "leader":"#, "if command:"), "no-write", "refuses `#1 put x=1` of c1"),
+        ((r#"self.propose(event["propose"])"#, "pass"), "no-write", "does not answer `#1 put x=1` of c1"),
+        (("entries=self.log[previous + 1:]", "entries=[]"), "no-write", "and gets answers, but the log of"),
+        ((acknowledges, "pass"), "no-write", "answers no AppendEntries of its leader"),
+        (NEVER_COMMITS, "no-write", "does not commit 1@1, although it is durable on n1 n2 n3"),
+        ((adopts_commit, "0"), "commit-index-not-passed-on", "the commit index of n2 stays at 0"),
+    ];
+    assert_found(&sandbox, &cases, |bug| sandbox.raft("raft.py", &[bug]));
+}
+
+#[test]
+#[ignore = "needs node"]
+fn snapshots_members_and_transfers_are_named() {
+    needs::program("node");
+    let sandbox = Sandbox::new("stuck-beyond-the-log");
+    let cases = [
+        (
+            ("this.peers.get(line.sent ?? line.lost)", "this.peers.get(line.lost)"),
+            "second-snapshot-never-sent",
+            "a leader sends its snapshot whenever",
+        ),
+        (
+            ("&& upToDate &&", "&& upToDate && !this.members.learners.includes(this.id) &&"),
+            "learner-refuses-its-vote",
+            "without consulting its own configuration",
+        ),
+        (("this.expireTransfer(ticks);", ""), "handover-never-given-up", "a leader abandons a transfer"),
+    ];
+    assert_found(&sandbox, &cases, |bug| {
+        sandbox
+            .write("raft.js", &examples::edited(include_str!("../../../examples/js-raft/raft.js"), &[bug]));
+        "node ./raft.js".to_owned()
+    });
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_random_run_that_does_not_recover_names_the_rule() {
+    let sandbox = Sandbox::with_python("stuck-run");
+    let program = sandbox.raft("raft.py", &[NEVER_COMMITS]);
+    let told = sandbox.wavetank(&["explore", &program, "--seeds", "1", "--shrink", "0"]).exited(1);
+    told.says("violates Liveness").says(HEADING);
+    assert!(told.unwrapped().contains("a leader commits an entry of its term"), "{}", told.stdout);
+}
+
+/// The stall that the report would name after these steps, of which the last must fail.
+fn stall(program: &Arc<dyn Implementation>, steps: &str) -> Option<Stall> {
+    let text = format!(r#"Scenario(story: "A test.", script: [{steps}])"#);
+    let scenario = scenario::parse("test.ron", &text).unwrap_or_else(|mistake| panic!("{mistake}"));
+    let outcome = scenario::play(&scenario, Subject::new(&[Arc::clone(program)]));
+    let Ok(Verdict::Fail(violation)) = outcome.verdict else { panic!("{steps}: {:?}", outcome.verdict) };
+    Stall::of(&violation, &outcome.trace)
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_correct_raft_that_cannot_make_progress_is_not_blamed() {
+    let python = |name: &str, edits: &[Edit<'_>]| {
+        implementation::piped(&format!("python3 {}", file(name, &examples::python(edits))))
+    };
+    let elected = "campaign(n1), settle";
+    let election = r#"run_until(condition: not(no_leader), within: "3s")"#;
+    let write =
+        r#"put(to: n1, key: "x", value: "1"), run_until(condition: answer(c1, "written"), within: "3s")"#;
+    assert!(stall(&python("stuck-by-a-bug.py", &[NEVER_COMMITS]), &format!("{elected}, {write}")).is_some());
+
+    let hopeless = [
+        format!("crash(n2), crash(n3), {election}"),
+        format!("partition([[n1], [n2], [n3]]), {election}"),
+        format!("{elected}, crash(n2), crash(n3), {write}"),
+        format!("{elected}, partition([[n1], [n2, n3]]), {write}"),
+        format!("{elected}, partition([[n1], [n2], [n3]]), {write}"),
+        format!("{elected}, stall(n2, 0), stall(n3, 0), {write}"),
+        format!("{elected}, pause(n2), pause(n3), {write}"),
+        format!(r#"{elected}, run_until(condition: leader(n2), within: "3s")"#),
+        // No timer has had time to fire.
+        election.replace("3s", "1ms"),
+    ];
+    for program in [implementation::built_in().remove(0), python("stuck-by-faults.py", &[])] {
+        for steps in &hopeless {
+            assert_eq!(stall(&program, steps), None, "{}: {steps}", program.name());
+        }
+    }
+}
