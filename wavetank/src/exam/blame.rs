@@ -60,6 +60,14 @@ pub(super) struct Failure<'a> {
     pub(super) is_own: bool,
 }
 
+impl Failure<'_> {
+    /// Whether the rule of the question is the one that is broken. A check that the question does not expect
+    /// may have found any other bug in its decisive steps.
+    pub(super) fn breaks_its_rule(&self) -> bool {
+        self.is_own && fit(self.answer) != Fit::Unexpected
+    }
+}
+
 /// The questions that have failed, the most likely cause first.
 pub(super) fn failures(answers: &[Answer]) -> Vec<Failure<'_>> {
     let failed = answers.iter().filter_map(|answer| Some((answer, answer.violation()?)));

@@ -71,7 +71,8 @@ impl Ending<'_> {
 
     /// The lines after those of the table.
     pub(crate) fn lines(&self) -> Vec<Line> {
-        let last_row = self.runs.map(|runs| report::fitting(&runs.row)).unwrap_or_default();
+        let mut last_row = self.runs.map(|runs| report::fitting(&runs.row)).unwrap_or_default();
+        last_row.extend(self.legend());
         let last_screen = self.last_screen();
         let lists = match self.table.detail {
             Detail::Verbose => self.everything_else(),
@@ -84,6 +85,13 @@ impl Ending<'_> {
             }
         };
         [last_row, lists, last_screen].concat()
+    }
+
+    /// Explains the result in the table that may look like a failure.
+    fn legend(&self) -> Option<Line> {
+        let is_needed = self.table.answers.iter().any(|answer| answer.reason(Open::NotReached).is_some());
+        let meaning = "the Raft took another course than the question needs, which is no failure";
+        is_needed.then(|| Line::plain(format!("({}: {meaning})", Open::NotReached.words())))
     }
 
     /// The most likely cause, the verdict, and the next command.
@@ -108,16 +116,18 @@ impl Ending<'_> {
     }
 
     fn explanation(&self, failure: &Failure<'_>, room: usize) -> Explanation {
-        let Failure { answer, violation, is_own } = *failure;
+        let Failure { answer, violation, .. } = *failure;
+        let breaks_its_rule = failure.breaks_its_rule();
         let question = &answer.question;
-        let title = match is_own {
+        let title = match breaks_its_rule {
             // Without these words, the rule reads like what has happened.
             true => format!("{}: the rule is: {}", question.name(), question.rule()),
             // The rule of the question would mislead.
             false => format!("{}, in the question {}", violation.check, question.name()),
         };
         // If several questions fit, it is not known whose bug this is.
-        let is_only = is_own && self.table.failures.iter().filter(|failure| failure.is_own).count() == 1;
+        let is_only =
+            breaks_its_rule && self.table.failures.iter().filter(|failure| failure.is_own).count() == 1;
         let seen = question.scenario.seen().iter().filter(|_| is_only);
         let seen = seen.take(if self.table.detail == Detail::Verbose { usize::MAX } else { 1 });
         let seen = seen.flat_map(|seen| report::paragraph(&format!("a bug like this was in {seen}")));

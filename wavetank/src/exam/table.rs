@@ -66,7 +66,11 @@ impl<'a> Table<'a> {
     }
 
     fn has_own_bug(&self, answer: &Answer) -> bool {
-        self.failures.iter().any(|failure| failure.is_own && std::ptr::eq(failure.answer, answer))
+        self.failure(answer).is_some_and(|failure| failure.is_own)
+    }
+
+    fn failure(&self, answer: &Answer) -> Option<&Failure<'a>> {
+        self.failures.iter().find(|failure| std::ptr::eq(failure.answer, answer))
     }
 
     /// The page with all questions.
@@ -143,9 +147,13 @@ impl<'a> Table<'a> {
     fn question_row(&self, answer: &Answer) -> Line {
         let (tone, why) = match &answer.grade {
             Grade::Passed => (Tone::Passed, String::new()),
-            Grade::Failed(violation) if self.has_own_bug(answer) => {
+            Grade::Failed(violation) if self.failure(answer).is_some_and(Failure::breaks_its_rule) => {
                 (Tone::Failed, format!(" ({})", violation.message.lines().next().unwrap_or_default()))
             }
+            Grade::Failed(violation) if self.has_own_bug(answer) => (
+                Tone::Failed,
+                format!(" (by another check, so perhaps not by this rule: {})", violation.check),
+            ),
             Grade::Failed(violation) => (Tone::Failed, format!(" (by another bug: {})", violation.check)),
             // The reason is the same for many questions, and is printed once.
             Grade::Open(Open::Endless | Open::NotAsked, _) => (Tone::Open, String::new()),

@@ -31,6 +31,18 @@ fn a_mistake_is_the_questions_own_also_if_a_related_check_finds_it() {
 
 #[test]
 #[ignore = "needs python3"]
+fn a_check_that_a_question_does_not_expect_is_not_told_as_its_rule() {
+    let sandbox = Sandbox::with_python("unexpected-check");
+    // Only the decisive steps have a command.
+    let crashes = format!("{READS}    assert 'propose' not in event\n");
+    let program = sandbox.raft("raft.py", &[(READS, &crashes)]);
+    let told = sandbox.wavetank(&["exam", &program, "--only", "no-write"]).exited(1);
+    told.says("\nFAILED  Panic, in the question no-write\n");
+    assert!(told.unwrapped().contains("(by another check, so perhaps not by this rule: Panic)"), "{told:?}");
+}
+
+#[test]
+#[ignore = "needs python3"]
 fn different_crashes_are_shown_each_and_their_questions_keep_their_rows() {
     let sandbox = Sandbox::with_python("two-crashes");
     // Only their places tell them apart.
@@ -88,6 +100,7 @@ fn a_pass_has_a_line_for_each_chapter_unless_it_is_verbose() {
     assert_fits(&told, 20);
     told.says("\n  passed         the basics: 2 passed\n").says("\npassed: 145 questions: ");
     let verbose = wavetank(&["exam", "--only", "no-write", "--verbose"]).exited(0);
+    assert!(!verbose.stdout.contains("(not reached: "), "{verbose:?}");
     verbose.says("\nthe basics\n  passed         A leader commits a write, and answers its client\n");
 }
 
@@ -104,7 +117,8 @@ fn a_broken_invariant_comes_last_and_a_question_without_its_premise_is_not_reach
     assert!(ending(&told).ends_with("--only up-to-date-check-dropped --trace\n"), "{told:?}");
     assert!(!told.stdout.contains("random runs"), "{told:?}");
     let refused = sandbox.wavetank(&["exam", &program, "--only", "timer-reset-by-a-refused-request"]);
-    refused.exited(3).says("  not reached    A request that a server refuses");
+    let legend = "\n(not reached: the Raft took another course than the question needs";
+    refused.exited(3).says("  not reached    A request that a server refuses").says(legend);
 }
 
 #[test]
@@ -134,6 +148,23 @@ fn a_failure_of_random_runs_comes_last_if_no_question_fails() {
     told.says("\n  FAILED         random runs: ").says(" violates Panic\n").says("AssertionError");
     assert!(ending(&told).contains(" seeds failed; 145 questions: "), "{told:?}");
     assert!(ending(&told).contains("\nto see every event: wavetank run found/"), "{told:?}");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn the_command_for_a_seed_that_is_only_listed_shows_its_failure() {
+    let sandbox = Sandbox::with_python("listed-seed");
+    // The first bug fails a question, which is explained. Only random runs find the second.
+    let keeps_timer = ("candidate\n            self.wait_for_election()\n", "candidate\n");
+    let crashes = format!(
+        "{READS}    assert 'propose' not in event or servers[event['server']].election_ticks == 10\n"
+    );
+    let program = sandbox.raft("raft.py", &[keeps_timer, (READS, &crashes)]);
+    let text = sandbox.wavetank(&["exam", &program, "--until", "1s"]).exited(1).unwrapped();
+    let (_, rest) = text.split_once(" violates Panic: see `").unwrap_or_else(|| panic!("{text}"));
+    let (hint, _) = rest.split_once('`').unwrap();
+    let words = shlex::split(hint).unwrap();
+    sandbox.wavetank(&words.iter().map(String::as_str).collect::<Vec<_>>()).exited(1).says("AssertionError");
 }
 
 #[test]
