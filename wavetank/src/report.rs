@@ -195,7 +195,7 @@ fn rule(violation: &Violation) -> Option<String> {
     if invariants::declaration(name).is_some() {
         return Some(format!("rule: {name}"));
     }
-    Some(format!("rule: {name}. A Raft that breaks it on purpose declares this deviation"))
+    Some(format!("rule: {name}. If your Raft breaks it on purpose, allow it in `semantics.deviations`"))
 }
 
 /// Adds the events that led to a violation, as far as there is room, and explains the words in
@@ -456,7 +456,7 @@ mod tests {
             "  wake(n1)",
             "  settle",
             "(settle: all messages arrive; wake: the server's next timer fires)",
-            "rule: vote-kept. A Raft that breaks it on purpose declares this deviation",
+            "rule: vote-kept. If your Raft breaks it on purpose, allow it in `semantics.deviations`",
         ];
         assert!(expected.iter().all(|line| line.chars().count() <= WIDTH));
         assert_eq!(texts(&report), expected);

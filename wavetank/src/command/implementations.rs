@@ -154,8 +154,15 @@ impl Implementations {
     /// When a name is unknown, when a program cannot be started, and when an implementation declares
     /// a rule that does not exist.
     pub(super) fn find(&self, names: &[String]) -> Result<Vec<Arc<dyn Implementation>>, Mistake> {
-        for folder in names.iter().filter(|name| self.is_foreign(name) && Path::new(name).is_dir()) {
-            lab::build(folder)?;
+        for name in names.iter().filter(|name| self.is_foreign(name)) {
+            if Path::new(name).is_dir() {
+                lab::build(name)?;
+            } else if programs::is_missing_path(name) {
+                return Err(Mistake::with_advice(
+                    format!("there is no file or folder {name}"),
+                    "name a program, or a folder with a solution of the Raft lab of MIT 6.5840",
+                ));
+            }
         }
         let programs = implementation::find_among(&self.programs, names)?;
         for program in &programs {

@@ -206,6 +206,12 @@ pub(super) fn with_interpreter(line: &str) -> Option<String> {
     Some(format!("{} {line}", interpreter_of(&script)?.join(" ")))
 }
 
+/// Whether a command line is only a path, at which nothing is. It may have meant a program or a folder.
+pub(super) fn is_missing_path(line: &str) -> bool {
+    let is_one_word = plain_words(line).is_some_and(|words| words == [line]);
+    is_one_word && matches!(Path::new(line).try_exists(), Ok(false))
+}
+
 /// What to do about a program that cannot be started.
 pub(super) fn advice(line: &str) -> String {
     let first = plain_words(line).map(|mut words| words.remove(0)).unwrap_or_default();

@@ -33,6 +33,9 @@ pub(super) fn read<A: Parser>(words: &[OsString]) -> Result<A, Error> {
         if matches!(values, Some(ContextValue::Strings(values)) if MANY_VALUES < values.len()) {
             error.remove(ContextKind::ValidValue);
         }
+        if let Some(tip) = tip(&A::command(), words, &error) {
+            error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+        }
         // `--seed` only exists to say that there is no such option.
         if error.get(ContextKind::SuggestedArg) == Some(&ContextValue::String("--seed".to_owned())) {
             error.insert(ContextKind::SuggestedArg, ContextValue::String("--seeds".to_owned()));
@@ -49,6 +52,35 @@ pub(super) fn read<A: Parser>(words: &[OsString]) -> Result<A, Error> {
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![hint.into()]));
         error
     })
+}
+
+/// What helps more than clap's own tip, which is none, or to pass an unknown option as a value.
+fn tip(command: &Command, words: &[OsString], error: &Error) -> Option<String> {
+    let Some(ContextValue::String(argument)) = error.get(ContextKind::InvalidArg) else { return None };
+    let option = argument.strip_prefix("--")?.split([' ', '=']).next()?;
+    let subcommand = words.iter().skip(1).find_map(|word| command.find_subcommand(word))?;
+    match error.kind() {
+        ErrorKind::InvalidValue if option == "only" => Some(format!(
+            "an exam names the questions that fail, and this lists all: {} exam --until 0 --json",
+            implementations::command()
+        )),
+        ErrorKind::UnknownArgument if error.get(ContextKind::SuggestedArg).is_none() => {
+            Some(for_unknown_option(command, subcommand, option))
+        }
+        _ => None,
+    }
+}
+
+/// Names another subcommand that has a similar option, and where the options of this one are listed.
+fn for_unknown_option(command: &Command, subcommand: &Command, option: &str) -> String {
+    let help = format!("`{} --help` lists the options of this subcommand", subcommand.get_name());
+    let similar = command.get_subcommands().find_map(|other| {
+        let options = other.get_arguments().filter(|known| !known.is_hide_set());
+        let similar =
+            options.filter_map(Arg::get_long).find(|known| strsim::osa_distance(option, known) <= 1)?;
+        Some(format!("`--{similar}` is an option of `{}`; {help}", other.get_name()))
+    });
+    similar.unwrap_or(help)
 }
 
 /// The whole message, if a subcommand or an option is missing that the other words point to.

@@ -118,3 +118,20 @@ fn a_missing_subcommand_or_option_gets_the_command_that_was_meant() {
     let help = wavetank(&["--help"]).exited(0);
     help.says("\n  export ").says(": schedule]").says("\n  model-check ").says(": exhaust]");
 }
+
+#[test]
+fn an_unknown_option_question_or_path_gets_a_tip() {
+    for (words, tip) in [
+        (&["exam", "--sedes", "3"][..], "tip: `--seeds` is an option of `explore`; `exam --help` lists"),
+        (&["run", "--sedes", "3"], "tip: `--seeds` is an option of `explore`; `run --help` lists"),
+        (&["explore", "--sedes", "3"], "tip: a similar argument exists: '--seeds'"),
+        (&["exam", "--harbour"], "tip: `exam --help` lists the options"),
+        (&["exam", "--only", "tides"], "this lists all: wavetank exam --until 0 --json\n"),
+        (&["exam", "--only", "no-writ"], "tip: a similar value exists: 'no-write'"),
+        (&["exam", "./no-lab"], "there is no file or folder ./no-lab\nhint: name a program, or a folder"),
+    ] {
+        let told = wavetank(words).exited(2);
+        told.complains(tip);
+        assert!(!told.stderr.contains("as a value"), "{told:?}");
+    }
+}
