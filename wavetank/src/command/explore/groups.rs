@@ -21,9 +21,9 @@ use crate::{
     report::{self, Line},
 };
 use clap::Args;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::names,
     cluster::Keep,
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     random::{
@@ -83,13 +83,11 @@ pub(in crate::command) struct Group {
     ended_early: bool,
     /// The file with the scenario.
     file: Option<String>,
-    /// The failures with other signatures that the search has met.
-    other_failures: Vec<Violation>,
     /// All lines of the violation.
     #[serde(skip)]
     details: String,
-    /// The shrunk run, if there is one.
-    #[serde(skip)]
+    /// The shrunk run, if there is one. JSON has only the failures with other signatures that its search has met.
+    #[serde(rename = "other_failures", serialize_with = "other_violations")]
     minimal: Option<Minimal>,
     /// If there is none, the whole run, for the group that is reported in full.
     #[serde(skip)]
@@ -103,6 +101,12 @@ pub(in crate::command) struct Group {
     /// Why the scenario could not be written.
     #[serde(skip)]
     pub(super) unwritten: Option<Mistake>,
+}
+
+#[expect(clippy::ref_option, reason = "serde passes a reference")]
+fn other_violations<S: Serializer>(minimal: &Option<Minimal>, serializer: S) -> Result<S::Ok, S::Error> {
+    let others = minimal.iter().flat_map(|minimal| &minimal.others);
+    serializer.collect_seq(others.map(|other| &other.violation))
 }
 
 /// The runs that have failed in the same way, the shortest first. The most likely cause is the first kind.
@@ -269,8 +273,7 @@ fn group(
         group.ended_early = !effort.is_none() && limit.cutoff.is_due();
         return Ok(group);
     };
-    let Minimal { found, account, others } = &minimal;
-    group.other_failures = others.iter().map(|other| other.violation.clone()).collect();
+    let Minimal { found, account, .. } = &minimal;
     group.steps = found.steps();
     group.ended_early = found.ended_early;
     group.message = account.violation.message.lines().next().unwrap_or_default().to_owned();
@@ -357,4 +360,35 @@ fn print_others(others: &[Group], output: &mut Output) {
         output.report(&report::paragraph(&more));
     }
     output.line("");
+}
+
+#[cfg(test)]
+mod tests {
+    use wavetank_sim::{checking::checks::Violation, cluster::event::Fingerprint};
+
+    use super::*;
+
+    #[test]
+    fn the_most_likely_cause_comes_first_with_its_shortest_run() {
+        // The position of each is its seed.
+        let failed = [
+            (names::LIVENESS, 1),
+            (names::LIVENESS, 2),
+            (names::LIVENESS, 3),
+            (names::PANIC, 4),
+            (names::PANIC, 5),
+            (names::VOTES, 6),
+            (names::LOG_MATCHING, 90),
+            (names::LOG_MATCHING, 80),
+            (names::DETERMINISM, 100),
+        ];
+        let outcome = |(seed, (check, events))| {
+            let verdict = Verdict::Fail(Violation::new(check, events, String::new()));
+            Outcome { seed, verdict, hash: Fingerprint::default(), events }
+        };
+        let outcomes = (0..).zip(failed).map(outcome).collect::<Vec<_>>();
+        let seeds = |alike: &Vec<&Outcome>| alike.iter().map(|outcome| outcome.seed).collect::<Vec<_>>();
+        let order = kinds(&outcomes).iter().map(seeds).collect::<Vec<_>>();
+        assert_eq!(order, [vec![8], vec![7, 6], vec![5], vec![3, 4], vec![0, 1, 2]]);
+    }
 }
