@@ -17,7 +17,10 @@ mod limit;
 use std::{
     cell::LazyCell,
     ops::ControlFlow,
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -113,6 +116,19 @@ pub(crate) fn minimize(
         scenario.untold_settings = unread.unwrap_or(untold);
     }
     Some(Minimal { found, account, others })
+}
+
+/// What a user gets for this run by default, for tools that measure shrinking. The search ends early once at
+/// most `enough` steps are left.
+#[doc(hidden)]
+pub fn minimize_as_usual(run: &FailingRun<'_, '_>, enough: usize) -> Option<Found> {
+    let is_short = Arc::new(AtomicBool::new(false));
+    let seen = Arc::clone(&is_short);
+    let limit = Effort::Usual.limit(&Cutoff::when(move || seen.load(Ordering::Relaxed)));
+    let progress = &mut |Progress { left, .. }: Progress<'_>| {
+        is_short.fetch_or(left <= enough, Ordering::Relaxed);
+    };
+    minimize(run, &limit, progress).map(|minimal| minimal.found)
 }
 
 /// The settings of a scenario without which it is the same run.

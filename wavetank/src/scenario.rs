@@ -80,6 +80,8 @@ pub use wavetank_sim::{
 
 #[doc(hidden)]
 pub use crate::compat::scenario::*;
+#[doc(hidden)]
+pub use crate::minimize::minimize_as_usual;
 pub use crate::{
     files::{
         mistake::Mistake,

@@ -42,7 +42,7 @@ mod renumber;
 use std::ops::ControlFlow;
 
 pub(crate) use budget::{BATCH, Budget};
-pub use budget::{Progress, USUAL_EVENTS, Work, first};
+pub use budget::{Progress, Work, first};
 pub(crate) use delta::without_needless_inputs;
 pub(crate) use oracle::Oracle;
 use oracle::{Attempt, Failing};

@@ -72,8 +72,7 @@ pub struct Account {
 
 impl Found {
     /// Writes the result of a search as a scenario, with a story that tells what happens in it.
-    #[doc(hidden)]
-    pub fn of(reduced: Reduced, subject: Subject<'_>, check: &str) -> Self {
+    pub(super) fn of(reduced: Reduced, subject: Subject<'_>, check: &str) -> Self {
         let Reduced { script, shrunk, ended_early } = reduced;
         let implementation = only_program(&shrunk.options);
         let scenario = script.and_then(|script| with_story(&script, implementation, subject, check));

@@ -9,9 +9,12 @@ use std::{
 };
 
 use wavetank_sim::{
-    failure::shrink::{USUAL_EVENTS, Work},
+    failure::shrink::Work,
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
 };
+
+/// The usual [work](Work::Events) for a failure that is reported in full.
+const USUAL_EVENTS: u64 = 1_200_000;
 
 /// The usual work for a failure that is only listed, and for a warning.
 const MINOR_EVENTS: u64 = USUAL_EVENTS / 24;

@@ -23,8 +23,8 @@ use wavetank::{
     explore::{Outcome, Summary, explore_implementation},
     implementation::{self, Implementation},
     run::{Keep, Subject, Verdict, run_seed_of},
-    scenario::Found,
-    shrink::{self, FailingRun, Progress, USUAL_EVENTS, Work},
+    scenario::{Found, minimize_as_usual},
+    shrink::{self, FailingRun},
     stopwatch::Stopwatch,
     swarm::RunOptions,
 };
@@ -141,10 +141,6 @@ fn shrink(
     let options = RunOptions::choose(&**mutant, &mut Choices::new(Random::new(seed)));
 
     let stopwatch = Stopwatch::start();
-    let go_on = &mut |Progress { left, .. }: Progress<'_>| match enough < left {
-        true => ControlFlow::Continue(()),
-        false => ControlFlow::Break(()),
-    };
     let subject = || Subject::new(slice::from_ref(mutant));
     let run = FailingRun {
         options: &options,
@@ -153,8 +149,7 @@ fn shrink(
         recording: &recording,
         script: None,
     };
-    let reduced = shrink::reduce_run(&run, Work::Events(USUAL_EVENTS), go_on);
-    let found = reduced.map(|(reduced, _)| Found::of(reduced, subject(), &violation.check));
+    let found = minimize_as_usual(&run, enough);
     let seconds = stopwatch.elapsed().as_secs_f64();
 
     mistakes::mend();

@@ -16,10 +16,6 @@ use super::{
 /// How many candidates are tried in parallel. It is the same for any number of threads.
 pub(crate) const BATCH: usize = 4;
 
-/// The usual [work](Work::Events) for a failure that is reported in full.
-#[doc(hidden)]
-pub const USUAL_EVENTS: u64 = 1_200_000;
-
 /// A search waits this many events for a shorter script, times the square of its steps.
 const PATIENCE_PER_SQUARED_STEP: u64 = 600;
 
