@@ -131,6 +131,8 @@ fn a_correct_raft_that_cannot_make_progress_is_not_blamed() {
         format!("{elected}, crash(n2), crash(n3), {write}"),
         format!("{elected}, partition([[n1], [n2, n3]]), {write}"),
         format!("{elected}, partition([[n1], [n2], [n3]]), {write}"),
+        // A majority has the entry, but its leader cannot know that.
+        format!("{elected}, cut(from: n2, to: n1), cut(from: n3, to: n1), {write}"),
         format!("{elected}, stall(n2, 0), stall(n3, 0), {write}"),
         format!("{elected}, pause(n2), pause(n3), {write}"),
         format!(r#"{elected}, run_until(condition: leader(n2), within: "3s")"#),

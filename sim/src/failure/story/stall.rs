@@ -24,8 +24,14 @@ use wavetank_engine::{
 };
 use wavetank_process::Role;
 
+/// Looks for one kind of stall at a server.
+type Finding = fn(&Period<'_>, &HealthyServer) -> Option<Stall>;
+
+/// Looks for one kind of stall between a leader and a member, in this order.
+type FindingForMember = fn(&Period<'_>, &HealthyServer, &HealthyServer) -> Option<Stall>;
+
 /// What is looked for while there is no leader, for each server whose log could win an election.
-const WITHOUT_LEADER: [fn(&Period<'_>, &HealthyServer) -> Option<Stall>; 7] = [
+const WITHOUT_LEADER: [Finding; 7] = [
     election::majority_is_not_enough,
     election::voter_is_not_asked,
     election::votes_are_split,
@@ -36,7 +42,7 @@ const WITHOUT_LEADER: [fn(&Period<'_>, &HealthyServer) -> Option<Stall>; 7] = [
 ];
 
 /// What is looked for between a leader and each member.
-const FOR_MEMBERS: [fn(&Period<'_>, &HealthyServer, &HealthyServer) -> Option<Stall>; 6] = [
+const FOR_MEMBERS: [FindingForMember; 6] = [
     replication::nothing_is_sent,
     replication::later_term_is_not_learned,
     replication::member_is_silent,
@@ -46,7 +52,7 @@ const FOR_MEMBERS: [fn(&Period<'_>, &HealthyServer, &HealthyServer) -> Option<St
 ];
 
 /// What is looked for in a leader whose members follow.
-const FOR_LEADER: [fn(&Period<'_>, &HealthyServer) -> Option<Stall>; 3] =
+const FOR_LEADER: [Finding; 3] =
     [service::entry_is_not_committed, service::entries_are_not_applied, service::stays_joint];
 
 /// Where progress stops.
