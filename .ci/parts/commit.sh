@@ -29,9 +29,10 @@ part_lints() {
     step "installing ESLint and TypeScript" npm install --silent --no-save --prefix "${modules%/*}" \
         eslint@9.39.5 @eslint/js@9.39.5 globals@17.15.1 typescript@5.9.3 @types/node@18.19.130
     step "JavaScript" env NODE_PATH="$modules" "$modules/.bin/eslint" --config .ci/eslint.config.js \
-        .ci/eslint.config.js examples/js-raft
+        .ci/eslint.config.js examples/js-raft quality/rafts/joint-raft.js
     step "types of JavaScript" "$modules/.bin/tsc" --noEmit --allowJs --checkJs --strict --skipLibCheck \
-        --target es2023 --module node16 --typeRoots "$modules/@types" --types node examples/js-raft/raft.js
+        --target es2023 --module node16 --typeRoots "$modules/@types" --types node \
+        examples/js-raft/raft.js quality/rafts/joint-raft.js
 }
 
 part_tests() {

@@ -286,8 +286,8 @@ mutants() {
 
 # Each of these is found in the first seed, also on tokio.
 quick_bugs="quorum-off-by-one second-vote-in-a-term"
-# One in Python, one in JavaScript and one in tiny-raft.
-quick_others="half-is-a-majority refusal-counted-as-a-vote candidate-never-tries-again"
+# One for each Raft: in Python, in JavaScript, tiny-raft and joint-raft.js.
+quick_others="half-is-a-majority refusal-counted-as-a-vote candidate-never-tries-again pre-vote-ignores-the-log"
 
 part_bugs() {
     step "random runs find them" mutants "correct $quick_bugs" --seeds "$(amount 4000 20)"

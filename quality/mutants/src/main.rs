@@ -218,10 +218,11 @@ fn cores<'b>(bugs: &[&'b Bug], arguments: &Arguments) -> Vec<(&'b str, Broken)> 
     found.map(|bug| (&*bug.name, core(bug.name.clone()))).collect()
 }
 
-/// Those of these mutants that are programs, each with its name.
+/// Those of these mutants that are programs from the examples, each with its name.
 fn programs<'m>(mutants: &[&'m Mutant], scratch: &Scratch) -> Result<Vec<(&'m str, Broken)>, String> {
     let mut programs = Vec::new();
-    for mutant in mutants {
+    // A joint configuration alone takes many steps, so the limit for a short scenario does not fit there.
+    for mutant in mutants.iter().filter(|mutant| mutant.file != others::JOINT) {
         if let Some(program) = mutant.with_correct(scratch)? {
             programs.push((&*mutant.name, program));
         }

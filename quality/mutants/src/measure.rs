@@ -3,7 +3,7 @@
 use std::{fmt::Write as _, fs};
 
 use crate::{
-    others::{JAVASCRIPT, Mutant, Origin, PYTHON},
+    others::{JAVASCRIPT, JOINT, Mutant, Origin, PYTHON},
     scratch::{Scratch, Sources, at, workspace},
 };
 
@@ -94,8 +94,11 @@ pub(crate) fn measure(mutants: &[&Mutant], page: Option<&str>, scratch: &Scratch
 /// # Errors
 /// When the exam cannot be run.
 pub(crate) fn passes_are_short(sources: &Sources, scratch: &Scratch) -> Result<bool, String> {
-    let [javascript, python] = [JAVASCRIPT, PYTHON].map(|file| Mutant::unchanged(file, sources));
-    Ok(is_short(&javascript, scratch)? & is_short(&python, scratch)?)
+    let mut are_short = true;
+    for file in [JAVASCRIPT, JOINT, PYTHON] {
+        are_short &= is_short(&Mutant::unchanged(file, sources), scratch)?;
+    }
+    Ok(are_short)
 }
 
 fn is_short(mutant: &Mutant, scratch: &Scratch) -> Result<bool, String> {
@@ -146,6 +149,7 @@ fn sum(rows: &[Row<'_>]) -> String {
 fn title(Mutant { name, file, origin, .. }: &Mutant) -> String {
     let raft = match *file {
         JAVASCRIPT => "JavaScript",
+        JOINT => "`joint-raft.js`",
         PYTHON => "Python",
         _ => "`tiny-raft`",
     };

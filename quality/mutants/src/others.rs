@@ -17,6 +17,7 @@ use crate::{
 };
 
 pub(crate) const JAVASCRIPT: &str = "examples/js-raft/raft.js";
+pub(crate) const JOINT: &str = "quality/rafts/joint-raft.js";
 pub(crate) const PYTHON: &str = "examples/python-raft/raft.py";
 pub(crate) const TINY: &str = "examples/tiny-raft/src/lib.rs";
 
@@ -59,8 +60,9 @@ impl Mutant {
         let origin = if field("Set aside:")? == "yes" { Origin::SetAside } else { Origin::Known };
         let edits = patch::edits(&patch.diff, sources)?;
         let is_changed = |file: &&str| edits.iter().all(|(changed, _)| changed == file);
-        let file = [JAVASCRIPT, PYTHON, TINY].into_iter().find(is_changed).filter(|_| !edits.is_empty());
-        let file = file.ok_or("has to change one of the three Rafts, and nothing else")?;
+        let file =
+            [JAVASCRIPT, JOINT, PYTHON, TINY].into_iter().find(is_changed).filter(|_| !edits.is_empty());
+        let file = file.ok_or("has to change one of the four Rafts, and nothing else")?;
         let change = match file {
             TINY => Change::Switched(Bug::of_other_raft(&name, &patch)),
             _ => Change::Program(patch::edited(&String::from_utf8_lossy(&sources[file]), &edits)?),

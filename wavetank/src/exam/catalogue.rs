@@ -104,10 +104,43 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "timer-not-reset-by-a-vote"
         "timer-reset-by-a-deposed-leader"
         "deaf-leader-leads-on";
+    "pre-votes":
+        "lone-voter-waits-for-pre-votes"
+        "pre-vote-never-repeated"
+        "pre-vote-uses-up-the-vote"
+        "pre-vote-counted-as-a-vote"
+        "late-pre-vote-starts-an-election"
+        "pre-candidate-forgets-its-vote"
+        "pre-vote-refused-after-a-vote"
+        "isolated-server-raises-its-term"
+        "pre-candidate-ignores-its-leader"
+        "pre-vote-ignores-the-log"
+        "pre-vote-compares-only-lengths"
+        "pre-vote-forgets-the-snapshot"
+        "timer-reset-by-a-refused-pre-vote"
+        "pre-vote-granted-despite-a-leader"
+        "leader-grants-a-pre-vote"
+        "candidate-ignores-pre-vote-requests"
+        "pre-candidate-never-learns-the-term"
+        "pre-vote-of-an-earlier-term-ignored"
+        "non-voter-never-forgets-its-leader"
+        "pre-vote-refused-to-a-new-member"
+        "joint-pre-vote-needs-one-majority";
     "leadership transfers":
         "handover-never-given-up"
         "handover-not-told-to-voters"
-        "transfer-to-a-lagging-server";
+        "transfer-to-a-lagging-server"
+        "transfer-stalls-after-catching-up"
+        "transfer-stalls-after-a-snapshot"
+        "writes-outrun-a-transfer"
+        "transfer-waits-for-a-dead-laggard"
+        "second-transfer-ignored"
+        "transfer-outlives-the-leadership"
+        "successor-skips-later-pre-votes"
+        "old-leader-waits-for-its-successor"
+        "successor-elected-with-a-short-log"
+        "lease-survives-a-transfer"
+        "joint-transfer-ignored";
     "log":
         "conflicting-entries-kept"
         "entries-after-a-conflict-kept"
@@ -180,7 +213,26 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "removed-leader-never-campaigns"
         "joint-majority-of-both-halves-together"
         "lone-voter-commits-while-others-join"
-        "new-leader-stays-joint";
+        "new-leader-stays-joint"
+        "restart-forgets-uncommitted-members"
+        "removed-server-raises-the-term";
+    "joint consensus":
+        "joint-commit-without-the-old-voters"
+        "joint-election-without-the-old-voters"
+        "joint-election-without-the-new-voters"
+        "restart-ends-a-joint-configuration"
+        "outgoing-leader-counts-itself"
+        "outgoing-voters-get-no-entries"
+        "outgoing-voter-never-campaigns"
+        "incoming-voter-never-campaigns"
+        "empty-server-refuses-its-vote"
+        "joint-configuration-left-too-early"
+        "inherited-joint-configuration-left-too-early"
+        "dead-voter-never-replaced"
+        "outgoing-leader-stays-joint"
+        "old-voters-needed-after-the-end"
+        "end-of-joint-configuration-not-undone"
+        "joint-leader-hears-only-new-voters";
     "snapshots":
         "entries-sent-where-a-snapshot-is-needed"
         "no-entries-right-after-a-snapshot"
@@ -204,7 +256,8 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "snapshot-of-a-deposed-leader-taken"
         "late-entries-below-a-snapshot-taken"
         "covered-entries-refused"
-        "installed-snapshot-not-passed-on";
+        "installed-snapshot-not-passed-on"
+        "delivered-snapshot-counts-as-held";
     "snapshots and members":
         "new-server-gets-no-snapshot"
         "members-survive-a-snapshot"
@@ -213,7 +266,11 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "restart-ignores-the-members-of-a-snapshot"
         "snapshot-forgets-the-learners"
         "demoted-voter-refuses-the-snapshot"
-        "snapshot-forgets-the-outgoing-voters";
+        "snapshot-forgets-the-outgoing-voters"
+        "restart-ignores-a-joint-snapshot"
+        "installed-snapshot-ends-a-joint-configuration"
+        "snapshot-forgets-to-end-a-joint-configuration"
+        "snapshot-forgets-the-next-learners";
     "reads":
         "read-misses-the-last-write"
         "read-without-quorum"
@@ -226,7 +283,8 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "read-confirmed-by-old-reply"
         "read-joins-round-under-way"
         "read-confirmed-in-an-earlier-term"
-        "removed-leader-confirms-its-own-read";
+        "removed-leader-confirms-its-own-read"
+        "read-confirmed-by-half-a-joint-configuration";
 };
 
 /// The names of all questions.

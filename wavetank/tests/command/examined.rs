@@ -98,7 +98,7 @@ fn ending(told: &Told) -> &str {
 fn a_pass_has_a_line_for_each_chapter_unless_it_is_verbose() {
     let told = wavetank(&["exam", "--until", "0"]).exited(0);
     assert_fits(&told, 20);
-    told.says("\n  passed         the basics: 2 passed\n").says("\npassed: 145 questions: ");
+    told.says("\n  passed         the basics: 2 passed\n").says("\npassed: 201 questions: ");
     let verbose = wavetank(&["exam", "--only", "no-write", "--verbose"]).exited(0);
     assert!(!verbose.stdout.contains("(not reached: "), "{verbose:?}");
     verbose.says("\nthe basics\n  passed         A leader commits a write, and answers its client\n");
@@ -131,7 +131,7 @@ fn a_failed_question_comes_after_random_runs_that_pass() {
         sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[keeps_timer]), "--until", "1s"]).exited(1);
     assert_fits(&told, 70);
     told.says(" random runs: ").says(" election timeouts after it voted for n1\n");
-    assert!(ending(&told).starts_with("FAILED: 145 questions: "), "{told:?}");
+    assert!(ending(&told).starts_with("FAILED: 201 questions: "), "{told:?}");
 }
 
 #[test]
@@ -146,7 +146,7 @@ fn a_failure_of_random_runs_comes_last_if_no_question_fails() {
     let told = told.exited(1);
     assert_fits(&told, 70);
     told.says("\n  FAILED         random runs: ").says(" violates Panic\n").says("AssertionError");
-    assert!(ending(&told).contains(" seeds failed; 145 questions: "), "{told:?}");
+    assert!(ending(&told).contains(" seeds failed; 201 questions: "), "{told:?}");
     assert!(ending(&told).contains("\nto see every event: wavetank run found/"), "{told:?}");
 }
 

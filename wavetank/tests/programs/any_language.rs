@@ -138,6 +138,21 @@ fn the_examples_pass_the_exam() {
     }
 }
 
+/// The questions about pre-votes and joint consensus have their mutants in this Raft. If it did not pass
+/// one of them, the failure of the mutant would prove nothing.
+#[test]
+#[ignore = "needs node"]
+fn the_raft_with_joint_consensus_passes_the_exam() {
+    needs::program("node");
+    let mut wavetank = Command::new(env!("CARGO_BIN_EXE_wavetank"));
+    wavetank.args(["exam", "node ../quality/rafts/joint-raft.js", "--until", "0"]);
+    let output = wavetank.output().expect("the command is there");
+    let page = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{page}");
+    // The one is `new-leader-stays-joint`: this Raft has ended its joint configuration by then.
+    assert!(page.contains(" passed, 0 failed, 1 not reached, 0 not supported"), "{page}");
+}
+
 #[test]
 #[ignore = "needs python3"]
 fn shrinking_shows_what_it_has_and_says_if_it_ends_early() {
