@@ -19,8 +19,8 @@ use raft_core::{
     SnapshotOutcome, StepError, Ticks, TransferError, Write,
 };
 use wavetank_process::{
-    Adapter, Boot, Committed, Description, LastingFault, Observation, Outputs, Persist, ReadOutcome,
-    Recovered, Refusal, RequestId, Role, Semantics, StateHasher,
+    Adapter, Boot, Committed, Declaration, Description, LastingFault, Observation, Outputs, Persist,
+    ReadOutcome, Recovered, Refusal, RequestId, Role, Semantics, StateHasher,
     logging::{self, Level},
 };
 
@@ -94,6 +94,11 @@ impl Adapter for RaftCore {
 
     fn endures(_program: &str) -> BTreeSet<LastingFault> {
         LastingFault::ALL.iter().copied().collect()
+    }
+
+    fn declare(_program: &str, declaration: &mut Declaration) {
+        let rules = ["pre-vote-log-compared", "pre-vote-withheld", "vote-request-ignored"];
+        declaration.enforces.extend(rules.map(str::to_owned));
     }
 
     fn start(boot: &Boot, recovered: Recovered) -> Result<Self, String> {

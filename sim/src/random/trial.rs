@@ -4,8 +4,8 @@
 //!
 //! - A Raft without membership changes takes a spare server for a voter. Its runs must have none.
 //! - A fault or a check that needs a missing feature is idle, however many runs there are.
-//! - Some [warnings](crate::invariants::Warnings) are wrong for a Raft that has leases, or that has no
-//!   CheckQuorum.
+//! - Some [warnings](crate::invariants::Warnings) are wrong for a Raft that has leases, or that lacks
+//!   CheckQuorum or leader stickiness.
 //! - Checks see only what a Raft says about its messages. If it leaves out a kind or a promise that every
 //!   Raft has, they have a [`BlindSpot`].
 //!
@@ -33,7 +33,7 @@ use wavetank_engine::{
 };
 use wavetank_process::{
     Control, Description, MessageKind, Promise, RaftOptions, Role,
-    raft_core::{ConfChange, MemberChange, NodeId, Transition},
+    raft_core::{ConfChange, MemberChange, NodeId, Term, Transition},
 };
 
 /// A part of Raft that a correct implementation may lack.
@@ -52,6 +52,8 @@ pub enum Feature {
     Leases,
     /// A leader that hears from no quorum steps down (§6.2).
     CheckQuorum,
+    /// Servers that hear from their leader ignore a request for their vote (§4.2.3).
+    LeaderStickiness,
 }
 
 impl Feature {
@@ -69,7 +71,9 @@ impl Feature {
     /// Whether an implementation has this feature. `None` if its cluster did not get far enough to
     /// tell. `like` are the options of one of its runs, whose timeouts and disks suit it.
     pub fn is_in(self, subject: Subject<'_>, like: &ClusterOptions) -> Option<bool> {
-        let mut trial = Trial::begin(subject, like)?;
+        // A server that has lost its pre-vote asks for no votes.
+        let pre_vote = self != Self::LeaderStickiness;
+        let mut trial = Trial::begin(subject, like, pre_vote)?;
         let is_there = match self {
             Self::MembershipChanges => trial.accepts_any(trial.changes())?,
             Self::LeadershipTransfers => trial.accepts_any(vec![Control::Transfer(trial.follower()?)])?,
@@ -77,6 +81,7 @@ impl Feature {
             Self::Snapshots => trial.accepts_any(vec![Control::Snapshot])?,
             Self::Leases => trial.reads_alone()?,
             Self::CheckQuorum => trial.steps_down_alone(),
+            Self::LeaderStickiness => trial.outlasts_candidate()?,
         };
         trial.cluster.violation().is_none().then_some(is_there)
     }
@@ -91,6 +96,7 @@ impl fmt::Display for Feature {
             Self::Snapshots => "snapshots",
             Self::Leases => "leases",
             Self::CheckQuorum => "CheckQuorum",
+            Self::LeaderStickiness => "leader stickiness",
         })
     }
 }
@@ -114,7 +120,7 @@ impl BlindSpot {
     /// The blind spots of an implementation, in a cluster that has elected a leader and committed an
     /// entry. `None` if it did not get that far. `like` are the options of one of its runs.
     pub fn find(subject: Subject<'_>, like: &ClusterOptions) -> Option<Vec<Self>> {
-        let mut trial = Trial::begin(subject, like)?;
+        let mut trial = Trial::begin(subject, like, true)?;
         // A Raft with a bug may have answered the client before its followers have replied.
         trial.pass(trial.election_timeout(), |_| false);
         let cluster = &trial.cluster;
@@ -159,6 +165,9 @@ pub fn keep_warnings<W>(warnings: &mut BTreeMap<String, W>, has: impl Fn(Feature
         // A leader with a lease counts from when it sent a message, however late the reply arrives.
         "answer-confirmed" | "leadership-kept" => has(Feature::Leases) == Some(false),
         "deaf-leader-steps-down" => has(Feature::CheckQuorum) == Some(true),
+        // Without CheckQuorum, a protected leader that cannot commit would stay for ever.
+        "pre-vote-withheld" => has(Feature::CheckQuorum) == Some(true),
+        "vote-request-ignored" => has(Feature::LeaderStickiness) == Some(true),
         _ => true,
     });
     // In a Raft without leases, both warnings are about the same bug.
@@ -189,11 +198,15 @@ struct Trial {
 
 impl Trial {
     /// `None` if no leader serves a client in time.
-    fn begin(Subject { programs, recorder, .. }: Subject<'_>, like: &ClusterOptions) -> Option<Self> {
+    fn begin(
+        Subject { programs, recorder, .. }: Subject<'_>,
+        like: &ClusterOptions,
+        pre_vote: bool,
+    ) -> Option<Self> {
         let RaftOptions { election_timeout_ticks, heartbeat_ticks, .. } = like.raft;
         let options = ClusterOptions {
             voters: like.voters.max(3),
-            raft: RaftOptions { election_timeout_ticks, heartbeat_ticks, ..RaftOptions::default() },
+            raft: RaftOptions { election_timeout_ticks, heartbeat_ticks, pre_vote, ..RaftOptions::default() },
             tick: like.tick,
             disk: DiskOptions { strict: like.disk.strict, ..DiskOptions::default() },
             ..ClusterOptions::default()
@@ -308,6 +321,21 @@ impl Trial {
         self.pass(self.election_timeout() * SILENT_TIMEOUTS, |cluster| !leads(cluster, leader))
     }
 
+    /// Whether the leader stays while a follower campaigns that no longer hears it. `None` if that
+    /// follower enters no later term.
+    fn outlasts_candidate(&mut self) -> Option<bool> {
+        let leader = self.leader;
+        let candidate = self.follower()?;
+        let led = term(&self.cluster, leader);
+        self.cluster.apply(Action::Cut { from: leader, to: candidate }).ok()?;
+        let patience = self.cluster.options().longest_election_timeout() * SILENT_TIMEOUTS;
+        if !self.pass(patience, |cluster| led < term(cluster, candidate)) {
+            return None;
+        }
+        let is_deposed = self.pass(self.election_timeout(), |cluster| led < term(cluster, leader));
+        Some(!is_deposed)
+    }
+
     /// Lets no more messages of other servers reach the leader.
     fn cut_off_leader(&mut self) {
         for from in self.cluster.ids() {
@@ -319,6 +347,10 @@ impl Trial {
 
 fn leads(cluster: &Cluster, server: NodeId) -> bool {
     cluster.servers()[position(server)].observation.is_some_and(|shown| shown.role == Role::Leader)
+}
+
+fn term(cluster: &Cluster, server: NodeId) -> Option<Term> {
+    cluster.servers()[position(server)].observation.map(|shown| shown.term)
 }
 
 #[cfg(test)]
@@ -338,6 +370,7 @@ mod tests {
             Feature::PreVotes,
             Feature::Snapshots,
             Feature::CheckQuorum,
+            Feature::LeaderStickiness,
         ] {
             assert_eq!(has(feature), Some(true), "{feature}");
         }

@@ -29,6 +29,7 @@
 mod configurations;
 mod appended;
 mod observed;
+mod vote_request;
 mod election_safety;
 mod election_quorum;
 mod pre_vote_quorum;

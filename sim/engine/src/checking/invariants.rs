@@ -36,13 +36,14 @@ const OTHERS: &[(&str, &str)] = &[
 ];
 
 /// The checks whose invariant has several parts, each with the source of these.
-const SOURCES: [(&str, &str); 8] = [
+const SOURCES: [(&str, &str); 9] = [
     (names::MONOTONIC, "paper, Figure 2"),
     (names::PROMISES, "paper, Figure 2"),
     (names::COMMIT_DURABILITY, "paper, §5.3, §6"),
     (names::CONFIGURATION_SAFETY, "dissertation, §4.1"),
     (names::CATCH_UP, "paper, §5.3, §7"),
-    (names::STEP_DOWN, "dissertation, §6.2"),
+    (names::PRE_VOTE_QUORUM, "dissertation, §9.6"),
+    (names::STEP_DOWN, "dissertation, §4.2.3, §6.2"),
     (names::FRESH_ANSWERS, "dissertation, §6.4"),
     (names::LIVENESS, "dissertation, §3, §4"),
 ];

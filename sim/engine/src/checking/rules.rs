@@ -11,6 +11,8 @@
 //! Some rules describe one design among several, so they fail a run only if the implementation
 //! [declares](declaration) that design. Without the declaration, the checks still watch the part of
 //! the rule that holds in every design. A run that breaks it passes with a [warning](Warnings).
+//! A few rules belong to no such design, and fail a run only if they are
+//! [enforced](wavetank_process::Declaration::enforces) by name.
 
 use std::collections::BTreeSet;
 
@@ -42,7 +44,7 @@ const fn rule(name: &'static str, check: &'static str, text: &'static str) -> Ru
 }
 
 /// Every rule.
-pub const RULES: [Rule; 20] = [
+pub const RULES: [Rule; 23] = [
     rule("vote-kept", names::MONOTONIC, "A server keeps its vote until the term ends."),
     rule(
         "committed-kept",
@@ -66,6 +68,11 @@ pub const RULES: [Rule; 20] = [
         "After a pre-vote, a server campaigns only if a majority granted it.",
     ),
     rule(
+        "pre-vote-log-compared",
+        names::PRE_VOTE_QUORUM,
+        "A server grants no pre-vote to a log behind its own.",
+    ),
+    rule(
         "leadership-kept",
         names::STEP_DOWN,
         "A leader that hears from a quorum does not step down, unless its disk hangs.",
@@ -79,6 +86,16 @@ pub const RULES: [Rule; 20] = [
         "heard-leader-followed",
         names::STEP_DOWN,
         "A server that hears from its leader does not campaign, unless it is told to.",
+    ),
+    rule(
+        "pre-vote-withheld",
+        names::STEP_DOWN,
+        "With CheckQuorum, a server that hears from its leader grants no pre-vote.",
+    ),
+    rule(
+        "vote-request-ignored",
+        names::STEP_DOWN,
+        "With CheckQuorum, a server that hears from its leader follows only a candidate told to campaign.",
     ),
     rule(
         "own-term-committed",
@@ -157,7 +174,7 @@ enum DemandingField {
 }
 
 impl DemandingField {
-    /// The field that a rule needs. `None` if the rule holds for every implementation.
+    /// The field that demands a rule, if there is one.
     fn of(rule: &str) -> Option<Self> {
         match rule {
             "leadership-kept" | "deaf-leader-steps-down" | "heard-leader-followed" | "old-reply-ignored" => {
@@ -186,8 +203,14 @@ impl DemandingField {
     }
 }
 
-/// The field of [`Semantics`] without which breaking this rule is only a warning. `None` if the rule
-/// needs no declaration.
+/// Whether breaking this rule is only a warning unless the rule itself is enforced. No field of
+/// [`Semantics`] promises what these rules demand, so a Raft that sets all of them may break these.
+fn needs_enforcing(rule: &str) -> bool {
+    matches!(rule, "pre-vote-log-compared" | "pre-vote-withheld" | "vote-request-ignored")
+}
+
+/// The field of [`Semantics`] without which breaking this rule is only a warning. `None` if no field
+/// decides about the rule.
 pub fn declaration(rule: &str) -> Option<&'static str> {
     DemandingField::of(rule).map(DemandingField::field)
 }
@@ -231,7 +254,10 @@ impl<'a> Consequence<'a> {
         if let Some(deviation) = deviations.find(|rule| semantics.deviations.contains_key(*rule)) {
             return Self::Allowed(deviation);
         }
-        let is_declared = DemandingField::of(rule).is_none_or(|demand| demand.is_made(semantics));
+        let is_declared = match DemandingField::of(rule) {
+            Some(demand) => demand.is_made(semantics),
+            None => !needs_enforcing(rule),
+        };
         if is_declared || enforces.contains(rule) { Self::Failure } else { Self::Warning }
     }
 }
@@ -272,6 +298,16 @@ mod tests {
         let enforced = BTreeSet::from([rule.to_owned()]);
         assert_eq!(Consequence::of(rule, &undeclared, &enforced), Consequence::Failure);
         assert_eq!(Consequence::of("answer-current", &undeclared, &enforced), Consequence::Warning);
+    }
+
+    #[test]
+    fn no_design_demands_a_rule_that_needs_enforcing() {
+        let etcd = Semantics { steps_down_as_etcd: true, ..Semantics::default() };
+        for rule in ["pre-vote-log-compared", "pre-vote-withheld", "vote-request-ignored"] {
+            assert_eq!(Consequence::of(rule, &etcd, &BTreeSet::new()), Consequence::Warning);
+            let enforced = BTreeSet::from([rule.to_owned()]);
+            assert_eq!(Consequence::of(rule, &etcd, &enforced), Consequence::Failure);
+        }
     }
 
     #[test]

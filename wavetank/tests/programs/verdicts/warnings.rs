@@ -63,6 +63,42 @@ const CHECK_QUORUM: Edit = (
       if (this.elapsed >= this.heartbeatTicks) this.broadcast();",
 );
 
+/// A server asks for pre-votes when its timer fires. Replies name the voter's own term.
+const PRE_VOTES: [Edit; 3] = [
+    ("      this.campaign(false);", "      this.askFirst();"),
+    (
+        "  countVotes() {",
+        "  askFirst() {
+    this.resetTimer();
+    this.leader = null;
+    this.preVotes = new Set([this.id]);
+    const message = { type: 'RequestPreVote', term: this.term + 1, lastIndex: this.last(), lastTerm: this.termAt(this.last()) };
+    for (const to of this.members.voters) if (to !== this.id) this.emit('send', { to, message });
+  }
+  onPreVote(from, m, hearsLeader) {
+    if (m.type === 'RequestPreVote') {
+      const isBehind = (m.lastTerm - this.termAt(this.last()) || m.lastIndex - this.last()) < 0;
+      this.send(from, { type: hearsLeader || isBehind ? 'PreVoteRefusedReply' : 'RequestPreVoteReply' });
+    } else if (m.type === 'RequestPreVoteReply' && this.leader === null && this.preVotes) {
+      this.preVotes.add(from);
+      if (this.majority((id) => this.preVotes.has(id))) this.preVotes = void this.campaign(false);
+    }
+  }
+  countVotes() {",
+    ),
+    (
+        "    if (message.term > this.term) this.follow",
+        "    if (message.type.includes('PreVote')) return this.onPreVote(from, message, hearsLeader);
+    if (message.term > this.term) this.follow",
+    ),
+];
+
+/// A server obeys every request for its vote, as in the paper.
+const NO_STICKINESS: Edit = ("!message.forced && hearsLeader", "false");
+
+/// n3 no longer hears its leader, and times out. The others still hear n3.
+const FOLLOWER_CUT_OFF: &str = r#"campaign(n1), settle, cut(from: n1, to: n3), run_for("1s")"#;
+
 /// The summary of a few runs, which need not test everything.
 fn explored(program: Arc<dyn Implementation>, model: FaultModel) -> Summary {
     let counted = run::run_seed("raft-core", 0, Keep::default()).expect("it is built in");
@@ -211,6 +247,57 @@ fn a_leader_that_counts_learners_for_its_quorum_is_watched() {
     );
     let steps = r#"campaign(n1), settle, partition([[n1, n4], [n2, n3]]), run_for("1s")"#;
     assert_watched("deaf-leader-steps-down", &design, &[bug], "learners: 1", steps);
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_pre_vote_for_a_shorter_log_is_watched() {
+    let bug = ("hearsLeader || isBehind", "hearsLeader");
+    let steps = r#"campaign(n1), settle, put(key: "x", value: "1"), settle_among([n1, n2]), crash(n1), drop(),
+        crash(n2), run_for("100ms"), restart(n2), cut(from: n2, to: n3), run_for("1s")"#;
+    assert_watched("pre-vote-log-compared", &PRE_VOTES, &[bug], "voters: 3", steps);
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_pre_vote_against_a_working_leader_is_watched() {
+    let bug = ("hearsLeader || isBehind", "isBehind");
+    assert_watched("pre-vote-withheld", &PRE_VOTES, &[bug], "heartbeat_ticks: 1", FOLLOWER_CUT_OFF);
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_vote_request_against_a_working_leader_is_watched() {
+    assert_watched("vote-request-ignored", &[], &[NO_STICKINESS], "heartbeat_ticks: 1", FOLLOWER_CUT_OFF);
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_transfer_and_an_operator_may_depose_a_working_leader() {
+    let strict = implementation::enforcing(raft("deposed", &[], ""), "vote-request-ignored").unwrap();
+    let transfers = "campaign(n1), settle, transfer(from: n1, to: n2), settle, expect(leader(n2))";
+    assert_passes(&strict, "voters: 3", transfers);
+    assert_passes(&strict, "voters: 3", "campaign(n1), settle, campaign(n2), settle, expect(leader(n2))");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn only_a_raft_with_leader_stickiness_is_warned_of_a_vote_request() {
+    let warnings = |name: &str, edit: Edit| {
+        let model = FaultModel {
+            check_quorum: Amount::ON,
+            // Without stickiness, a removed server would depose leaders for ever.
+            changes: Amount::NONE,
+            // A follower that is cut off campaigns, while the others have just heard their leader.
+            one_way_cuts: Amount::Within(6..=6),
+            heartbeat_ticks: Amount::Within(1..=1),
+            ..FaultModel::default()
+        };
+        explored(raft(name, &[edit], ""), model).warnings.into_keys().collect::<Vec<_>>()
+    };
+    assert_eq!(warnings("never_sticky", NO_STICKINESS), [""; 0]);
+    let only_at_first = (NO_STICKINESS.0, "!message.forced && hearsLeader && this.last() < 4");
+    assert_eq!(warnings("sticky_at_first", only_at_first), ["vote-request-ignored"]);
 }
 
 #[test]

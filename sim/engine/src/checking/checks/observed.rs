@@ -41,6 +41,8 @@ pub struct ObservedServer {
     pub(crate) enforces: BTreeSet<String>,
     /// See [`Declaration::has_chosen_configuration`](wavetank_process::Declaration).
     pub(crate) has_chosen_configuration: bool,
+    /// See [`Declaration::is_program`].
+    pub(crate) is_program: bool,
     /// The configuration that the process has reported last, if the process reports any.
     pub claimed: Option<Configuration>,
     /// Whether leaders may answer reads by a lease.
@@ -94,6 +96,7 @@ impl ObservedServer {
         self.gives_up_as_etcd = declared.semantics.steps_down_as_etcd;
         self.enforces = declared.enforces.clone();
         self.has_chosen_configuration = declared.has_chosen_configuration;
+        self.is_program = declared.is_program;
     }
 
     /// A copy. `None` if an auditor cannot be copied.
@@ -132,6 +135,7 @@ impl ObservedServer {
             semantics: _,
             enforces: _,
             has_chosen_configuration: _,
+            is_program: _,
             // The process reports this anew when it applies entries.
             claimed: _,
             has_leases: _,
@@ -188,6 +192,7 @@ impl ObservedServer {
             semantics: Semantics::default(),
             enforces: BTreeSet::new(),
             has_chosen_configuration: false,
+            is_program: false,
             claimed: None,
             has_leases: false,
             checks_quorum: false,

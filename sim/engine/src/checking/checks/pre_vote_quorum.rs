@@ -1,5 +1,5 @@
 //! Pre-votes (§9.6 of the dissertation): after a pre-vote, a server campaigns only if a majority
-//! has granted this pre-vote.
+//! has granted this pre-vote. A server grants it only if the candidate's log could get its vote.
 //!
 //! A violation loses no data. Its only effect is that a working leader is sometimes deposed for no
 //! reason, so no other check would notice.
@@ -10,10 +10,13 @@ use litemap::LiteMap;
 
 use wavetank_process::{
     Description, MessageKind, Observation, Role,
-    raft_core::{NodeId, Term},
+    raft_core::{EntryId, NodeId, Term},
 };
 
-use super::{BuiltIn, Fact, Finding, ObservedServer};
+use super::{
+    BuiltIn, Fact, Finding, ObservedServer, Unhashed,
+    vote_request::{VoteRequest, misnamed_refusal},
+};
 use crate::{
     checking::{members::listed, names},
     environment::order::inserted,
@@ -29,10 +32,16 @@ use crate::{
 ///   enters that term as a follower, and does not campaign.
 /// - In other implementations, answers always name the voter's own term. Then every answer counts,
 ///   because the check cannot tell a refusal from a granted one.
+///
+/// A server that grants a pre-vote has no later last entry than the candidate (§3.6.1). This is a
+/// warning, unless the rule is enforced.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct PreVoteQuorum {
     /// The pre-vote of each server, by the server's position.
     pre_votes: Vec<PreVote>,
+    /// For each server that has asked for pre-votes, the latest entry that a request can have named.
+    /// A crash does not lower this, because old requests may still arrive.
+    named_entries: LiteMap<NodeId, EntryId>,
     /// Whether granted answers name the term that would be entered. This is certain once a server
     /// has named a later term than its own.
     grants_name_next_term: bool,
@@ -56,6 +65,10 @@ struct PreVote {
     released: bool,
     /// The latest term that this server has named in its own answers in this event.
     named: Term,
+    /// Whether a request has left in this event.
+    has_asked: bool,
+    /// The last request of another server. It matters only until its event is over.
+    request: Unhashed<Option<VoteRequest>>,
 }
 
 impl PreVote {
@@ -67,6 +80,7 @@ impl PreVote {
         }
         self.term = term;
         self.seen = true;
+        self.has_asked = true;
     }
 
     fn hears(&mut self, from: NodeId, term: Term) {
@@ -134,22 +148,72 @@ impl PreVoteQuorum {
             _ => (),
         }
     }
+
+    /// An event is over, in which a server may have put its last entry into requests.
+    fn note_log(&mut self, server: NodeId, before: &Observation, now: &Observation) {
+        let named = self.named_entries.entry(server).or_insert(EntryId::ORIGIN);
+        *named = before.last.max(now.last).max(*named);
+    }
+
+    /// A server answers a request for a pre-vote.
+    fn check_reply(
+        &self,
+        position: usize,
+        voter: &ObservedServer,
+        to: NodeId,
+        reply: &Description,
+    ) -> Finding {
+        let request = self.pre_votes[position].request.0;
+        if !request.is_some_and(|request| request.is_granted(voter, to, reply)) {
+            return Finding::Unconcerned;
+        }
+        let (Some(shown), Some(&named)) = (voter.observation, self.named_entries.get(&to)) else {
+            return Finding::Unconcerned;
+        };
+        // A voter may leave out the entries that it is still writing: it has not acknowledged them.
+        let own = voter.durable().map_or(shown.last, |durable| durable.last().min(shown.last));
+        if own <= named {
+            return Finding::Holds;
+        }
+        Finding::violated(format!(
+            "{} grants {to} a pre-vote, although it has a log to {own}, and {to} has asked with a log to {named} at most{}",
+            voter.id,
+            misnamed_refusal(voter, reply)
+        ))
+        .at([own.index])
+        .breaks("pre-vote-log-compared")
+    }
 }
 
 impl BuiltIn for PreVoteQuorum {
     const NAME: &str = names::PRE_VOTE_QUORUM;
-    const INVARIANT: &str =
-        "after a pre-vote, a server campaigns only if a majority has just granted it (dissertation, §9.6).";
+    const INVARIANT: &str = "after a pre-vote, a server campaigns only if a majority has just granted it after comparing logs (dissertation, §9.6).";
     const WANTS_IDLE_SERVERS: bool = true;
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         self.note(fact, position);
-        let Fact::Observed { before, now } = fact else { return Finding::Unconcerned };
+        let server = &cluster[position];
+        let (before, now) = match fact {
+            Fact::Observed { before, now } => (before, now),
+            Fact::Received { from, message } => {
+                self.pre_votes[position].request.0 = VoteRequest::arriving(server, *from, message);
+                return Finding::Unconcerned;
+            }
+            Fact::Sent { to, message } if message.known_kind() == MessageKind::RequestPreVoteReply => {
+                return self.check_reply(position, server, *to, message);
+            }
+            _ => return Finding::Unconcerned,
+        };
+        // The request of a pre-candidate may wait for a write, and leave in a later event.
+        if self.pre_votes[position].has_asked || now.role == Role::PreCandidate {
+            self.note_log(server.id, before, now);
+        }
         let pre_vote = &mut self.pre_votes[position];
         self.grants_name_next_term |= now.term < pre_vote.named;
-        let finding = pre_vote.evaluate(&cluster[position], before, now, self.grants_name_next_term);
+        let finding = pre_vote.evaluate(server, before, now, self.grants_name_next_term);
         // The event is over.
         (pre_vote.present, pre_vote.released, pre_vote.named) = (None, false, Term(0));
+        pre_vote.has_asked = false;
         finding
     }
 }
@@ -164,7 +228,7 @@ mod tests {
     use crate::checking::{
         checks::{
             Configurations,
-            testing::{cluster, node, observation},
+            testing::{cluster, durable, node, observation},
         },
         members::Members,
     };
@@ -266,6 +330,69 @@ mod tests {
             check.check(&Fact::Observed { before: &voter, now: &voter }, 1, &cluster);
             assert_eq!(check.grants_name_next_term, shown, "from a voter in t{own}");
         }
+    }
+
+    /// n1 and n2 are in t6. n2 has a log to 3@2, also on its disk.
+    fn with_voter() -> Vec<ObservedServer> {
+        let mut cluster = cluster(3);
+        durable(&mut cluster[1], 6, None, &[1, 3]);
+        let last = EntryId::new(3, 2);
+        cluster[1].observation = Some(Observation { last, ..observation(Role::Follower, 6) });
+        cluster
+    }
+
+    /// The finding when n1 asks once with each of these last entries, and n2 replies in the term
+    /// `named`, this many inputs after the one that has brought a request.
+    fn replies(mut cluster: Vec<ObservedServer>, logs: &[EntryId], named: u64, inputs_later: u64) -> Finding {
+        let mut check = PreVoteQuorum::default();
+        let request = message("RequestPreVote", 7);
+        for &last in logs {
+            let asking = Observation { last, ..observation(Role::PreCandidate, 6) };
+            check.check(&Fact::Crashed, 0, &cluster);
+            check.check(&Fact::Sent { to: node(2), message: &request }, 0, &cluster);
+            check.check(&Fact::Observed { before: &asking, now: &asking }, 0, &cluster);
+        }
+        check.check(&Fact::Received { from: node(1), message: &request }, 1, &cluster);
+        cluster[1].inputs += 1 + inputs_later;
+        let reply = message("RequestPreVoteReply", named);
+        check.check(&Fact::Sent { to: node(1), message: &reply }, 1, &cluster)
+    }
+
+    #[test]
+    fn a_pre_vote_for_a_log_that_is_behind_is_a_violation() {
+        let grants = |logs: &[EntryId]| replies(with_voter(), logs, 7, 0);
+        assert_eq!(
+            grants(&[EntryId::new(1, 5)]),
+            Finding::violated(
+                "n2 grants n1 a pre-vote, although it has a log to 3@2, and n1 has asked with a log to 1@5 at most"
+            )
+            .at([EntryId::new(3, 2).index])
+            .breaks("pre-vote-log-compared")
+        );
+        assert!(matches!(grants(&[EntryId::new(3, 1)]), Finding::Violated(_)));
+        assert_eq!(grants(&[EntryId::new(3, 2)]), Finding::Holds);
+        assert_eq!(grants(&[EntryId::new(4, 1)]), Finding::Holds);
+        let lost_an_entry = [EntryId::new(3, 2), EntryId::new(1, 1)];
+        assert_eq!(grants(&lost_an_entry), Finding::Holds, "the request may be the older one");
+    }
+
+    #[test]
+    fn a_voter_need_not_compare_entries_that_it_is_still_writing() {
+        let mut cluster = with_voter();
+        durable(&mut cluster[1], 6, None, &[1]);
+        assert_eq!(replies(cluster, &[EntryId::new(1, 1)], 7, 0), Finding::Holds);
+    }
+
+    #[test]
+    fn only_a_reply_that_certainly_grants_the_present_request_is_blamed() {
+        let behind = [EntryId::new(1, 1)];
+        assert_eq!(replies(with_voter(), &behind, 7, 1), Finding::Unconcerned, "it has waited");
+        assert_eq!(replies(with_voter(), &behind, 6, 0), Finding::Unconcerned, "it may be a refusal");
+
+        let mut programs = with_voter();
+        programs[1].is_program = true;
+        let Finding::Violated(details) = replies(programs, &behind, 6, 0) else { panic!("it is granted") };
+        assert!(details.message.contains("hint: if the reply is a refusal"), "{details:?}");
     }
 
     #[test]

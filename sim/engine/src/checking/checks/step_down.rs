@@ -1,7 +1,8 @@
 //! When leaderships end: a leader steps down in its own term if, and only if, it has not heard from
 //! a quorum for an election timeout (§6.2 of the dissertation). It may also step down if its own disk
 //! lags behind those of a quorum, because it cannot apply what the others have committed. A follower
-//! campaigns only if it has not heard from its leader for an election timeout (§3.4).
+//! campaigns only if it has not heard from its leader for an election timeout (§3.4). Until then it
+//! helps no other server to depose that leader either (§4.2.3, §9.6).
 //!
 //! No other check would notice a violation. A cluster that often deposes working leaders still
 //! serves its clients in between, and is only slow. A leader that receives nothing, but whose
@@ -12,11 +13,14 @@ use std::sync::Arc;
 use litemap::LiteMap;
 
 use wavetank_process::{
-    LocalTime, MessageKind, Observation, Role, Writes,
+    Description, LocalTime, MessageKind, Observation, Role, Writes,
     raft_core::{NodeId, Term},
 };
 
-use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, Unhashed};
+use super::{
+    BuiltIn, Fact, FactKind, Finding, ObservedServer, Unhashed,
+    vote_request::{VoteRequest, misnamed_refusal},
+};
 use crate::{
     checking::{members::Members, names},
     environment::time::Span,
@@ -35,12 +39,24 @@ use crate::{
 ///
 /// Other implementations may have shorter timeouts, and other messages to transfer a leadership. They
 /// get a warning only if they have heard just now, and nothing else can be the reason.
+///
+/// Two more rules are warnings unless they are enforced. With CheckQuorum, a follower that hears from
+/// its leader, or a leader that hears from a quorum, protects this leadership:
+///
+/// - It grants no pre-vote.
+/// - It does not enter the later term of a request for its vote.
+///
+/// Both allow for a candidate that was told to campaign, and for a follower that has forgotten its
+/// leader.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct StepDown {
     /// What each leader has heard, by the leader's position.
     leaders: Vec<Leader>,
     /// What each follower has heard, by the follower's position.
     followers: Vec<Follower>,
+    /// For each server that a message has told to campaign, the latest term in which one did. A crash
+    /// does not clear this, because the server's requests may still arrive.
+    told_in: LiteMap<NodeId, Term>,
 }
 
 /// What a follower has heard.
@@ -55,6 +71,8 @@ struct Follower {
     told: LocalTime,
     /// What its clock showed at the last message that was neither entries nor a heartbeat.
     other_message: Unhashed<LocalTime>,
+    /// The last request for a vote or a pre-vote. It matters only until its event is over.
+    request: Unhashed<Option<VoteRequest>>,
 }
 
 /// What a leader has heard.
@@ -271,9 +289,150 @@ impl StepDown {
     }
 }
 
+/// Servers that protect a leader from candidates.
+impl StepDown {
+    /// A message arrives. It may be a request for a vote, or an order to campaign.
+    fn note_message(
+        &mut self,
+        position: usize,
+        server: &ObservedServer,
+        from: NodeId,
+        message: &Description,
+    ) {
+        self.followers[position].request.0 = VoteRequest::arriving(server, from, message);
+        let may_be_order = match message.known_kind() {
+            MessageKind::TimeoutNow => true,
+            MessageKind::TransferLeader | MessageKind::Other => !server.gives_up_as_etcd,
+            _ => false,
+        };
+        if may_be_order {
+            // In some implementations the order has no term.
+            let own = server.observation.map(|shown| shown.term).unwrap_or_default();
+            let told_in = self.told_in.entry(server.id).or_default();
+            *told_in = own.max(message.term).max(*told_in);
+        }
+    }
+
+    /// Whether a candidate may have the right to depose the leader of this term. Its requests would
+    /// say so, but their descriptions do not.
+    fn may_depose(&self, candidate: NodeId, term: Term, cluster: &[ObservedServer]) -> bool {
+        // The candidate may have timed out just before it obeyed, and so be one term further.
+        let is_told =
+            self.told_in.get(&candidate).is_some_and(|told_in| term.0 <= told_in.0.saturating_add(1));
+        let is_ordered =
+            |server: &ObservedServer| server.id == candidate && server.told_to_campaign.is_some();
+        // Its order may be a part of any message.
+        let transfers = |server: &ObservedServer| {
+            !server.gives_up_as_etcd && server.told_to_transfer.is_some_and(|told_in| term <= told_in)
+        };
+        is_told || cluster.iter().any(|server| is_ordered(server) || transfers(server))
+    }
+
+    /// The leader that a server in this state must protect from a candidate. It may be the server
+    /// itself.
+    fn protected_leader(
+        &self,
+        position: usize,
+        shown: &Observation,
+        candidate: NodeId,
+        cluster: &[ObservedServer],
+    ) -> Option<NodeId> {
+        let server = &cluster[position];
+        // A server that was told to forget its leader shows none.
+        let leader = if shown.role == Role::Leader { server.id } else { shown.leader? };
+        let members = server.members();
+        // A leader that asks for votes leads no longer, and a removed one is about to leave.
+        let is_leaving = leader == candidate || !members.votes(leader);
+        if !server.checks_quorum || hears_late(server) || is_leaving {
+            return None;
+        }
+        let lately = if server.gives_up_as_etcd { server.election_timeout / 2 } else { just_now(server) };
+        let is_recent = |at: LocalTime| server.clock < at.after(lately.0);
+        let is_heard = match shown.role {
+            Role::Follower => {
+                let follower = &self.followers[position];
+                follower.term == shown.term && is_recent(follower.heard[0])
+            }
+            Role::Leader => {
+                let heard = &self.leaders[position].heard;
+                let has_replied = |id: NodeId| heard.get(&id).is_some_and(|times| is_recent(times[0]));
+                // With a disk that hangs, it may step down before it handles the request.
+                let may_hang = shown.applied < shown.commit;
+                !may_hang && members.is_quorum(|id| id == server.id || has_replied(id))
+            }
+            Role::PreCandidate | Role::Candidate => false,
+        };
+        (is_heard && !self.may_depose(candidate, shown.term, cluster)).then_some(leader)
+    }
+
+    /// A server answers a request for a pre-vote.
+    fn check_pre_vote(
+        &self,
+        position: usize,
+        to: NodeId,
+        reply: &Description,
+        cluster: &[ObservedServer],
+    ) -> Finding {
+        let server = &cluster[position];
+        let request = self.followers[position].request.0;
+        let is_granted = request.is_some_and(|request| request.is_granted(server, to, reply));
+        let Some(shown) = server.observation.filter(|_| is_granted) else { return Finding::Unconcerned };
+        let Some(leader) = self.protected_leader(position, &shown, to, cluster) else {
+            return Finding::Unconcerned;
+        };
+        Finding::violated(format!(
+            "{} grants {to} a pre-vote, although {}{}",
+            server.id,
+            has_just_heard(server, leader, shown.term),
+            misnamed_refusal(server, reply)
+        ))
+        .with([leader])
+        .in_terms([shown.term])
+        .breaks("pre-vote-withheld")
+    }
+
+    /// A server has entered a later term, perhaps at the request of a candidate.
+    fn check_new_term(
+        &self,
+        position: usize,
+        before: &Observation,
+        now: &Observation,
+        cluster: &[ObservedServer],
+    ) -> Finding {
+        let server = &cluster[position];
+        let is_obeyed = |request: &VoteRequest| {
+            !request.is_pre_vote && request.is_present(server) && request.term == now.term
+        };
+        let Some(VoteRequest { candidate, .. }) = self.followers[position].request.0.filter(is_obeyed) else {
+            return Finding::Unconcerned;
+        };
+        let Some(leader) = self.protected_leader(position, before, candidate, cluster) else {
+            return Finding::Unconcerned;
+        };
+        Finding::violated(format!(
+            "{} follows the candidate {candidate} into {}, although {}, and {candidate} was not told to campaign",
+            server.id,
+            now.term,
+            has_just_heard(server, leader, before.term)
+        ))
+        .with([candidate, leader])
+        .in_terms([before.term])
+        .breaks("vote-request-ignored")
+    }
+}
+
+/// Why a server must protect this leader, in words.
+fn has_just_heard(server: &ObservedServer, leader: NodeId, term: Term) -> String {
+    if leader == server.id {
+        format!("it leads {term} and has just heard from a quorum")
+    } else {
+        format!("it has just heard from {leader}, the leader of {term}")
+    }
+}
+
 impl BuiltIn for StepDown {
     const NAME: &str = names::STEP_DOWN;
-    const INVARIANT: &str = "within its term, a leader steps down if no quorum has replied for an election timeout (dissertation, §6.2), or if its disk hangs, and for no other reason. A server that hears from its leader does not campaign (paper, §5.2).";
+    const INVARIANT: &str = "within its term, a leader steps down if no quorum has replied for an election timeout (dissertation, §6.2), or if its disk hangs, and for no other reason. A server that hears from its leader does not campaign or help others to (paper, §5.2; dissertation, §4.2.3).";
     const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Received, FactKind::Sent, FactKind::Crashed];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
@@ -281,6 +440,9 @@ impl BuiltIn for StepDown {
         if self.leaders.len() <= position {
             self.leaders.resize_with(position + 1, Leader::default);
             self.followers.resize_with(position + 1, Follower::default);
+        }
+        if let Fact::Received { from, message } = fact {
+            self.note_message(position, server, *from, message);
         }
         let leader = &mut self.leaders[position];
         if let Fact::Received { from, message } = fact
@@ -323,8 +485,14 @@ impl BuiltIn for StepDown {
             {
                 leader.check_heartbeat(server)
             }
+            Fact::Sent { to, message } if message.known_kind() == MessageKind::RequestPreVoteReply => {
+                self.check_pre_vote(position, *to, message, cluster)
+            }
             Fact::Observed { before, now } => {
                 let finding = match before.role {
+                    _ if before.term < now.term && now.role == Role::Follower => {
+                        self.check_new_term(position, before, now, cluster)
+                    }
                     Role::Leader => self.evaluate(position, server, before, now),
                     Role::Follower if now.role != Role::Follower => {
                         self.followers[position].check_campaign(server, before, now)
@@ -348,10 +516,7 @@ impl BuiltIn for StepDown {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_process::{
-        Description,
-        raft_core::{LogIndex, Term},
-    };
+    use wavetank_process::raft_core::LogIndex;
 
     use super::*;
     use crate::checking::checks::testing::{acknowledgement, cluster, node, observation};
@@ -426,5 +591,104 @@ mod tests {
         assert_eq!(campaigns("Heartbeat", 200, 3), Finding::Holds, "too late");
         assert_eq!(campaigns("Heartbeat", 160, 2), Finding::Holds, "of another term");
         assert_eq!(campaigns("TimeoutNow", 160, 3), Finding::Unconcerned, "the leader wants it");
+    }
+
+    /// n2 follows n1 in t3, and n3 is about to ask for its vote.
+    struct Voter {
+        check: StepDown,
+        cluster: Vec<ObservedServer>,
+    }
+
+    impl Voter {
+        /// n2 has heard from n1 at 100 ms.
+        fn new() -> Self {
+            let mut voter = Self { check: StepDown::default(), cluster: cluster(3) };
+            voter.cluster[1].checks_quorum = true;
+            voter.cluster[1].clock = LocalTime(100_000_000);
+            voter.show(Role::Follower, Some(1));
+            voter.receives(1, 1, "Heartbeat", 3);
+            voter
+        }
+
+        fn show(&mut self, role: Role, leader: Option<u64>) {
+            self.cluster[1].observation =
+                Some(Observation { leader: leader.map(node), ..observation(role, 3) });
+        }
+
+        fn receives(&mut self, position: usize, from: u64, kind: &'static str, term: u64) {
+            let message = Description { kind, ..acknowledgement(term, 1) };
+            self.check.check(
+                &Fact::Received { from: node(from), message: &message },
+                position,
+                &self.cluster,
+            );
+            self.cluster[position].inputs += 1;
+        }
+
+        /// The findings if n2 grants a pre-vote at this time, and if it follows the candidate.
+        fn helps(mut self, candidate: u64, millis: u64) -> [Finding; 2] {
+            self.cluster[1].clock = LocalTime(millis * 1_000_000);
+            self.receives(1, candidate, "RequestPreVote", 4);
+            let reply = Description { kind: "RequestPreVoteReply", ..acknowledgement(4, 1) };
+            let grants =
+                self.check.check(&Fact::Sent { to: node(candidate), message: &reply }, 1, &self.cluster);
+            self.receives(1, candidate, "RequestVote", 4);
+            let before = self.cluster[1].observation.expect("it is up");
+            let now = observation(Role::Follower, 4);
+            [grants, self.check.check(&Fact::Observed { before: &before, now: &now }, 1, &self.cluster)]
+        }
+    }
+
+    const FREE: [Finding; 2] = [Finding::Unconcerned, Finding::Unconcerned];
+
+    fn messages(findings: [Finding; 2]) -> [String; 2] {
+        findings.map(|finding| match finding {
+            Finding::Violated(details) => details.message,
+            other => panic!("{other:?}"),
+        })
+    }
+
+    #[test]
+    fn a_follower_that_hears_from_its_leader_helps_no_candidate() {
+        assert_eq!(
+            messages(Voter::new().helps(3, 140)),
+            [
+                "n2 grants n3 a pre-vote, although it has just heard from n1, the leader of t3",
+                "n2 follows the candidate n3 into t4, although it has just heard from n1, the leader of t3, and n3 \
+                 was not told to campaign"
+            ]
+        );
+        assert_ne!(Voter::new().helps(3, 100), FREE, "no time has passed");
+        assert_eq!(Voter::new().helps(3, 150), FREE, "too long ago");
+        assert_eq!(Voter::new().helps(1, 110), FREE, "the leader itself asks");
+    }
+
+    #[test]
+    fn a_leader_that_hears_from_a_quorum_helps_no_candidate() {
+        let leader = || {
+            let mut voter = Voter::new();
+            voter.show(Role::Leader, Some(2));
+            voter
+        };
+        assert_eq!(leader().helps(3, 110), FREE);
+        let mut heard = leader();
+        heard.receives(1, 1, "HeartbeatReply", 3);
+        let [grants, _] = messages(heard.helps(3, 110));
+        assert_eq!(grants, "n2 grants n3 a pre-vote, although it leads t3 and has just heard from a quorum");
+    }
+
+    #[test]
+    fn a_leader_need_not_be_protected_if_anything_speaks_against_it() {
+        let helps = |change: fn(&mut Voter)| {
+            let mut voter = Voter::new();
+            change(&mut voter);
+            voter.helps(3, 130)
+        };
+        assert_eq!(helps(|voter| voter.show(Role::Follower, None)), FREE, "it is forgotten");
+        assert_eq!(helps(|voter| voter.receives(2, 1, "TimeoutNow", 3)), FREE, "a transfer");
+        assert_ne!(helps(|voter| voter.receives(2, 1, "TimeoutNow", 1)), FREE, "an old transfer");
+        assert_eq!(helps(|voter| voter.cluster[2].told_to_campaign = Some(LocalTime(0))), FREE, "an order");
+        assert_eq!(helps(|voter| voter.cluster[1].checks_quorum = false), FREE, "as in etcd");
+        assert_eq!(helps(|voter| voter.cluster[1].gives_up_as_etcd = false), FREE, "a shorter timeout");
     }
 }

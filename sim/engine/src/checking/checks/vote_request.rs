@@ -1,0 +1,64 @@
+//! A request for a vote or a pre-vote, while the voter handles it.
+//!
+//! A reply does not say which request it answers. One that has waited for a write may be about an
+//! older request, and about an older state of the voter. So the checks blame a voter only for what
+//! it does with the very input that brings a request.
+
+use wavetank_process::{
+    Description, MessageKind,
+    raft_core::{NodeId, Term},
+};
+
+use super::ObservedServer;
+
+/// The last request for a vote or a pre-vote that has reached a server.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct VoteRequest {
+    pub(super) candidate: NodeId,
+    /// The term of the election.
+    pub(super) term: Term,
+    pub(super) is_pre_vote: bool,
+    /// The number of the voter's input that brings this request.
+    input: u64,
+}
+
+impl VoteRequest {
+    /// The request that a voter is about to handle. `None` for any other message.
+    pub(super) fn arriving(voter: &ObservedServer, candidate: NodeId, message: &Description) -> Option<Self> {
+        let is_pre_vote = match message.known_kind() {
+            MessageKind::RequestPreVote => true,
+            MessageKind::RequestVote => false,
+            _ => return None,
+        };
+        Some(Self { candidate, term: message.term, is_pre_vote, input: voter.inputs + 1 })
+    }
+
+    /// Whether the voter is handling this request now.
+    pub(super) fn is_present(&self, voter: &ObservedServer) -> bool {
+        self.input == voter.inputs
+    }
+
+    /// Whether this is a request for a pre-vote, and the `RequestPreVoteReply` that the voter sends
+    /// now certainly grants it.
+    pub(super) fn is_granted(&self, voter: &ObservedServer, to: NodeId, reply: &Description) -> bool {
+        if !self.is_pre_vote || !self.is_present(voter) || to != self.candidate {
+            return false;
+        }
+        // The pipe demands another name for refusals.
+        if voter.is_program {
+            return true;
+        }
+        // With etcd's rules, a refusal has the same name, and the voter's own term. A lone voter may
+        // have entered that term with this input, since it needs no pre-vote of others.
+        let names_later_term = voter.observation.is_some_and(|shown| shown.term < reply.term);
+        names_later_term && !voter.members().is_only_voter(voter.id)
+    }
+}
+
+/// A hint for the message of a violation, if only its name says that a reply grants a pre-vote.
+pub(super) fn misnamed_refusal(voter: &ObservedServer, reply: &Description) -> &'static str {
+    if voter.observation.is_some_and(|shown| shown.term < reply.term) {
+        return "";
+    }
+    "\nhint: if the reply is a refusal, give it another `type` than `RequestPreVoteReply`"
+}
