@@ -530,6 +530,11 @@ pub trait Adapter: Sized + 'static {
         None
     }
 
+    /// See [`Process::configuration_in_force`](crate::Process::configuration_in_force).
+    fn configuration_in_force(&self) -> Option<Configuration> {
+        None
+    }
+
     /// Why the replica must take no snapshots, even if there is a [`configuration`](Self::configuration).
     fn lacks_snapshots(&self) -> Option<&'static str> {
         None

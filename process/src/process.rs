@@ -387,6 +387,13 @@ pub trait Process {
         None
     }
 
+    /// The members by which the server counts votes and replicas now. The checks compare them with
+    /// those that its log [puts into force](crate::InForce). So wrong members show at once, and not
+    /// only if this server leads later. `None` if the process does not report them, or not now.
+    fn configuration_in_force(&self) -> Option<Configuration> {
+        None
+    }
+
     /// The snapshot that covers the entries that the [log](Self::log) no longer holds. `None` if
     /// there is none.
     fn snapshot(&self) -> Option<SnapshotMeta> {

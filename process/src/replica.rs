@@ -431,6 +431,10 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Process for Replica<A, L, S> {
     fn configuration(&self) -> Option<Configuration> {
         self.running()?.raft.configuration()
     }
+
+    fn configuration_in_force(&self) -> Option<Configuration> {
+        self.running()?.raft.configuration_in_force()
+    }
 }
 
 impl<A: Adapter, S: StateMachine> Running<A, S> {

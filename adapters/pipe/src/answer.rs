@@ -10,7 +10,11 @@ use serde::{
 use serde_json::value::RawValue;
 use wavetank_process::Role;
 
-use crate::{declaration::ProgramDeclaration, entry::JsonEntry, members::JsonSnapshot};
+use crate::{
+    declaration::ProgramDeclaration,
+    entry::JsonEntry,
+    members::{JsonMembers, JsonSnapshot},
+};
 
 /// The server's state after what has happened, and what it wants done.
 #[derive(Debug, Default)]
@@ -20,6 +24,8 @@ pub(crate) struct ProgramAnswer<'a> {
     pub(crate) vote: Option<NodeId>,
     pub(crate) leader: Option<NodeId>,
     pub(crate) commit: u64,
+    /// The members by which the server counts.
+    pub(crate) members: Option<JsonMembers>,
     pub(crate) log: Option<NewEntries>,
     pub(crate) send: Vec<Outgoing<'a>>,
     /// The snapshot that came with a message, and that replaces the log.
@@ -113,6 +119,7 @@ enum AnswerField {
     Vote,
     Leader,
     Commit,
+    Members,
     Log,
     Send,
     Install,
@@ -129,7 +136,7 @@ enum AnswerField {
 
 /// The names of these fields, for the message about an unknown one.
 const FIELD_NAMES: &str = "`role`, `term`, `vote`, `leader`, `commit`, `log`, `send`, `install`, `reads`, \
-                           `refuse`, `refused`, `store`, `reached`, `ticks`, `fail`, `applied`";
+                           `refuse`, `refused`, `store`, `reached`, `ticks`, `members`, `fail`, `applied`";
 
 // This is not derived: serde cannot both refuse unknown fields and leave some to another type.
 impl<'a> Deserialize<'a> for ProgramAnswer<'a> {
@@ -159,6 +166,7 @@ impl<'a> Visitor<'a> for AnswerVisitor {
                 AnswerField::Commit => commit = Some(fields.next_value()?),
                 AnswerField::Vote => answer.vote = fields.next_value()?,
                 AnswerField::Leader => answer.leader = fields.next_value()?,
+                AnswerField::Members => answer.members = fields.next_value()?,
                 AnswerField::Log => answer.log = fields.next_value()?,
                 AnswerField::Send => answer.send = fields.next_value()?,
                 AnswerField::Install => answer.install = fields.next_value()?,

@@ -31,6 +31,8 @@ pub(crate) struct Mirror {
     /// The members of the cluster, as of the last applied entry. `None` if the program supports
     /// neither changes of members nor snapshots.
     pub(crate) members: Option<Configuration>,
+    /// The members that the program has reported in its last answer.
+    pub(crate) reported_members: Option<Configuration>,
     pub(crate) snapshots: ServerSnapshots,
     pub(crate) writes: PendingWrites,
     pub(crate) reads: OpenReads,
@@ -77,6 +79,7 @@ impl Mirror {
             state: Observation { term: hard_state.term(), vote: hard_state.vote(), ..Observation::default() },
             ticks: 1,
             members: (declaration.takes_snapshots() || declaration.common.members_change).then_some(members),
+            reported_members: None,
             snapshots: ServerSnapshots::new(snapshot),
             writes: PendingWrites::none(log.last_index(), commit),
             reads: OpenReads::default(),
@@ -105,6 +108,8 @@ impl Mirror {
             self.applied.own_digest = xxh3_128(format!("{index} {state}").as_bytes());
         }
         self.ticks = answer.ticks.unwrap_or(1).max(1);
+        let members = answer.members.take().map(Configuration::try_from).transpose();
+        self.reported_members = members.map_err(|error| format!("it reports invalid `members`: {error}"))?;
         self.write(&mut answer)?;
         for message in answer.send {
             self.send(message)?;

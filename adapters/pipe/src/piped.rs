@@ -294,6 +294,11 @@ impl Adapter for Piped {
         self.mirror.members.clone()
     }
 
+    /// During a write, a program may use the members from before it or those from after it.
+    fn configuration_in_force(&self) -> Option<Configuration> {
+        self.mirror.reported_members.clone().filter(|_| self.mirror.writes.is_empty())
+    }
+
     fn lacks_snapshots(&self) -> Option<&'static str> {
         if self.mirror.declaration.own_snapshots {
             return Some("it takes snapshots only by itself");

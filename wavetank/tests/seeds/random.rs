@@ -91,6 +91,7 @@ const ADAPTER: &[(&str, Proof)] = &[
     ("install_snapshot", Branch(branches::INSTALLED)),
     ("may_install_snapshot", Branch(branches::INSTALLED)),
     ("configuration", Branch(branches::CHANGED_AT_ONCE)),
+    ("configuration_in_force", Unused("only programs behind the pipe report it, see `verdicts/reports.rs`")),
     ("lacks_snapshots", Branch(branches::TAKEN)),
     ("wants_snapshot", Branch(branches::TAKEN_FOR_A_NEWCOMER)),
     ("snapshot_available", Branch(branches::TAKEN)),

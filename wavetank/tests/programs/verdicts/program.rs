@@ -17,6 +17,9 @@ pub(crate) type Edit = (&'static str, &'static str);
 /// A server campaigns only when its timer fires.
 pub(crate) const NO_CAMPAIGN: Edit = ("in line) return this.campaign(true);", "in line) return 'no';");
 
+/// A server keeps its members to itself.
+pub(crate) const NO_MEMBERS: Edit = ("commit, members, log,", "commit, log,");
+
 /// The Raft with these edits and these further fields of its semantics.
 pub(crate) fn raft(name: &str, edits: &[Edit], semantics: &str) -> Arc<dyn Implementation> {
     implementation::piped(&command(name, edits, semantics))

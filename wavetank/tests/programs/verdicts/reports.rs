@@ -2,7 +2,7 @@
 
 use wavetank::scenario::ScenarioCluster;
 
-use super::program::{command, raft, violation};
+use super::program::{Edit, NO_MEMBERS, command, raft, violation};
 
 #[test]
 #[ignore = "needs node"]
@@ -55,7 +55,9 @@ fn no_hint_advises_to_take_back_a_declaration() {
         ("this.members = this.membersAt(this.last());", "this.members = this.membersAt(this.commit);");
     let steps = "campaign(n1), settle, change(add: [n4]), deliver(from: n1, to: n2), crash(n1), drop(),
         elect(server: n2, by: [n3])";
-    let found = violation(&raft("counts_late", &[counts_late], ""), "voters: 3, spares: 1", steps).unwrap();
+    let found =
+        violation(&raft("counts_late", &[counts_late, NO_MEMBERS], ""), "voters: 3, spares: 1", steps)
+            .unwrap();
     assert!(found.message.ends_with("only 2 of the 4 voters n1 n2 n3 n4"), "{found}");
 }
 
@@ -65,9 +67,39 @@ fn only_a_raft_that_has_not_chosen_is_advised_to_count_by_its_log() {
     let steps = "campaign(n1), settle, change(remove: [n4]), deliver(from: n1, to: n2), crash(n1), drop(),
         elect(server: n2, by: [n3])";
     let hints = |name: &str, declared: &'static str| {
-        let raft = raft(name, &[("configuration: 'when_appended',", declared)], "");
+        let raft = raft(name, &[("configuration: 'when_appended',", declared), NO_MEMBERS], "");
         violation(&raft, "voters: 4", steps).expect("n2 has two votes of four").message.contains("hint: ")
     };
     assert!(hints("has_not_chosen", ""));
     assert!(!hints("has_chosen", "configuration: 'when_applied',"));
+}
+
+#[test]
+#[ignore = "needs node"]
+fn wrong_members_show_at_once_if_a_program_reports_them() {
+    let forgets = ("    this.findMembers();\n    this.resetTimer();", "    this.resetTimer();");
+    let cluster = "voters: 3, spares: 1";
+    let steps = "campaign(n1), settle, change(add: [n4]), settle, crash(n2), restart(n2)";
+    let found = violation(&raft("forgets_members", &[forgets], ""), cluster, steps).expect("n2 lacks n4");
+    assert_eq!(
+        found.message,
+        "n2 uses the configuration (n1 n2 n3), but its log up to the last index 2 leads to (n1 n2 n3 n4)"
+    );
+    assert!(violation(&raft("forgets_silently", &[forgets, NO_MEMBERS], ""), cluster, steps).is_none());
+    assert!(violation(&raft("keeps_members", &[], ""), cluster, steps).is_none());
+}
+
+#[test]
+#[ignore = "needs node"]
+fn reported_members_are_compared_by_the_declared_design() {
+    let when_applied = ("configuration: 'when_appended',", "configuration: 'when_applied',");
+    let committed = (NO_MEMBERS.0, "commit, members: this.membersAt(commit), log,");
+    let cluster = "voters: 3, spares: 1";
+    let steps = "campaign(n1), settle, change(add: [n4]), settle";
+    let check = |name: &str, edits: &[Edit]| {
+        violation(&raft(name, edits, ""), cluster, steps).map(|found| found.check)
+    };
+    assert_eq!(check("reports_committed", &[when_applied, committed]), None);
+    assert_eq!(check("reports_early", &[when_applied]).as_deref(), Some("ConfigurationSafety"));
+    assert_eq!(check("reports_late", &[committed]).as_deref(), Some("ConfigurationSafety"));
 }

@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use wavetank_process::{Observation, Role, Writes, raft_core::LogIndex};
+use wavetank_process::{InForce, Observation, Role, Writes, raft_core::LogIndex};
 
 use super::{BuiltIn, Configurations, Fact, FactKind, Finding, Mentioned, ObservedServer};
 use crate::checking::{
@@ -19,7 +19,8 @@ use crate::checking::{
 /// Three invariants:
 ///
 /// - The members that a server reports are those that the check calculates from the server's
-///   applied entries.
+///   applied entries. Those that it reports to be in force are those that its design
+///   [takes](InForce) from its log.
 /// - The members are the same on every server that has applied the same entries.
 /// - Every quorum of a configuration shares a server with every quorum of the next one, and with
 ///   every quorum of each configuration that may still be in force when a leader appends the next
@@ -99,12 +100,46 @@ fn check_reported_members(server: &ObservedServer, now: &Observation) -> Finding
     if snapshot.is_some_and(|snapshot| now.applied < snapshot.last.index && snapshot.members.are(reported)) {
         return Finding::Holds;
     }
-    let reported = Members::from(reported);
-    let danger = if members.must_meet(&reported) { "" } else { "; either could decide without the other" };
-    Finding::violated(format!(
-        "{} uses the configuration ({reported}), but its log up to the applied index {} leads to ({members}){danger}",
-        server.id, now.applied
-    ))
+    let end = format!("the applied index {}", now.applied);
+    Finding::violated(wrong_members(server, &Members::from(reported), &end, members))
+}
+
+/// Whether a process counts by the members that its log puts into force.
+fn check_members_in_force(server: &ObservedServer, now: &Observation) -> Finding {
+    let is_log_current = server.written().is_some_and(|log| log.last() == now.last);
+    let Some(reported) = server.claimed_in_force.as_ref().filter(|_| is_log_current) else {
+        return Finding::Unconcerned;
+    };
+    // The changes up to the first index must be in force, and those up to the second one may be.
+    let (must, may, end) = match server.semantics.configuration {
+        InForce::WhenApplied => (now.applied, now.commit, "the applied index"),
+        InForce::WhenAppended => (now.last.index, now.last.index, "the last index"),
+    };
+    let all = server.configurations_in_log(now);
+    // While a snapshot waits to be applied, the log does not tell the members before it.
+    let Some(first) = all.iter().rposition(|(index, _)| *index <= must) else { return Finding::Unconcerned };
+    let mut allowed = all[first..].iter().take_while(|(index, _)| *index <= may.max(must));
+    if allowed.any(|(_, members)| members.are(reported)) {
+        // As long as no member has changed, there is nothing to get wrong.
+        let founding = server.members_at(LogIndex(0));
+        return if founding.are(reported) { Finding::Trivial } else { Finding::Holds };
+    }
+    let (since, members) = &all[first];
+    let mut message = wrong_members(server, &Members::from(reported), &format!("{end} {must}"), members);
+    if server.has_default_design() && all.last().is_some_and(|(_, latest)| latest.are(reported)) {
+        message += "\nhint: if a membership change takes effect as soon as it is in the log in this Raft, declare \
+                    that in `Semantics::configuration`";
+    }
+    Finding::violated(message).at(Some(*since).filter(|since| LogIndex(0) < *since))
+}
+
+/// Says that a server reports other members than its log has up to this end.
+fn wrong_members(server: &ObservedServer, reported: &Members, end: &str, members: &Members) -> String {
+    let danger = if members.must_meet(reported) { "" } else { "; either could decide without the other" };
+    format!(
+        "{} uses the configuration ({reported}), but its log up to {end} leads to ({members}){danger}",
+        server.id
+    )
 }
 
 /// Whether the majorities of a configuration that a leader has just appended overlap with those of
@@ -177,7 +212,7 @@ fn is_held_by_quorum(
 impl BuiltIn for ConfigurationSafety {
     const NAME: &str = names::CONFIGURATION_SAFETY;
     const INVARIANT: &str = "the members are those that the log says. When they change, old and new majorities overlap (paper, §6; dissertation, §4.1).";
-    const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Recovered];
+    const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Unchanged, FactKind::Recovered];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         let server = &cluster[position];
@@ -193,7 +228,7 @@ impl BuiltIn for ConfigurationSafety {
                     new_changes = check_new_changes(server, before, now, cluster);
                 }
                 if now.applied <= before.applied {
-                    return new_changes;
+                    return most_serious([new_changes, check_members_in_force(server, now)]);
                 }
                 now
             }
@@ -205,11 +240,14 @@ impl BuiltIn for ConfigurationSafety {
         let is_gone = server.written().is_some_and(|log| now.applied < log.base.index);
         let is_known = !is_gone || now.applied <= server.configurations.latest().0;
         let compared = if is_known { self.compare(server, now.applied) } else { Finding::Unconcerned };
-        // Among equally serious findings the last one counts. The first may be a violation that is
-        // allowed.
-        let findings = [new_changes, compared, check_reported_members(server, now)];
-        findings.into_iter().max_by_key(weight).unwrap_or(Finding::Unconcerned)
+        let in_force = check_members_in_force(server, now);
+        most_serious([new_changes, in_force, compared, check_reported_members(server, now)])
     }
+}
+
+/// Among equally serious findings the last one counts. The first may be a violation that is allowed.
+fn most_serious<const N: usize>(findings: [Finding; N]) -> Finding {
+    findings.into_iter().max_by_key(weight).unwrap_or(Finding::Unconcerned)
 }
 
 /// Ranks findings, to report the most serious one.
@@ -230,7 +268,9 @@ mod tests {
     };
 
     use super::*;
-    use crate::checking::checks::testing::{change, cluster, compacted, node, observation, reconfigured};
+    use crate::checking::checks::testing::{
+        change, cluster, compacted, durable, node, observation, reconfigured,
+    };
 
     fn shown(applied: u64) -> Observation {
         let applied = LogIndex(applied);
@@ -284,6 +324,42 @@ mod tests {
         cluster[0].configurations =
             Configurations::founding(Arc::new(Members::founding([1, 2, 3].map(node), [])));
         assert_eq!(recovered(&mut check, 0, &cluster, 1), Finding::Holds);
+    }
+
+    /// The finding for a server that reports these voters to be in force. Its log adds n4 at index 2 and n5
+    /// at index 4, and has not changed otherwise.
+    fn counts_by(design: InForce, reported: &[u64], applied: u64, commit: u64) -> Finding {
+        let mut cluster = cluster(3);
+        durable(&mut cluster[0], 1, None, &[1; 9]);
+        reconfigured(&mut cluster[0], &[(2, add(4)), (4, add(5))], applied);
+        cluster[0].semantics.configuration = design;
+        cluster[0].claimed_in_force = Some(voters(reported));
+        let now = Observation { commit: LogIndex(commit), ..shown(applied) };
+        ConfigurationSafety::default().check(&Fact::Observed { before: &now, now: &now }, 0, &cluster)
+    }
+
+    #[test]
+    fn the_last_change_in_the_log_is_in_force_if_changes_count_when_appended() {
+        assert_eq!(counts_by(InForce::WhenAppended, &[1, 2, 3, 4, 5], 1, 1), Finding::Holds);
+        assert_eq!(
+            counts_by(InForce::WhenAppended, &[1, 2, 3, 4], 3, 3),
+            Finding::violated(
+                "n1 uses the configuration (n1 n2 n3 n4), but its log up to the last index 9 leads to (n1 n2 n3 n4 n5)"
+            )
+            .at([LogIndex(4)])
+        );
+    }
+
+    #[test]
+    fn a_change_that_counts_when_applied_is_in_force_no_sooner_than_it_is_committed() {
+        let counts_by =
+            |reported, applied, commit| counts_by(InForce::WhenApplied, reported, applied, commit);
+        assert_eq!(counts_by(&[1, 2, 3], 1, 3), Finding::Trivial);
+        assert_eq!(counts_by(&[1, 2, 3, 4], 1, 3), Finding::Holds);
+        let Finding::Violated(late) = counts_by(&[1, 2, 3], 2, 3) else { panic!("n4 is missing") };
+        assert!(late.message.ends_with("the applied index 2 leads to (n1 n2 n3 n4)"), "{late:?}");
+        let Finding::Violated(early) = counts_by(&[1, 2, 3, 4, 5], 2, 3) else { panic!("n5 is early") };
+        assert!(early.message.contains("hint: "), "{early:?}");
     }
 
     /// The finding for a server that appends a second change of members at index 4, and knows

@@ -45,6 +45,8 @@ pub struct ObservedServer {
     pub(crate) is_program: bool,
     /// The configuration that the process has reported last, if the process reports any.
     pub claimed: Option<Configuration>,
+    /// The members by which the process counts, if it has reported them with its last change.
+    pub(crate) claimed_in_force: Option<Configuration>,
     /// Whether leaders may answer reads by a lease.
     pub has_leases: bool,
     /// Whether a leader steps down when it does not hear from a quorum.
@@ -115,6 +117,7 @@ impl ObservedServer {
             semantics: self.semantics.clone(),
             enforces: self.enforces.clone(),
             claimed: self.claimed.clone(),
+            claimed_in_force: self.claimed_in_force.clone(),
             configurations: self.configurations.clone(),
             appended: self.appended.clone(),
             led: self.led.clone(),
@@ -138,6 +141,8 @@ impl ObservedServer {
             is_program: _,
             // The process reports this anew when it applies entries.
             claimed: _,
+            // The process reports this anew before a check reads it.
+            claimed_in_force: _,
             has_leases: _,
             checks_quorum: _,
             is_mute,
@@ -194,6 +199,7 @@ impl ObservedServer {
             has_chosen_configuration: false,
             is_program: false,
             claimed: None,
+            claimed_in_force: None,
             has_leases: false,
             checks_quorum: false,
             is_mute: false,
@@ -281,11 +287,16 @@ impl ObservedServer {
         self.written().map(DurableState::last) != self.durable().map(DurableState::last)
     }
 
+    /// Whether the implementation has left open when a membership change takes effect.
+    pub(super) fn has_default_design(&self) -> bool {
+        !self.has_chosen_configuration && self.semantics.configuration == InForce::default()
+    }
+
     /// A hint for the message of a violation. If the latest configuration in the log would give a
     /// quorum, the adapter has perhaps forgotten to declare [`InForce::WhenAppended`]. A value
     /// that was chosen gets no hint, since to take it back would hide a bug.
     pub(super) fn wrong_declaration(&self, now: &Observation, agrees: impl Fn(NodeId) -> bool) -> String {
-        if self.has_chosen_configuration || self.semantics.configuration != InForce::default() {
+        if !self.has_default_design() {
             return String::new();
         }
         let latest = self.configurations_in_log(now).pop().map(|(_, members)| members);

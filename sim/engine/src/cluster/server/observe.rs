@@ -77,6 +77,7 @@ impl SimulatedServer {
 
     /// The state of the process or its log on the disk has changed.
     fn note_change(&mut self, world: &mut World, before: Option<Observation>, now: Observation) {
+        world.observed[self.id].claimed_in_force = self.shown(|process| process.configuration_in_force());
         let mut new_members = None;
         let has_applied = |before: Observation| {
             let is_restored = |shown: Observation| shown.machine_digest != Observation::NOT_RESTORED;
