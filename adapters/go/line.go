@@ -1,5 +1,7 @@
 package wavetank
 
+import "wavetank/internal/preempt"
+
 // The types in this file are the lines of docs/any-language.md. For speed, read.go and write.go
 // handle the common ones without the tags, and line_test.go checks that both ways agree.
 
@@ -16,6 +18,10 @@ type input struct {
 	Transfer ID       `json:"transfer"`
 	Campaign bool     `json:"campaign"`
 	Stop     bool     `json:"stop"`
+
+	TakeSnapshot bool    `json:"take_snapshot"`
+	Preempt      *string `json:"preempt"`
+	Resume       bool    `json:"resume"`
 }
 
 type start struct {
@@ -66,7 +72,8 @@ type answer struct {
 	Refuse  string            `json:"refuse,omitempty"`
 	Refused []string          `json:"refused,omitempty"`
 	Reached []string          `json:"reached,omitempty"`
-	Ticks   int64             `json:"ticks"`
+	preempt.News
+	Ticks int64 `json:"ticks"`
 }
 
 // A declaration is the answer to a start.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"reflect"
 	"testing"
+
+	"wavetank/internal/preempt"
 )
 
 var sampleEnvelopes = []envelope{
@@ -28,6 +30,7 @@ func TestWriterAgreesWithJSON(t *testing.T) {
 		Refuse:  "<\"no\">\n…",
 		Refused: []string{"aa"},
 		Reached: []string{"here"},
+		News:    preempt.News{Places: []string{"f#1"}, Preempted: []preempt.Preempted{{Place: "f#1", Before: "it"}}},
 	}
 	for i, e := range sampleEnvelopes {
 		full.Send = append(full.Send, send{To: ID(i), Early: i == 1, Message: e})

@@ -5,9 +5,10 @@
 // library's disk and network.
 //
 // Each server lives in a bubble of Go's runtime, with a clock and random numbers of its own. One
-// goroutine runs at a time, until it blocks, so an adapter needs no locks. The server answers a
-// line when all its goroutines are blocked. This takes small changes to the runtime, so the program
-// must be built with `wavetank go build`.
+// goroutine runs at a time, until it blocks, so an adapter in package main needs no locks. Only in
+// the library may a goroutine also be held before a lock or a send. The server answers a line when
+// all its goroutines are blocked. This takes small changes to the runtime, so the program must be
+// built with `wavetank go build`.
 //
 // A stopped server's goroutines stay blocked for ever, and run no deferred calls, as in a crash.
 // wavetank replaces the process from time to time, which frees their memory. So servers must not
@@ -26,7 +27,8 @@ import (
 )
 
 // A Raft is a running server of the library. Each call but Status has a goroutine of its own, and
-// may block. A Raft may also implement [Reader], [Changer], [Transferer] and [Campaigner].
+// may block. A Raft may also implement [Reader], [Changer], [Transferer], [Campaigner] and
+// [SnapshotTaker].
 type Raft interface {
 	// Status is called after each input, while all goroutines are blocked. It must not block:
 	// see [Server.Try].
@@ -61,6 +63,13 @@ type Transferer interface {
 type Campaigner interface {
 	// Campaign starts an election. An error that comes at once is a refusal.
 	Campaign() error
+}
+
+// A SnapshotTaker takes a snapshot on request, so that the exam can ask about snapshots.
+type SnapshotTaker interface {
+	// TakeSnapshot takes a snapshot of all that is applied, and removes those entries from the
+	// library's log. An error that comes at once is a refusal.
+	TakeSnapshot() error
 }
 
 // An ID is the number of a server, from 1 on. Zero stands for no server.
@@ -237,7 +246,7 @@ func (p *Program) declare(a *answer, from *start) *declaration {
 	d := &declaration{
 		answer:            a,
 		Program:           p,
-		Supports:          []string{"limits", "incarnation"},
+		Supports:          []string{"limits", "incarnation", "take_snapshot", "preempt"},
 		OwnSnapshots:      true,
 		ServersPerProcess: serversPerProcess,
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"wavetank/internal/bubble"
+	"wavetank/internal/preempt"
 )
 
 // A Server is the disk, the network and the settings of one process of the library, from its start
@@ -31,6 +32,8 @@ type Server struct {
 	unsent  *bufio.Writer // the answers of all servers
 	raft    Raft
 	started chan struct{} // closed when raft is set
+
+	goroutines *preempt.Goroutines
 
 	calls    map[uint32]*Call // those that wait for a reply
 	lastCall uint32
@@ -83,7 +86,8 @@ func newServer(p *Program, from *start, unsent *bufio.Writer) *Server {
 	if from.Limits != nil {
 		s.Limits = *from.Limits
 	}
-	bubble.Go(from.Seed, s.run)
+	// This goroutine calls Status, which must not block.
+	bubble.Go(from.Seed, func() { bubble.Shielded(s.run) })
 	return s
 }
 
@@ -97,6 +101,7 @@ func (s *Server) answer(in *input) *answer {
 func (s *Server) run() {
 	s.started = make(chan struct{})
 	s.calls = map[uint32]*Call{}
+	s.goroutines = preempt.Watch()
 	// Many libraries seed their generators with the time.
 	time.Sleep(rand.N(maxClockOffset))
 	for in := range s.inputs {
@@ -113,7 +118,7 @@ func (s *Server) run() {
 // An instant names an input by when it comes, and so decides the order of goroutines during it.
 //
 // Requests do not count, and neither do the pieces in which time has passed. A scenario has no step
-// for an order that was refused, and still has to go on as its run did.
+// for a request that was refused, and still has to go on as its run did.
 type instant struct {
 	ticks    uint64 // since the start
 	arrivals uint64 // messages and durable writes since the last tick
@@ -143,6 +148,10 @@ func (s *Server) handle(in *input) {
 		s.finishWrite()
 	case in.Receive != nil:
 		s.receive(in.Receive.From, &in.Receive.Message.envelope)
+	case in.Preempt != nil:
+		s.goroutines.HoldAt(*in.Preempt)
+	case in.Resume:
+		s.goroutines.Resume()
 	default:
 		go s.request(*in, s.inputCount)
 	}
@@ -196,6 +205,9 @@ func (s *Server) dispatch(in *input) error {
 	if r, ok := s.raft.(Campaigner); ok && in.Campaign {
 		return r.Campaign()
 	}
+	if r, ok := s.raft.(SnapshotTaker); ok && in.TakeSnapshot {
+		return r.TakeSnapshot()
+	}
 	return fmt.Errorf("the adapter has no method %s", in.method())
 }
 
@@ -210,6 +222,8 @@ func (in *input) method() string {
 		return "Transfer(wavetank.ID) error"
 	case in.Campaign:
 		return "Campaign() error"
+	case in.TakeSnapshot:
+		return "TakeSnapshot() error"
 	}
 	return "for this input"
 }
@@ -222,6 +236,7 @@ func (s *Server) finishAnswer() {
 	s.out.Role = status.Role
 	s.out.Leader = status.Leader
 	s.out.Commit = status.Commit
+	s.out.News = s.goroutines.TakeNews()
 	s.beginWrite(&s.out)
 
 	s.out.Ticks = idleTicks
@@ -230,6 +245,10 @@ func (s *Server) finishAnswer() {
 		s.out.Ticks = max(1, int64((wait+tick-1)/tick))
 	}
 }
+
+// IsPreempted reports whether a goroutine of the library is held before a lock or a send. A check of
+// the adapter's own must not expect that the library is on time then.
+func (s *Server) IsPreempted() bool { return s.goroutines.IsAnyHeld() }
 
 // Reached counts a coverage point of [Program.Moments].
 func (s *Server) Reached(moment string) {

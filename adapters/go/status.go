@@ -18,7 +18,7 @@ type watch struct {
 func (s *Server) Try(f func()) {
 	s.blockedTries++
 	go func() {
-		f()
+		bubble.Shielded(f)
 		s.blockedTries--
 	}()
 	bubble.Wait()

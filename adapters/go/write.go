@@ -43,6 +43,12 @@ func (w *writer) answer(a *answer) {
 	if len(a.Reached) > 0 {
 		w.value(`,"reached":`, a.Reached)
 	}
+	if len(a.Places) > 0 {
+		w.value(`,"places":`, a.Places)
+	}
+	if len(a.Preempted) > 0 {
+		w.value(`,"preempted":`, a.Preempted)
+	}
 	w.number(`,"ticks":`, uint64(a.Ticks))
 	w.raw("}")
 }

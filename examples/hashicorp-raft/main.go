@@ -94,10 +94,10 @@ func configure(s *wavetank.Server) *raft.Config {
 
 	c.SnapshotInterval = s.ElectionTimeout
 	c.SnapshotThreshold = 8 << rand.N(3)
-	c.TrailingLogs = 2 << rand.N(3)
+	// Unless the run says otherwise, that is none: a question expects that a snapshot empties the log.
+	c.TrailingLogs = uint64(s.Limits.KeptEntries)
 	if s.Limits.SnapshotEntries > 0 {
 		c.SnapshotThreshold = uint64(s.Limits.SnapshotEntries)
-		c.TrailingLogs = uint64(s.Limits.KeptEntries)
 	}
 	if !*snapshots {
 		c.SnapshotInterval = 1000 * time.Hour
@@ -161,4 +161,12 @@ func (n *node) Transfer(to wavetank.ID) error {
 		return errors.New("transfers are turned off")
 	}
 	return n.raft.LeadershipTransferToServer(serverID(to), serverAddress(to)).Error()
+}
+
+// TakeSnapshot implements [wavetank.SnapshotTaker].
+func (n *node) TakeSnapshot() error {
+	if !*snapshots {
+		return errors.New("snapshots are turned off")
+	}
+	return n.raft.Snapshot().Error()
 }

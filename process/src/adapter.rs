@@ -29,6 +29,7 @@ use crate::{
     fs,
     observation::{Description, Observation},
     options::{RaftOptions, Setup},
+    preemption::Preemption,
     process::{RequestId, part_behind},
     semantics::{LastingFault, Semantics},
     state_hasher::StateHasher,
@@ -540,6 +541,12 @@ pub trait Adapter: Sized + 'static {
         None
     }
 
+    /// An operator asks for a snapshot. An implementation that takes its snapshots by itself answers here.
+    /// With `None`, the replica takes it.
+    fn take_own_snapshot(&mut self) -> Option<Result<(), Refusal>> {
+        None
+    }
+
     /// Whether a follower needs a snapshot but cannot use the latest one, for example because that
     /// snapshot does not list the follower as a member. The replica then takes a new snapshot ahead
     /// of time.
@@ -607,6 +614,13 @@ pub trait Adapter: Sized + 'static {
     /// copy only the entries after `index`.
     fn log_behind(&self, index: LogIndex) -> Option<(EntryId, LogSlice)> {
         self.log().map(|log| part_behind(&log, index))
+    }
+
+    /// See [`Process::preemption`](crate::Process::preemption). Orders are carried out in
+    /// [`drain`](Self::drain).
+    #[doc(hidden)]
+    fn preemption(&mut self) -> Option<&mut Preemption> {
+        None
     }
 
     // How messages are shown.

@@ -40,6 +40,8 @@ pub struct Declaration {
     pub vocabulary: Vocabulary,
     /// Whether it is a program behind the pipe. Its name is then a command line.
     pub is_program: bool,
+    /// Whether its threads can be held between their critical sections.
+    pub is_preemptible: bool,
     /// The settings of a scenario's cluster that do not reach it. Reports leave them out.
     pub untold_settings: Vec<&'static str>,
     /// Whether [`Semantics::configuration`] was chosen, even if it has the default value. No hint
@@ -58,6 +60,7 @@ impl Default for Declaration {
             moments: &[],
             vocabulary: Vocabulary::default(),
             is_program: false,
+            is_preemptible: false,
             untold_settings: Vec::new(),
             has_chosen_configuration: false,
         }
@@ -97,6 +100,7 @@ impl Declaration {
             moments,
             vocabulary,
             is_program: _,
+            is_preemptible: _,
             untold_settings: _,
             has_chosen_configuration: _,
         } = self;

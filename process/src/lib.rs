@@ -21,6 +21,8 @@
 pub mod logging;
 #[doc(hidden)]
 pub mod waiting;
+#[doc(hidden)]
+pub mod preemption;
 mod state_hasher;
 mod message_kind;
 mod observation;

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     fs::{self, disk::Operation, simulated::disk::Files},
     observation::Observation,
+    preemption::Preemption,
     state_hasher::StateHasher,
 };
 
@@ -405,5 +406,11 @@ pub trait Process {
     #[doc(hidden)]
     fn discards(&self, _message: &[u8]) -> bool {
         false
+    }
+
+    /// For a process whose threads can be held. After new orders it gets an [`Input::Timer`].
+    #[doc(hidden)]
+    fn preemption(&mut self) -> Option<&mut Preemption> {
+        None
     }
 }

@@ -46,6 +46,7 @@ use crate::{
     logging::{self, Level},
     message_kind::MessageKind,
     observation::{Description, Observation, Promise},
+    preemption::Preemption,
     process::{ClientId, Context, Control, Input, Label, LocalTime, Outcome, Output, Process, RequestId},
     semantics::Writes,
     state_hasher::StateHasher,
@@ -435,6 +436,10 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Process for Replica<A, L, S> {
     fn configuration_in_force(&self) -> Option<Configuration> {
         self.running()?.raft.configuration_in_force()
     }
+
+    fn preemption(&mut self) -> Option<&mut Preemption> {
+        if let Phase::Running(running) = &mut self.phase { running.raft.preemption() } else { None }
+    }
 }
 
 impl<A: Adapter, S: StateMachine> Running<A, S> {
@@ -535,7 +540,9 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
             Control::Change(change) => self.change_members(change, io.context),
             Control::ForgetLeader => self.raft.forget_leader(),
             Control::Unreachable(peer) => self.raft.report_unreachable(peer),
-            Control::Snapshot => self.take_snapshot(io).map_err(other),
+            Control::Snapshot => {
+                self.raft.take_own_snapshot().unwrap_or_else(|| self.take_snapshot(io).map_err(other))
+            }
             Control::Compact => self.compact(io).map_err(other),
         };
         let reason = match taken {

@@ -86,7 +86,6 @@ mod tests {
     fn a_server_that_misreads_what_the_next_version_has_written_is_found() {
         let failure = harness::<Counter<true>>()
             .upgraded_to(&harness::<Audited>(), Upgrade::ThereAndBack)
-            .seeds(0..4)
             .try_run()
             .unwrap_err();
         let Failure::Run(failed) = failure else { panic!("{failure}") };

@@ -358,7 +358,8 @@ impl Scenario {
             ended = self.play_rest(&mut player);
         }
         let steps = self.script.iter().chain(&self.then).collect::<Vec<_>>();
-        let passed_over = player.skipped.iter().map(|step| self.heading(steps[*step])).collect();
+        let skipped = player.skipped.iter().copied().chain(player.idle_preemptions());
+        let passed_over = skipped.map(|step| self.heading(steps[step])).collect();
         let report = match &ended {
             Ok(None) => run::conclude(player, self.run_options(Vec::new()), run::RECOVERY_LIMIT),
             Ok(Some(verdict)) => run::end(player.into_cluster(), verdict.clone()),

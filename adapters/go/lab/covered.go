@@ -55,7 +55,8 @@ func (c *coverage) compare(saved snapshot, held []entry) {
 		return
 	}
 	for next := c.whole(saved).Position; next < c.widest.Position; next++ {
-		if slices.Contains(held, entry{term: int64(c.committed[next].Term)}) {
+		isInItsPlace := func(e entry) bool { return e.position == next+1 }
+		if slices.Contains(held, entry{term: int64(c.committed[next].Term)}) || slices.ContainsFunc(held, isInItsPlace) {
 			return
 		}
 		c.learn(saved, c.committed[:next+1])
@@ -68,6 +69,12 @@ func (c *coverage) entriesOf(s snapshot) []wavetank.Entry {
 		return c.committed[:end]
 	}
 	return nil
+}
+
+// replaces reports whether a snapshot has other entries than the log up to this position.
+func (c *coverage) replaces(log []wavetank.Entry, position uint64) bool {
+	last := min(position, uint64(len(c.committed)))
+	return last > 0 && c.committed[last-1].Term != log[last-1].Term
 }
 
 func (c *coverage) keep(committed []wavetank.Entry) {

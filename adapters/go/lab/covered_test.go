@@ -7,6 +7,16 @@ import (
 	"wavetank"
 )
 
+func TestASnapshotReplacesAStaleLog(t *testing.T) {
+	c := coverage{committed: []wavetank.Entry{{Term: 1}, {Term: 2}}}
+	stale := []wavetank.Entry{{Term: 1}, {Term: 1}, {Term: 1}}
+	for position, want := range []bool{false, false, true, true} {
+		if c.replaces(stale, uint64(position)) != want {
+			t.Errorf("up to position %d, it is not %v", position, want)
+		}
+	}
+}
+
 func TestASnapshotMayCoverCommittedNoOps(t *testing.T) {
 	log := []wavetank.Entry{{Term: 1, Command: "a"}, {Term: 2}, {Term: 3}, {Term: 3, Command: "b"}}
 	taken := snapshot{CommandIndex: 1, Position: 1, Term: 1}

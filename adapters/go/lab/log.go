@@ -3,6 +3,7 @@ package lab
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -103,6 +104,13 @@ func wholeLog(committed []wavetank.Entry, last snapshot, held []entry, hasNoOps 
 		if e.position != 0 && e.position != position {
 			return nil, fmt.Errorf("has the command of index %d at index %d, counted from %s: %s",
 				e.position, position, last.describe(), describeShift(e.position, position))
+		}
+		if len(log) > 0 && uint64(e.term) < log[len(log)-1].Term {
+			problem := fmt.Sprintf("has an entry of term %d at index %d, after one of term %d", e.term, position, log[len(log)-1].Term)
+			if position == last.Position+1 {
+				problem += ", with which its snapshot ends. Does it keep its log without comparing the snapshot's term?"
+			}
+			return nil, errors.New(problem)
 		}
 		log = append(log, wavetank.Entry{Term: uint64(e.term), Command: e.command})
 	}

@@ -27,6 +27,7 @@ func TestWholeLog(t *testing.T) {
 		{"not trimmed", afterB, []entry{{}, a, b, c}, ""},
 		{"the snapshot is lost", snapshot{}, []entry{{term: 2}, c}, "begins at index 3, but the persister has no snapshot"},
 		{"an entry twice", snapshot{}, []entry{a, b, b, c}, "the command of index 2 at index 3"},
+		{"a stale log is kept", afterB, []entry{{term: 1, position: 3}}, "after one of term 2, with which its snapshot ends"},
 		{"trimmed too far", snapshot{CommandIndex: 1, Position: 1}, []entry{c}, "ends at index 1: an entry before it is missing"},
 	}
 	for _, test := range tests {

@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"errors"
 	"reflect"
 	"slices"
 	"sync"
@@ -49,7 +48,7 @@ type node struct {
 	askedTerm  uint64    // the last term in which it has asked for votes
 	leader     wavetank.ID
 	leaderTerm uint64 // the term in which it has heard from leader
-	proposing  sync.Mutex
+	proposing  token
 }
 
 // A state is the persistent state of Figure 2, as the solution has it in memory.
@@ -60,7 +59,8 @@ type state struct {
 }
 
 func newNode(s *wavetank.Server, solution Solution, shape *shape) *node {
-	n := &node{Server: s, solution: solution, shape: shape, startTerm: s.Term()}
+	n := &node{Server: s, solution: solution, shape: shape, startTerm: s.Term(), proposing: newToken()}
+	n.service.taking = newToken()
 	saved := findSnapshot(s.Get(keySnapshot))
 	end := saved.Position
 	if whole := findSnapshot(s.Get(keyWhole)); whole.CommandIndex == saved.CommandIndex {
@@ -179,14 +179,28 @@ func (n *node) Status() wavetank.Status {
 	n.checkRecovery()
 	n.checkApplied()
 
-	// Figure 2 lets an old request lower a follower's commit index, which does no harm. And some
-	// solutions raise it for a snapshot before they save the snapshot.
-	if commit := n.commitInMemory(); commit <= uint64(len(n.Log())) {
-		n.commit = max(n.commit, commit)
-	}
-
 	role, leader := n.role()
+	// Figure 2 lets an old request lower a follower's commit index, which does no harm.
+	n.commit = max(n.commit, n.knownCommit(role))
 	return wavetank.Status{Role: role, Leader: leader, Commit: n.commit}
+}
+
+// knownCommit returns the solution's commit index, or zero while that would mislead the checks.
+func (n *node) knownCommit(role wavetank.Role) uint64 {
+	log := n.Log()
+	commit := n.commitInMemory()
+	// Some solutions raise it for a snapshot before they save the snapshot.
+	if uint64(len(log)) < commit || n.coverage.replaces(log, commit) {
+		commit = 0
+	}
+	covered := min(n.savedSnapshot().Position, uint64(len(log)))
+	// A snapshot may wait on applyCh until its server leads. That leader has counted no replicas.
+	isInherited := commit <= covered && 0 < covered && log[covered-1].Term < n.Term()
+	if role == wavetank.Leader && isInherited {
+		return 0
+	}
+	// Other solutions leave it behind a snapshot until the next entry comes.
+	return max(commit, covered)
 }
 
 // role returns the role in the saved term, and the leader of that term if it is known. GetState
@@ -209,6 +223,10 @@ func (n *node) role() (wavetank.Role, wavetank.ID) {
 // askRole calls GetState, which may have to wait for the solution's lock.
 func (n *node) askRole() {
 	if !n.asking.IsZero() {
+		// It may wait for a goroutine that is held.
+		if n.IsPreempted() {
+			n.asking = time.Now()
+		}
 		if waited := time.Since(n.asking); waited > deadlockTimeouts*n.ElectionTimeout {
 			n.Failf(checkDeadlock, "GetState has not returned for %v. "+
 				"Does a goroutine hold the lock while it sends on a channel, such as applyCh?", waited)
@@ -263,25 +281,4 @@ func (n *node) checkRecovery() {
 		n.Failf(checkRecovery, "after a restart its log ends at index %d, but it had saved %d entries. %s",
 			len(log), len(n.Log()), advice)
 	}
-}
-
-var errNotLeader = errors.New("it is not the leader")
-
-// Propose implements [wavetank.Raft].
-func (n *node) Propose(command string) error {
-	n.awaitPeer()
-	n.proposing.Lock()
-	defer n.proposing.Unlock()
-	// This also waits for the solution's lock, so that the log cannot grow before Start.
-	if _, leads := n.peer.GetState(); !leads {
-		return errNotLeader
-	}
-	log, err := n.wholeLog(n.inMemory())
-	if err != nil {
-		n.Failf(checkLog, "its log in memory %v", err)
-	}
-	if _, _, leads := n.peer.Start(label(uint64(len(log)+1), command)); !leads {
-		return errNotLeader
-	}
-	return nil
 }

@@ -31,8 +31,10 @@ const (
 )
 
 var (
-	termName    = regexp.MustCompile(`^(cur|curr|current|leaders?|candidates?|sender|my)?term(id|num)?$`)
-	successName = regexp.MustCompile(`grant|^(is|has)?(succ|ok$|agree|accept|voted?$|votefor)`)
+	termName     = regexp.MustCompile(`^(cur|curr|current|leaders?|candidates?|sender|my)?term(id|num)?$`)
+	appendName   = regexp.MustCompile(`append(entry|entries)?(handler|rpc)?$`)
+	lastTermName = regexp.MustCompile(`^lastincluded?term$`)
+	successName  = regexp.MustCompile(`grant|^(is|has)?(succ|ok$|agree|accept|voted?$|votefor)`)
 )
 
 // call sends an RPC of the solution.
@@ -50,6 +52,10 @@ func (n *node) call(to int, method string, args, reply any) bool {
 		m.VotesFor = n.ID
 		n.askedTerm = max(n.askedTerm, m.Term)
 	}
+	n.checkSnapshotTerm(findSnapshot(r.Args), fields)
+	if n.isSurelyAppend(method, fields) {
+		n.checkSender(m.Term)
+	}
 	answer, err := n.Call(n.idOf(int64(to)), m, callTimeouts*n.ElectionTimeout)
 	if err != nil {
 		return false
@@ -58,12 +64,53 @@ func (n *node) call(to int, method string, args, reply any) bool {
 	return true
 }
 
+// isSurelyAppend reports whether an RPC is an AppendEntries that names its term. Some solutions
+// send their replies as RPCs too.
+func (n *node) isSurelyAppend(method string, args []field) bool {
+	isTerm := func(f field) bool { return termName.MatchString(f.lastName()) }
+	return appendName.MatchString(strings.ToLower(method)) &&
+		slices.ContainsFunc(args, n.holdsEntries) && slices.ContainsFunc(args, isTerm)
+}
+
+// checkSender fails if the server cannot be the leader of the term of its AppendEntries. GetState
+// would not tell, since a leader may have stepped down before its goroutine sends.
+func (n *node) checkSender(term uint64) {
+	hasCampaigned := term <= max(n.askedTerm, n.ledTerm) || n.inMemory().vote == n.ID
+	if !hasCampaigned {
+		n.Failf(checkLeader, "it sends AppendEntries with term %d, but was no candidate in that term. "+
+			"Does it check its role again after it has released the lock?\nsent in %v",
+			int64(term)+n.shape.firstTerm, callers())
+	}
+}
+
+// checkSnapshotTerm fails if an RPC has a snapshot, and names another term than that of its last
+// entry. The receiver would only go wrong much later.
+func (n *node) checkSnapshotTerm(sent snapshot, args []field) {
+	// With no-ops, a snapshot may cover more than its bytes say.
+	if sent.Position == 0 || n.shape.hasNoOps {
+		return
+	}
+	for _, f := range args {
+		term, ok := integer(f.value)
+		if want := int64(sent.Term) + n.shape.firstTerm; ok && lastTermName.MatchString(f.lastName()) && term != want {
+			n.Failf(checkSnapshot, "it sends a snapshot with %s %d, but its last entry, at index %d, has term %d\n"+
+				"sent in %v", f.name, term, sent.CommandIndex, want, callers())
+		}
+	}
+}
+
 // Serve implements [wavetank.Raft].
 func (n *node) Serve(from wavetank.ID, m *wavetank.Message) *wavetank.Message {
 	n.awaitPeer()
 	var r request
 	wavetank.Decode(m.Data, &r)
-	n.coverage.learn(findSnapshot(r.Args), r.Covered)
+	// A snapshot that only has more no-ops than the saved one may be refused. The log will show that.
+	sent := findSnapshot(r.Args)
+	if len(r.Covered) > 0 && sent.CommandIndex == n.savedSnapshot().CommandIndex {
+		n.coverage.offer(sent, r.Covered, uint64(len(r.Covered)))
+	} else {
+		n.coverage.learn(sent, r.Covered)
+	}
 	args, result := handle(n.peer, r.Method, r.Args)
 
 	fields := fieldsOf(result)

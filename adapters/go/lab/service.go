@@ -2,6 +2,7 @@ package lab
 
 import (
 	"cmp"
+	"errors"
 	"reflect"
 )
 
@@ -13,6 +14,12 @@ type service struct {
 	applied uint64 // the last CommandIndex
 	// unchecked are the commands that were applied during this input.
 	unchecked []entry
+	// last is where the last command was applied, unless a snapshot was applied since. It has no term.
+	last snapshot
+	// wanted is the position at which the next snapshot is due, because an operator has asked for it.
+	wanted uint64
+	// taking keeps the calls of Snapshot and CondInstallSnapshot in order.
+	taking token
 }
 
 func (n *node) runService(applyCh reflect.Value) {
@@ -54,12 +61,48 @@ func (n *node) applyCommand(message reflect.Value) {
 	}
 	n.service.unchecked = append(n.service.unchecked, entry{position: position, command: command})
 	interval := cmp.Or(n.Limits.SnapshotEntries, snapshotInterval)
-	if (index+1)%uint64(interval) == 0 && !n.shape.savesNothing {
-		n.takeSnapshot(index, position)
+	n.service.last = snapshot{CommandIndex: index, Position: position}
+	isDue := (index+1)%uint64(interval) == 0 || position == n.service.wanted
+	if isDue && !n.shape.savesNothing {
+		n.takeSnapshot()
 	}
 }
 
-func (n *node) takeSnapshot(index, position uint64) {
+// TakeSnapshot implements [wavetank.SnapshotTaker].
+func (n *node) TakeSnapshot() error {
+	n.awaitPeer()
+	if n.shape.savesNothing || n.shape.keepsLog {
+		return errors.New("its Snapshot does not shorten the log yet")
+	}
+	position := min(n.commit, uint64(len(n.Log())))
+	for position > 0 && n.Log()[position-1].Command == "" {
+		position--
+	}
+	if position == 0 {
+		return errors.New("no command is committed")
+	}
+	if position <= n.savedSnapshot().Position {
+		return nil
+	}
+	// Many solutions send on applyCh only when a timer fires.
+	if n.service.last.Position < position {
+		n.service.wanted = position
+		return nil
+	}
+	n.takeSnapshot()
+	return nil
+}
+
+// takeSnapshot gives the solution a snapshot of what it has applied.
+func (n *node) takeSnapshot() {
+	n.service.taking.take()
+	defer n.service.taking.release()
+	index := n.service.last.CommandIndex
+	position := n.service.last.Position
+	// A snapshot from the leader may have been applied since.
+	if index == 0 {
+		return
+	}
 	taker, ok := n.peer.(interface{ Snapshot(int, []byte) })
 	log, err := n.wholeLog(n.inMemory())
 	// What is wrong with the log is reported when it is saved, or by checkApplied.
@@ -73,6 +116,8 @@ func (n *node) takeSnapshot(index, position uint64) {
 }
 
 func (n *node) applySnapshot(message reflect.Value) {
+	n.service.taking.take()
+	defer n.service.taking.release()
 	data := message.FieldByName("Snapshot").Bytes()
 	term, _ := integer(message.FieldByName("SnapshotTerm"))
 	index, _ := integer(message.FieldByName("SnapshotIndex"))
@@ -85,6 +130,7 @@ func (n *node) applySnapshot(message reflect.Value) {
 	}
 	n.Reached(momentSnapshotApplied)
 	n.service.applied = uint64(index)
+	n.service.last = snapshot{}
 }
 
 // checkApplied compares the applied commands with the saved log, and counts them as committed.

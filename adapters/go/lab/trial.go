@@ -21,7 +21,8 @@ type shape struct {
 	firstTerm int64
 	// voteOffset is what the solution adds to the number of the server that it votes for.
 	voteOffset int64
-	// commitOffset is -1 for a solution that counts its entries from zero.
+	// commitOffset is -1 for a solution that counts its entries from zero, and 1 if its commit
+	// index is that of the first entry that is not committed.
 	commitOffset int64
 	// commitIsRelative says that the solution counts its commit index from its snapshot.
 	commitIsRelative bool
@@ -32,6 +33,8 @@ type shape struct {
 	// savesNothing says that the solution does not call the persister yet. What it has in memory
 	// then counts as saved.
 	savesNothing bool
+	// keepsLog says that its Snapshot does not shorten the log yet.
+	keepsLog bool
 }
 
 func (s *shape) String() string {
@@ -264,8 +267,7 @@ func (t *trial) recognise() error {
 		vote, _ := integer(t.vote.value)
 		t.voteOffset = vote - int64(t.leader)
 	}
-	if behavesAsCommit(t.commit) {
-		commit, _ := integer(t.commit.value)
+	if commit, ok := integer(t.commit.value); behavesAsCommit(t.commit) || ok && commit == length+1 {
 		t.commitOffset = commit - length
 	}
 	t.hasNoOps = length > trialCommands
@@ -285,15 +287,19 @@ func (t *trial) trySnapshot(length uint64) {
 	leader := t.peers[t.leader]
 	taker, ok := leader.(interface{ Snapshot(int, []byte) })
 	if !ok {
+		t.keepsLog = true
 		return
 	}
+	entries := func() int { return len(elements(t.log.in(reflect.ValueOf(leader)))) }
+	entriesBefore := entries()
 	before, _ := integer(t.commit.value)
 	index := t.applied[t.leader]
 	go taker.Snapshot(int(index), snapshot{CommandIndex: uint64(index), Position: length}.bytes())
 	time.Sleep(t.electionTimeout)
 	after, _ := integer(t.commit.in(reflect.ValueOf(leader)))
 	t.commitIsRelative = after < before
-	t.keepsDummy = len(elements(t.log.in(reflect.ValueOf(leader)))) == 1
+	t.keepsDummy = entries() == 1
+	t.keepsLog = entries() == entriesBefore
 }
 
 // count returns in how many servers a field has a value.

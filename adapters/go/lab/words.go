@@ -21,6 +21,18 @@ var (
 		Invariant: "the log continues right after the persister's snapshot, " +
 			"and each command stays at the index that Start gave it.",
 	}
+	checkStart = wavetank.Check{
+		Name:      "StartIndex",
+		Invariant: "Start returns the index at which it has appended the command.",
+	}
+	checkLeader = wavetank.Check{
+		Name:      "OnlyLeaderSends",
+		Invariant: "only the leader of a term sends AppendEntries in that term (paper, Figure 2).",
+	}
+	checkSnapshot = wavetank.Check{
+		Name:      "SnapshotTerm",
+		Invariant: "InstallSnapshot names the term of the last entry that the snapshot covers (paper, Figure 13).",
+	}
 	checkRecovery = wavetank.Check{
 		Name:      "Recovery",
 		Invariant: "Make restores the term, the vote and the log from the persister (paper, Figure 2).",

@@ -8,7 +8,7 @@ use serde::{
     de::{Error as _, MapAccess, Visitor},
 };
 use serde_json::value::RawValue;
-use wavetank_process::Role;
+use wavetank_process::{Role, preemption::Preempted};
 
 use crate::{
     declaration::ProgramDeclaration,
@@ -39,6 +39,9 @@ pub(crate) struct ProgramAnswer<'a> {
     pub(crate) store: StoredValues<'a>,
     /// The coverage points that the server has come to.
     pub(crate) reached: Vec<String>,
+    /// The places to which a thread has come for the first time.
+    pub(crate) places: Vec<String>,
+    pub(crate) preempted: Vec<Preempted>,
     pub(crate) ticks: Option<u64>,
     /// What the program's own state machine contains.
     pub(crate) applied: Option<OwnState<'a>>,
@@ -128,6 +131,8 @@ enum AnswerField {
     Refused,
     Store,
     Reached,
+    Places,
+    Preempted,
     Ticks,
     Applied,
     Fail,
@@ -136,7 +141,8 @@ enum AnswerField {
 
 /// The names of these fields, for the message about an unknown one.
 const FIELD_NAMES: &str = "`role`, `term`, `vote`, `leader`, `commit`, `log`, `send`, `install`, `reads`, \
-                           `refuse`, `refused`, `store`, `reached`, `ticks`, `members`, `fail`, `applied`";
+                           `refuse`, `refused`, `store`, `reached`, `places`, `preempted`, `ticks`, \
+                           `members`, `fail`, `applied`";
 
 // This is not derived: serde cannot both refuse unknown fields and leave some to another type.
 impl<'a> Deserialize<'a> for ProgramAnswer<'a> {
@@ -175,6 +181,8 @@ impl<'a> Visitor<'a> for AnswerVisitor {
                 AnswerField::Refused => answer.refused = fields.next_value()?,
                 AnswerField::Store => answer.store = fields.next_value()?,
                 AnswerField::Reached => answer.reached = fields.next_value()?,
+                AnswerField::Places => answer.places = fields.next_value()?,
+                AnswerField::Preempted => answer.preempted = fields.next_value()?,
                 AnswerField::Ticks => answer.ticks = fields.next_value()?,
                 AnswerField::Applied => answer.applied = fields.next_value()?,
                 AnswerField::Fail => answer.fail = fields.next_value()?,

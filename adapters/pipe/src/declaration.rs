@@ -47,6 +47,10 @@ pub(crate) enum Extra {
     Unreachable,
     /// Snapshots, for a program whose members never change.
     Snapshots,
+    /// `ProgramInput::TakeSnapshot`, for a program that takes its own snapshots.
+    TakeSnapshot,
+    /// `ProgramInput::Preempt` and `ProgramInput::Resume`.
+    Preempt,
     /// `StartInput::limits`.
     Limits,
     /// `StartInput::incarnation`.
@@ -143,6 +147,7 @@ impl ProgramDeclaration {
         // A program need not step down when it is removed.
         declaration.common.semantics.removed_leader_stays = true;
         declaration.common.untold_settings = declaration.untold_settings();
+        declaration.common.is_preemptible = declaration.supports(Extra::Preempt);
         reader.first_error.map_or(Ok(declaration), Err)
     }
 

@@ -51,6 +51,12 @@ pub(crate) enum ProgramInput<'a> {
     Sent(NodeId),
     /// A snapshot will not arrive at this server.
     Lost(NodeId),
+    /// An operator asks a program that takes its own snapshots for one.
+    TakeSnapshot(bool),
+    /// The next thread that comes to this place is to be held.
+    Preempt(&'a str),
+    /// All threads go on, and no more are held.
+    Resume(bool),
     /// The server has stopped. This has no answer.
     Stop(bool),
 }

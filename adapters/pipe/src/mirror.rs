@@ -2,7 +2,9 @@
 
 use bytes::Bytes;
 use raft_core::{Configuration, EntryId, HardState, LogIndex, LogSlice, SnapshotMeta, Term};
-use wavetank_process::{Committed, Observation, Outputs, Persist, SnapshotSend, Values};
+use wavetank_process::{
+    Committed, Observation, Outputs, Persist, SnapshotSend, Values, preemption::Preemption,
+};
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::{
@@ -38,6 +40,7 @@ pub(crate) struct Mirror {
     pub(crate) reads: OpenReads,
     store: StoreSizes,
     pub(crate) applied: AppliedSoFar,
+    pub(crate) preemption: Preemption,
     undrained: Undrained,
 }
 
@@ -85,6 +88,7 @@ impl Mirror {
             reads: OpenReads::default(),
             store: StoreSizes::of(store),
             applied: AppliedSoFar { handed_out: log.covered(), own_index: 0, own_digest: 0 },
+            preemption: Preemption::default(),
             undrained: Undrained::default(),
             log,
         }
@@ -123,6 +127,8 @@ impl Mirror {
         for moment in &answer.reached {
             self.reach(moment)?;
         }
+        self.preemption.new_places.extend(answer.places);
+        self.preemption.preempted.extend(answer.preempted);
         Ok(answer.refuse)
     }
 

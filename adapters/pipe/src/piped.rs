@@ -10,6 +10,7 @@ use raft_core::{
 use wavetank_process::{
     Adapter, Boot, Declaration, Description, LastingFault, Observation, Outputs, ProgramMistake, Recovered,
     Refusal, RequestId, Role, Semantics, Setup, Values,
+    preemption::{Preemption, PreemptionOrder},
 };
 
 use crate::{
@@ -262,8 +263,18 @@ impl Adapter for Piped {
 
     fn drain(&mut self, outputs: &mut Outputs) {
         self.tell_ticks();
+        for order in mem::take(&mut self.mirror.preemption.orders) {
+            self.ask(&match &order {
+                PreemptionOrder::HoldAt(place) => ProgramInput::Preempt(place),
+                PreemptionOrder::Resume => ProgramInput::Resume(true),
+            });
+        }
         self.offer_latest_snapshot();
         self.mirror.drain(outputs);
+    }
+
+    fn preemption(&mut self) -> Option<&mut Preemption> {
+        Some(&mut self.mirror.preemption)
     }
 
     fn applied(&mut self, index: LogIndex) {
@@ -305,6 +316,11 @@ impl Adapter for Piped {
         }
         (!self.mirror.declaration.takes_snapshots())
             .then_some("its program does not list \"snapshots\" in `supports`")
+    }
+
+    fn take_own_snapshot(&mut self) -> Option<Result<(), Refusal>> {
+        let is_asked = self.mirror.declaration.own_snapshots && self.supports(Extra::TakeSnapshot);
+        is_asked.then(|| self.do_or_refuse(&ProgramInput::TakeSnapshot(true)))
     }
 
     fn wants_snapshot(&self) -> bool {

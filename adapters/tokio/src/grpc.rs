@@ -10,7 +10,8 @@
 //! [stream](crate::Network::open). If either fails, the client gets the status `Unavailable`.
 //!
 //! As in tonic, an RPC ends with `Cancelled` after the time of `Request::set_timeout`, and a handler is
-//! dropped when its caller has given up. Without a timeout, a call waits for one election timeout.
+//! dropped when its caller has given up, unless that news is lost or the caller crashes. Without a
+//! timeout, a unary RPC that `rpcs` lists ends with `Unavailable` after one election timeout.
 
 mod rpc;
 mod unused;

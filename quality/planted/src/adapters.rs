@@ -63,6 +63,27 @@ impl Twist for CountsItselfEarly {
     }
 }
 
+/// A follower acknowledges a snapshot before the write that installs it is durable.
+#[derive(Clone, Debug, Default)]
+pub struct AcknowledgesSnapshotsEarly {
+    id: Option<NodeId>,
+}
+
+impl Twist for AcknowledgesSnapshotsEarly {
+    fn started(&mut self, boot: &Boot) {
+        self.id = Some(boot.id);
+    }
+
+    fn drained(&mut self, core: &mut RaftCore, outputs: &mut Outputs) {
+        let Observation { term, leader, .. } = core.observe();
+        let (Some(from), Some(to)) = (self.id, leader) else { return };
+        for snapshot in outputs.writes.iter().filter_map(|write| write.snapshot.as_ref()) {
+            let message = Message::AppendEntriesReply(AppendOutcome::Matched { index: snapshot.last.index });
+            outputs.sends.push((to, raft_wire::encode(&Envelope { from, to, term, message })));
+        }
+    }
+}
+
 /// Shows the term only when it is durable.
 #[derive(Clone, Debug, Default)]
 pub struct ShowsTheDisk {

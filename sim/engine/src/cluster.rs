@@ -483,6 +483,21 @@ impl Cluster {
         self.simulated.at(position).will_be_busy()
     }
 
+    /// The places at which threads can be held, as far as any server has come to them, in that order.
+    pub(crate) fn places(&self) -> &[String] {
+        &self.world.places
+    }
+
+    /// How many threads of a server are held. `None` unless it was told to hold one, and not yet to resume.
+    pub(crate) fn held_threads(&self, server: NodeId) -> Option<u64> {
+        self.simulated[server].preemptions.held_threads
+    }
+
+    /// Whether a thread of a server was ever held at this place.
+    pub(crate) fn was_preempted(&self, server: NodeId, place: &str) -> bool {
+        self.simulated[server].preemptions.struck.contains(place)
+    }
+
     /// How a server's disk behaves at present.
     pub fn disk_options(&self, position: usize) -> &DiskOptions {
         self.simulated.at(position).disk.options()

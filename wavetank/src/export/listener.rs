@@ -158,6 +158,7 @@ impl Listener {
                 | Step::Mistake(..)
                 | Step::Correct(..)
                 | Step::Pause(..)
+                | Step::Preempt(..)
                 | Step::Resume(..)
                 | Step::Wake(..)
                 | Step::Stall(..)
@@ -280,6 +281,7 @@ impl Listener {
             | What::Entries { .. }
             | What::File { .. }
             | What::Refused { .. }
+            | What::Preempted { .. }
             | What::GaveUp { .. } => (),
         }
     }

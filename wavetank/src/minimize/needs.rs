@@ -6,7 +6,7 @@
 use std::ops::ControlFlow;
 
 use wavetank_sim::{
-    cluster::{Subject, event::What},
+    cluster::{Subject, action::Action, event::What},
     failure::shrink,
     limits::cutoff::Cutoff,
     script::{Messages, Script, Step},
@@ -88,9 +88,17 @@ fn needed(
 fn words(steps: &[Step], account: &Account) -> Vec<String> {
     // For each step, its heading and its effects.
     let mut told = Vec::<(&str, Vec<String>)>::new();
-    for event in &account.trace {
+    for (position, event) in account.trace.iter().enumerate() {
         match (&event.what, told.last_mut()) {
             (What::Step { words }, _) => told.push((words, Vec::new())),
+            (What::Done { action: Action::Preempt { server, place }, .. }, Some((_, effects))) => {
+                // The thread comes to the place in a later step, and only that event has the line.
+                let effect = account.trace[position..].iter().find(|later| match &later.what {
+                    What::Preempted { server: held, place: at, .. } => (held, at) == (server, place),
+                    _ => false,
+                });
+                effects.push(effect.unwrap_or(event).what.to_string());
+            }
             (What::Done { .. }, Some((_, effects))) => effects.push(event.what.to_string()),
             (What::Lost { message, .. }, Some((_, effects))) => {
                 effects.push(format!("{} from {} to {} is lost", message.message, message.from, message.to));

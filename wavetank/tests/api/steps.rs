@@ -433,6 +433,17 @@ fn a_server_is_upgraded_as_told() {
     assert!(told.contains("there is no version 1 of its program for it to start with"), "{told}");
 }
 
+/// `.ci/test_go` plays this step on a Raft that has threads.
+const PREEMPTION: &str = r#"preempt(n1, "Start#2"), resume(n1), expect(no_leader)"#;
+
+#[test]
+fn a_raft_without_threads_cannot_be_preempted() {
+    let source = format!("Scenario(story: \"s\", script: [{PREEMPTION}])");
+    let scenario = scenario::parse("held.ron", &source).unwrap_or_else(|mistake| panic!("{mistake}"));
+    let mistake = scenario::play(&scenario, Subject::new(&core())).verdict.expect_err("it is impossible");
+    assert!(mistake.to_string().contains("has no threads that can be held"), "{mistake}");
+}
+
 /// A step that nobody uses might as well do nothing.
 #[test]
 fn every_step_is_used_here_or_in_a_scenario() {
@@ -452,7 +463,7 @@ fn every_step_is_used_here_or_in_a_scenario() {
     for (_, script) in MESSAGES.iter().chain(&BY_HAND).chain(&MACHINES).chain(&CLIENTS).chain(&STEERING) {
         used.extend([" ", script]);
     }
-    used.push_str(UPGRADE);
+    used.extend([UPGRADE, " ", PREEMPTION]);
     let words: BTreeSet<_> = used.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
     let unused: Vec<_> = steps.difference(&words).collect();
     assert!(unused.is_empty(), "{unused:?}");

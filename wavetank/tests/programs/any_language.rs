@@ -252,6 +252,8 @@ fn snapshots_need_no_changes_of_members() {
     assert!(reports.iter().any(|report| report.branches.contains_key("snapshot_installed")));
 }
 
+const IN_GO: Proof = Unused("only the module for Go supports it: see `.ci/test_go`");
+
 /// What a program is asked.
 const QUESTIONS: &[(&str, Proof)] = &[
     ("Start", EachRun),
@@ -271,6 +273,9 @@ const QUESTIONS: &[(&str, Proof)] = &[
     ("Sent", Branch(branches::SENT)),
     // Whoever waits for a newer snapshot is told so when there is one.
     ("Lost", Branch(branches::TAKEN_FOR_A_NEWCOMER)),
+    ("TakeSnapshot", IN_GO),
+    ("Preempt", IN_GO),
+    ("Resume", IN_GO),
     ("Stop", EachRun),
 ];
 

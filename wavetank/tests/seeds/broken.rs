@@ -115,6 +115,19 @@ broken_variants! {
         store::<stores::GivesUp>() => first "Halt" within 3;
 }
 
+/// `Promises` sees this bug at once. Without that check, only the loss of the snapshot shows it.
+#[test]
+fn a_power_loss_is_aimed_at_a_snapshot_that_was_acknowledged_too_early() {
+    let program = adapter::<adapters::AcknowledgesSnapshotsEarly>();
+    hunt::first(&program, "Promises", 0..8);
+    let is_found = |seed| {
+        let report = hunt::run_without("Promises", &program, seed);
+        let was_aimed_at = report.faults.get("lost_snapshot").is_some_and(|counters| counters.armed == 1);
+        was_aimed_at && matches!(report.verdict, Verdict::Fail(_))
+    };
+    assert!((0..80).any(is_found));
+}
+
 /// The answer that no order explains is the last thing that happens: the run ends there.
 #[test]
 fn a_stale_read_ends_the_run_at_the_event_at_which_it_returned() {

@@ -31,7 +31,7 @@ use crate::operations::{
 const SEEDS: u64 = 56;
 
 /// The faults that are rates. Those that strike at moments are [`FaultKind::ALL`].
-const RATES: [&str; 13] = [
+const RATES: [&str; 14] = [
     "clock_drift",
     "copied_write",
     "duplicate",
@@ -39,6 +39,7 @@ const RATES: [&str; 13] = [
     "full_queue",
     "large_block",
     "loss",
+    "lost_snapshot",
     "priority",
     "reorder",
     "reordered_request",
@@ -93,6 +94,7 @@ const ADAPTER: &[(&str, Proof)] = &[
     ("configuration", Branch(branches::CHANGED_AT_ONCE)),
     ("configuration_in_force", Unused("only programs behind the pipe report it, see `verdicts/reports.rs`")),
     ("lacks_snapshots", Branch(branches::TAKEN)),
+    ("take_own_snapshot", Unused("only programs behind the pipe take their own, see `.ci/test_go`")),
     ("wants_snapshot", Branch(branches::TAKEN_FOR_A_NEWCOMER)),
     ("snapshot_available", Branch(branches::TAKEN)),
     ("compact", Branch(branches::COMPACTED)),
@@ -104,6 +106,7 @@ const ADAPTER: &[(&str, Proof)] = &[
     ("hash_state", Unused("only searches recognise states, see `broken/searched.rs`")),
     ("log", EachRun),
     ("log_behind", EachRun),
+    ("preemption", Unused("only a Raft in Go has threads that can be held, see `.ci/test_go`")),
     ("describe", EachRun),
     ("render", Trace("AppendEntries")),
 ];
@@ -287,7 +290,9 @@ fn assert_rich(summary: &Summary) {
 
 fn assert_faults_strike(summary: &Summary) {
     // The core leaves it to its server to notice mistakes of operators, and its state is in memory.
-    let kinds = FaultKind::ALL.iter().filter(|kind| !matches!(kind, FaultKind::Mistake | FaultKind::Stop));
+    let kinds = FaultKind::ALL
+        .iter()
+        .filter(|kind| !matches!(kind, FaultKind::Mistake | FaultKind::Stop | FaultKind::Preemption));
     let faults = kinds.map(|kind| kind.name()).chain(RATES).collect::<BTreeSet<_>>();
     // A lasting fault counts only if it was felt, and a test above runs each of them.
     let struck = summary.faults.keys().map(String::as_str).filter(|name| !name.starts_with("lasting_"));

@@ -19,6 +19,10 @@ var hooks struct {
 	nextInput func(uint64)
 	wait      func()
 	nextTimer func() int64
+
+	onLockOrSend func(func(uintptr))
+	countLocks   func(int32)
+	goroutine    func() uint64
 }
 
 // Prepare sets up the process. It must be called before the other functions.

@@ -10,4 +10,7 @@ func init() {
 	hooks.nextInput = runtime.WavetankBeginInput
 	hooks.wait = runtime.WavetankWait
 	hooks.nextTimer = runtime.WavetankNextTimer
+	hooks.onLockOrSend = runtime.WavetankOnLockOrSend
+	hooks.countLocks = runtime.WavetankCountLocks
+	hooks.goroutine = runtime.WavetankGoroutine
 }

@@ -15,6 +15,11 @@ type patch struct {
 
 const importRuntime = `$0; import wavetankruntime "runtime"`
 
+const (
+	beforeLock   = "$0 wavetankruntime.WavetankBeforeLockOrSend(); wavetankruntime.WavetankCountLocks(1);"
+	beforeUnlock = "$0 wavetankruntime.WavetankCountLocks(-1);"
+)
+
 var patches = []patch{
 	// Each bubble has its own generators.
 	{"runtime/synctest.go", 1, "type synctestBubble struct {", "$0 wavetank wavetankState;"},
@@ -48,6 +53,18 @@ var patches = []patch{
 	{"runtime/runtime2.go", 1, "var isIdleInSynctest = [len(waitReasonStrings)]bool{",
 		"$0 waitReasonSyncMutexLock: true, waitReasonSyncRWMutexRLock: true," +
 			" waitReasonSyncRWMutexLock: true,"},
+
+	// A goroutine can be preempted before a lock or a send. To write, an RWMutex locks a Mutex.
+	{"runtime/runtime2.go", 1, "bubble  *synctestBubble", "$0; wavetankLocks int32"},
+	{"runtime/proc.go", 1, "newg.bubble = callergp.bubble", "$0; newg.wavetankLocks = 0"},
+	{"runtime/chan.go", 1, "func chansend1(c *hchan, elem unsafe.Pointer) {", "$0 WavetankBeforeLockOrSend();"},
+	{"runtime/select.go", 1, "nsends, nrecvs int, block bool) (int, bool) {",
+		"$0 if nsends > 0 { WavetankBeforeLockOrSend() };"},
+	{"sync/*mutex.go", 2, "package sync", importRuntime},
+	{"sync/mutex.go", 1, "func (m *Mutex) Lock() {", beforeLock},
+	{"sync/mutex.go", 1, "func (m *Mutex) Unlock() {", beforeUnlock},
+	{"sync/rwmutex.go", 1, "func (rw *RWMutex) RLock() {", beforeLock},
+	{"sync/rwmutex.go", 1, "func (rw *RWMutex) RUnlock() {", beforeUnlock},
 
 	// The order of a map follows from the seed. See also [fixedHashKeys].
 	{"runtime/rand.go", 1, "func rand() uint64 {",

@@ -68,6 +68,11 @@ pub fn is_about_inaction(check: &str) -> bool {
     matches!(check, LIVENESS | CATCH_UP | EXPECTATION)
 }
 
+/// Whether this check demands that a server reacts to its inputs in time.
+pub(crate) fn is_about_time(check: &str) -> bool {
+    matches!(check, STEP_DOWN | CATCH_UP | PRE_VOTE_QUORUM)
+}
+
 /// Whether this check compares a server with its own past or its own disk. At which index they differ is
 /// then often chance.
 #[doc(hidden)]

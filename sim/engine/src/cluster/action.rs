@@ -109,7 +109,16 @@ pub enum Action {
     Correct(NodeId),
     /// Pauses a server's process. It gets no input, and its timers do not fire.
     Pause(NodeId),
-    /// Resumes a paused process. Inputs that have arrived in the meantime reach the process now.
+    /// Holds the next thread of a server's process that comes to a place, until the process is resumed. Its
+    /// other threads go on.
+    Preempt {
+        /// The server.
+        server: NodeId,
+        /// The implementation's name of a lock or a send in its code.
+        place: String,
+    },
+    /// Resumes a paused process, and ends its preemptions. Inputs that have arrived in the meantime reach the
+    /// process now.
     Resume(NodeId),
     /// Gives a server's process an order of its operator.
     Order {
@@ -298,6 +307,7 @@ impl Action {
             | Self::Mistake { server, .. }
             | Self::Correct(server)
             | Self::Pause(server)
+            | Self::Preempt { server, .. }
             | Self::Resume(server)
             | Self::Order { server, .. }
             | Self::Skew { server, .. }
@@ -342,6 +352,7 @@ impl Action {
             | Self::Mistake { .. }
             | Self::Correct(_)
             | Self::Pause(_)
+            | Self::Preempt { .. }
             | Self::Resume(_)
             | Self::Order { .. }
             | Self::SetDisk { .. }
@@ -382,9 +393,9 @@ pub enum Effect {
     Done,
     /// A server crashed. The report says what the crash did to the server's disk.
     Crashed(CrashReport),
-    /// A process resumed, and this many inputs had waited for it.
+    /// A process resumed, and this many inputs or threads had waited for that.
     Resumed {
-        /// The number of inputs.
+        /// The number of inputs and threads.
         waited: u64,
     },
     /// The process refused the order, for this reason.
@@ -471,6 +482,8 @@ pub enum Impossible {
     NoCommand(String),
     #[error("it saves nothing yet, so it cannot restart")]
     SavesNothing,
+    #[error("it is still starting, or has no threads that can be held, as a Raft in Go has")]
+    NotPreemptible,
 }
 
 /// The result of an action, or why it could not be done.

@@ -120,6 +120,7 @@ impl Cluster {
             | Action::BackUp(server)
             | Action::Correct(server)
             | Action::Pause(server)
+            | Action::Preempt { server, .. }
             | Action::Resume(server)
             | Action::Skew { server, .. }
             | Action::SetDisk { server, .. }
@@ -152,7 +153,11 @@ impl Cluster {
         match action {
             Action::Start(_) => server.boot(world),
             Action::Crash(_) | Action::Stop(_) | Action::LosePower { .. } => server.check_crash(world),
-            Action::Resume(_) => server.catch_up(world),
+            Action::Preempt { .. } => server.pass_on_preemption(world),
+            Action::Resume(_) => {
+                server.catch_up(world);
+                server.pass_on_preemption(world);
+            }
             Action::Skew { .. } => server.reschedule(world),
             Action::Order { control, .. } => {
                 let accepted = branches::accepted(&control);

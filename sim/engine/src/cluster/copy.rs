@@ -102,6 +102,7 @@ impl World {
             trace: self.trace.clone(),
             recording: self.recording.clone(),
             branches: self.branches.clone(),
+            places: self.places.clone(),
             outputs: Vec::new(),
             arrivals: Default::default(),
             ..*self

@@ -190,6 +190,15 @@ pub enum What {
         /// The reason that the process gives.
         reason: String,
     },
+    /// A thread of a process is held, until the process is resumed.
+    Preempted {
+        /// The server.
+        server: NodeId,
+        /// The name of the place, as the action has it.
+        place: String,
+        /// Where that is in the source.
+        before: String,
+    },
     /// A process has halted.
     Halted {
         /// The server.
@@ -396,6 +405,7 @@ impl fmt::Display for What {
                 write!(f, "{server} refuses a message of {from}: {reason}")
             }
             Self::Refused { server, from: None, reason } => write!(f, "{server} refuses: {reason}"),
+            Self::Preempted { server, before, .. } => write!(f, "{server} is preempted before {before}"),
             Self::Halted { server, reason } => write!(f, "{server} halts: {reason}"),
             Self::GaveUp { client, refused: true } => {
                 write!(f, "{client} gives up: every attempt was refused")
@@ -459,6 +469,7 @@ impl What {
             | Self::Reached { server, .. }
             | Self::Logged { server, .. }
             | Self::Refused { server, .. }
+            | Self::Preempted { server, .. }
             | Self::Halted { server, .. } => About::default().servers([*server]),
             Self::Done { action, .. } => About::default().servers(action.servers()),
             Self::Opened { .. }
@@ -548,6 +559,7 @@ fn write_done(f: &mut fmt::Formatter<'_>, action: &Action, effect: &Effect) -> f
         Action::Mistake { server, mistake } => write_mistake(f, *server, mistake),
         Action::Correct(server) => write!(f, "{server} gets its own disk and founding members back"),
         Action::Pause(server) => write!(f, "{server} pauses"),
+        Action::Preempt { server, place } => write!(f, "{server} will be preempted at {place}"),
         Action::Resume(server) => write!(f, "{server} resumes"),
         Action::Order { server, control } => match control {
             Control::Campaign => write!(f, "{server} is told to campaign"),

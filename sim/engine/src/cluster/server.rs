@@ -3,6 +3,7 @@
 mod audit;
 mod failures;
 mod logs;
+mod preemption;
 mod observe;
 mod inputs;
 pub(super) mod mistakes;
@@ -30,6 +31,7 @@ use wavetank_process::{
 
 use logs::TracedLogs;
 use mistakes::BeforeMistake;
+use preemption::Preemptions;
 pub use state::Unrecognised;
 
 use super::{
@@ -122,6 +124,7 @@ pub(super) struct SimulatedServer {
     disk_stalls_after: Option<u64>,
     /// For how many ticks the state machine will be busy, when it next has entries to apply.
     demanded_busy_ticks: u64,
+    pub(super) preemptions: Preemptions,
     /// The time for which the next timer is scheduled.
     wake: Option<Time>,
     /// The contents of the files that [`audit`] reads, including writes that the disk has not
@@ -210,6 +213,7 @@ impl SimulatedServer {
             parked: VecDeque::new(),
             disk_stalls_after: None,
             demanded_busy_ticks: 0,
+            preemptions: Preemptions::default(),
             wake: None,
             written_images: BTreeMap::new(),
             backup: None,

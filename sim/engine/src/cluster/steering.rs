@@ -153,10 +153,13 @@ impl Cluster {
         let Some(before) = self.shown(server) else { return false };
         let began = self.events();
         let mut passed = Span::ZERO;
-        while passed < self.election_timeout() * PATIENCE
+        let patience = self.election_timeout() * PATIENCE;
+        while passed < patience
             && !self.has_campaigned(server, &before, began)
             && let Some(jump) = self.jump_to_timer(&[server])
         {
+            // If the thread of its election timer is held, the next timer may be days away.
+            let jump = jump.min(patience.saturating_sub(passed));
             self.move_clocks(&[server], jump);
             passed += jump;
         }

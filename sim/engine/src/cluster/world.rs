@@ -94,6 +94,8 @@ pub(super) struct World {
     pub(super) changes_counted: LogIndex,
     /// How often the processes have reached each rare branch of their code.
     pub(super) branches: BTreeMap<&'static str, u64>,
+    /// The places at which threads can be held, in the order in which any server has come to them.
+    pub(super) places: Vec<String>,
     /// A buffer, reused from event to event.
     pub(super) outputs: Vec<Output>,
 }
@@ -149,6 +151,7 @@ impl World {
             tally: Tally::default(),
             changes_counted: LogIndex(0),
             branches: BTreeMap::new(),
+            places: Vec::new(),
             outputs: Vec::new(),
             options: Arc::new(options),
         }

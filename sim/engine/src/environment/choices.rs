@@ -133,6 +133,8 @@ pub mod labels {
         /// The value of the client's next operation.
         CLIENT_VALUE = 308;
 
+        /// Whether a power loss strikes the first server that installs a snapshot.
+        FAULT_SNAPSHOT = 320;
         /// Before which event, or in which phase of the protocol, a fault strikes.
         FAULT_PLACE = 321;
         /// Which server a fault strikes.
@@ -156,6 +158,8 @@ pub mod labels {
         FAULT_REQUEST = 330;
         /// Who is elected in a run of short terms, and what happens in each term.
         FAULT_TERM = 331;
+        /// At which places threads are held. The subject is the server.
+        FAULT_PREEMPTION = 335;
 
         /// The amounts of a run, within the limits of the fault model.
         SWARM = 336;

@@ -181,7 +181,10 @@ pub enum Step {
     Correct(Server),
     /// Pauses a process: `pause(n1)`.
     Pause(Server),
-    /// Resumes a paused process: `resume(n1)`.
+    /// Holds the next goroutine of a Raft in Go that comes to a place, until `resume`:
+    /// `preempt(n1, "Start#2")`. The server's other goroutines go on.
+    Preempt(Server, String),
+    /// Resumes a paused process, and ends its preemptions: `resume(n1)`.
     Resume(Server),
     /// Lets time pass for one server alone, until its next timer fires: `wake(n1)`.
     Wake(Server),
@@ -450,6 +453,7 @@ impl Step {
             | Self::Mistake(..)
             | Self::Correct(..)
             | Self::Pause(..)
+            | Self::Preempt(..)
             | Self::Resume(..)
             | Self::Wake(..)
             | Self::Stall(..)
@@ -529,6 +533,7 @@ impl Step {
             | Self::BackUp(name)
             | Self::Correct(name)
             | Self::Pause(name)
+            | Self::Preempt(name, _)
             | Self::Resume(name)
             | Self::Wake(name)
             | Self::Stall(name, _)

@@ -21,6 +21,7 @@
 mod counters;
 mod partition;
 mod held;
+mod preemptions;
 mod returns;
 mod disks;
 mod members;
@@ -28,6 +29,7 @@ mod mistakes;
 mod requests;
 mod quiet_period;
 mod losses;
+mod snapshots;
 mod terms;
 mod summing;
 
@@ -54,6 +56,7 @@ use crate::{
 };
 use counters::Proof;
 use losses::Predecessor;
+use preemptions::{PreemptionTurn, Preemptions};
 use quiet_period::QuietPeriod;
 use returns::Returning;
 use terms::Terms;
@@ -136,6 +139,8 @@ pub struct FaultInjector {
     /// The number of disk requests when files with an unsynced start were last looked for. While
     /// this number has not grown, there is no new such file.
     disk_requests: u64,
+    /// Whether a server was seen to install a snapshot while faults could strike.
+    has_seen_snapshot: bool,
     /// Whether an operator changes the members.
     members_change: bool,
     /// Whether the operator switches off removed servers.
@@ -156,6 +161,8 @@ pub struct FaultInjector {
     quiet_period: Option<QuietPeriod>,
     /// In a run of short terms: how far it has come.
     terms: Option<Terms>,
+    /// In a run in which threads are held: where, and for how long.
+    preemptions: Option<Preemptions>,
     /// Whether the recovery phase has begun.
     is_over: bool,
     /// Whether the operator lets a joint configuration last, so that clients are judged in it.
@@ -188,6 +195,7 @@ impl FaultInjector {
         let rotten_disks = if may_corrupt { budget.rotten_disks } else { 0 };
         let budget = Budget { changes, lost_servers, rotten_disks, ..budget.clone() };
         let terms = (0 < budget.short_terms).then(|| Terms::plan(&budget, cluster, &mut choices));
+        let preemptions = Preemptions::plan(budget.preemptions);
         let budget = match &terms {
             // Only the loss of a server strikes as in other runs: when the recovery phase begins.
             Some(terms) => Budget {
@@ -203,13 +211,14 @@ impl FaultInjector {
         let mut counters = LiteMap::new();
         for (kind, _, count) in budget.counts() {
             // Most implementations notice no mistake and keep no state on disk, and some hand over no
-            // leadership. These kinds of faults count as planned only when they take effect.
-            let is_optional = kind == FaultKind::Return
+            // leadership or take no lock. These kinds of faults count as planned only when they take effect.
+            let is_optional = matches!(kind, FaultKind::Return | FaultKind::Preemption)
                 || matches!(kind, FaultKind::Mistake | FaultKind::Stop | FaultKind::ShortTerm) && count == 0;
             if !is_optional {
                 counters.insert(kind.name(), FaultCounters { armed: count, ..FaultCounters::default() });
             }
-            let mut left = if kind == FaultKind::ShortTerm { 0 } else { count };
+            let mut left =
+                if matches!(kind, FaultKind::ShortTerm | FaultKind::Preemption) { 0 } else { count };
             while 0 < left {
                 let site = Site::of(labels::FAULT_PLACE, kind as u64);
                 let event = choices.choose(site, budget.events.max(1));
@@ -242,6 +251,7 @@ impl FaultInjector {
             transferee: None,
             lost_beginning: None,
             disk_requests: 0,
+            has_seen_snapshot: false,
             members_change: 0 < changes,
             switches_off_removed: 0 < changes && cluster.switches_off_removed(),
             switched_off: BTreeSet::new(),
@@ -252,6 +262,7 @@ impl FaultInjector {
             predecessor: None,
             quiet_period: None,
             terms,
+            preemptions,
             is_over: false,
             lets_joint_last: false,
         };
@@ -275,7 +286,7 @@ impl FaultInjector {
     /// from this budget. Faults that have struck end as before. Servers that are down or paused for
     /// another reason are restarted or resumed at some time.
     pub(crate) fn plan_anew(&mut self, budget: &Budget, cluster: &Cluster, choices: Choices) {
-        let Self { choices, mut planned, members_change, changed_to, terms, .. } =
+        let Self { choices, mut planned, members_change, changed_to, terms, preemptions, .. } =
             Self::plan(budget, cluster, choices);
         (self.choices, self.members_change, self.changed_to) = (choices, members_change, changed_to);
         if self.is_over {
@@ -284,6 +295,7 @@ impl FaultInjector {
         planned.retain(|fault| cluster.events() <= fault.event);
         self.planned = planned;
         self.terms = self.terms.take().or(terms);
+        self.preemptions = self.preemptions.take().or(preemptions);
         for (position, server) in cluster.servers().iter().enumerate() {
             let (kind, proof, end) = match cluster.status(position) {
                 Status::Down => (FaultKind::Crash, Proof::AtOnce, vec![Action::Start(server.id)]),
@@ -320,6 +332,9 @@ impl FaultInjector {
         if let Some(mut terms) = self.terms.take() {
             let goes_on = terms.step(self, cluster);
             self.terms = Some(terms);
+            if goes_on {
+                self.preempt(cluster);
+            }
             return goes_on;
         }
         if let Some(quiet_period) = &self.quiet_period {
@@ -343,10 +358,17 @@ impl FaultInjector {
         }
         self.watch_elections(cluster);
         self.switch_removed(cluster);
-        if self.quiet_period.is_none() {
+        if self.quiet_period.is_none() && !self.strike_at_snapshot(cluster) {
+            self.preempt(cluster);
             self.strike_due(cluster);
         }
         true
+    }
+
+    fn preempt(&mut self, cluster: &mut Cluster) {
+        let Some(preemptions) = &mut self.preemptions else { return };
+        let counters = self.counters.entry(FaultKind::Preemption.name()).or_default();
+        preemptions.step(&mut PreemptionTurn { cluster, choices: &mut self.choices, counters });
     }
 
     /// Ends all faults, and drops those that have not struck. From now on, only the operator acts,
@@ -354,6 +376,7 @@ impl FaultInjector {
     pub fn end_faults(&mut self, cluster: &mut Cluster) {
         self.planned.clear();
         self.terms = None;
+        self.preemptions = None;
         self.quiet_period = None;
         self.is_over = true;
         self.mend(cluster);
@@ -528,8 +551,8 @@ impl FaultInjector {
             FaultKind::Mistake => mistakes::strike(victim, cluster, &mut self.choices),
             FaultKind::Return => self.depose(cluster),
             // A quiet period strikes no server. A permanent loss strikes at the beginning of the
-            // recovery phase, and short terms are a whole run.
-            FaultKind::Lull | FaultKind::LostServer | FaultKind::ShortTerm => None,
+            // recovery phase. Short terms and preemptions last for a whole run.
+            FaultKind::Lull | FaultKind::LostServer | FaultKind::ShortTerm | FaultKind::Preemption => None,
         }
     }
 
@@ -564,7 +587,7 @@ impl FaultInjector {
                 Action::Order { control, .. } => Some(control.clone()),
                 _ => None,
             };
-            let Ok(effect) = cluster.apply(action) else { continue };
+            let Ok(effect) = self.apply(action, cluster) else { continue };
             // The server waits for a write, and can carry out the order a little later.
             if matches!(&effect, Effect::Refused(reason) if reason == WRITE_UNDER_WAY) {
                 continue;
@@ -594,7 +617,7 @@ impl FaultInjector {
     /// Carries out a fault that is a single action, and has no end. Returns whether it was accepted.
     fn strike_once(&mut self, kind: FaultKind, action: Action, cluster: &mut Cluster) -> bool {
         let busy = matches!(action, Action::Crash(server) if cluster.believes_to_lead(server));
-        match cluster.apply(action) {
+        match self.apply(action, cluster) {
             Err(_) | Ok(Effect::Refused(_)) => false,
             Ok(effect) => {
                 self.counter(kind).fired += 1;

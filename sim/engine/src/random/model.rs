@@ -249,7 +249,7 @@ pub(crate) const READERS: u64 = 52;
 
 // Each line has a name in the `FaultModel`, the address at which the amount is chosen (the first
 // part of its site's subject), and the usual amount. Which run a seed gives depends on the
-// addresses, so an address is never used for something else. The next free address is 65. The run
+// addresses, so an address is never used for something else. The next free address is 66. The run
 // also depends on the order of the faults, so add a new fault at the end.
 table! {
     settings {
@@ -356,7 +356,9 @@ table! {
     faults {
         /// A process is killed. What it has written stays in the page cache.
         crashes[22] = Sometimes(1..=4), Crash "crash";
-        /// A server loses power, and loses all data that was not synced.
+        /// A server loses power, and loses all data that was not synced. In some runs, one of these
+        /// faults strikes a follower before a snapshot that it has received is durable. Reports also
+        /// count that as `lost_snapshot`.
         power_losses[23] = Within(2..=6), PowerLoss "power_loss";
         /// The network splits into parts.
         partitions[24] = Within(0..=5), Partition "partition";
@@ -414,6 +416,9 @@ table! {
         /// have something that they leave out, such as message loss, drift, a lasting fault, or a disk
         /// latency of your own.
         short_terms[64] = OneOf(vec![0, 0, 0, 4, 0, 0, 0, 8, 0, 0, 0, 16]), ShortTerm "short_term";
+        /// At how many locks or sends each server holds the next goroutine for a while, again and again. Its
+        /// other goroutines go on. Only for a Raft in Go.
+        preemptions[65] = Sometimes(1..=6), Preemption "preemption";
     }
 }
 
@@ -430,6 +435,6 @@ mod tests {
             assert!(addresses.insert(address), "address {address} is taken");
             0
         });
-        assert_eq!(addresses.last(), Some(&64), "a new address: say above which one is free next");
+        assert_eq!(addresses.last(), Some(&65), "a new address: say above which one is free next");
     }
 }

@@ -93,7 +93,8 @@ impl RunOptions {
         program: &dyn Implementation,
         choices: &mut Choices,
     ) -> Self {
-        let Declaration { setup, semantics, members_change, endures, .. } = program.declared();
+        let Declaration { setup, semantics, members_change, endures, is_preemptible, .. } =
+            program.declared();
         chosen.voters = setup.nearest_size(chosen.voters);
         if setup.lacks_learners {
             chosen.learners = 0;
@@ -118,6 +119,9 @@ impl RunOptions {
         }
         if !program.keeps_state() {
             chosen.stops = 0;
+        }
+        if !is_preemptible {
+            chosen.preemptions = 0;
         }
         if notices.is_empty() {
             chosen.mistakes = 0;

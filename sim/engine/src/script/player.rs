@@ -5,7 +5,7 @@ mod reached;
 
 use std::{collections::BTreeMap, mem};
 
-use wavetank_process::{ClientId, Role, disk::FileName};
+use wavetank_process::{ClientId, Role, disk::FileName, raft_core::NodeId};
 
 use super::{Condition, EndpointName, Instead, Messages, ScenarioCluster, Scene, Server, Step};
 use crate::{
@@ -97,6 +97,8 @@ pub struct Player {
     was_refused: bool,
     /// The faults that have to take effect before the script ends.
     injected: Vec<Injected>,
+    /// The number, the server and the place of each step `preempt`.
+    preemptions: Vec<(usize, NodeId, String)>,
     /// Whether steps are taken together, so that nothing happens between them.
     together: bool,
     /// The random choices of the next step.
@@ -146,6 +148,7 @@ impl Player {
             refusal: None,
             was_refused: false,
             injected: Vec::new(),
+            preemptions: Vec::new(),
             together: false,
             choices: Vec::new(),
             recovery: None,
@@ -257,6 +260,14 @@ impl Player {
             None => self.cluster.will_be_busy(injected.server),
         };
         self.injected.iter().find(waits).map(|injected| injected.step)
+    }
+
+    /// The numbers of the steps `preempt` to whose places no thread has come. That is no mistake in the
+    /// script, since the place may have gone with the bug.
+    pub fn idle_preemptions(&self) -> impl Iterator<Item = usize> {
+        let idle =
+            self.preemptions.iter().filter(|(_, server, place)| !self.cluster.was_preempted(*server, place));
+        idle.map(|(step, ..)| *step)
     }
 
     /// Whether a step moves the clock of one server alone.
@@ -412,6 +423,9 @@ impl Player {
             }
             Action::Busy { server, .. } => {
                 self.injected.push(Injected { server: position(server), fault: None, step: self.number });
+            }
+            Action::Preempt { server, ref place } => {
+                self.preemptions.push((self.number, server, place.clone()))
             }
             Action::Crash(server) | Action::Stop(server) | Action::LosePower { server, .. } => {
                 self.last_crashed = Some(position(server));

@@ -193,6 +193,7 @@ impl Transcript<'_> {
             }
             Action::Correct(server) => Step::Correct(Server::from(server)),
             Action::Pause(server) => Step::Pause(Server::from(server)),
+            Action::Preempt { server, ref place } => Step::Preempt(Server::from(server), place.clone()),
             Action::Resume(server) => Step::Resume(Server::from(server)),
             Action::Order { server, ref control } => order(server, control)?,
             Action::Ask { client, ref command, to } => ask(cluster.recorder(), client, command, to)?,

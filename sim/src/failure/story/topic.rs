@@ -134,6 +134,8 @@ impl Topic<'_> {
             What::Done { action: Action::Order { .. }, .. } => self.is_idle.then_some(BACKGROUND),
             What::Members { server, .. } => self.has(*server).then_some(BACKGROUND),
             What::File { server, .. } if what.is_disk_failure() => self.concerns(*server).then_some(CHANGES),
+            // A shrunk run has only those that its violation needs.
+            What::Preempted { .. } => Some(CREATES),
             What::Halted { server, .. } => self.concerns(*server).then_some(CHANGES),
             What::Durable { server, last, .. } => {
                 let before = self.durable.insert(*server, *last).unwrap_or_default();

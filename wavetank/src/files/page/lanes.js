@@ -60,7 +60,7 @@ function sends(moment) {
 function isTelling({ lit, headings, things, before, servers }, hasPath) {
   if (hasPath || headings.length) { return lit || 0 < headings.length; }
   // Networks are mended link by link, all at once.
-  return things.some(({ kind, action }) => ["done", "halted", "members", "violation"].includes(kind) && !(action && action.mend))
+  return things.some(({ kind, action }) => ["done", "halted", "preempted", "members", "violation"].includes(kind) && !(action && action.mend))
     || servers.some((server, place) => server.role !== before[place].role || server.term !== before[place].term);
 }
 

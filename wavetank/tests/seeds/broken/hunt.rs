@@ -29,6 +29,13 @@ pub(crate) fn run(program: &Arc<dyn Implementation>, seed: u64) -> Report {
     run::run_seed_of(program, seed, Keep::default())
 }
 
+/// The same, judged by all checks but one.
+pub(crate) fn run_without(check: &str, program: &Arc<dyn Implementation>, seed: u64) -> Report {
+    let mut subject = Subject::new(slice::from_ref(program));
+    subject.checks.retain(|built_in| built_in.name() != check);
+    run::run(&options(program, seed), subject, seed, Keep::default())
+}
+
 /// The whole history of a program whose configuration is drawn from this model.
 pub(crate) fn run_from(model: &FaultModel, program: &Arc<dyn Implementation>, seed: u64) -> Report {
     let options = RunOptions::choose_from(model, &**program, &mut Choices::new(Random::new(seed)));

@@ -43,10 +43,14 @@ impl SimulatedServer {
                 self.must_run()?;
                 self.status = Status::Paused;
             }
+            Action::Preempt { ref place, .. } => self.preempt(place)?,
             Action::Resume(_) => {
-                possible(self.status == Status::Paused, Impossible::NotPaused)?;
+                possible(self.status.hears(), Impossible::NotPaused)?;
+                let held_threads = self.end_preemption(world);
+                possible(self.status == Status::Paused || held_threads.is_some(), Impossible::NotPaused)?;
                 self.status = Status::Up;
-                return Ok(Effect::Resumed { waited: self.parked.len() as u64 });
+                let waited = self.parked.len() as u64 + held_threads.unwrap_or(0);
+                return Ok(Effect::Resumed { waited });
             }
             Action::Skew { forward, ppm, .. } => self.skew_clock(world.now, forward, ppm)?,
             Action::SetDisk { ref options, .. } => self.disk.set_options(options.clone()),
@@ -172,6 +176,7 @@ impl SimulatedServer {
             Some(What::File { words, .. }) => Some(words),
             _ => None,
         });
+        self.preemptions.end_process();
         self.parked.clear();
         self.asked.clear();
         self.wake = None;

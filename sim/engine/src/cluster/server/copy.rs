@@ -26,6 +26,7 @@ impl Fork for SimulatedServer {
             unfinished: self.unfinished.clone(),
             interrupted: self.interrupted.clone(),
             parked: self.parked.clone(),
+            preemptions: self.preemptions.clone(),
             written_images: self.written_images.clone(),
             backup: self.backup.clone(),
             before_mistake: self.before_mistake.clone(),

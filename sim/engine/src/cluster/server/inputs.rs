@@ -104,6 +104,9 @@ impl SimulatedServer {
         for line in logged {
             world.note(None, || What::Logged { server: self.id, line });
         }
+        if self.declared.is_preemptible {
+            self.note_preemption(world);
+        }
         let handled = handled.or_else(|panic| self.excuse(panic, &mut outputs));
         self.carry_out_all(world, outputs.drain(..));
         world.outputs = outputs;

@@ -116,7 +116,9 @@ impl SimulatedServer {
             return;
         }
         let World { checks, observed, mistakes, .. } = world;
-        let excuses = |check: &str| excuses(mistakes, check);
+        let may_be_late =
+            |check: &str| names::is_about_time(check) && self.may_be_late(observed[self.id].clock);
+        let excuses = |check: &str| excuses(mistakes, check) || may_be_late(check);
         if let Some(found) = checks.check(fact, position(self.id), observed, excuses) {
             self.report(world, found);
         }

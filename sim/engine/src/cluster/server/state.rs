@@ -30,6 +30,7 @@ impl SimulatedServer {
         let is_settled = self.asked.is_empty()
             && self.unfinished.is_none()
             && self.parked.is_empty()
+            && self.preemptions.held_threads.is_none()
             && self.backup.is_none()
             && self.before_mistake.is_none();
         if !is_settled {

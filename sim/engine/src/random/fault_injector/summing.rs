@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{FaultCounters, FaultInjector, FaultKind};
+use super::{FaultCounters, FaultInjector, FaultKind, snapshots::LOST_SNAPSHOT};
 use crate::{
     cluster::Cluster,
     environment::{disk::DiskCounters, order::inserted},
@@ -51,6 +51,8 @@ impl FaultInjector {
         ] {
             counters.entry(name.to_owned()).or_default().add(FaultCounters::of_effects(struck));
         }
+        // Reports list this fault even if no snapshot has arrived.
+        counters.entry(LOST_SNAPSHOT.to_owned()).or_default();
         counters
     }
 }

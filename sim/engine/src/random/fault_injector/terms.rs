@@ -274,10 +274,13 @@ impl TermsTurn<'_> {
         others
     }
 
-    /// Ends the stall of a disk, and lets the messages arrive that are still held.
+    /// Ends the stall of a disk and all preemptions, and lets the messages arrive that are still held.
     fn end(&mut self) {
         if self.terms.stalled.is_some() {
             self.stall();
+        }
+        for server in self.servers(|id| self.cluster.held_threads(id).is_some()) {
+            self.cluster.apply_at_once(Action::Resume(server));
         }
         for (.., message) in self.messages(true) {
             _ = self.cluster.apply(Action::Release(message));

@@ -182,6 +182,7 @@ impl Action {
             | Self::Mistake { .. }
             | Self::Correct(..)
             | Self::Pause(..)
+            | Self::Preempt { .. }
             | Self::Resume(..)
             | Self::Order { .. }
             | Self::BreakDisk { .. }

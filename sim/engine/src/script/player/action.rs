@@ -1,7 +1,7 @@
 //! Turns steps into actions. Names such as `leader` are resolved at that moment.
 
 use wavetank_process::{
-    ClientId, Control,
+    ClientId, Control, MessageKind,
     raft_core::{ConfChange, MemberChange, NodeId, Transition},
 };
 
@@ -82,6 +82,7 @@ impl Scene<'_> {
             }
             Step::Correct(server) => Action::Correct(id(server)?),
             Step::Pause(server) => Action::Pause(id(server)?),
+            Step::Preempt(server, place) => Action::Preempt { server: id(server)?, place: place.clone() },
             Step::Resume(server) => Action::Resume(id(server)?),
             Step::Stall(server, after) => Action::Stall { server: id(server)?, after: *after },
             Step::Complete(server, nth) => self.complete(id(server)?, nth.get())?,
@@ -212,7 +213,7 @@ impl Scene<'_> {
         let fits = |message: &&InFlight<Packet>| {
             from.is_none_or(|from| message.from == from)
                 && to.is_none_or(|to| message.to == to)
-                && messages.kind.as_ref().is_none_or(|kind| message.payload.kind() == kind.0)
+                && messages.kind.as_ref().is_none_or(|kind| is_of_kind(message.payload.kind(), &kind.0))
         };
         let fitting = all.filter(fits).map(|message| message.id).collect::<Vec<_>>();
         Ok(messages.among(&fitting).unwrap_or_default().to_vec())
@@ -244,6 +245,12 @@ impl Scene<'_> {
             waiting => format!("no such message; in the mailboxes: {waiting}"),
         }
     }
+}
+
+/// Whether a message is of the kind that a step names. `InstallSnapshot` is the paper's name, so it also
+/// stands for the chunks in which a replica sends the snapshots of its Raft.
+fn is_of_kind(kind: &str, named: &str) -> bool {
+    kind == named || (named == MessageKind::InstallSnapshot.name() && MessageKind::of(kind).has_snapshot())
 }
 
 /// The name of a message in mistakes.

@@ -1,0 +1,126 @@
+// Package preempt holds goroutines between their critical sections.
+//
+// In a bubble, a goroutine runs until it blocks. So no message and no timer would come between an
+// Unlock and the next Lock. `go test -race` misses such races too, since each access holds the lock.
+//
+// A goroutine is held only while it has no lock. Otherwise its whole server would stand still, as
+// in a pause, and show a state that no other goroutine can see.
+package preempt
+
+import (
+	"strconv"
+
+	"wavetank/internal/bubble"
+)
+
+// A Preempted is a goroutine that has been held.
+type Preempted struct {
+	Place  string `json:"place"`
+	Before string `json:"before"`
+}
+
+// News is what wavetank has not been told yet.
+type News struct {
+	Places    []string    `json:"places,omitempty"`
+	Preempted []Preempted `json:"preempted,omitempty"`
+}
+
+// Goroutines are those of one server.
+type Goroutines struct {
+	// concurrent are the packages that lock or send in goroutines of their own. The locks of others
+	// guard caches and loggers, which all servers of a process share, so whether they are taken differs.
+	concurrent map[string]bool
+	// places has the names of the sites that were reached. They are numbered within their function,
+	// in the order in which that happened.
+	places   map[*site]string
+	numbered map[string]int
+
+	wanted  map[string]bool // the places at which the next one is held
+	held    int
+	resumed chan struct{}
+	news    News
+}
+
+// Watch begins to watch the goroutines of the caller's bubble.
+func Watch() *Goroutines {
+	g := &Goroutines{
+		concurrent: map[string]bool{},
+		places:     map[*site]string{},
+		numbered:   map[string]int{},
+		wanted:     map[string]bool{},
+		resumed:    make(chan struct{}),
+	}
+	bubble.OnLockOrSend(g.arrive)
+	return g
+}
+
+// HoldAt holds the next goroutine that comes to this place.
+func (g *Goroutines) HoldAt(place string) { g.wanted[place] = true }
+
+// Resume lets all goroutines go on, and holds no more.
+func (g *Goroutines) Resume() {
+	clear(g.wanted)
+	close(g.resumed)
+	g.resumed = make(chan struct{})
+	g.held = 0
+}
+
+// IsAnyHeld reports whether a goroutine is held.
+func (g *Goroutines) IsAnyHeld() bool { return g.held > 0 }
+
+// TakeNews returns what has happened since the last call.
+func (g *Goroutines) TakeNews() News {
+	news := g.news
+	g.news = News{}
+	return news
+}
+
+// arrive is called by a goroutine that is about to lock or send.
+func (g *Goroutines) arrive(creator uintptr) {
+	at := callerSite()
+	if at == nil {
+		return
+	}
+	if at.inPackage == packageAt(creator) {
+		g.concurrent[at.inPackage] = true
+	}
+	if !g.concurrent[at.inPackage] {
+		return
+	}
+	place := g.placeOf(at)
+	if !g.wanted[place] {
+		return
+	}
+	delete(g.wanted, place)
+	g.held++
+	g.news.Preempted = append(g.news.Preempted, Preempted{Place: place, Before: at.words})
+	resumed := g.resumed
+	wait := func() { <-resumed }
+	if hold, ok := holders[bubble.Goroutine()]; ok {
+		hold(at.isLock, wait)
+	} else {
+		wait()
+	}
+}
+
+func (g *Goroutines) placeOf(at *site) string {
+	place, ok := g.places[at]
+	if !ok {
+		g.numbered[at.function]++
+		place = at.function + "#" + strconv.Itoa(g.numbered[at.function])
+		g.places[at] = place
+		g.news.Places = append(g.news.Places, place)
+	}
+	return place
+}
+
+// holders has the first argument of each running call of [Around], by its goroutine.
+var holders = map[uint64]func(isLock bool, wait func()){}
+
+// Around calls f. Whenever the calling goroutine is to be held during f, it calls hold, which must
+// call wait. It learns whether the goroutine is before a lock, and not before a send.
+func Around(hold func(isLock bool, wait func()), f func()) {
+	holders[bubble.Goroutine()] = hold
+	defer delete(holders, bubble.Goroutine())
+	f()
+}

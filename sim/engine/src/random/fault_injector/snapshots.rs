@@ -1,0 +1,93 @@
+//! Cuts the power of a follower that has received a snapshot, before the snapshot is durable.
+//!
+//! The leader may already know that the snapshot has arrived, and the follower comes back without it.
+//! This moment is short, and many runs never have it. A power loss that waited for it would often
+//! not strike at all. So a power loss that is planned for later strikes early instead, and the run
+//! has as many faults as before.
+
+use super::{Fault, FaultCounters, FaultInjector, FaultKind, Planned, Proof};
+use crate::{
+    cluster::{
+        Cluster, Status,
+        action::{Action, Applied},
+        position,
+    },
+    environment::{
+        choices::{Site, labels},
+        disk::Fate,
+    },
+};
+
+/// The name in reports for a power loss at this moment. It takes effect if the snapshot is gone
+/// afterwards. Only then does it count as planned, since a few seeds may not have that.
+pub(super) const LOST_SNAPSHOT: &str = "lost_snapshot";
+
+impl FaultInjector {
+    /// In half of the runs, cuts the power of the first server that is seen to install a snapshot.
+    /// Returns whether it did so now.
+    pub(super) fn strike_at_snapshot(&mut self, cluster: &mut Cluster) -> bool {
+        if self.has_seen_snapshot {
+            return false;
+        }
+        let Some(victim) = (0..cluster.servers().len()).find(|&place| is_installing(cluster, place)) else {
+            return false;
+        };
+        self.has_seen_snapshot = true;
+        if !self.choices.chance(Site::global(labels::FAULT_SNAPSHOT), 1, 2) {
+            return false;
+        }
+        if self.planned.iter().all(|fault| fault.kind != FaultKind::PowerLoss) {
+            return false;
+        }
+        let server = cluster.servers()[victim].id;
+        let fault = Fault {
+            actions: vec![Action::LosePower { server, fate: Some(Fate::Lost.into()) }],
+            end: vec![Action::Start(server)],
+            within: 4,
+            proof: Proof::AtOnce,
+        };
+        if !self.carry_out(FaultKind::PowerLoss, fault, cluster) {
+            return false;
+        }
+        self.take_last(FaultKind::PowerLoss);
+        // What a leader wrongly believes about this follower is forgotten with the next election. So
+        // the follower has to catch up before further faults strike.
+        if let Some(quiet_period) = self.take_last(FaultKind::Lull) {
+            self.planned.push_front(Planned { event: 0, ..quiet_period });
+        }
+        true
+    }
+
+    /// Takes the last fault of this kind out of the plan.
+    fn take_last(&mut self, kind: FaultKind) -> Option<Planned> {
+        let last = self.planned.iter().rposition(|fault| fault.kind == kind)?;
+        self.planned.remove(last)
+    }
+
+    /// Carries out an action of a fault. Counts it if it cuts the power of a server that installs a
+    /// snapshot, whether on purpose or by chance.
+    pub(super) fn apply(&mut self, action: Action, cluster: &mut Cluster) -> Applied {
+        let victim = match &action {
+            Action::LosePower { server, .. } if is_installing(cluster, position(*server)) => {
+                position(*server)
+            }
+            _ => return cluster.apply(action),
+        };
+        let base = |cluster: &Cluster| cluster.servers()[victim].written().map(|log| log.base);
+        let installed = base(cluster);
+        let effect = cluster.apply(action)?;
+        let lost = u64::from(base(cluster) != installed);
+        let counted = FaultCounters { armed: lost, fired: 1, effective: lost };
+        self.counters.entry(LOST_SNAPSHOT).or_default().add(counted);
+        Ok(effect)
+    }
+}
+
+/// Whether a server has replaced its log by a snapshot, and this is not durable yet.
+fn is_installing(cluster: &Cluster, place: usize) -> bool {
+    let server = &cluster.servers()[place];
+    let (Some(written), Some(durable)) = (server.written(), server.durable()) else { return false };
+    // A snapshot of its own would cover only entries that the server holds.
+    let is_received = durable.base.index < written.base.index && !durable.contains(written.base);
+    is_received && *cluster.status(place) == Status::Up
+}
