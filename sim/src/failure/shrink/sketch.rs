@@ -49,6 +49,9 @@ const RANDOM_ONE_IN: u64 = 3;
 /// The most random steps after a retelling.
 const MOST_STEPS_AFTER_RETELLING: usize = 8;
 
+/// A sketch holds a thread after at most this many steps.
+const MOST_STEPS_BEFORE_PREEMPTION: usize = 12;
+
 /// How many election timeouts pass in the end, for the checks that find that something does not happen.
 const LAST_WAIT: u64 = 11;
 
@@ -96,6 +99,8 @@ pub(super) struct Model<'m> {
     requests: Vec<&'m Step>,
     /// The faults and orders, by their kinds.
     borrowed: Vec<Vec<&'m Step>>,
+    /// The places at which its last threads may be held.
+    places: Vec<&'m str>,
     repeats_messages: bool,
     loses_server: bool,
     takes_campaign: bool,
@@ -112,6 +117,7 @@ impl<'m> Model<'m> {
             script,
             requests: script.steps.iter().filter(|step| step.shrinking() == Shrinking::Request).collect(),
             borrowed: kinds.into_values().collect(),
+            places: last_places(&script.steps),
             repeats_messages: script.steps.iter().any(|step| matches!(step, Step::Redeliver(_))),
             loses_server: script.steps.iter().any(|step| matches!(step, Step::Abandon(_))),
             takes_campaign,
@@ -142,10 +148,20 @@ impl<'m> Model<'m> {
                 Means { takes_campaign, repeats_messages, stalls_disks: !ends_with_wait(oracle.check) };
             Retelling::of(outline, &mut cluster, means, &mut rng)
         });
-        let mut end = self.end(&cluster, oracle.check, &mut rng).into_iter();
+        let mut end = self.end(&cluster, oracle.check, &mut rng);
+        let preemption = self.preemption(&cluster, &mut rng);
+        if let Some((_, server, _)) = preemption {
+            end.splice(..0, [Step::Settle, Step::Resume(server)]);
+        }
+        let mut end = end.into_iter();
+        let mut taken = 0;
         let mut sketch = Sketch { model: self, cluster: &cluster, moves, borrowed, rng };
         let mut planned = Vec::new().into_iter();
         oracle.attempt_steps(&cluster, &mut |now| {
+            taken += 1;
+            if let Some((_, server, place)) = preemption.filter(|(turn, ..)| *turn == taken) {
+                return Some(Step::Preempt(server, place.to_owned()));
+            }
             while let Some(step) = retelling.as_mut().and_then(|it| it.next_step(now, &mut sketch.rng)) {
                 if is_sensible(&step, now) {
                     return Some(step);
@@ -158,6 +174,17 @@ impl<'m> Model<'m> {
             }
             planned.next().or_else(|| end.next())
         })
+    }
+
+    /// At which step of a sketch a thread is held, on which server, and where. `None` if the model holds none.
+    fn preemption(&self, cluster: &ScenarioCluster, rng: &mut Rng) -> Option<(usize, Server, &'m str)> {
+        // Other models draw nothing here.
+        if self.places.is_empty() {
+            return None;
+        }
+        let turn = 2 + rng.below(MOST_STEPS_BEFORE_PREEMPTION);
+        let server = Server::Number(1 + rng.below(cluster.voters as usize) as u64);
+        Some((turn, server, rng.pick(&self.places)?))
     }
 
     /// The cluster of the model, mostly with fewer servers and shorter timeouts.
@@ -372,6 +399,26 @@ impl Sketch<'_> {
     }
 }
 
+/// The places of the preemption that ends last, or of those that never end. A failure mostly shows as soon as
+/// the thread that causes it goes on, or is overtaken.
+fn last_places(steps: &[Step]) -> Vec<&str> {
+    let mut ongoing = Vec::new();
+    let mut ended = Vec::new();
+    for step in steps {
+        match step {
+            Step::Preempt(server, place) => ongoing.push((server, place.as_str())),
+            Step::Resume(resumed) => {
+                (ended, ongoing) = ongoing.into_iter().partition(|(server, _)| *server == resumed)
+            }
+            _ => (),
+        }
+    }
+    if !matches!(steps.last(), Some(Step::Resume(_))) {
+        ended.extend(ongoing);
+    }
+    ended.into_iter().map(|(_, place)| place).collect()
+}
+
 /// Whether this check finds, after a wait without a recovery phase, that something does not happen.
 fn ends_with_wait(check: &str) -> bool {
     matches!(check, names::CATCH_UP | names::STEP_DOWN)
@@ -408,4 +455,18 @@ fn on_link(message: &InFlight<Packet>) -> Messages {
     let from = EndpointName::of(message.from);
     let to = EndpointName::of(message.to);
     Messages { from: Some(from), to: Some(to), ..Messages::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sketch_holds_a_thread_where_the_last_one_was_held() {
+        let preempt = |server, place: &str| Step::Preempt(Server::Number(server), place.to_owned());
+        let resume = Step::Resume(Server::Number(1));
+        let steps = [preempt(1, "a"), resume.clone(), preempt(1, "b"), preempt(2, "c"), resume, Step::Settle];
+        assert_eq!(last_places(&steps[..5]), ["b"]);
+        assert_eq!(last_places(&steps), ["b", "c"]);
+    }
 }
