@@ -56,7 +56,7 @@ pub(super) struct Arguments {
     /// Write every event of these questions, with the log lines of the Raft
     #[arg(long, requires = "only", conflicts_with = "json")]
     trace: bool,
-    /// How long random runs go on after the questions: 90s, 30m, 1h30m; 0 for none [default: 20s, or 0 if a question fails, except with --verbose and --json]
+    /// How long random runs go on after the questions: 90s, 30m, 1h30m; 0 for none [default: 600,000 events, up to a failure and for at most 1m; none if a question fails, except with --verbose and --json]
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]
     until: Option<Duration>,
     /// List every question, and explain every warning and every kind of failure
@@ -70,9 +70,6 @@ pub(super) struct Arguments {
     pub(super) json: bool,
 }
 
-/// How long random runs go on by default.
-const USUAL_TIME: Duration = Duration::from_secs(20);
-
 impl Arguments {
     fn detail(&self) -> Detail {
         match self {
@@ -82,14 +79,14 @@ impl Arguments {
         }
     }
 
-    /// How long random runs go on after these answers; `None` if there are none.
-    fn time_for_runs(&self, answers: &[Answer], hangs: &Hangs) -> Option<Duration> {
+    /// Whether random runs are to follow these answers.
+    fn wants_runs(&self, answers: &[Answer], hangs: &Hangs) -> bool {
         let is_useless =
             hangs.are_too_many() || answers.iter().any(|answer| answer.is_unrepeatable || answer.ends_exam());
         // A failed question is what gets explained, so its reader need not wait for more.
         let has_cause = ExamOutcome::of(answers) == ExamOutcome::Failed && !self.verbose && !self.json;
-        let time = self.until.or((!has_cause).then_some(USUAL_TIME))?;
-        (self.only.is_empty() && !time.is_zero() && !is_useless).then_some(time)
+        let are_wanted = self.until.map_or(!has_cause, |time| !time.is_zero());
+        self.only.is_empty() && are_wanted && !is_useless
     }
 }
 
@@ -120,35 +117,29 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
 
     let mut of_runs = Exit::Passed;
     let mut runs = None;
-    let time = arguments.time_for_runs(&answers, &hangs);
-    let has_runs = time.is_some() && !interrupt.has_come();
-    match time {
-        None => (),
-        Some(_) if !has_runs => {
-            of_runs = Exit::Inconclusive;
-            runs = Some(runs_in_a_row(of_runs, "random runs: it was interrupted before them"));
+    let wants_runs = arguments.wants_runs(&answers, &hangs);
+    let has_runs = wants_runs && !interrupt.has_come();
+    if has_runs && (*json || arguments.verbose) {
+        if !json {
+            output.line("");
+            output.line("random runs, since a bug may need other steps than those of the questions:");
         }
-        Some(time) if *json || arguments.verbose => {
-            if !json {
-                output.line("");
-                output.line("random runs, since a bug may need other steps than those of the questions:");
-            }
-            let explored = explore::Arguments::of_exam(time, *json);
-            of_runs =
-                explore::explore_program(&explored, &programs[0], Some(&questions), &interrupt, output)?;
-            runs = Some(runs_in_a_row(of_runs, "the random runs above"));
-        }
-        Some(time) => {
-            let explains = exit != Exit::Violation;
-            let Ran { runs: ran, warnings: more, unwritten: scenario } =
-                explore::for_exam::run(time, &programs[0], explains, &interrupt, output)?;
-            let is_new = |new: &Warning| warnings.iter().all(|known| known.rule() != new.rule());
-            let more = more.into_iter().filter(is_new).collect::<Vec<_>>();
-            warnings.extend(more);
-            unwritten.extend(scenario);
-            of_runs = exit_of(ran.outcome);
-            runs = Some(ran);
-        }
+        let explored = explore::Arguments::of_exam(arguments.until, *json);
+        of_runs = explore::explore_program(&explored, &programs[0], Some(&questions), &interrupt, output)?;
+        runs = Some(runs_in_a_row(of_runs, "the random runs above"));
+    } else if has_runs {
+        let explains = exit != Exit::Violation;
+        let Ran { runs: ran, warnings: more, unwritten: scenario } =
+            explore::for_exam::run(arguments.until, &programs[0], explains, &interrupt, output)?;
+        let is_new = |new: &Warning| warnings.iter().all(|known| known.rule() != new.rule());
+        let more = more.into_iter().filter(is_new).collect::<Vec<_>>();
+        warnings.extend(more);
+        unwritten.extend(scenario);
+        of_runs = exit_of(ran.outcome);
+        runs = Some(ran);
+    } else if wants_runs {
+        of_runs = Exit::Inconclusive;
+        runs = Some(runs_in_a_row(of_runs, "random runs: it was interrupted before them"));
     }
 
     if !json {

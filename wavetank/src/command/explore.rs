@@ -94,18 +94,47 @@ pub(super) struct Arguments {
     /// Write JSON lines: one for each run that did not pass, as soon as it ends, one for each group of failures, and the summary last
     #[arg(long)]
     pub(super) json: bool,
-    /// Whether most seeds are left out whose runs wait for timers, so that short terms get half of the time.
+    /// Whether most seeds are left out whose runs wait for timers, so that short terms get a third of the time.
     #[arg(skip)]
     prefers_short_terms: bool,
+    /// With this, the runs end after so many events, or soon after a failure.
+    #[arg(skip)]
+    enough_events: Option<u64>,
     /// Whether only the progress shows failures while the seeds run.
     #[arg(skip)]
     is_quiet: bool,
 }
 
 impl Arguments {
-    /// The random runs of the exam.
-    pub(super) fn of_exam(until: Duration, json: bool) -> Self {
-        Self { until: Some(until), json, prefers_short_terms: true, ..Self::default() }
+    /// The random runs of the exam. Unless the user has given a time, they are an amount of work.
+    pub(super) fn of_exam(until: Option<Duration>, json: bool) -> Self {
+        Self {
+            until: until.or(Some(EXAM_TIME)),
+            enough_events: until.is_none().then_some(EXAM_EVENTS),
+            json,
+            prefers_short_terms: true,
+            ..Self::default()
+        }
+    }
+
+    /// Whether these runs are enough, although there are more seeds and time.
+    fn has_enough(&self, summary: &Summary) -> bool {
+        self.enough_events.is_some_and(|enough| enough <= summary.events || !summary.failed.is_empty())
+    }
+
+    /// Whether the runs have ended in one of the ways that were planned, apart from the last seed.
+    fn is_done(&self, explored: &Explored) -> bool {
+        self.has_enough(&explored.summary) || self.until.is_some_and(|until| until <= explored.wall)
+    }
+
+    /// Says so if the limit of time has ended the runs, since another computer would have made more of them.
+    fn work_left(&self, found: &Exploration<'_>) -> Option<String> {
+        let percent = 100 * found.summary.events / self.enough_events?;
+        (found.exit() == Exit::Passed && percent < 100).then(|| {
+            format!(
+                "the random runs were out of time after {percent}% of their work: --until 5m gives them more"
+            )
+        })
     }
 
     /// The number of seeds, unless only time limits it.
@@ -146,9 +175,19 @@ const KEPT_PER_THREAD: usize = 32;
 /// How many seeds each thread runs between two reports of progress.
 const BATCH_PER_THREAD: usize = 8;
 
-/// If short terms are preferred, only one in this many other seeds is run. Its run is ten times as long, and
-/// there are three times as many.
-const TIMED_SEEDS_APART: u64 = 30;
+/// If short terms are preferred, only one in this many other seeds is run. These runs still have two thirds
+/// of the events. For each event, both kinds find about as many failures, but only these find a stuck cluster.
+const TIMED_SEEDS_APART: u64 = 6;
+
+/// The work of an exam's random runs. A Raft behind the pipe does it in half a minute on two cores.
+const EXAM_EVENTS: u64 = 600_000;
+
+/// How long that work may take.
+const EXAM_TIME: Duration = Duration::from_secs(60);
+
+/// How many seeds an exam runs before it looks whether they are enough. This is the same on every computer,
+/// and so is the result.
+const EXAM_STRETCH: usize = 64;
 
 /// How long after a time limit or a signal trials may go on. Without them, some warnings are left out.
 const TIME_FOR_TRIALS: Duration = Duration::from_secs(1);
@@ -197,18 +236,22 @@ pub(super) fn explore_program(
     output: &mut Output,
 ) -> Result<Exit, Mistake> {
     let seeds = arguments.seed_range()?;
-    let Explored { summary, wall, kept } = run_seeds(arguments, program, &seeds, interrupt, output)?;
+    let explored = run_seeds(arguments, program, &seeds, interrupt, output)?;
+    let is_done = arguments.is_done(&explored);
+    let Explored { summary, wall, kept } = explored;
     let wanted = seeds.end() - seeds.start() + 1;
-    let is_time_up = arguments.until.is_some_and(|until| until <= wall);
     let found = Exploration {
         implementation: program.name(),
         wanted: arguments.wanted().map(|_| wanted),
-        is_interrupted: summary.runs() < wanted && !is_time_up,
+        is_interrupted: summary.runs() < wanted && !is_done,
         is_verbose: arguments.verbose,
         summary: &summary,
         wall,
         questions,
     };
+    if let Some(remark) = arguments.work_left(&found) {
+        _ = writeln!(anstream::stderr(), "{remark}");
+    }
     let folder = arguments.output.as_deref().unwrap_or(Path::new(FOLDER));
     let exit = found.print(folder, arguments.shrink_time.effort(), interrupt, arguments.json, output)?;
     Ok(output.written(exit, [kept]))
@@ -231,7 +274,7 @@ fn run_seeds(
     interrupt: &Interrupt,
     output: &mut Output,
 ) -> Result<Explored, Mistake> {
-    let Arguments { until, json, .. } = arguments;
+    let Arguments { until, enough_events, json, .. } = arguments;
     let known = implementations::known();
     let stopwatch = Stopwatch::start();
     let run = |seed| interrupt.cutoff(*until).apply(|| known.run(program, seed));
@@ -251,9 +294,10 @@ fn run_seeds(
     let runner = Runner::new(&known, program, seeds.clone().filter(is_run), &cutoff);
     let mut left = seeds.clone().skip(summary.runs() as usize).filter(is_run);
     let wanted = seeds.end() - seeds.start() + 1;
-    let mut progress = match until {
-        Some(until) => Progress::new(until.as_secs(), "seconds"),
-        None => Progress::new(wanted, "seeds"),
+    let mut progress = match (enough_events, until) {
+        (Some(enough), _) => Progress::new(*enough, "events"),
+        (None, Some(until)) => Progress::new(until.as_secs(), "seconds"),
+        (None, None) => Progress::new(wanted, "seeds"),
     };
     let (mut first, mut next, mut kept) = (First::default(), 0, Ok(()));
     let mut print = |part: &Summary, output: &mut Output| match json {
@@ -267,10 +311,12 @@ fn run_seeds(
         false => first.print(&part.failed, output),
     };
     print(&summary, output);
-    let stretch = KEPT_PER_THREAD * rayon::current_num_threads();
+    let stretch =
+        if enough_events.is_some() { EXAM_STRETCH } else { KEPT_PER_THREAD * rayon::current_num_threads() };
     // Threads wait for the longest run of a batch, so runs of very different lengths need larger ones.
     let batch = if leaves_out { stretch } else { BATCH_PER_THREAD * rayon::current_num_threads() };
-    while summary.runs() < wanted && kept.is_ok() && !output.is_closed() && runner.goes_on() {
+    let wants_more = |summary: &Summary| summary.runs() < wanted && !arguments.has_enough(summary);
+    while wants_more(&summary) && kept.is_ok() && !output.is_closed() && runner.goes_on() {
         let began = stopwatch.elapsed();
         let next = left.by_ref().take(stretch).collect::<Vec<_>>();
         let part = explore_listed(
@@ -280,7 +326,11 @@ fn run_seeds(
             |part| {
                 let rate = render::number(render::rate(part.events, stopwatch.elapsed() - began));
                 let failures = failures(summary.failed.iter().chain(&part.failed));
-                let done = if until.is_some() { elapsed().as_secs() } else { summary.runs() + part.runs() };
+                let done = match (enough_events, until) {
+                    (Some(enough), _) => (summary.events + part.events).min(*enough),
+                    (None, Some(_)) => elapsed().as_secs(),
+                    (None, None) => summary.runs() + part.runs(),
+                };
                 progress.update(done, &format!("{failures}, {rate} events/s"), elapsed());
                 progress.aside(|| print(part, output));
                 if output.is_closed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }

@@ -32,24 +32,25 @@ pub(in crate::command) struct Ran {
     pub(in crate::command) unwritten: Option<Mistake>,
 }
 
-/// Runs seeds for this time. With `explains`, the most likely cause among their failures is shrunk.
+/// Runs seeds, for this time if there is one. With `explains`, the most likely cause among their failures is shrunk.
 ///
 /// # Errors
 /// When a run cannot be repeated.
 pub(in crate::command) fn run(
-    until: Duration,
+    until: Option<Duration>,
     program: &Arc<dyn Implementation>,
     explains: bool,
     interrupt: &Interrupt,
     output: &mut Output,
 ) -> Result<Ran, Mistake> {
     let arguments = Arguments { is_quiet: true, ..Arguments::of_exam(until, false) };
-    let Explored { summary, wall, .. } =
-        run_seeds(&arguments, program, &arguments.seed_range()?, interrupt, output)?;
+    let explored = run_seeds(&arguments, program, &arguments.seed_range()?, interrupt, output)?;
+    let is_done = arguments.is_done(&explored);
+    let Explored { summary, wall, .. } = explored;
     let found = Exploration {
         implementation: program.name(),
         wanted: None,
-        is_interrupted: wall < until,
+        is_interrupted: !is_done,
         is_verbose: false,
         summary: &summary,
         wall,
@@ -78,7 +79,12 @@ pub(in crate::command) fn run(
             .map(|alike| other_failure(alike, program.name()))
             .chain(inconclusive(&summary))
             .collect(),
-        remarks: remarks(&**program, &summary),
+        remarks: arguments
+            .work_left(&found)
+            .map(Line::plain)
+            .into_iter()
+            .chain(remarks(&**program, &summary))
+            .collect(),
         explanation,
     };
     Ok(Ran { runs, warnings, unwritten: unwritten.flatten() })
@@ -147,7 +153,8 @@ fn counts(found: &Exploration<'_>) -> String {
     if found.exit() == Exit::Passed {
         let faults = summary.faults.values().filter(|counters| 0 < counters.effective).count();
         let command = implementations::command();
-        return format!("{seeds} with {faults} kinds of faults; `{command} explore` runs more");
+        let events = count(summary.events, "event");
+        return format!("{seeds}, {events}, {faults} kinds of faults; `{command} explore` runs more");
     }
     let mut parts = vec![format!("{} passed", number(summary.passed))];
     for (outcomes, word) in [(&summary.failed, "failed"), (&summary.inconclusive, "inconclusive")] {
