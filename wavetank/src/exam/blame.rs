@@ -79,9 +79,21 @@ pub(super) fn failures(answers: &[Answer]) -> Vec<Failure<'_>> {
     }
     failures.sort_by_key(|Failure { answer, violation, is_own }| {
         // If others have failed beside it, the Raft cannot write yet, and its author knows that.
-        (answer.ends_exam(), Directness::of(&violation.check), !is_own, answer.question.steps().count())
+        let is_explained = failed.clone().any(|(other, _)| builds_on(answer, other));
+        let steps = answer.question.steps().count();
+        (answer.ends_exam(), Directness::of(&violation.check), !is_own, is_explained, steps)
     });
     failures
+}
+
+/// Questions that also need the rule of a longer one, each with that one.
+const BUILT_ON: [(&str, &str); 2] = [
+    ("candidate-ignores-pre-vote-requests", "pre-candidate-never-learns-the-term"),
+    ("empty-server-refuses-its-vote", "outgoing-voter-never-campaigns"),
+];
+
+fn builds_on(answer: &Answer, other: &Answer) -> bool {
+    BUILT_ON.contains(&(answer.question.name(), other.question.name()))
 }
 
 /// Whether a question has failed at its decisive steps, and none of those that have failed `alike` explains

@@ -98,10 +98,22 @@ fn ending(told: &Told) -> &str {
 fn a_pass_has_a_line_for_each_chapter_unless_it_is_verbose() {
     let told = wavetank(&["exam", "--until", "0"]).exited(0);
     assert_fits(&told, 20);
-    told.says("\n  passed         the basics: 2 passed\n").says("\npassed: 201 questions: ");
+    told.says("\n  passed         the basics: 2 passed\n").says("\npassed: 204 questions: ");
     let verbose = wavetank(&["exam", "--only", "no-write", "--verbose"]).exited(0);
     assert!(!verbose.stdout.contains("(not reached: "), "{verbose:?}");
     verbose.says("\nthe basics\n  passed         A leader commits a write, and answers its client\n");
+}
+
+#[test]
+#[ignore = "needs many runs"]
+fn random_runs_are_the_same_work_on_any_number_of_threads() {
+    let work = |threads| {
+        let summary = wavetank(&["exam", "--json", "--threads", threads]).exited(0).last_json();
+        ["passed", "events"].map(|field| summary[field].as_u64().expect("it is a number"))
+    };
+    let [seeds, events] = work("2");
+    assert!((600_000..900_000).contains(&events), "{events}");
+    assert_eq!(work("3"), [seeds, events]);
 }
 
 #[test]
@@ -131,22 +143,24 @@ fn a_failed_question_comes_after_random_runs_that_pass() {
         sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[keeps_timer]), "--until", "1s"]).exited(1);
     assert_fits(&told, 70);
     told.says(" random runs: ").says(" election timeouts after it voted for n1\n");
-    assert!(ending(&told).starts_with("FAILED: 201 questions: "), "{told:?}");
+    assert!(ending(&told).starts_with("FAILED: 204 questions: "), "{told:?}");
 }
 
 #[test]
 #[ignore = "needs python3"]
 fn a_failure_of_random_runs_comes_last_if_no_question_fails() {
     let sandbox = Sandbox::with_python("only-runs");
-    // Only random runs vary the timeouts.
+    // Only random runs vary the timeouts. A run that fails before an election would not be shrunk.
     let crashes = format!(
-        "{READS}    assert 'propose' not in event or servers[event['server']].election_ticks == 10\n"
+        "{READS}    it = 'propose' in event and servers[event['server']]\n    \
+         assert not it or it.role != 'leader' or it.election_ticks == 10\n"
     );
-    let told = sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[(READS, &crashes)]), "--until", "1s"]);
-    let told = told.exited(1);
+    let told = sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[(READS, &crashes)])]).exited(1);
     assert_fits(&told, 70);
+    // A failure ends the runs, long before their work is done.
+    told.says(" of 64 seeds failed; ");
     told.says("\n  FAILED         random runs: ").says(" violates Panic\n").says("AssertionError");
-    assert!(ending(&told).contains(" seeds failed; 201 questions: "), "{told:?}");
+    assert!(ending(&told).contains(" seeds failed; 204 questions: "), "{told:?}");
     assert!(ending(&told).contains("\nto see every event: wavetank run found/"), "{told:?}");
 }
 
