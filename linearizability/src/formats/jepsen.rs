@@ -39,6 +39,7 @@
 //! - In a log, events come from `jepsen.util` and `jepsen.print`; if these have none, from the loggers
 //!   that do. A further logger counts if its events repeat none of their processes' invocations or
 //!   ends. Lines of other loggers, and those that continue them, are [left out](Contents).
+//!   Only the keys and values of events must be UTF-8.
 //! - Event numbers count only the clients' events. A `:drain` counts as a dequeue for each element,
 //!   and one that finds nothing.
 //! - If an event happened more than 110 ms before one further up, all are sorted by time.

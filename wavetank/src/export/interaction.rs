@@ -1,9 +1,10 @@
 //! Scenarios as interaction files of etcd's raft, which stand in its folder `testdata`.
 //!
-//! The library's test environment has no restarts, no reads and no disks that fail, and it delivers all
-//! messages of one type to a server at once. So a file ends with the last step of the scenario that it can
-//! express whole, and [expects](expectation) the state after that step. A server that is down, or cut off,
-//! is one whose messages are dropped.
+//! The library's test environment has no restarts, reads, pauses, disk faults or `recover`, and it
+//! delivers all messages of one type to a server at once. So a file ends with the last step of the
+//! scenario that it can express whole, and [expects](expectation) the state after that step. A server
+//! that is down, or cut off, is one whose messages are dropped. Restarts at the very end give only a
+//! warning.
 
 mod expectation;
 
