@@ -260,12 +260,14 @@ func (r *Raft) GetState() (int, bool) {
 
 // Start is the lab's.
 func (r *Raft) Start(command any) (index, term int, isLeader bool) {
-	term, isLeader = r.GetState()
-	if isLeader {
-		r.do(func() { must(r.node.Propose([]byte(command.(string)))) })
-	}
-	last, _ := r.storage.LastIndex()
-	return int(last), term, isLeader
+	r.do(func() {
+		last, _ := r.storage.LastIndex()
+		index, term, isLeader = int(last)+1, int(r.term), r.leads()
+		if isLeader {
+			must(r.node.Propose([]byte(command.(string))))
+		}
+	})
+	return index, term, isLeader
 }
 
 // Snapshot is the lab's.
