@@ -131,10 +131,12 @@ impl<'t> Story<'t> {
             return steps.into_iter().flat_map(ToldStep::into_lines).collect();
         }
         let (left_out, steps) = deciding(steps, most.saturating_sub(1));
-        let first = (0 < left_out)
-            .then(|| Line { text: format!("({left_out} steps are left out here)"), event: None });
-        first
-            .map(|line| (Level::Step, line))
+        let gap = match left_out {
+            0 => None,
+            1 => Some("(a step is left out here)".to_owned()),
+            count => Some(format!("({count} steps are left out here)")),
+        };
+        gap.map(|text| (Level::Step, Line { text, event: None }))
             .into_iter()
             .chain(steps.into_iter().flat_map(ToldStep::into_lines))
             .collect()

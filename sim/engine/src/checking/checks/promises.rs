@@ -62,7 +62,7 @@ impl BuiltIn for Promises {
                 let other = receiver.and_then(|leader| other_entry(message.term, index, durable, leader));
                 if let (None, Some(other)) = (&missing, other) {
                     return Finding::violated(format!(
-                        "{} sent {to} an acknowledgement of the log up to {index}, but {other}",
+                        "{} sent {to} an acknowledgement of the log up to {index}, but on the disk {other}",
                         server.id
                     ))
                     .at([index])
