@@ -7,6 +7,8 @@ part_lints() {
     step "formatting of the examples" cargo fmt --all --check --manifest-path examples/Cargo.toml
     step "Rust, with the benchmarks" env RUSTFLAGS="$tokio_flags" \
         cargo clippy --workspace --all-targets --features "$features" --locked -- -D warnings
+    step "Rust, as a user's test compiles it" \
+        cargo clippy --package wavetank --lib --no-default-features --locked -- -D warnings
     step "the core without std" .ci/build_without_std
 
     local scripts

@@ -63,6 +63,7 @@ impl Effort {
     }
 
     /// The effort that is left after this time.
+    #[cfg(feature = "cli")]
     pub(crate) fn after(self, spent: Duration) -> Self {
         match self {
             Self::Usual => Self::Usual,
