@@ -70,6 +70,16 @@ fn single_inputs_become_settle() {
 }
 
 #[test]
+fn the_timers_of_a_server_become_one_election() {
+    let before = script(&["wake(n1)", "wake(n1)", "crash(n2)", "wake(n1)", "settle", "wake(n1)"]);
+    let after = [
+        script(&["wake(n1)", "crash(n2)", "campaign(n1)", "settle", "wake(n1)"]),
+        script(&["crash(n2)", "campaign(n1)", "settle", "wake(n1)"]),
+    ];
+    assert_exactly(&results(with_one_timeout, &before, 1..5), &after);
+}
+
+#[test]
 fn a_part_becomes_one_plain_step() {
     let before = script(&["wake(n1)", "wake(n1)", "deliver(to: n2)", "crash(n1)"]);
     let results = results(as_one_step, &before, 0..3);
