@@ -488,9 +488,11 @@ impl Cluster {
         &self.world.places
     }
 
-    /// How many threads of a server are held. `None` unless it was told to hold one, and not yet to resume.
-    pub(crate) fn held_threads(&self, server: NodeId) -> Option<u64> {
-        self.simulated[server].preemptions.held_threads
+    /// The places at which threads of a server are held, the latest last. `None` unless it was told to hold
+    /// one, and not yet to resume.
+    #[doc(hidden)]
+    pub fn held_threads(&self, server: NodeId) -> Option<&[String]> {
+        self.simulated[server].preemptions.held_threads.as_deref()
     }
 
     /// Whether a thread of a server was ever held at this place.

@@ -4,12 +4,15 @@
 //! An exact script has a step for every timer and every write, and each depends on those before it. So
 //! its beginning cannot be left out. An outline has the state of the cluster at each of its moments, and
 //! can be [retold](super::retelling) from any of them.
+//!
+//! A run with preemption holds threads all the time. Its failure shows soon after the thread that causes it
+//! goes on, or is overtaken. So an outline has only the threads that were held last.
 
 use std::{collections::BTreeMap, mem};
 
 use wavetank_engine::{
     checking::members::Members,
-    cluster::{Cluster, Keep, Packet},
+    cluster::{Cluster, Keep, Packet, Status, position},
     environment::network::InFlight,
     script::{ClientName, EndpointName, Messages, Script, Server, Shrinking, Step},
 };
@@ -21,7 +24,7 @@ pub(super) struct Outline {
     pub(super) moments: Vec<Moment>,
     /// The state after the last of them.
     pub(super) end: State,
-    /// The requests that have made the log of a leader longer.
+    /// The requests that make the log of a leader longer.
     pub(super) writes: Vec<Step>,
     pub(super) clients: u64,
 }
@@ -31,6 +34,14 @@ pub(super) struct Moment {
     pub(super) happening: Happening,
     /// Whether it may change the course of the run. The others only show in the states that follow.
     pub(super) is_turn: bool,
+}
+
+impl Moment {
+    /// The threads that go on at this moment.
+    fn released(&self) -> Vec<(NodeId, String)> {
+        let is_resumed = |id: NodeId| self.happening == Happening::Step(Step::Resume(Server::from(id)));
+        self.before.held.iter().filter(|(id, _)| is_resumed(*id)).cloned().collect()
+    }
 }
 
 #[derive(Clone, PartialEq)]
@@ -57,15 +68,24 @@ pub(super) struct State {
     pub(super) writing: Vec<NodeId>,
     pub(super) members: Members,
     sent_messages: usize,
+    /// The threads that are held, each with its server and its place.
+    held: Vec<(NodeId, String)>,
+    paused: Vec<NodeId>,
 }
 
 impl State {
     fn of(cluster: &Cluster) -> Self {
+        let held_by = |id| {
+            let places = cluster.held_threads(id).unwrap_or_default();
+            places.iter().map(move |place| (id, place.clone()))
+        };
         Self {
             running: cluster.ids().filter_map(|id| Some((id, cluster.shown(id)?))).collect(),
             writing: cluster.ids().filter(|id| !cluster.open_requests(*id).is_empty()).collect(),
             members: cluster.latest_members().clone(),
             sent_messages: cluster.messages().len(),
+            held: cluster.ids().flat_map(held_by).collect(),
+            paused: cluster.ids().filter(|id| *cluster.status(position(*id)) == Status::Paused).collect(),
         }
     }
 
@@ -97,6 +117,7 @@ impl Outline {
             let late = late_message(step, player.cluster());
             _ = player.take(step);
             let after = State::of(player.cluster());
+            outline.add_held_threads(&after);
             match late {
                 Some(late) => outline.add(late, true),
                 None => outline.add_step(step, &after, &mut requests),
@@ -104,7 +125,51 @@ impl Outline {
             let before = mem::replace(&mut outline.end, after);
             outline.add_elections(&before);
         }
+        outline.keep_last_threads();
         Some(outline)
+    }
+
+    /// The places of the threads that were held last.
+    pub(super) fn last_places(&self) -> Vec<&str> {
+        let places = self.moments.iter().filter_map(|moment| match &moment.happening {
+            Happening::Step(Step::Preempt(_, place)) => Some(place.as_str()),
+            _ => None,
+        });
+        places.collect()
+    }
+
+    /// Adds a preemption for each thread that the next step holds. The run has ordered it long before.
+    fn add_held_threads(&mut self, after: &State) {
+        for thread @ (server, place) in &after.held {
+            if !self.end.held.contains(thread) {
+                self.add(Happening::Step(Step::Preempt(Server::from(*server), place.clone())), true);
+            }
+        }
+    }
+
+    /// Leaves out all threads but those that go on last, and those that never do.
+    fn keep_last_threads(&mut self) {
+        // If the failure comes with a release, the threads of other servers hardly matter.
+        let ends_with_release = self.moments.last().is_some_and(|moment| !moment.released().is_empty());
+        let mut wanted = if ends_with_release { Vec::new() } else { self.end.held.clone() };
+        let mut has_release = false;
+        self.moments.reverse();
+        self.moments.retain(|moment| match &moment.happening {
+            Happening::Step(Step::Preempt(server, place)) => {
+                let found = wanted.iter().position(|(id, at)| Server::from(*id) == *server && at == place);
+                found.map(|position| wanted.remove(position)).is_some()
+            }
+            _ if !has_release && !moment.released().is_empty() => {
+                has_release = true;
+                wanted.extend(moment.released());
+                true
+            }
+            Happening::Step(Step::Resume(server)) => {
+                id_of(*server).is_some_and(|id| moment.before.paused.contains(&id))
+            }
+            _ => true,
+        });
+        self.moments.reverse();
     }
 
     fn add(&mut self, happening: Happening, is_turn: bool) {
@@ -128,7 +193,7 @@ impl Outline {
             Step::Drop(_) | Step::Duplicate(_) | Step::Hold(_) | Step::Release(_) => {
                 self.add(Happening::Step(step.clone()), false);
             }
-            Step::Retry { .. } | Step::Recover => (),
+            Step::Retry { .. } | Step::Recover | Step::Preempt(..) => (),
             _ => match (step.shrinking(), step.endpoints().first()) {
                 // A request counts when it arrives.
                 (Shrinking::Request, Some(EndpointName::Client(ClientName(client)))) => {
@@ -145,7 +210,9 @@ impl Outline {
     fn add_request(&mut self, mut request: Step, to: Server, after: &State) {
         request.for_each_server(&mut |server| *server = to);
         let last_entry = |state: &State| state.shown(to).map(|shown| shown.last);
-        if last_entry(&self.end) != last_entry(after) {
+        // Some Rafts show an entry only when it is on their disk.
+        let is_write = matches!(request, Step::Put(_) | Step::Cas(_) | Step::Append(_) | Step::Ask { .. });
+        if is_write || last_entry(&self.end) != last_entry(after) {
             self.writes.push(request.clone());
         }
         self.add(Happening::Step(request), false);
@@ -204,4 +271,48 @@ pub(super) fn is_named(message: &InFlight<Packet>, Messages { kind, from, to, ..
     *from == Some(EndpointName::of(message.from))
         && *to == Some(EndpointName::of(message.to))
         && kind.as_ref().is_some_and(|kind| kind.0 == message.payload.kind())
+}
+
+#[cfg(test)]
+mod tests {
+    use wavetank_engine::{
+        cluster::{Subject, implementation},
+        script::ScenarioCluster,
+    };
+
+    use super::*;
+
+    /// The places that an outline keeps of a run with these steps, in which each preemption holds a thread.
+    fn kept_places(steps: &[Step]) -> Vec<String> {
+        let core = [implementation::built_in().remove(0)];
+        let empty = Script { cluster: ScenarioCluster::default(), steps: Vec::new() };
+        let end = State::of(played(&empty, Subject::new(&core), Keep::default()).cluster());
+        let mut outline = Outline { moments: Vec::new(), end, writes: Vec::new(), clients: 1 };
+        for step in steps {
+            let mut after = outline.end.clone();
+            match step {
+                Step::Preempt(server, place) => after.held.push((id_of(*server).unwrap(), place.clone())),
+                Step::Resume(server) => after.held.retain(|(id, _)| Server::from(*id) != *server),
+                _ => (),
+            }
+            outline.add_held_threads(&after);
+            outline.add_step(step, &after, &mut BTreeMap::new());
+            outline.end = after;
+        }
+        outline.keep_last_threads();
+        outline.last_places().into_iter().map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn only_the_threads_that_were_held_last_stay() {
+        let preempt = |server, place: &str| Step::Preempt(Server::Number(server), place.to_owned());
+        let resume = |server| Step::Resume(Server::Number(server));
+        let mut steps = vec![preempt(2, "of another server"), resume(2), preempt(2, "never resumed")];
+        for place in ["last", "too early", "last"] {
+            steps.extend([preempt(1, place), resume(1)]);
+        }
+        assert_eq!(kept_places(&steps), ["last"]);
+        steps.push(Step::Heal);
+        assert_eq!(kept_places(&steps), ["never resumed", "last"]);
+    }
 }

@@ -40,6 +40,11 @@ const MOST_SERVERS: u64 = 9;
 /// The most writes that stand for many.
 const MOST_WRITES: usize = 3;
 
+/// One retelling in this many has the writes of the run, up to this many in a row. A Raft may have a limit of
+/// its own for the entries of a message, and a failure may need a message that is full.
+const ALL_WRITES_ONE_IN: usize = 6;
+const MOST_OF_ALL_WRITES: usize = 16;
+
 /// A disk that stalls completes fewer requests than this before: a write and its sync.
 pub(super) const STALL_REQUESTS: usize = 3;
 
@@ -74,7 +79,8 @@ impl Retelling {
         let start = turns.first().copied().unwrap_or(end);
 
         let loses_one_in = rng.pick(&[1, 2, usize::MAX]).unwrap_or(1);
-        let mut plan = Plan { outline, planned: Vec::new(), means, loses_one_in, rng };
+        let has_all_writes = rng.one_in(ALL_WRITES_ONE_IN);
+        let mut plan = Plan { outline, planned: Vec::new(), means, loses_one_in, has_all_writes, rng };
         plan.begin(state_at(start));
         let mut told = start;
         for turn in turns {
@@ -102,7 +108,7 @@ impl Retelling {
 }
 
 /// A number that is as likely to be small as to be large.
-fn random_count(many: usize, rng: &mut Rng) -> usize {
+pub(super) fn random_count(many: usize, rng: &mut Rng) -> usize {
     let least = 1 << rng.below(many.ilog2() as usize + 1);
     least + rng.below(least)
 }
@@ -139,6 +145,7 @@ fn optional_kind(happening: &Happening) -> Option<&str> {
         Happening::Step(Step::Elect { .. } | Step::Change(_) | Step::Update { .. } | Step::Leave(_)) => None,
         Happening::Step(Step::Restart(_) | Step::Resume(_) | Step::MendDisk(_)) => None,
         Happening::Step(Step::Heal | Step::Mend { .. }) => None,
+        Happening::Step(Step::Preempt(_, place)) => Some(place),
         Happening::Step(step) => Some(step.name()),
         Happening::LateMessage { messages, .. } => Some(&messages.kind.as_ref()?.0),
         Happening::Candidacy(_) | Happening::Heartbeat(_) | Happening::Resignation(_) => Some("timers"),
@@ -167,6 +174,7 @@ struct Plan<'p> {
     means: Means,
     /// Before one of this many turns, all messages in flight are lost.
     loses_one_in: usize,
+    has_all_writes: bool,
     rng: &'p mut Rng,
 }
 
@@ -197,6 +205,11 @@ impl Plan<'_> {
 
     /// Adds a turn, and what has happened between this state and the turn.
     fn add_turn(&mut self, since: &State, Moment { before, happening, .. }: &Moment) {
+        // What brings a thread to its place may be among the steps that lead to this state.
+        if matches!(happening, Happening::Step(Step::Preempt(..))) && self.rng.coin() {
+            self.planned.push(Planned::Happening(happening.clone()));
+            return self.replicate_all(since, before);
+        }
         let steps_before = self.planned.len();
         self.replicate_all(since, before);
         // The power may fail between a write and its sync.
@@ -248,7 +261,8 @@ impl Plan<'_> {
         for level in levels {
             let among = followers.iter().filter(|(_, index)| level <= start.max(*index)).map(|(id, _)| *id);
             let among = [leader].into_iter().chain(among).map(Server::from).collect::<Vec<_>>();
-            let most_writes = if self.rng.coin() { 1 } else { 1 + self.rng.below(MOST_WRITES) };
+            let few_writes = if self.rng.coin() { 1 } else { 1 + self.rng.below(MOST_WRITES) };
+            let most_writes = if self.has_all_writes { MOST_OF_ALL_WRITES } else { few_writes };
             for _ in (reached.0..level.0).take(most_writes) {
                 let Some(mut write) = self.rng.pick(&self.outline.writes) else { break };
                 write.for_each_server(&mut |server| *server = among[0]);

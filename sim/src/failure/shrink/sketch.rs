@@ -28,7 +28,7 @@ use super::{
     oracle::{Attempt, Oracle},
     outline::Outline,
     part::{RUN_ONE_IN, random_time},
-    retelling::{Means, Retelling, STALL_REQUESTS},
+    retelling::{Means, Retelling, STALL_REQUESTS, random_count},
     rng::Rng,
 };
 
@@ -42,6 +42,9 @@ const MOST_SPARES: u64 = 2;
 
 /// The most entries between two snapshots, in a sketch that takes them early.
 const MOST_ENTRIES: usize = 3;
+
+/// A backlog has fewer than twice this many writes.
+const MANY_WRITES: usize = 8;
 
 /// One in this many sketches is random from its beginning.
 const RANDOM_ONE_IN: u64 = 3;
@@ -72,6 +75,8 @@ enum SketchMove {
     Stall,
     /// A server is permanently lost.
     Abandonment,
+    /// A leader takes writes that some servers miss.
+    Backlog,
 }
 
 /// The moves of every sketch, each with its weight.
@@ -83,7 +88,7 @@ const USUAL_MOVES: [(SketchMove, usize); 4] = [
 ];
 
 /// A sketch has about half of these, since a bug may hide when everything happens.
-const OTHER_MOVES: [(SketchMove, usize); 7] = [
+const OTHER_MOVES: [(SketchMove, usize); 8] = [
     (SketchMove::Candidacy, 3),
     (SketchMove::Loss, 3),
     (SketchMove::Isolation, 3),
@@ -91,6 +96,7 @@ const OTHER_MOVES: [(SketchMove, usize); 7] = [
     (SketchMove::Redelivery, 3),
     (SketchMove::Stall, 1),
     (SketchMove::Abandonment, 2),
+    (SketchMove::Backlog, 4),
 ];
 
 /// What sketches are made of.
@@ -99,8 +105,6 @@ pub(super) struct Model<'m> {
     requests: Vec<&'m Step>,
     /// The faults and orders, by their kinds.
     borrowed: Vec<Vec<&'m Step>>,
-    /// The places at which its last threads may be held.
-    places: Vec<&'m str>,
     repeats_messages: bool,
     loses_server: bool,
     takes_campaign: bool,
@@ -117,7 +121,6 @@ impl<'m> Model<'m> {
             script,
             requests: script.steps.iter().filter(|step| step.shrinking() == Shrinking::Request).collect(),
             borrowed: kinds.into_values().collect(),
-            places: last_places(&script.steps),
             repeats_messages: script.steps.iter().any(|step| matches!(step, Step::Redeliver(_))),
             loses_server: script.steps.iter().any(|step| matches!(step, Step::Abandon(_))),
             takes_campaign,
@@ -149,9 +152,11 @@ impl<'m> Model<'m> {
             Retelling::of(outline, &mut cluster, means, &mut rng)
         });
         let mut end = self.end(&cluster, oracle.check, &mut rng);
-        let preemption = self.preemption(&cluster, &mut rng);
+        let preemption = self.preemption(&cluster, retelling.is_some(), &mut rng);
         if let Some((_, server, _)) = preemption {
-            end.splice(..0, [Step::Settle, Step::Resume(server)]);
+            // The server learns all that it has missed, while its thread still knows nothing of that.
+            let catch_up = Step::RunAmong { servers: Vec::new(), until: None };
+            end.splice(..0, [Step::Heal, catch_up, Step::Resume(server)]);
         }
         let mut end = end.into_iter();
         let mut taken = 0;
@@ -176,15 +181,22 @@ impl<'m> Model<'m> {
         })
     }
 
-    /// At which step of a sketch a thread is held, on which server, and where. `None` if the model holds none.
-    fn preemption(&self, cluster: &ScenarioCluster, rng: &mut Rng) -> Option<(usize, Server, &'m str)> {
-        // Other models draw nothing here.
-        if self.places.is_empty() {
+    /// At which step of a sketch a thread is held, on which server, and where. `None` if the run has ended
+    /// without such a thread.
+    fn preemption(
+        &self,
+        cluster: &ScenarioCluster,
+        is_retold: bool,
+        rng: &mut Rng,
+    ) -> Option<(usize, Server, &'m str)> {
+        let places = self.outline?.last_places();
+        // A retelling holds the threads where the run did.
+        if places.is_empty() || is_retold && rng.coin() {
             return None;
         }
         let turn = 2 + rng.below(MOST_STEPS_BEFORE_PREEMPTION);
         let server = Server::Number(1 + rng.below(cluster.voters as usize) as u64);
-        Some((turn, server, rng.pick(&self.places)?))
+        Some((turn, server, rng.pick(&places)?))
     }
 
     /// The cluster of the model, mostly with fewer servers and shorter timeouts.
@@ -268,6 +280,7 @@ impl Sketch<'_> {
             SketchMove::Isolation => Step::Partition(vec![vec![self.any_server(now)]]),
             SketchMove::Wait => return Some(vec![Step::RunFor(random_time(self.cluster, &mut self.rng))]),
             SketchMove::Abandonment => return self.abandonment(now),
+            SketchMove::Backlog => return self.backlog(now),
             SketchMove::Redelivery => self.redelivery(now)?,
             SketchMove::Stall => Step::Stall(self.any_server(now), self.rng.below(STALL_REQUESTS) as u64),
         };
@@ -373,6 +386,18 @@ impl Sketch<'_> {
         Some(Step::Redeliver(Messages { kind: Some(Kind(kind.to_owned())), nth_last, ..on_link(old) }))
     }
 
+    /// A leader takes writes, and some servers miss them. They may then need a snapshot, or several messages.
+    fn backlog(&mut self, now: &Cluster) -> Option<Vec<Step>> {
+        let leader = self.any_leader(now)?;
+        let mut write = self.rng.pick(&self.model.outline?.writes)?;
+        write.for_each_server(&mut |server| *server = leader);
+        write.for_each_client(&mut |client| client.0 = 1);
+        let mut steps = vec![write; random_count(MANY_WRITES, &mut self.rng)];
+        let among = now.ids().map(Server::from).filter(|server| *server == leader || self.rng.coin());
+        steps.extend([Step::SettleAmong(among.collect()), Step::Drop(Messages::default())]);
+        Some(steps)
+    }
+
     /// One member is permanently lost, if none is yet.
     fn abandonment(&mut self, now: &Cluster) -> Option<Vec<Step>> {
         // A change that is under way may need the lost server.
@@ -397,26 +422,6 @@ impl Sketch<'_> {
     fn any_message<'c>(&mut self, now: &'c Cluster) -> Option<&'c InFlight<Packet>> {
         self.rng.pick(&now.network().in_flight().collect::<Vec<_>>())
     }
-}
-
-/// The places of the preemption that ends last, or of those that never end. A failure mostly shows as soon as
-/// the thread that causes it goes on, or is overtaken.
-fn last_places(steps: &[Step]) -> Vec<&str> {
-    let mut ongoing = Vec::new();
-    let mut ended = Vec::new();
-    for step in steps {
-        match step {
-            Step::Preempt(server, place) => ongoing.push((server, place.as_str())),
-            Step::Resume(resumed) => {
-                (ended, ongoing) = ongoing.into_iter().partition(|(server, _)| *server == resumed)
-            }
-            _ => (),
-        }
-    }
-    if !matches!(steps.last(), Some(Step::Resume(_))) {
-        ended.extend(ongoing);
-    }
-    ended.into_iter().map(|(_, place)| place).collect()
 }
 
 /// Whether this check finds, after a wait without a recovery phase, that something does not happen.
@@ -455,18 +460,4 @@ fn on_link(message: &InFlight<Packet>) -> Messages {
     let from = EndpointName::of(message.from);
     let to = EndpointName::of(message.to);
     Messages { from: Some(from), to: Some(to), ..Messages::default() }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_sketch_holds_a_thread_where_the_last_one_was_held() {
-        let preempt = |server, place: &str| Step::Preempt(Server::Number(server), place.to_owned());
-        let resume = Step::Resume(Server::Number(1));
-        let steps = [preempt(1, "a"), resume.clone(), preempt(1, "b"), preempt(2, "c"), resume, Step::Settle];
-        assert_eq!(last_places(&steps[..5]), ["b"]);
-        assert_eq!(last_places(&steps), ["b", "c"]);
-    }
 }

@@ -19,8 +19,9 @@ const EXCUSED_TIMEOUTS: u64 = 5;
 pub(in crate::cluster) struct Preemptions {
     /// The places at which a thread was ever held.
     pub(in crate::cluster) struck: BTreeSet<String>,
-    /// `None` unless its process was told to hold a thread, and not yet to resume.
-    pub(in crate::cluster) held_threads: Option<u64>,
+    /// The place of each thread that is held. `None` unless its process was told to hold one, and not yet to
+    /// resume.
+    pub(in crate::cluster) held_threads: Option<Vec<String>>,
     /// By the server's clock.
     excused_until: LocalTime,
 }
@@ -43,14 +44,14 @@ impl SimulatedServer {
         self.must_run()?;
         let preemption = self.preemption().ok_or(Impossible::NotPreemptible)?;
         preemption.orders.push(PreemptionOrder::HoldAt(place.to_owned()));
-        self.preemptions.held_threads.get_or_insert(0);
+        self.preemptions.held_threads.get_or_insert_default();
         Ok(())
     }
 
     /// Orders the process to let its threads go on. Returns how many were held, or `None` if there was no
     /// preemption.
     pub(super) fn end_preemption(&mut self, world: &World) -> Option<u64> {
-        let held = self.preemptions.held_threads.take()?;
+        let held = self.preemptions.held_threads.take()?.len() as u64;
         self.preemption()?.orders.push(PreemptionOrder::Resume);
         if 0 < held {
             let excused = world.observed[self.id].election_timeout * EXCUSED_TIMEOUTS;
@@ -79,7 +80,7 @@ impl SimulatedServer {
         for Preempted { place, before, .. } in preempted {
             // A process that waits for its disk may get its order to resume only after this input.
             if let Some(held) = &mut self.preemptions.held_threads {
-                *held += 1;
+                held.push(place.clone());
             }
             self.preemptions.struck.insert(place.clone());
             world.note(None, || What::Preempted { server: self.id, place, before });
@@ -88,6 +89,7 @@ impl SimulatedServer {
 
     /// Whether the server may be late, because one of its threads is held or has just been.
     pub(super) fn may_be_late(&self, clock: LocalTime) -> bool {
-        matches!(self.preemptions.held_threads, Some(1..)) || clock < self.preemptions.excused_until
+        let holds_thread = self.preemptions.held_threads.as_ref().is_some_and(|held| !held.is_empty());
+        holds_thread || clock < self.preemptions.excused_until
     }
 }

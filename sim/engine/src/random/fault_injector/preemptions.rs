@@ -125,7 +125,7 @@ impl Ongoing {
     }
 
     fn watch(&mut self, server: NodeId, turn: &mut PreemptionTurn<'_>) {
-        let held_threads = turn.cluster.held_threads(server).unwrap_or(0);
+        let held_threads = turn.cluster.held_threads(server).unwrap_or_default().len() as u64;
         if self.held_threads < held_threads {
             turn.counters.fired += held_threads - self.held_threads;
             let awaited = *turn.choices.pick(site(server), &AWAITED);
