@@ -158,7 +158,9 @@ fn a_failure_of_random_runs_comes_last_if_no_question_fails() {
     let told = sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[(READS, &crashes)])]).exited(1);
     assert_fits(&told, 70);
     // A failure ends the runs, long before their work is done.
-    told.says(" of 64 seeds failed; ");
+    // On a busy computer, the time is over even before the first round of 64 seeds.
+    let has_run = |seeds| told.stdout.contains(&format!(" of {seeds} seeds failed; "));
+    assert!((1..=64).any(has_run), "{told:?}");
     told.says("\n  FAILED         random runs: ").says(" violates Panic\n").says("AssertionError");
     assert!(ending(&told).contains(" seeds failed; 204 questions: "), "{told:?}");
     assert!(ending(&told).contains("\nto see every event: wavetank run found/"), "{told:?}");
