@@ -26,6 +26,7 @@ use crate::checking::names;
 ///
 /// A leader may still be sending a snapshot that a member no longer needs. In correct runs, this
 /// lasts at most eight election timeouts. A Raft that sends its snapshots by itself only gets a warning.
+/// If most messages between the two are lost, the leader cannot know better.
 #[derive(Clone, Debug, Default)]
 pub struct CatchUp {
     /// The reply of an earlier term that a leader has received last.
@@ -69,6 +70,22 @@ struct Outdated {
 struct Needless {
     since: LocalTime,
     last: LocalTime,
+    /// All messages between the two since then.
+    to_member: Traffic,
+    to_leader: Traffic,
+}
+
+/// The messages of one link.
+#[derive(Clone, Copy, Debug, Default, Hash)]
+struct Traffic {
+    sent: u64,
+    arrived: u64,
+}
+
+impl Traffic {
+    fn is_mostly_lost(self) -> bool {
+        self.arrived < self.sent / 2
+    }
 }
 
 /// The replies and heartbeats between a leader and a member that lags.
@@ -170,13 +187,15 @@ impl CatchUp {
             self.needless.remove(&pair);
             return Finding::Unconcerned;
         };
-        let begins = Needless { since: server.clock, last: server.clock };
+        let none = Traffic::default();
+        let begins = Needless { since: server.clock, last: server.clock, to_member: none, to_leader: none };
         let needless = self.needless.entry(pair).or_insert(begins);
         if needless.last.after(server.election_timeout.0) < server.clock {
             *needless = begins;
         }
         needless.last = server.clock;
-        if server.clock < needless.since.after((server.election_timeout * MAX_TIMEOUTS).0) {
+        let is_unheard = needless.to_member.is_mostly_lost() || needless.to_leader.is_mostly_lost();
+        if is_unheard || server.clock < needless.since.after((server.election_timeout * MAX_TIMEOUTS).0) {
             return Finding::Holds;
         }
         Finding::violated(format!(
@@ -186,6 +205,16 @@ impl CatchUp {
         ))
         .at([applied])
         .breaks("snapshot-needed")
+    }
+
+    /// Counts a message on this link, if one of its ends sends the other needless snapshots.
+    fn count(&mut self, from: NodeId, to: NodeId, count: fn(&mut Traffic)) {
+        if let Some(needless) = self.needless.get_mut(&(from, to)) {
+            count(&mut needless.to_member);
+        }
+        if let Some(needless) = self.needless.get_mut(&(to, from)) {
+            count(&mut needless.to_leader);
+        }
     }
 
     /// A server sends a message to another server.
@@ -215,6 +244,11 @@ impl BuiltIn for CatchUp {
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         let server = &cluster[position];
+        match fact {
+            Fact::Sent { to, .. } => self.count(server.id, *to, |traffic| traffic.sent += 1),
+            Fact::Received { from, .. } => self.count(*from, server.id, |traffic| traffic.arrived += 1),
+            _ => (),
+        }
         match fact {
             Fact::Received { from, message } if message.known_kind().is_reply() => {
                 // These count only in the term of the leader.
@@ -366,16 +400,25 @@ mod tests {
     /// The last finding when n1 sends n2, which has applied `applied`, a chunk of a snapshot in each of 30
     /// periods of this length. The log of n1 begins after 3.
     fn chunks(applied: u64, period: Span) -> Finding {
-        snapshots("SnapshotChunk", applied, period)
+        snapshots("SnapshotChunk", applied, period, None)
     }
 
-    fn snapshots(kind: &'static str, applied: u64, period: Span) -> Finding {
+    /// The same for messages of this kind. Each is answered, unless its receiver is the `deaf` server.
+    fn snapshots(kind: &'static str, applied: u64, period: Span, deaf: Option<NodeId>) -> Finding {
         let (mut check, mut cluster) = (CatchUp::default(), lagging(5));
         compacted(&mut cluster[0], EntryId::new(1, 3), true, &[1, 1]);
         cluster[1].observation.as_mut().expect("it follows").applied = LogIndex(applied);
         let chunk = message(kind);
+        let reply = message("SnapshotChunkReply");
         let mut send = || {
             cluster[0].clock = cluster[0].clock.after(period.0);
+            if deaf != Some(node(2)) {
+                check.check(&Fact::Received { from: node(1), message: &chunk }, 1, &cluster);
+                check.check(&Fact::Sent { to: node(1), message: &reply }, 1, &cluster);
+            }
+            if deaf.is_none() {
+                check.check(&Fact::Received { from: node(2), message: &reply }, 0, &cluster);
+            }
             check.check(&Fact::Sent { to: node(2), message: &chunk }, 0, &cluster)
         };
         (0..30).map(|_| send()).last().expect("there are some")
@@ -391,9 +434,18 @@ mod tests {
     }
 
     #[test]
+    fn a_leader_may_repeat_a_snapshot_while_it_or_its_replies_are_lost() {
+        let timeout = cluster(1)[0].election_timeout;
+        for deaf in [node(1), node(2)] {
+            assert_eq!(snapshots("SnapshotChunk", 3, timeout, Some(deaf)), Finding::Holds, "{deaf}");
+        }
+    }
+
+    #[test]
     fn a_raft_that_sends_its_own_snapshots_without_end_gets_a_warning() {
         let mut server = cluster(1).remove(0);
-        let Finding::Violated(details) = snapshots("InstallSnapshot", 3, server.election_timeout) else {
+        let Finding::Violated(details) = snapshots("InstallSnapshot", 3, server.election_timeout, None)
+        else {
             panic!("the rule does not apply");
         };
         let rule = details.about.rule.expect("it breaks a rule");
