@@ -20,7 +20,7 @@ use wavetank_sim::{
         run::{self, Report, Verdict},
         swarm::RunOptions,
     },
-    script::Script,
+    script::{Script, Step},
 };
 
 use super::ACCOUNT_LINES;
@@ -180,13 +180,16 @@ impl Scenario {
     }
 
     /// Finds the first step of a [found](find) scenario that this implementation cannot take, and
-    /// moves this step and all later ones to `then`.
+    /// moves this step and all later ones to `then`. An election at its end goes there in any case.
     #[must_use]
     pub fn possible_for(&self, subject: Subject<'_>) -> Self {
         let Ok(mut player) = player(self, subject, Keep::default()) else { return self.clone() };
         let script = self.whole_script();
         let breaks = self.breaks().unwrap_or(names::EXPECTATION);
-        let possible = script.steps.iter().take_while(|step| player.take(step).is_ok()).count();
+        let taken = script.steps.iter().take_while(|step| player.take(step).is_ok()).count();
+        // An election in which a check fails may be lost without the bug, although another Raft wins it.
+        let ends_with_election = matches!(script.steps.last(), Some(Step::Elect { .. }));
+        let possible = taken.min(script.steps.len() - usize::from(ends_with_election));
         text::scenario(self.story(), self.implementation(), breaks, &script, possible)
             .unwrap_or_else(|| self.clone())
     }
