@@ -395,6 +395,12 @@ impl Sketch<'_> {
         let mut steps = vec![write; random_count(MANY_WRITES, &mut self.rng)];
         let among = now.ids().map(Server::from).filter(|server| *server == leader || self.rng.coin());
         steps.extend([Step::SettleAmong(among.collect()), Step::Drop(Messages::default())]);
+        // A server catches up, and the leader does not learn of that.
+        let from = self.any_server(now);
+        if from != leader && self.rng.coin() {
+            let catch_up = Step::RunAmong { servers: Vec::new(), until: None };
+            steps.extend([Step::Cut { from, to: leader }, catch_up, Step::Heal]);
+        }
         Some(steps)
     }
 
