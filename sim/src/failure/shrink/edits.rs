@@ -36,7 +36,7 @@ const EDITS: [Weighted; 15] = [
     Weighted { edit: left_out, descending: 2, wandering: 2 },
     Weighted { edit: thinned, descending: 4, wandering: 1 },
     Weighted { edit: settled, descending: 2, wandering: 1 },
-    Weighted { edit: with_one_timeout, descending: 1, wandering: 0 },
+    Weighted { edit: with_one_election, descending: 1, wandering: 0 },
     Weighted { edit: as_one_step, descending: 2, wandering: 2 },
     Weighted { edit: with_another_step, descending: 1, wandering: 4 },
     Weighted { edit: with_a_simpler_step, descending: 1, wandering: 1 },
@@ -148,16 +148,24 @@ fn settled(part: &mut Part<'_>) -> Option<Script> {
 
 /// One election stands for the timers of a server in the part, and perhaps for all before it. This suits a Raft
 /// that sleeps in short turns until its timeout has passed: it needs every turn, so none can be left out.
-fn with_one_timeout(part: &mut Part<'_>) -> Option<Script> {
+fn with_one_election(part: &mut Part<'_>) -> Option<Script> {
     let wake @ Step::Wake(server) = part.rng.pick(part.steps())? else { return None };
     if part.rng.coin() {
         part.range.start = 0;
     }
     let last = part.steps().iter().rposition(|step| *step == wake)?;
-    let mut steps = part.steps().to_vec();
-    steps[last] = Step::Campaign(server);
-    steps.retain(|step| *step != wake);
-    Some(part.replaced(steps))
+    let mut kept = Vec::new();
+    for (place, step) in part.steps().iter().enumerate() {
+        if place == last {
+            kept.push(Step::Campaign(server));
+        } else if *step == wake {
+            // Choices are for the step after them.
+            kept.pop_if(|before| matches!(before, Step::Choose(_)));
+        } else {
+            kept.push(step.clone());
+        }
+    }
+    Some(part.replaced(kept))
 }
 
 /// A plain step replaces the part, perhaps with `settle` after it.

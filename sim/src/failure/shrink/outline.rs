@@ -8,7 +8,10 @@
 //! A run with preemption holds threads all the time. Its failure shows soon after the thread that causes it
 //! goes on, or is overtaken. So an outline has only the threads that were held last.
 
-use std::{collections::BTreeMap, mem};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem,
+};
 
 use wavetank_engine::{
     checking::members::Members,
@@ -38,11 +41,25 @@ pub(super) struct Moment {
 
 impl Moment {
     /// The threads that go on at this moment.
-    fn released(&self) -> Vec<(NodeId, String)> {
+    fn released(&self) -> Vec<Thread> {
         let is_resumed = |id: NodeId| self.happening == Happening::Step(Step::Resume(Server::from(id)));
         self.before.held.iter().filter(|(id, _)| is_resumed(*id)).cloned().collect()
     }
+
+    fn is_only_about_threads(&self) -> bool {
+        match self.happening {
+            Happening::Step(Step::Preempt(..)) => true,
+            // This step also ends a pause.
+            Happening::Step(Step::Resume(server)) => {
+                id_of(server).is_none_or(|id| !self.before.paused.contains(&id))
+            }
+            _ => false,
+        }
+    }
 }
+
+/// A thread that is held: its server and its place.
+type Thread = (NodeId, String);
 
 #[derive(Clone, PartialEq)]
 pub(super) enum Happening {
@@ -68,8 +85,7 @@ pub(super) struct State {
     pub(super) writing: Vec<NodeId>,
     pub(super) members: Members,
     sent_messages: usize,
-    /// The threads that are held, each with its server and its place.
-    held: Vec<(NodeId, String)>,
+    held: BTreeSet<Thread>,
     paused: Vec<NodeId>,
 }
 
@@ -125,6 +141,10 @@ impl Outline {
             let before = mem::replace(&mut outline.end, after);
             outline.add_elections(&before);
         }
+        // Some Rafts show an entry only when it is on their disk, so no request has seemed to add one.
+        if outline.writes.is_empty() {
+            outline.writes = script.steps.iter().filter(|step| may_write(step)).cloned().collect();
+        }
         outline.keep_last_threads();
         Some(outline)
     }
@@ -147,29 +167,28 @@ impl Outline {
         }
     }
 
-    /// Leaves out all threads but those that go on last, and those that never do.
+    /// Leaves out all threads but those that go on last, and those that are still held in the end.
     fn keep_last_threads(&mut self) {
+        let last_release = self.moments.iter().rposition(|moment| !moment.released().is_empty());
+        let mut kept = BTreeSet::from_iter(last_release);
+        if let Some(release) = last_release {
+            let threads = self.moments[release].released();
+            kept.extend(threads.iter().filter_map(|thread| self.last_preemption(thread, release)));
+        }
         // If the failure comes with a release, the threads of other servers hardly matter.
-        let ends_with_release = self.moments.last().is_some_and(|moment| !moment.released().is_empty());
-        let mut wanted = if ends_with_release { Vec::new() } else { self.end.held.clone() };
-        let mut has_release = false;
-        self.moments.reverse();
-        self.moments.retain(|moment| match &moment.happening {
-            Happening::Step(Step::Preempt(server, place)) => {
-                let found = wanted.iter().position(|(id, at)| Server::from(*id) == *server && at == place);
-                found.map(|position| wanted.remove(position)).is_some()
-            }
-            _ if !has_release && !moment.released().is_empty() => {
-                has_release = true;
-                wanted.extend(moment.released());
-                true
-            }
-            Happening::Step(Step::Resume(server)) => {
-                id_of(*server).is_some_and(|id| moment.before.paused.contains(&id))
-            }
-            _ => true,
-        });
-        self.moments.reverse();
+        let end = self.moments.len();
+        if last_release != end.checked_sub(1) {
+            kept.extend(self.end.held.iter().filter_map(|thread| self.last_preemption(thread, end)));
+        }
+        let moments = mem::take(&mut self.moments).into_iter().enumerate();
+        let staying = moments.filter(|(at, moment)| kept.contains(at) || !moment.is_only_about_threads());
+        self.moments = staying.map(|(_, moment)| moment).collect();
+    }
+
+    /// The position of the last moment before `end` that holds this thread.
+    fn last_preemption(&self, (server, place): &Thread, end: usize) -> Option<usize> {
+        let preemption = Happening::Step(Step::Preempt(Server::from(*server), place.clone()));
+        self.moments[..end].iter().rposition(|moment| moment.happening == preemption)
     }
 
     fn add(&mut self, happening: Happening, is_turn: bool) {
@@ -210,9 +229,7 @@ impl Outline {
     fn add_request(&mut self, mut request: Step, to: Server, after: &State) {
         request.for_each_server(&mut |server| *server = to);
         let last_entry = |state: &State| state.shown(to).map(|shown| shown.last);
-        // Some Rafts show an entry only when it is on their disk.
-        let is_write = matches!(request, Step::Put(_) | Step::Cas(_) | Step::Append(_) | Step::Ask { .. });
-        if is_write || last_entry(&self.end) != last_entry(after) {
+        if last_entry(&self.end) != last_entry(after) {
             self.writes.push(request.clone());
         }
         self.add(Happening::Step(request), false);
@@ -246,6 +263,11 @@ impl Outline {
             self.add(Happening::Step(Step::Elect { server, by, even_if_refused: false }), true);
         }
     }
+}
+
+/// Whether this step is a request that may make the log of a leader longer.
+pub(super) fn may_write(step: &Step) -> bool {
+    matches!(step, Step::Put(_) | Step::Cas(_) | Step::Append(_) | Step::Ask { .. })
 }
 
 /// What happens in this step, if it delivers a late message to a server.
@@ -291,7 +313,9 @@ mod tests {
         for step in steps {
             let mut after = outline.end.clone();
             match step {
-                Step::Preempt(server, place) => after.held.push((id_of(*server).unwrap(), place.clone())),
+                Step::Preempt(server, place) => {
+                    _ = after.held.insert((id_of(*server).unwrap(), place.clone()))
+                }
                 Step::Resume(server) => after.held.retain(|(id, _)| Server::from(*id) != *server),
                 _ => (),
             }

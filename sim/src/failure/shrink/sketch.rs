@@ -26,13 +26,13 @@ use wavetank_process::raft_core::NodeId;
 
 use super::{
     oracle::{Attempt, Oracle},
-    outline::Outline,
+    outline::{Outline, may_write},
     part::{RUN_ONE_IN, random_time},
     retelling::{Means, Retelling, STALL_REQUESTS, random_count},
     rng::Rng,
 };
 
-/// The most steps of a sketch, apart from its end.
+/// A sketch begins no move after this many steps.
 const MOST_STEPS: usize = 40;
 
 /// A sketch has at most this many clients, and this many learners, and this many servers that are not yet members.
@@ -57,6 +57,9 @@ const MOST_STEPS_BEFORE_PREEMPTION: usize = 12;
 
 /// How many election timeouts pass in the end, for the checks that find that something does not happen.
 const LAST_WAIT: u64 = 11;
+
+/// Time passes and all messages arrive, so that a leader brings its followers up to date.
+const CATCH_UP: Step = Step::RunAmong { servers: Vec::new(), until: None };
 
 /// What a sketch does next.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -155,8 +158,7 @@ impl<'m> Model<'m> {
         let preemption = self.preemption(&cluster, retelling.is_some(), &mut rng);
         if let Some((_, server, _)) = preemption {
             // The server learns all that it has missed, while its thread still knows nothing of that.
-            let catch_up = Step::RunAmong { servers: Vec::new(), until: None };
-            end.splice(..0, [Step::Heal, catch_up, Step::Resume(server)]);
+            end.splice(..0, [Step::Heal, CATCH_UP, Step::Resume(server)]);
         }
         let mut end = end.into_iter();
         let mut taken = 0;
@@ -182,7 +184,7 @@ impl<'m> Model<'m> {
     }
 
     /// At which step of a sketch a thread is held, on which server, and where. `None` if the run has ended
-    /// without such a thread.
+    /// without such a thread, and for half of the retellings.
     fn preemption(
         &self,
         cluster: &ScenarioCluster,
@@ -389,7 +391,8 @@ impl Sketch<'_> {
     /// A leader takes writes, and some servers miss them. They may then need a snapshot, or several messages.
     fn backlog(&mut self, now: &Cluster) -> Option<Vec<Step>> {
         let leader = self.any_leader(now)?;
-        let mut write = self.rng.pick(&self.model.outline?.writes)?;
+        let writes = self.model.requests.iter().filter(|request| may_write(request));
+        let mut write = (*self.rng.pick(&writes.collect::<Vec<_>>())?).clone();
         write.for_each_server(&mut |server| *server = leader);
         write.for_each_client(&mut |client| client.0 = 1);
         let mut steps = vec![write; random_count(MANY_WRITES, &mut self.rng)];
@@ -398,8 +401,7 @@ impl Sketch<'_> {
         // A server catches up, and the leader does not learn of that.
         let from = self.any_server(now);
         if from != leader && self.rng.coin() {
-            let catch_up = Step::RunAmong { servers: Vec::new(), until: None };
-            steps.extend([Step::Cut { from, to: leader }, catch_up, Step::Heal]);
+            steps.extend([Step::Cut { from, to: leader }, CATCH_UP, Step::Heal]);
         }
         Some(steps)
     }

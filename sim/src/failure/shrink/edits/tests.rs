@@ -76,7 +76,7 @@ fn the_timers_of_a_server_become_one_election() {
         script(&["wake(n1)", "crash(n2)", "campaign(n1)", "settle", "wake(n1)"]),
         script(&["crash(n2)", "campaign(n1)", "settle", "wake(n1)"]),
     ];
-    assert_exactly(&results(with_one_timeout, &before, 1..5), &after);
+    assert_exactly(&results(with_one_election, &before, 1..5), &after);
 }
 
 #[test]
