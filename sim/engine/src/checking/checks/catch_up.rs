@@ -66,7 +66,7 @@ struct Outdated {
 }
 
 /// Chunks of snapshots that follow each other within an election timeout, by the leader's clock.
-#[derive(Clone, Copy, Debug, Hash)]
+#[derive(Clone, Copy, Debug)]
 struct Needless {
     since: LocalTime,
     last: LocalTime,
@@ -75,8 +75,17 @@ struct Needless {
     to_leader: Traffic,
 }
 
+impl Hash for Needless {
+    /// Leaves out the messages. They matter only when much time has passed, and in model checking none does.
+    /// With them, each exchange would lead to a new state.
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let Self { since, last, to_member: _, to_leader: _ } = self;
+        (since, last).hash(state);
+    }
+}
+
 /// The messages of one link.
-#[derive(Clone, Copy, Debug, Default, Hash)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Traffic {
     sent: u64,
     arrived: u64,
@@ -208,12 +217,12 @@ impl CatchUp {
     }
 
     /// Counts a message on this link, if one of its ends sends the other needless snapshots.
-    fn count(&mut self, from: NodeId, to: NodeId, count: fn(&mut Traffic)) {
+    fn count(&mut self, from: NodeId, to: NodeId, add: fn(&mut Traffic)) {
         if let Some(needless) = self.needless.get_mut(&(from, to)) {
-            count(&mut needless.to_member);
+            add(&mut needless.to_member);
         }
         if let Some(needless) = self.needless.get_mut(&(to, from)) {
-            count(&mut needless.to_leader);
+            add(&mut needless.to_leader);
         }
     }
 
