@@ -180,16 +180,19 @@ impl Scenario {
     }
 
     /// Finds the first step of a [found](find) scenario that this implementation cannot take, and
-    /// moves this step and all later ones to `then`. An election at its end goes there in any case.
+    /// moves this step and all later ones to `then`. An election at its end may be lost.
     #[must_use]
     pub fn possible_for(&self, subject: Subject<'_>) -> Self {
         let Ok(mut player) = player(self, subject, Keep::default()) else { return self.clone() };
-        let script = self.whole_script();
+        let mut script = self.whole_script();
         let breaks = self.breaks().unwrap_or(names::EXPECTATION);
-        let taken = script.steps.iter().take_while(|step| player.take(step).is_ok()).count();
+        let possible = script.steps.iter().take_while(|step| player.take(step).is_ok()).count();
         // An election in which a check fails may be lost without the bug, although another Raft wins it.
-        let ends_with_election = matches!(script.steps.last(), Some(Step::Elect { .. }));
-        let possible = taken.min(script.steps.len() - usize::from(ends_with_election));
+        if possible == script.steps.len()
+            && let Some(Step::Elect { even_if_refused, .. }) = script.steps.last_mut()
+        {
+            *even_if_refused = true;
+        }
         text::scenario(self.story(), self.implementation(), breaks, &script, possible)
             .unwrap_or_else(|| self.clone())
     }

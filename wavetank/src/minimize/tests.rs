@@ -112,13 +112,14 @@ fn a_scenario_keeps_all_settings_of_its_cluster() {
 #[test]
 fn a_kept_scenario_passes_if_its_last_election_is_lost_without_the_bug() {
     let core = [implementation::built_in().remove(0)];
-    let optional_steps = |steps: &str| {
+    let may_lose = |steps: &str| {
         let text = format!("Scenario(story: \"s\", breaks: ElectionQuorum, script: [{steps}])");
         let scenario = parse("s.ron", &text).unwrap_or_else(|mistake| panic!("{mistake}"));
-        scenario.possible_for(Subject::new(&core)).then.len()
+        let steps = scenario.possible_for(Subject::new(&core)).whole_script().steps;
+        steps.iter().any(|step| matches!(step, Step::Elect { even_if_refused: true, .. }))
     };
-    assert_eq!(optional_steps("settle, elect(server: n1)"), 1);
-    assert_eq!(optional_steps("elect(server: n1), settle"), 0);
+    assert!(may_lose("settle, elect(server: n1)"));
+    assert!(!may_lose("elect(server: n1), settle"));
 }
 
 /// Without a quorum, no Raft recovers. What clients saw before that still counts.

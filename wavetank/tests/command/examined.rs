@@ -157,8 +157,7 @@ fn a_failure_of_random_runs_comes_last_if_no_question_fails() {
     );
     let told = sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[(READS, &crashes)])]).exited(1);
     assert_fits(&told, 70);
-    // A failure ends the runs, long before their work is done.
-    // On a busy computer, the time is over even before the first round of 64 seeds.
+    // A failure ends the runs after their first round of 64 seeds. On a busy computer, time ends them sooner.
     let has_run = |seeds| told.stdout.contains(&format!(" of {seeds} seeds failed; "));
     assert!((1..=64).any(has_run), "{told:?}");
     told.says("\n  FAILED         random runs: ").says(" violates Panic\n").says("AssertionError");
