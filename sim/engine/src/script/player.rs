@@ -425,7 +425,7 @@ impl Player {
                 self.injected.push(Injected { server: position(server), fault: None, step: self.number });
             }
             Action::Preempt { server, ref place } => {
-                self.preemptions.push((self.number, server, place.clone()))
+                self.preemptions.push((self.number, server, place.clone()));
             }
             Action::Crash(server) | Action::Stop(server) | Action::LosePower { server, .. } => {
                 self.last_crashed = Some(position(server));
