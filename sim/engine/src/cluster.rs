@@ -129,18 +129,29 @@ impl Cluster {
     /// Runs the events that are due by `until`, and stops when `goal` is reached. Returns whether
     /// `goal` was reached.
     pub fn run_until(&mut self, until: Time, mut goal: impl FnMut(&Self) -> bool) -> bool {
+        let mut events_at_once = 0;
         while !goal(self) {
-            if self.next_event().is_none_or(|next| until < next) || !self.step() {
+            let before = self.now();
+            if self.is_spinning() || self.next_event().is_none_or(|next| until < next) || !self.step() {
                 return false;
             }
+            events_at_once = if self.now() == before { events_at_once + 1 } else { 0 };
+            self.world.is_spinning = self.world.most_events_at_once < events_at_once;
         }
         true
+    }
+
+    /// Whether so many events have come at one instant that they seem to have no end, as when a server writes
+    /// again after each write. Then no more of them run.
+    #[doc(hidden)]
+    pub fn is_spinning(&self) -> bool {
+        self.world.is_spinning
     }
 
     /// Runs all events that are due by `until`, and advances the time to that moment.
     pub fn run_to(&mut self, until: Time) {
         self.run_until(until, |_| false);
-        if self.world.violation.is_none() {
+        if self.world.violation.is_none() && !self.is_spinning() {
             self.world.move_to(until);
         }
     }

@@ -139,6 +139,11 @@ impl Cluster {
         self.world.most_deliveries = FEWER_DELIVERIES;
     }
 
+    /// Lets the cluster count as [spinning](Self::is_spinning) after this many events at one instant.
+    pub(crate) fn limit_events_at_once(&mut self, most: u64) {
+        self.world.most_events_at_once = most;
+    }
+
     /// Delivers everything that is in flight among these servers and all clients, and the messages
     /// sent in response. If time stands still, only the disks of these servers answer.
     pub(super) fn settle(&mut self, is_among: impl Fn(NodeId) -> bool) -> Applied {

@@ -47,6 +47,7 @@ impl Cluster {
         let now = self.now();
         self.run_to(now);
         while self.violation().is_none()
+            && !self.is_spinning()
             && let Some(next) = self.next_event().filter(|next| *next < now + MOMENT)
         {
             self.run_to(next);
@@ -95,7 +96,7 @@ impl Cluster {
         };
         let mut passed = Span::ZERO;
         let mut deliveries = 0;
-        while self.violation().is_none() && !goal(self) {
+        while self.violation().is_none() && !self.is_spinning() && !goal(self) {
             let next = self.network().in_flight().find(arrives).map(|message| message.id);
             if let Some(message) = next {
                 self.deliver_or_lose(message);

@@ -89,6 +89,9 @@ pub(super) struct World {
     pub(super) is_manual: bool,
     /// After how many deliveries a cluster counts as one that never settles.
     pub(super) most_deliveries: u64,
+    /// After how many events at one instant it counts as [spinning](super::Cluster::is_spinning), and whether it does.
+    pub(super) most_events_at_once: u64,
+    pub(super) is_spinning: bool,
     pub(super) tally: Tally,
     /// The log index up to which [`Tally::changes`] has been counted.
     pub(super) changes_counted: LogIndex,
@@ -148,6 +151,8 @@ impl World {
             recording: keep.recording.then(Vec::new),
             is_manual: false,
             most_deliveries: MAX_DELIVERIES,
+            most_events_at_once: u64::MAX,
+            is_spinning: false,
             tally: Tally::default(),
             changes_counted: LogIndex(0),
             branches: BTreeMap::new(),

@@ -197,6 +197,13 @@ impl Player {
         self.cluster.settle_sooner();
     }
 
+    /// Lets the cluster count as [spinning](Cluster::is_spinning) after this many events at one instant. The caller
+    /// has to ask after each step, and to lift the limit before a recovery phase.
+    #[doc(hidden)]
+    pub fn limit_events_at_once(&mut self, most: u64) {
+        self.cluster.limit_events_at_once(most);
+    }
+
     /// Takes a step, and lets its immediate consequences happen.
     ///
     /// # Errors

@@ -8,7 +8,7 @@ use wavetank_engine::{
         run::{self, Concluded, Report, Verdict},
         swarm::RunOptions,
     },
-    script::{Player, ScenarioCluster, Script, Server, Step},
+    script::{Failure, Player, ScenarioCluster, Script, Server, Step},
 };
 
 use super::transcript::transcript;
@@ -19,6 +19,12 @@ const EVENTS_TO_START: u64 = 20;
 
 /// To start a program again after its crash takes about as long as this many events.
 const EVENTS_TO_RESTART: u64 = 1_500;
+
+/// The disks of a script answer at once. So a server that writes without end would keep it at one instant.
+const MOST_EVENTS_AT_ONCE: u64 = 2_000;
+
+/// The events of a script that never ends are slow, so it counts as this many more.
+const EVENTS_IF_ENDLESS: u64 = 20_000;
 
 /// The recording of a failing run, as far as it has been reduced.
 #[derive(Clone, Debug, PartialEq)]
@@ -193,6 +199,7 @@ impl Oracle<'_, '_> {
         }
         let needs_equal_clocks = self.needs_equal_clocks(&options);
         let mut player = played(&taken, (self.subject)(), Keep::default());
+        player.limit_events_at_once(MOST_EVENTS_AT_ONCE);
         let mut has_impossible_step = false;
         while player.cluster().violation().is_none()
             && player.recovery().is_none()
@@ -201,12 +208,23 @@ impl Oracle<'_, '_> {
             if needs_equal_clocks && player.moves_one_clock(&step) {
                 continue;
             }
-            if player.take(&step).is_ok() || player.cluster().violation().is_some() {
+            let played = player.take(&step);
+            let has_failed = player.cluster().violation().is_some();
+            let is_endless = matches!(played, Err(Failure::Endless(_))) || player.cluster().is_spinning();
+            // Each further step would take as long.
+            if is_endless && !has_failed {
+                return Attempt {
+                    events: player.cluster().events() + EVENTS_IF_ENDLESS,
+                    ..Attempt::default()
+                };
+            }
+            if played.is_ok() || has_failed {
                 taken.steps.push(step);
             } else {
                 has_impossible_step = true;
             }
         }
+        player.limit_events_at_once(u64::MAX);
         let Concluded { violation, events, steps } =
             run::conclude_early(player, self.recovery_limit, self.recovery_steps);
         let events = events + self.events_beside(violation.as_ref());

@@ -314,7 +314,7 @@ mod tests {
             let mut after = outline.end.clone();
             match step {
                 Step::Preempt(server, place) => {
-                    _ = after.held.insert((id_of(*server).unwrap(), place.clone()))
+                    after.held.insert((id_of(*server).unwrap(), place.clone()));
                 }
                 Step::Resume(server) => after.held.retain(|(id, _)| Server::from(*id) != *server),
                 _ => (),
