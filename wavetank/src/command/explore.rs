@@ -295,7 +295,8 @@ fn run_seeds(
     let mut left = seeds.clone().skip(summary.runs() as usize).filter(is_run);
     let wanted = seeds.end() - seeds.start() + 1;
     let mut progress = match (enough_events, until) {
-        (Some(enough), _) => Progress::new(*enough, "events"),
+        // Time may end these runs first, so a forecast from their events would mislead.
+        (Some(enough), _) => Progress::up_to(*enough, "events"),
         (None, Some(until)) => Progress::new(until.as_secs(), "seconds"),
         (None, None) => Progress::new(wanted, "seeds"),
     };
