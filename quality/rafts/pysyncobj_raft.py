@@ -9,7 +9,7 @@ import sys
 from typing import Any
 
 import pysyncobj.syncobj as library
-from pysyncobj import SyncObj, SyncObjConf, replicated
+from pysyncobj import FAIL_REASON, SyncObj, SyncObjConf, replicated
 from pysyncobj.journal import MemoryJournal
 from pysyncobj.node import Node
 from pysyncobj.transport import Transport
@@ -125,11 +125,17 @@ class Server(Transport):
         elif "campaign" in event and not leads:
             self.now += 2 * self.election_ticks
         elif "transfer" in event and leads:
-            self.raft.transferLeadership(Node(event["transfer"]))
+            refusal = self.transfer(Node(event["transfer"]))
         elif not event.keys() & {"start", "durable"}:
             refusal = "leads already" if leads else "does not lead"
         self.raft.doTick()
         return self.answer(refusal)
+
+    def transfer(self, successor: Node) -> str | None:
+        """Ask for a transfer. The library refuses it at once if the successor lags."""
+        reasons: list[int] = []
+        self.raft.transferLeadership(successor, lambda _, reason: reasons.append(reason))
+        return None if reasons == [FAIL_REASON.SUCCESS] else "the successor is not ready"
 
     def answer(self, refusal: str | None) -> dict[str, Any]:
         leader = self.raft._getLeader()
