@@ -15,6 +15,7 @@ use wavetank_engine::{
         TransitionName,
     },
 };
+use wavetank_process::MessageKind;
 
 use super::{
     part::{Part, destroys, is_input, rounded},
@@ -32,15 +33,17 @@ struct Weighted {
     wandering: usize,
 }
 
-const EDITS: [Weighted; 15] = [
+const EDITS: [Weighted; 17] = [
     Weighted { edit: left_out, descending: 2, wandering: 2 },
     Weighted { edit: thinned, descending: 4, wandering: 1 },
     Weighted { edit: settled, descending: 2, wandering: 1 },
     Weighted { edit: with_one_election, descending: 1, wandering: 0 },
+    Weighted { edit: with_elect, descending: 2, wandering: 0 },
     Weighted { edit: as_one_step, descending: 2, wandering: 2 },
     Weighted { edit: with_another_step, descending: 1, wandering: 4 },
     Weighted { edit: with_a_simpler_step, descending: 1, wandering: 1 },
     Weighted { edit: with_a_long_value, descending: 1, wandering: 0 },
+    Weighted { edit: with_earlier_snapshots, descending: 1, wandering: 0 },
     Weighted { edit: with_a_wait, descending: 1, wandering: 0 },
     Weighted { edit: moved, descending: 0, wandering: 2 },
     Weighted { edit: with_swapped_servers, descending: 0, wandering: 2 },
@@ -150,22 +153,43 @@ fn settled(part: &mut Part<'_>) -> Option<Script> {
 /// that sleeps in short turns until its timeout has passed: it needs every turn, so none can be left out.
 fn with_one_election(part: &mut Part<'_>) -> Option<Script> {
     let wake @ Step::Wake(server) = part.rng.pick(part.steps())? else { return None };
-    if part.rng.coin() {
-        part.range.start = 0;
+    merged(part, &|step| *step == wake, Step::Campaign(server))
+}
+
+/// `elect` stands for the messages of a server's elections, and for the steps that begin them.
+fn with_elect(part: &mut Part<'_>) -> Option<Script> {
+    let ballots = part.steps().iter().filter_map(ballot).collect::<Vec<_>>();
+    let (server, _) = part.rng.pick(&ballots).filter(|_| part.script.cluster.by_hand.is_none())?;
+    let voters = (1..=part.script.cluster.servers()).map(Server::Number);
+    let by = voters.filter(|voter| ballots.contains(&(server, *voter))).collect();
+    let is_of_election = |step: &Step| match step {
+        Step::Wake(other) | Step::Campaign(other) => *other == server,
+        _ => ballot(step).is_some_and(|(candidate, _)| candidate == server),
+    };
+    merged(part, &is_of_election, Step::Elect { server, by, even_if_refused: false })
+}
+
+/// The candidate and the voter, if this step delivers a message of an election.
+fn ballot(step: &Step) -> Option<(Server, Server)> {
+    let (Step::Deliver(messages) | Step::Redeliver(messages)) = step else { return None };
+    let (EndpointName::Server(from), EndpointName::Server(to)) = (messages.from?, messages.to?) else {
+        return None;
+    };
+    match MessageKind::of(&messages.kind.as_ref()?.0) {
+        MessageKind::RequestPreVote | MessageKind::RequestVote => Some((from, to)),
+        MessageKind::RequestPreVoteReply | MessageKind::RequestVoteReply => Some((to, from)),
+        _ => None,
     }
-    let last = part.steps().iter().rposition(|step| *step == wake)?;
-    let mut kept = Vec::new();
-    for (place, step) in part.steps().iter().enumerate() {
-        if place == last {
-            kept.push(Step::Campaign(server));
-        } else if *step == wake {
-            // Choices are for the step after them.
-            kept.pop_if(|before| matches!(before, Step::Choose(_)));
-        } else {
-            kept.push(step.clone());
-        }
-    }
-    Some(part.replaced(kept))
+}
+
+/// One step replaces the last of these steps of the part. The others are left out, and perhaps those before
+/// the part too.
+fn merged(part: &mut Part<'_>, goes: &dyn Fn(&Step) -> bool, instead: Step) -> Option<Script> {
+    let last = part.range.start + part.steps().iter().rposition(goes)?;
+    let first = if part.rng.coin() { 0 } else { part.range.start };
+    let mut script = part.script.clone();
+    script.steps[last] = instead;
+    Some(without(&mut Part { script: &script, range: first..last, rng: part.rng }, goes))
 }
 
 /// A plain step replaces the part, perhaps with `settle` after it.
@@ -233,6 +257,12 @@ fn with_a_long_value(part: &mut Part<'_>) -> Option<Script> {
     let bytes = LONG_VALUE << part.rng.below(MOST_DOUBLINGS + 1);
     let write = ClientOperation { expected: None, value: Some("x".repeat(bytes)), ..operation.clone() };
     Some(part.replaced([Step::Put(write)]))
+}
+
+/// Snapshots come sooner, and the requests of the part are left out, since they only led to one.
+fn with_earlier_snapshots(part: &mut Part<'_>) -> Option<Script> {
+    let cluster = settings::with_early_snapshots(part.script.cluster.clone(), part.rng);
+    Some(Script { cluster, ..without(part, &|step| step.shrinking() == Shrinking::Request) })
 }
 
 /// A wait replaces the end of the script. This suits violations that consist in something that never

@@ -220,6 +220,9 @@ impl Oracle<'_, '_> {
             }
             if played.is_ok() || has_failed {
                 taken.steps.push(step);
+            } else if let Step::Elect { server, by, .. } = &step {
+                // An election that is lost has still raised terms, or deposed a leader.
+                taken.steps.push(Step::Elect { server: *server, by: by.clone(), even_if_refused: true });
             } else {
                 has_impossible_step = true;
             }

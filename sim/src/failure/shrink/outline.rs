@@ -30,6 +30,8 @@ pub(super) struct Outline {
     /// The requests that make the log of a leader longer.
     pub(super) writes: Vec<Step>,
     pub(super) clients: u64,
+    /// All places at which the run has waited for threads.
+    places: BTreeSet<String>,
 }
 
 pub(super) struct Moment {
@@ -66,6 +68,8 @@ pub(super) enum Happening {
     Step(Step),
     /// The election timer of a server fires.
     Candidacy(Server),
+    /// A message makes a server a candidate in a new term, as a pre-vote does that it wins.
+    NewTerm(Server),
     /// The timer of a leader fires, and it sends messages.
     Heartbeat(Server),
     /// The timer of a leader fires, and it steps down.
@@ -79,9 +83,10 @@ pub(super) enum Happening {
 
 #[derive(Clone)]
 pub(super) struct State {
-    /// The servers that run.
+    /// The servers that run, and have started.
     pub(super) running: BTreeMap<NodeId, Observation>,
-    /// Those of them that wait for their disks.
+    pub(super) down: Vec<NodeId>,
+    /// The servers that wait for their disks.
     pub(super) writing: Vec<NodeId>,
     pub(super) members: Members,
     sent_messages: usize,
@@ -97,6 +102,7 @@ impl State {
         };
         Self {
             running: cluster.ids().filter_map(|id| Some((id, cluster.shown(id)?))).collect(),
+            down: cluster.ids().filter(|id| !cluster.status(position(*id)).hears()).collect(),
             writing: cluster.ids().filter(|id| !cluster.open_requests(*id).is_empty()).collect(),
             members: cluster.latest_members().clone(),
             sent_messages: cluster.messages().len(),
@@ -112,6 +118,11 @@ impl State {
     pub(super) fn leaders(&self) -> impl Iterator<Item = NodeId> {
         self.running.iter().filter(|(_, shown)| shown.role == Role::Leader).map(|(id, _)| *id)
     }
+
+    /// The leader of the latest term that has one.
+    pub(super) fn latest_leader(&self) -> Option<NodeId> {
+        self.leaders().max_by_key(|leader| self.running[leader].term)
+    }
 }
 
 /// A server that a step names by its number.
@@ -125,9 +136,7 @@ impl Outline {
         script.cluster.by_hand.as_ref()?;
         let beginning = Script { cluster: script.cluster.clone(), steps: Vec::new() };
         let mut player = played(&beginning, (oracle.subject)(), Keep::default());
-        let end = State::of(player.cluster());
-        let mut outline =
-            Self { moments: Vec::new(), end, writes: Vec::new(), clients: script.cluster.clients };
+        let mut outline = Self::empty(State::of(player.cluster()), script.cluster.clients);
         let mut requests = BTreeMap::new();
         for step in &script.steps {
             let late = late_message(step, player.cluster());
@@ -138,6 +147,9 @@ impl Outline {
                 Some(late) => outline.add(late, true),
                 None => outline.add_step(step, &after, &mut requests),
             }
+            if matches!(step, Step::Deliver(_) | Step::Redeliver(_)) {
+                outline.add_new_terms(&after);
+            }
             let before = mem::replace(&mut outline.end, after);
             outline.add_elections(&before);
         }
@@ -147,6 +159,23 @@ impl Outline {
         }
         outline.keep_last_threads();
         Some(outline)
+    }
+
+    fn empty(end: State, clients: u64) -> Self {
+        Self { moments: Vec::new(), end, writes: Vec::new(), clients, places: BTreeSet::new() }
+    }
+
+    /// Whether a candidate has ever begun its term because of a message.
+    pub(super) fn has_new_terms(&self) -> bool {
+        self.moments.iter().any(|moment| matches!(moment.happening, Happening::NewTerm(_)))
+    }
+
+    /// The places in the same function as this one. A process numbers them in the order in which it comes to
+    /// them, so in another script each of these names may stand for this place.
+    pub(super) fn places_like(&self, place: &str) -> Vec<&str> {
+        let function = |place| str::rsplit_once(place, '#').map(|(function, _)| function);
+        let all = self.places.iter().map(String::as_str);
+        all.filter(|other| function(other) == function(place)).collect()
     }
 
     /// The places of the threads that were held last.
@@ -212,7 +241,8 @@ impl Outline {
             Step::Drop(_) | Step::Duplicate(_) | Step::Hold(_) | Step::Release(_) => {
                 self.add(Happening::Step(step.clone()), false);
             }
-            Step::Retry { .. } | Step::Recover | Step::Preempt(..) => (),
+            Step::Preempt(_, place) => _ = self.places.insert(place.clone()),
+            Step::Retry { .. } | Step::Recover => (),
             _ => match (step.shrinking(), step.endpoints().first()) {
                 // A request counts when it arrives.
                 (Shrinking::Request, Some(EndpointName::Client(ClientName(client)))) => {
@@ -247,15 +277,26 @@ impl Outline {
         }
     }
 
+    /// Adds the servers that are candidates in a new term after the next step.
+    fn add_new_terms(&mut self, after: &State) {
+        for (id, now) in &after.running {
+            let is_new = self.end.running.get(id).is_some_and(|before| before.term < now.term);
+            if is_new && now.role == Role::Candidate {
+                self.add(Happening::NewTerm(Server::from(*id)), true);
+            }
+        }
+    }
+
     /// Adds the servers that have become leaders since this state.
     fn add_elections(&mut self, before: &State) {
         let is_new = |leader: &NodeId| before.leaders().all(|earlier| earlier != *leader);
         for leader in self.end.leaders().filter(is_new).collect::<Vec<_>>() {
             let server = Server::from(leader);
             // `elect` begins the election itself.
-            let candidacy = self.moments.iter_mut().rfind(|it| it.happening == Happening::Candidacy(server));
-            if let Some(candidacy) = candidacy {
-                candidacy.is_turn = false;
+            for beginning in [Happening::Candidacy(server), Happening::NewTerm(server)] {
+                if let Some(moment) = self.moments.iter_mut().rfind(|moment| moment.happening == beginning) {
+                    moment.is_turn = false;
+                }
             }
             let term = self.end.running[&leader].term;
             let voters = self.end.running.iter().filter(|(_, it)| it.term == term && it.vote == Some(leader));
@@ -304,12 +345,16 @@ mod tests {
 
     use super::*;
 
-    /// The places that an outline keeps of a run with these steps, in which each preemption holds a thread.
-    fn kept_places(steps: &[Step]) -> Vec<String> {
+    fn empty_outline() -> Outline {
         let core = [implementation::built_in().remove(0)];
         let empty = Script { cluster: ScenarioCluster::default(), steps: Vec::new() };
         let end = State::of(played(&empty, Subject::new(&core), Keep::default()).cluster());
-        let mut outline = Outline { moments: Vec::new(), end, writes: Vec::new(), clients: 1 };
+        Outline::empty(end, 1)
+    }
+
+    /// The places that an outline keeps of a run with these steps, in which each preemption holds a thread.
+    fn kept_places(steps: &[Step]) -> Vec<String> {
+        let mut outline = empty_outline();
         for step in steps {
             let mut after = outline.end.clone();
             match step {
@@ -338,5 +383,22 @@ mod tests {
         assert_eq!(kept_places(&steps), ["last"]);
         steps.push(Step::Heal);
         assert_eq!(kept_places(&steps), ["never resumed", "last"]);
+    }
+
+    #[test]
+    fn a_server_that_is_starting_is_not_down() {
+        let core = [implementation::built_in().remove(0)];
+        let cluster = ScenarioCluster { by_hand: Some(Vec::new()), ..ScenarioCluster::default() };
+        let script = Script { cluster, steps: vec![Step::Crash(Server::Number(2))] };
+        let state = State::of(played(&script, Subject::new(&core), Keep::default()).cluster());
+        assert!(state.running.is_empty(), "no disk has answered yet");
+        assert_eq!(state.down, Vec::from_iter(NodeId::new(2)));
+    }
+
+    #[test]
+    fn a_place_is_like_those_of_its_function() {
+        let mut outline = empty_outline();
+        outline.places = ["Start#1", "Start#2", "ticker/Start#1"].map(str::to_owned).into();
+        assert_eq!(outline.places_like("Start#2"), ["Start#1", "Start#2"]);
     }
 }

@@ -3,8 +3,9 @@
 //! A retelling has three parts, whose lengths are random:
 //!
 //! 1. A new cluster is founded with the members that the run had at some moment, and elects its leader.
-//! 2. Some of the turns after that moment follow. Between two of them, a few writes and exchanges give
-//!    the logs the same order as in the run: the same servers are ahead, and the same ones behind.
+//! 2. Some of the turns after that moment follow. Between two of them, the run's leader is elected if need
+//!    be, and a few writes and exchanges give the logs the same order as in the run: the same servers are
+//!    ahead, and the same ones behind.
 //! 3. The last moments follow one by one.
 //!
 //! Invariant: a retelling has only faults and orders that its run had.
@@ -13,11 +14,14 @@ use std::{collections::BTreeSet, vec};
 
 use wavetank_engine::{
     cluster::Cluster,
-    environment::disk::{Fate, Fates},
+    environment::{
+        disk::{Fate, Fates},
+        time::Span,
+    },
     script::{EndpointName, Messages, ScenarioCluster, Server, Step},
 };
 use wavetank_process::{
-    Observation,
+    Observation, Role,
     raft_core::{LogIndex, NodeId},
 };
 
@@ -45,14 +49,17 @@ const MOST_WRITES: usize = 3;
 const ALL_WRITES_ONE_IN: usize = 6;
 const MOST_OF_ALL_WRITES: usize = 16;
 
-/// A disk that stalls completes fewer requests than this before: a write and its sync.
-pub(super) const STALL_REQUESTS: usize = 3;
+/// A disk that stalls completes fewer requests than one of these before: a write and its sync, or all that a few
+/// files take.
+const STALL_REQUESTS: [usize; 2] = [3, 16];
 
 /// What a retelling does next. Its steps depend on the state of the cluster by then.
 enum Planned {
     Happening(Happening),
     /// Time passes for these servers, unless all have the log of the first one.
     CatchUp(Vec<Server>),
+    /// This server is elected unless it leads. It led in the run, and a retelling may have gone astray.
+    Lead(Server),
 }
 
 /// What a retelling may do.
@@ -80,11 +87,18 @@ impl Retelling {
 
         let loses_one_in = rng.pick(&[1, 2, usize::MAX]).unwrap_or(1);
         let has_all_writes = rng.one_in(ALL_WRITES_ONE_IN);
-        let mut plan = Plan { outline, planned: Vec::new(), means, loses_one_in, has_all_writes, rng };
+        let timeout = cluster.cluster_options().longest_election_timeout();
+        let mut plan =
+            Plan { outline, planned: Vec::new(), means, timeout, loses_one_in, has_all_writes, rng };
         plan.begin(state_at(start));
         let mut told = start;
         for turn in turns {
-            plan.add_turn(state_at(told), &moments[turn]);
+            match &moments[turn].happening {
+                Happening::Step(Step::Preempt(..)) => {
+                    plan.add_preemption(state_at(told), &moments[turn], moments.get(turn + 1));
+                }
+                _ => plan.add_turn(state_at(told), &moments[turn]),
+            }
             told = turn + 1;
         }
         plan.replicate_all(state_at(told), state_at(end));
@@ -113,6 +127,27 @@ pub(super) fn random_count(many: usize, rng: &mut Rng) -> usize {
     least + rng.below(least)
 }
 
+/// The disk of this server stalls, at once or after some requests.
+pub(super) fn random_stall(server: Server, rng: &mut Rng) -> Step {
+    let bound = STALL_REQUESTS[rng.below(STALL_REQUESTS.len())];
+    Step::Stall(server, rng.below(bound) as u64)
+}
+
+/// The steps in which a server wins a pre-vote, and begins a term of which nobody has heard yet. The timers of
+/// its voters fire first, or these would protect their leader.
+pub(super) fn new_term(server: Server, voters: &[Server], timeout: Span) -> Vec<Step> {
+    let skew = |server| Step::Skew { server, ppm: None, forward: timeout };
+    let end = Some(EndpointName::Server(server));
+    let mut steps = voters.iter().copied().map(skew).collect::<Vec<_>>();
+    steps.extend([
+        Step::Drop(Messages::default()),
+        skew(server),
+        Step::Deliver(Messages { from: end, ..Messages::default() }),
+        Step::Deliver(Messages { to: end, ..Messages::default() }),
+    ]);
+    steps
+}
+
 /// The places of the last turns of some kinds.
 fn some_turns(moments: &[Moment], rng: &mut Rng) -> Vec<usize> {
     let all = (0..moments.len()).filter(|place| moments[*place].is_turn).collect::<Vec<_>>();
@@ -126,11 +161,21 @@ fn some_turns(moments: &[Moment], rng: &mut Rng) -> Vec<usize> {
     let mut turns = all.iter().copied().filter(is_told).collect::<Vec<_>>();
     // A server that is cut off campaigns again and again.
     turns.dedup_by_key(|place| &moments[*place].happening);
-    // A run has many late messages, and they would crowd out the other turns.
+    // A run has many late messages and timers, and they would crowd out the other turns.
     let keeps_one_in = random_count(MANY_TURNS, rng);
-    let is_late = |place: &usize| matches!(moments[*place].happening, Happening::LateMessage { .. });
-    turns.retain(|place| !is_late(place) || last_ones.contains(place) || rng.one_in(keeps_one_in));
+    let is_minor = |place: &usize| {
+        matches!(moments[*place].happening, Happening::LateMessage { .. } | Happening::Candidacy(_))
+    };
+    turns.retain(|place| !is_minor(place) || last_ones.contains(place) || rng.one_in(keeps_one_in));
     let mut first = turns.len().saturating_sub(random_count(MANY_TURNS, rng));
+    // A founding configuration is known to all. The last change may still be under way, or some have missed it.
+    let is_change = |place: &usize| matches!(moments[*place].happening, Happening::Step(Step::Change(_)));
+    if let Some(last_change) = turns.iter().rposition(is_change)
+        && turns.len() - last_change < 2 * MANY_TURNS
+        && rng.coin()
+    {
+        first = first.min(last_change);
+    }
     // No cluster is founded with a joint configuration.
     while 0 < first && moments[turns[first]].before.members.is_joint() {
         first -= 1;
@@ -148,6 +193,7 @@ fn optional_kind(happening: &Happening) -> Option<&str> {
         Happening::Step(Step::Preempt(_, place)) => Some(place),
         Happening::Step(step) => Some(step.name()),
         Happening::LateMessage { messages, .. } => Some(&messages.kind.as_ref()?.0),
+        Happening::NewTerm(_) => Some("terms"),
         Happening::Candidacy(_) | Happening::Heartbeat(_) | Happening::Resignation(_) => Some("timers"),
     }
 }
@@ -172,6 +218,8 @@ struct Plan<'p> {
     outline: &'p Outline,
     planned: Vec<Planned>,
     means: Means,
+    /// The longest election timeout.
+    timeout: Span,
     /// Before one of this many turns, all messages in flight are lost.
     loses_one_in: usize,
     has_all_writes: bool,
@@ -196,39 +244,71 @@ impl Plan<'_> {
             let followers = others.filter(|(_, other)| other.last.term == shown.last.term);
             let followers = followers.map(|(id, other)| (*id, other.last.index)).collect::<Vec<_>>();
             self.replicate(leader, LogIndex(0), shown.last.index, &followers);
+            let is_ahead = |other: &Observation| other.role == Role::Candidate && shown.term < other.term;
+            if let Some((candidate, _)) = state.running.iter().find(|(_, other)| is_ahead(other)) {
+                let candidate = Server::from(*candidate);
+                if self.outline.has_new_terms() {
+                    self.add_new_term(candidate, state);
+                } else {
+                    self.planned.push(Planned::Happening(Happening::Candidacy(candidate)));
+                }
+            }
         }
-        let members = state.members.incoming.iter().chain(&state.members.learners);
-        for down in members.filter(|id| !state.running.contains_key(id)) {
+        for down in state.down.iter().filter(|id| state.members.contains(**id)) {
             self.add(Step::Crash(Server::from(*down)));
+        }
+    }
+
+    fn add_new_term(&mut self, server: Server, state: &State) {
+        let others = state.running.iter().filter(|(_, shown)| shown.role != Role::Leader).map(|(id, _)| *id);
+        let voters = others.filter(|id| state.members.incoming.contains(id)).map(Server::from);
+        let voters = voters.filter(|voter| *voter != server).collect::<Vec<_>>();
+        for step in new_term(server, &voters, self.timeout) {
+            self.add(step);
         }
     }
 
     /// Adds a turn, and what has happened between this state and the turn.
     fn add_turn(&mut self, since: &State, Moment { before, happening, .. }: &Moment) {
-        // What brings a thread to its place may be among the steps that lead to this state.
-        if matches!(happening, Happening::Step(Step::Preempt(..))) && self.rng.coin() {
-            self.planned.push(Planned::Happening(happening.clone()));
-            return self.replicate_all(since, before);
-        }
         let steps_before = self.planned.len();
         self.replicate_all(since, before);
-        // The power may fail between a write and its sync.
-        if let Happening::Step(Step::LosePower(server, _)) = happening
+        // A server may stop between two requests to its disk.
+        if let Happening::Step(Step::LosePower(server, _) | Step::Crash(server)) = happening
             && before.writing.iter().any(|id| Server::from(*id) == *server)
             && self.means.stalls_disks
         {
-            let stall = Step::Stall(*server, self.rng.below(STALL_REQUESTS) as u64);
+            let stall = random_stall(*server, self.rng);
             let place = steps_before + self.rng.below(self.planned.len() - steps_before);
             self.planned.insert(place, Planned::Happening(Happening::Step(stall)));
         }
         if !matches!(happening, Happening::LateMessage { .. }) && self.rng.one_in(self.loses_one_in) {
             self.add(Step::Drop(Messages::default()));
         }
-        self.planned.push(Planned::Happening(happening.clone()));
+        match happening {
+            Happening::NewTerm(server) => self.add_new_term(*server, before),
+            _ => self.planned.push(Planned::Happening(happening.clone())),
+        }
+    }
+
+    /// The same for a preemption. The moment after it has brought the thread to its place.
+    fn add_preemption(&mut self, since: &State, preemption: &Moment, cause: Option<&Moment>) {
+        let told = |moment: &Moment| Planned::Happening(moment.happening.clone());
+        // Here the steps that lead to this state may do that.
+        if self.rng.coin() {
+            self.planned.push(told(preemption));
+            self.replicate_all(since, &preemption.before);
+        } else {
+            self.replicate_all(since, &preemption.before);
+            self.planned.push(told(preemption));
+        }
+        self.planned.extend(cause.filter(|cause| !cause.is_turn).map(told));
     }
 
     /// Adds what the leaders of one state have appended and sent until another one.
     fn replicate_all(&mut self, before: &State, after: &State) {
+        if let Some(leader) = before.latest_leader() {
+            self.planned.push(Planned::Lead(Server::from(leader)));
+        }
         for leader in before.leaders() {
             let Observation { term, last, .. } = before.running[&leader];
             // A later leader may have replaced its entries since.
@@ -280,8 +360,12 @@ impl Planned {
         match self {
             Self::CatchUp(servers) => servers.iter_mut().for_each(visit),
             Self::Happening(Happening::Step(step)) => step.for_each_server(visit),
-            Self::Happening(
-                Happening::Candidacy(server) | Happening::Heartbeat(server) | Happening::Resignation(server),
+            Self::Lead(server)
+            | Self::Happening(
+                Happening::Candidacy(server)
+                | Happening::NewTerm(server)
+                | Happening::Heartbeat(server)
+                | Happening::Resignation(server),
             ) => visit(server),
             Self::Happening(Happening::LateMessage { messages, .. }) => {
                 for end in [&mut messages.from, &mut messages.to] {
@@ -300,6 +384,10 @@ impl Planned {
         let skew = |server, forward| Step::Skew { server, ppm: None, forward };
         let happening = match self {
             Self::Happening(happening) => happening,
+            Self::Lead(server) => {
+                let election = Step::Elect { server, by: Vec::new(), even_if_refused: false };
+                return (shown(now, server)?.role != Role::Leader).then_some(election);
+            }
             Self::CatchUp(servers) => {
                 let shown = servers.iter().filter_map(|server| shown(now, *server));
                 let ends = shown.map(|shown| (shown.last.term, shown.last.index)).collect::<BTreeSet<_>>();
@@ -314,6 +402,8 @@ impl Planned {
             Happening::Step(step) => step,
             Happening::Candidacy(server) if means.takes_campaign && rng.coin() => Step::Campaign(server),
             Happening::Candidacy(server) => skew(server, timeout),
+            // Among the last moments, its deliveries are told themselves.
+            Happening::NewTerm(_) => return None,
             Happening::Resignation(server) => skew(server, timeout * 2),
             Happening::Heartbeat(server) => skew(server, options.tick * options.raft.heartbeat_ticks),
             Happening::LateMessage { messages, is_of_earlier_term } => {
@@ -360,6 +450,20 @@ mod tests {
     };
 
     use super::{super::oracle::played, *};
+
+    #[test]
+    fn a_server_gets_a_later_term_than_its_leader_in_spite_of_pre_votes() {
+        let core = [implementation::built_in().remove(0)];
+        let cluster = ScenarioCluster::default();
+        assert!(cluster.pre_vote);
+        let [leader, voter, candidate] = [1, 2, 3].map(Server::Number);
+        let mut steps = vec![Step::Campaign(leader), Step::Settle];
+        steps.extend(new_term(candidate, &[voter], cluster.cluster_options().longest_election_timeout()));
+        let player = played(&Script { cluster, steps }, Subject::new(&core), Keep::default());
+        let role_and_term = |server| shown(player.cluster(), server).map(|shown| (shown.role, shown.term.0));
+        assert_eq!(role_and_term(leader), Some((Role::Leader, 1)));
+        assert_eq!(role_and_term(candidate), Some((Role::Candidate, 2)));
+    }
 
     #[test]
     fn a_server_that_had_no_room_in_the_cluster_is_left_out() {

@@ -1,7 +1,14 @@
-//! How far the cluster of a script is from the default one, and a step towards that.
+//! How far the cluster of a script is from the default one, a step towards that, and settings that need
+//! fewer steps.
 
 use serde_json::Value;
-use wavetank_engine::script::ScenarioCluster;
+use wavetank_engine::script::{Kind, Messages, ScenarioCluster, Script, Step};
+use wavetank_process::MessageKind;
+
+use super::rng::Rng;
+
+/// The most entries between two snapshots, in a cluster that takes them early.
+const MOST_ENTRIES: usize = 3;
 
 /// A setting that differs from its default.
 struct Setting {
@@ -37,6 +44,25 @@ pub(super) fn more_usual(
     let mut all = cluster.as_value();
     *all.pointer_mut(&setting.path)? = value;
     serde_json::from_value(all).ok()
+}
+
+/// Whether a script shows that its Raft takes snapshots. Some do so without a setting.
+pub(super) fn has_snapshots(Script { cluster, steps }: &Script) -> bool {
+    let delivers_snapshot = |step: &Step| match step {
+        Step::Deliver(Messages { kind: Some(Kind(name)), .. }) => {
+            matches!(MessageKind::of(name), MessageKind::InstallSnapshot | MessageKind::SnapshotChunk)
+        }
+        _ => false,
+    };
+    let limit = cluster.snapshots.snapshot_every_entries.or(cluster.snapshots.snapshot_every_bytes);
+    limit.is_some() || steps.iter().any(delivers_snapshot)
+}
+
+/// The cluster with a snapshot after very few entries.
+pub(super) fn with_early_snapshots(mut cluster: ScenarioCluster, rng: &mut Rng) -> ScenarioCluster {
+    cluster.snapshots.snapshot_every_entries = Some(1 + rng.below(MOST_ENTRIES) as u64);
+    cluster.snapshots.keep_entries_behind_snapshot = 0;
+    cluster
 }
 
 /// The settings are taken from JSON, so that a new one needs no line here.

@@ -28,8 +28,10 @@ use super::{
     oracle::{Attempt, Oracle},
     outline::{Outline, may_write},
     part::{RUN_ONE_IN, random_time},
-    retelling::{Means, Retelling, STALL_REQUESTS, random_count},
+    retelling::{Means, Retelling, new_term, random_count, random_stall},
     rng::Rng,
+    settings,
+    transcript::name_among,
 };
 
 /// A sketch begins no move after this many steps.
@@ -39,9 +41,6 @@ const MOST_STEPS: usize = 40;
 const MOST_CLIENTS: u64 = 3;
 const MOST_LEARNERS: usize = 2;
 const MOST_SPARES: u64 = 2;
-
-/// The most entries between two snapshots, in a sketch that takes them early.
-const MOST_ENTRIES: usize = 3;
 
 /// A backlog has fewer than twice this many writes.
 const MANY_WRITES: usize = 8;
@@ -54,6 +53,9 @@ const MOST_STEPS_AFTER_RETELLING: usize = 8;
 
 /// A sketch holds a thread after at most this many steps.
 const MOST_STEPS_BEFORE_PREEMPTION: usize = 12;
+
+/// One preemption in this many takes any place in the same function.
+const OTHER_NAME_ONE_IN: usize = 3;
 
 /// How many election timeouts pass in the end, for the checks that find that something does not happen.
 const LAST_WAIT: u64 = 11;
@@ -80,6 +82,10 @@ enum SketchMove {
     Abandonment,
     /// A leader takes writes that some servers miss.
     Backlog,
+    /// A server wins a pre-vote, and later moves decide who hears of its term.
+    NewTerm,
+    /// A server stops while it writes, and starts again.
+    Interruption,
 }
 
 /// The moves of every sketch, each with its weight.
@@ -91,7 +97,7 @@ const USUAL_MOVES: [(SketchMove, usize); 4] = [
 ];
 
 /// A sketch has about half of these, since a bug may hide when everything happens.
-const OTHER_MOVES: [(SketchMove, usize); 8] = [
+const OTHER_MOVES: [(SketchMove, usize); 10] = [
     (SketchMove::Candidacy, 3),
     (SketchMove::Loss, 3),
     (SketchMove::Isolation, 3),
@@ -100,6 +106,8 @@ const OTHER_MOVES: [(SketchMove, usize); 8] = [
     (SketchMove::Stall, 1),
     (SketchMove::Abandonment, 2),
     (SketchMove::Backlog, 4),
+    (SketchMove::NewTerm, 1),
+    (SketchMove::Interruption, 2),
 ];
 
 /// What sketches are made of.
@@ -110,6 +118,7 @@ pub(super) struct Model<'m> {
     borrowed: Vec<Vec<&'m Step>>,
     repeats_messages: bool,
     loses_server: bool,
+    has_snapshots: bool,
     takes_campaign: bool,
     outline: Option<&'m Outline>,
 }
@@ -126,6 +135,7 @@ impl<'m> Model<'m> {
             borrowed: kinds.into_values().collect(),
             repeats_messages: script.steps.iter().any(|step| matches!(step, Step::Redeliver(_))),
             loses_server: script.steps.iter().any(|step| matches!(step, Step::Abandon(_))),
+            has_snapshots: settings::has_snapshots(script),
             takes_campaign,
             outline: None,
         }
@@ -143,7 +153,8 @@ impl<'m> Model<'m> {
         let mut moves = USUAL_MOVES.to_vec();
         moves.extend(OTHER_MOVES.into_iter().filter(|_| rng.coin()));
         // Nothing would end the stall before the last wait.
-        moves.retain(|(drawn, _)| *drawn != SketchMove::Stall || !ends_with_wait(oracle.check));
+        let stalls = |drawn: &SketchMove| matches!(drawn, SketchMove::Stall | SketchMove::Interruption);
+        moves.retain(|(drawn, _)| !stalls(drawn) || !ends_with_wait(oracle.check));
         let borrowed = self.borrowed.iter().filter(|_| rng.coin()).collect();
         let mut steps_left = if number == 0 { 0 } else { MOST_STEPS - rng.below(MOST_STEPS * 3 / 4) };
         let outline = self.outline.filter(|_| !number.is_multiple_of(RANDOM_ONE_IN));
@@ -167,11 +178,13 @@ impl<'m> Model<'m> {
         oracle.attempt_steps(&cluster, &mut |now| {
             taken += 1;
             if let Some((_, server, place)) = preemption.filter(|(turn, ..)| *turn == taken) {
-                return Some(Step::Preempt(server, place.to_owned()));
+                return Some(sketch.preemption(server, place));
             }
             while let Some(step) = retelling.as_mut().and_then(|it| it.next_step(now, &mut sketch.rng)) {
-                if is_sensible(&step, now) {
-                    return Some(step);
+                match step {
+                    Step::Preempt(server, place) => return Some(sketch.preemption(server, &place)),
+                    step if is_sensible(&step, now) => return Some(step),
+                    _ => (),
                 }
             }
             while planned.as_slice().is_empty() && 0 < steps_left {
@@ -216,11 +229,8 @@ impl<'m> Model<'m> {
         if !rng.one_in(4) {
             cluster.election_timeout_ticks = cluster.election_timeout_ticks.min(usual.election_timeout_ticks);
         }
-        let snapshots = &mut cluster.snapshots;
-        let has_snapshots = snapshots.snapshot_every_entries.or(snapshots.snapshot_every_bytes).is_some();
-        if has_snapshots && !rng.one_in(4) {
-            snapshots.snapshot_every_entries = Some(1 + rng.below(MOST_ENTRIES) as u64);
-            snapshots.keep_entries_behind_snapshot = 0;
+        if self.has_snapshots && !rng.one_in(4) {
+            cluster = settings::with_early_snapshots(cluster, rng);
         }
         cluster
     }
@@ -284,7 +294,9 @@ impl Sketch<'_> {
             SketchMove::Abandonment => return self.abandonment(now),
             SketchMove::Backlog => return self.backlog(now),
             SketchMove::Redelivery => self.redelivery(now)?,
-            SketchMove::Stall => Step::Stall(self.any_server(now), self.rng.below(STALL_REQUESTS) as u64),
+            SketchMove::Stall => random_stall(self.any_server(now), &mut self.rng),
+            SketchMove::NewTerm => return self.new_term(now),
+            SketchMove::Interruption => return self.interruption(now),
         };
         let sequel = match &step {
             Step::Crash(server) | Step::Stop(server) | Step::LosePower(server, _) => Step::Restart(*server),
@@ -292,6 +304,13 @@ impl Sketch<'_> {
             _ => self.settling(now),
         };
         Some(if self.rng.one_in(3) { vec![step] } else { vec![step, sequel] })
+    }
+
+    /// The step that holds a thread at this place of the model, whose name may be another one here.
+    fn preemption(&mut self, server: Server, place: &str) -> Step {
+        let names = self.model.outline.map(|outline| outline.places_like(place)).unwrap_or_default();
+        let other_name = self.rng.pick(&names).filter(|_| self.rng.one_in(OTHER_NAME_ONE_IN));
+        Step::Preempt(server, other_name.unwrap_or(place).to_owned())
     }
 
     /// A server that does not lead is elected, by all or by a bare majority.
@@ -321,6 +340,15 @@ impl Sketch<'_> {
         Step::Skew { server, ppm: None, forward: now.options().longest_election_timeout() }
     }
 
+    fn new_term(&mut self, now: &Cluster) -> Option<Vec<Step>> {
+        let may_vote = |id: &NodeId| now.latest_members().incoming.contains(id) && !now.believes_to_lead(*id);
+        let mut voters = now.ids().filter(may_vote).map(Server::from).collect::<Vec<_>>();
+        let server =
+            self.rng.pick(&voters).filter(|_| self.model.outline.is_some_and(Outline::has_new_terms))?;
+        voters.retain(|voter| *voter != server);
+        Some(new_term(server, &voters, now.options().longest_election_timeout()))
+    }
+
     /// The same step for other servers and clients. Orders and requests mostly go to a leader.
     fn renamed(&mut self, step: &Step, now: &Cluster) -> Option<Step> {
         let mut step = step.clone();
@@ -344,10 +372,14 @@ impl Sketch<'_> {
         (!step.is_contradictory() && is_sensible(&step, now)).then_some(step)
     }
 
-    /// The messages of one link arrive, or those among some servers, or all.
+    /// One message arrives, perhaps before older ones. Or those of its link do, or those among some servers, or all.
     fn delivery(&mut self, now: &Cluster) -> Option<Step> {
         let message = self.any_message(now)?;
-        Some(if self.rng.coin() { Step::Deliver(on_link(message)) } else { self.settling(now) })
+        Some(match self.rng.below(5) {
+            0 => Step::Deliver(name_among(now.network().in_flight(), message)),
+            1 | 2 => Step::Deliver(on_link(message)),
+            _ => self.settling(now),
+        })
     }
 
     /// All messages arrive, or those among a leader and some other servers.
@@ -391,10 +423,7 @@ impl Sketch<'_> {
     /// A leader takes writes, and some servers miss them. They may then need a snapshot, or several messages.
     fn backlog(&mut self, now: &Cluster) -> Option<Vec<Step>> {
         let leader = self.any_leader(now)?;
-        let writes = self.model.requests.iter().filter(|request| may_write(request));
-        let mut write = (*self.rng.pick(&writes.collect::<Vec<_>>())?).clone();
-        write.for_each_server(&mut |server| *server = leader);
-        write.for_each_client(&mut |client| client.0 = 1);
+        let write = self.write_to(leader)?;
         let mut steps = vec![write; random_count(MANY_WRITES, &mut self.rng)];
         let among = now.ids().map(Server::from).filter(|server| *server == leader || self.rng.coin());
         steps.extend([Step::SettleAmong(among.collect()), Step::Drop(Messages::default())]);
@@ -404,6 +433,26 @@ impl Sketch<'_> {
             steps.extend([Step::Cut { from, to: leader }, CATCH_UP, Step::Heal]);
         }
         Some(steps)
+    }
+
+    fn interruption(&mut self, now: &Cluster) -> Option<Vec<Step>> {
+        let stops =
+            self.model.borrowed.iter().filter(|kind| matches!(kind[0], Step::Crash(_) | Step::LosePower(..)));
+        let stop = self.rng.pick(&stops.map(|kind| kind[0]).collect::<Vec<_>>())?;
+        let stop = self.renamed(stop, now)?;
+        let (Step::Crash(server) | Step::LosePower(server, _)) = stop else { return None };
+        let leader = self.any_leader(now)?;
+        let stall = random_stall(server, &mut self.rng);
+        Some(vec![stall, self.write_to(leader)?, self.settling(now), stop, Step::Restart(server)])
+    }
+
+    /// One of the model's writes.
+    fn write_to(&mut self, leader: Server) -> Option<Step> {
+        let writes = self.model.requests.iter().filter(|request| may_write(request));
+        let mut write = (*self.rng.pick(&writes.collect::<Vec<_>>())?).clone();
+        write.for_each_server(&mut |server| *server = leader);
+        write.for_each_client(&mut |client| client.0 = 1);
+        Some(write)
     }
 
     /// One member is permanently lost, if none is yet.
@@ -453,7 +502,7 @@ fn is_sensible(step: &Step, now: &Cluster) -> bool {
             let stays = |id: NodeId| {
                 !change.remove.contains(&Server::from(id)) && !change.learn.contains(&Server::from(id))
             };
-            now.ids().any(|id| members.incoming.contains(&id) && stays(id))
+            !change.add.is_empty() || now.ids().any(|id| members.incoming.contains(&id) && stays(id))
         }
         Step::Update { server, .. } => {
             now.ids().any(|id| Server::from(id) == *server && members.contains(id))

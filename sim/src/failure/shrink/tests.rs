@@ -138,6 +138,26 @@ fn sketches_have_the_faults_of_their_model_and_no_others() {
     assert!(steps.all(|step| !matches!(step, Step::Campaign(_))), "this Raft was said to take none");
 }
 
+#[test]
+fn an_election_that_is_lost_stays_in_a_script() {
+    let programs = [core()];
+    let subject = || Subject { checks: vec![Box::new(NoCrash)], ..Subject::new(&programs) };
+    let tried = script(&["partition([[n1]])", "elect(server: n1)", "restart(n2)", "crash(n2)"]);
+    let options = options_of(&tried);
+    let failing = Oracle::new(&options, &subject, "NoCrash", run::RECOVERY_LIMIT).attempt(&tried).failing;
+    let taken = script(&["partition([[n1]])", "elect(server: n1, even_if_refused: true)", "crash(n2)"]);
+    assert_eq!(failing.map(|failing| failing.script), Some(taken));
+}
+
+#[test]
+fn only_a_raft_that_is_known_to_take_snapshots_is_told_to_take_them_early() {
+    let mut told = script(&["deliver(kind: AppendEntries)"]);
+    assert!(!settings::has_snapshots(&told));
+    told.cluster.snapshots.snapshot_every_bytes = Some(100);
+    assert!(settings::has_snapshots(&told));
+    assert!(settings::has_snapshots(&script(&["deliver(kind: InstallSnapshot)"])));
+}
+
 /// Each kind of step that sketches borrow.
 const ALL_KINDS: [&str; 17] = [
     r#"put(to: n1, key: "x", value: "1")"#,

@@ -29,6 +29,7 @@ use super::{
     outline::Outline,
     part::Part,
     rng::Rng,
+    settings,
     simplicity::{READABLE_STEPS, is_readable, is_simpler, length},
     sketch::Model,
 };
@@ -38,6 +39,9 @@ const EVENTS_BEFORE_SKETCHES: u64 = 10_000;
 
 /// While a script is too long to sweep, sketches get this many times the events of edits.
 const SKETCHES_FOR_EXACT_EDIT: u64 = 3;
+
+/// They do so up to this many events. If none has failed by then, a later one seldom does.
+const EVENTS_OF_LIKELY_SKETCHES: u64 = 240_000;
 
 /// One batch of sketches in this many has all steps of the recovery phase.
 const WHOLE_RECOVERY_ONE_IN: u64 = 4;
@@ -88,6 +92,7 @@ pub(super) fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Bu
         best: Best::new(whole.clone(), *oracle),
         here: whole.clone(),
         takes_campaign: oracle.takes_campaign(&whole.script.cluster),
+        has_snapshots: settings::has_snapshots(&whole.script),
         outline: Outline::of(&whole.script, oracle),
         sketches: Sketches::default(),
         budget,
@@ -111,6 +116,8 @@ struct Walk<'w, 'a, 'b> {
     here: Failing,
     /// Whether the implementation takes an order to campaign.
     takes_campaign: bool,
+    /// Whether the whole run has shown that it takes snapshots.
+    has_snapshots: bool,
     /// What has happened in the whole run.
     outline: Option<Outline>,
     sketches: Sketches,
@@ -333,8 +340,11 @@ impl Walk<'_, '_, '_> {
         neighbour
     }
 
-    /// An edited script, with steps that the implementation takes.
-    fn playable(&self, edited: Script) -> Script {
+    /// An edited script, with steps and settings that the implementation takes.
+    fn playable(&self, mut edited: Script) -> Script {
+        if !self.has_snapshots {
+            edited.cluster.snapshots.snapshot_every_entries = None;
+        }
         if self.takes_campaign { edited } else { edits::without_campaigns(edited) }
     }
 
@@ -359,8 +369,9 @@ impl Walk<'_, '_, '_> {
     fn is_turn_of_sketches(&self) -> bool {
         let of_edits = self.budget.events() - self.sketches.events.min(self.budget.events());
         let is_exact = MOST_STEPS_TO_SWEEP < self.here.script.steps.len();
-        let share = if is_exact { SKETCHES_FOR_EXACT_EDIT } else { 1 };
-        self.sketches.events < share * of_edits.saturating_sub(EVENTS_BEFORE_SKETCHES)
+        let equal_share = of_edits.saturating_sub(EVENTS_BEFORE_SKETCHES);
+        let first_share = (SKETCHES_FOR_EXACT_EDIT * equal_share).min(EVENTS_OF_LIKELY_SKETCHES);
+        self.sketches.events < if is_exact { first_share.max(equal_share) } else { equal_share }
     }
 
     /// The first of a batch of sketches that fails.

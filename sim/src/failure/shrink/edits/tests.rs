@@ -80,6 +80,34 @@ fn the_timers_of_a_server_become_one_election() {
 }
 
 #[test]
+fn the_messages_of_an_election_become_elect() {
+    let before = script(&[
+        "wake(n1)",
+        "deliver(kind: RequestVote, from: n1, to: n3)",
+        "deliver(kind: AppendEntries, from: n2, to: n3)",
+        "deliver(kind: RequestVoteReply, from: n3, to: n1)",
+        "crash(n1)",
+    ]);
+    let after = script(&[
+        "deliver(kind: AppendEntries, from: n2, to: n3)",
+        "elect(server: n1, by: [n3])",
+        "crash(n1)",
+    ]);
+    assert_exactly(&results(with_elect, &before, 0..5), &[after]);
+}
+
+#[test]
+fn earlier_snapshots_stand_for_requests() {
+    let put = r#"put(key: "x", value: "1")"#;
+    let before = script(&[put, put, "settle"]);
+    let after = with(script(&[put, "settle"]), |it| {
+        it.snapshots.snapshot_every_entries = Some(1);
+        it.snapshots.keep_entries_behind_snapshot = 0;
+    });
+    assert_among(&results(with_earlier_snapshots, &before, 1..3), &after);
+}
+
+#[test]
 fn a_part_becomes_one_plain_step() {
     let before = script(&["wake(n1)", "wake(n1)", "deliver(to: n2)", "crash(n1)"]);
     let results = results(as_one_step, &before, 0..3);
