@@ -43,7 +43,7 @@ const EDITS: [Weighted; 17] = [
     Weighted { edit: with_another_step, descending: 1, wandering: 4 },
     Weighted { edit: with_a_simpler_step, descending: 1, wandering: 1 },
     Weighted { edit: with_a_long_value, descending: 1, wandering: 0 },
-    Weighted { edit: with_earlier_snapshots, descending: 1, wandering: 0 },
+    Weighted { edit: with_early_snapshots, descending: 1, wandering: 0 },
     Weighted { edit: with_a_wait, descending: 1, wandering: 0 },
     Weighted { edit: moved, descending: 0, wandering: 2 },
     Weighted { edit: with_swapped_servers, descending: 0, wandering: 2 },
@@ -259,8 +259,8 @@ fn with_a_long_value(part: &mut Part<'_>) -> Option<Script> {
     Some(part.replaced([Step::Put(write)]))
 }
 
-/// Snapshots come sooner, and the requests of the part are left out, since they only led to one.
-fn with_earlier_snapshots(part: &mut Part<'_>) -> Option<Script> {
+/// Snapshots come after very few entries. The requests of the part are left out, since they only led to one.
+fn with_early_snapshots(part: &mut Part<'_>) -> Option<Script> {
     let cluster = settings::with_early_snapshots(part.script.cluster.clone(), part.rng);
     Some(Script { cluster, ..without(part, &|step| step.shrinking() == Shrinking::Request) })
 }

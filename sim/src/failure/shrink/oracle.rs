@@ -203,8 +203,12 @@ impl Oracle<'_, '_> {
         let mut has_impossible_step = false;
         while player.cluster().violation().is_none()
             && player.recovery().is_none()
-            && let Some(step) = next(player.cluster())
+            && let Some(mut step) = next(player.cluster())
         {
+            // Whether an election is lost shows anew in each script.
+            if let Step::Elect { even_if_refused, .. } = &mut step {
+                *even_if_refused = false;
+            }
             if needs_equal_clocks && player.moves_one_clock(&step) {
                 continue;
             }
@@ -220,9 +224,9 @@ impl Oracle<'_, '_> {
             }
             if played.is_ok() || has_failed {
                 taken.steps.push(step);
-            } else if let Step::Elect { server, by, .. } = &step {
-                // An election that is lost has still raised terms, or deposed a leader.
-                taken.steps.push(Step::Elect { server: *server, by: by.clone(), even_if_refused: true });
+            } else if let Some(lost) = lost_election(&step, cluster) {
+                // It has still raised terms, or deposed a leader.
+                taken.steps.push(lost);
             } else {
                 has_impossible_step = true;
             }
@@ -324,6 +328,14 @@ impl Oracle<'_, '_> {
         }
         recording
     }
+}
+
+/// A step that has failed, as an election that may be lost. `None` if it may have failed for another reason.
+fn lost_election(step: &Step, cluster: &ScenarioCluster) -> Option<Step> {
+    let Step::Elect { server, by, .. } = step else { return None };
+    let exists = |server: &Server| matches!(server, Server::Number(number) if *number <= cluster.servers());
+    let all_exist = exists(server) && by.iter().all(exists);
+    all_exist.then(|| Step::Elect { server: *server, by: by.clone(), even_if_refused: true })
 }
 
 /// Whether a correct Raft violates this check if a script stalls its disks or moves its clocks. Scripts

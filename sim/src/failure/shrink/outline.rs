@@ -19,9 +19,12 @@ use wavetank_engine::{
     environment::network::InFlight,
     script::{ClientName, EndpointName, Messages, Script, Server, Shrinking, Step},
 };
-use wavetank_process::{Observation, Role, raft_core::NodeId};
+use wavetank_process::{MessageKind, Observation, Role, raft_core::NodeId};
 
-use super::oracle::{Oracle, played};
+use super::{
+    oracle::{Oracle, played},
+    settings,
+};
 
 pub(super) struct Outline {
     pub(super) moments: Vec<Moment>,
@@ -30,6 +33,7 @@ pub(super) struct Outline {
     /// The requests that make the log of a leader longer.
     pub(super) writes: Vec<Step>,
     pub(super) clients: u64,
+    pub(super) has_snapshots: bool,
     /// All places at which the run has waited for threads.
     places: BTreeSet<String>,
 }
@@ -68,7 +72,7 @@ pub(super) enum Happening {
     Step(Step),
     /// The election timer of a server fires.
     Candidacy(Server),
-    /// A message makes a server a candidate in a new term, as a pre-vote does that it wins.
+    /// A server wins a pre-vote, and becomes a candidate in a new term.
     NewTerm(Server),
     /// The timer of a leader fires, and it sends messages.
     Heartbeat(Server),
@@ -136,7 +140,7 @@ impl Outline {
         script.cluster.by_hand.as_ref()?;
         let beginning = Script { cluster: script.cluster.clone(), steps: Vec::new() };
         let mut player = played(&beginning, (oracle.subject)(), Keep::default());
-        let mut outline = Self::empty(State::of(player.cluster()), script.cluster.clients);
+        let mut outline = Self::before(script, player.cluster());
         let mut requests = BTreeMap::new();
         for step in &script.steps {
             let late = late_message(step, player.cluster());
@@ -147,7 +151,7 @@ impl Outline {
                 Some(late) => outline.add(late, true),
                 None => outline.add_step(step, &after, &mut requests),
             }
-            if matches!(step, Step::Deliver(_) | Step::Redeliver(_)) {
+            if may_end_pre_vote(step) {
                 outline.add_new_terms(&after);
             }
             let before = mem::replace(&mut outline.end, after);
@@ -161,12 +165,20 @@ impl Outline {
         Some(outline)
     }
 
-    fn empty(end: State, clients: u64) -> Self {
-        Self { moments: Vec::new(), end, writes: Vec::new(), clients, places: BTreeSet::new() }
+    /// The outline of a script that has yet to be played in this cluster.
+    fn before(script: &Script, cluster: &Cluster) -> Self {
+        Self {
+            moments: Vec::new(),
+            end: State::of(cluster),
+            writes: Vec::new(),
+            clients: script.cluster.clients,
+            has_snapshots: settings::has_snapshots(script),
+            places: BTreeSet::new(),
+        }
     }
 
-    /// Whether a candidate has ever begun its term because of a message.
-    pub(super) fn has_new_terms(&self) -> bool {
+    /// Whether a server has ever won a pre-vote.
+    pub(super) fn has_pre_votes(&self) -> bool {
         self.moments.iter().any(|moment| matches!(moment.happening, Happening::NewTerm(_)))
     }
 
@@ -292,18 +304,26 @@ impl Outline {
         let is_new = |leader: &NodeId| before.leaders().all(|earlier| earlier != *leader);
         for leader in self.end.leaders().filter(is_new).collect::<Vec<_>>() {
             let server = Server::from(leader);
+            let term = self.end.running[&leader].term;
             // `elect` begins the election itself.
             for beginning in [Happening::Candidacy(server), Happening::NewTerm(server)] {
-                if let Some(moment) = self.moments.iter_mut().rfind(|moment| moment.happening == beginning) {
+                if let Some(moment) = self.moments.iter_mut().rfind(|moment| moment.happening == beginning)
+                    && moment.before.shown(server).is_some_and(|shown| term.0 <= shown.term.0 + 1)
+                {
                     moment.is_turn = false;
                 }
             }
-            let term = self.end.running[&leader].term;
             let voters = self.end.running.iter().filter(|(_, it)| it.term == term && it.vote == Some(leader));
             let by = voters.map(|(id, _)| Server::from(*id)).filter(|voter| *voter != server).collect();
             self.add(Happening::Step(Step::Elect { server, by, even_if_refused: false }), true);
         }
     }
+}
+
+/// Whether this step may end a pre-vote. Implementations have different names for its reply.
+fn may_end_pre_vote(step: &Step) -> bool {
+    let (Step::Deliver(messages) | Step::Redeliver(messages)) = step else { return false };
+    messages.kind.as_ref().is_some_and(|kind| MessageKind::of(&kind.0) != MessageKind::TimeoutNow)
 }
 
 /// Whether this step is a request that may make the log of a leader longer.
@@ -348,8 +368,7 @@ mod tests {
     fn empty_outline() -> Outline {
         let core = [implementation::built_in().remove(0)];
         let empty = Script { cluster: ScenarioCluster::default(), steps: Vec::new() };
-        let end = State::of(played(&empty, Subject::new(&core), Keep::default()).cluster());
-        Outline::empty(end, 1)
+        Outline::before(&empty, played(&empty, Subject::new(&core), Keep::default()).cluster())
     }
 
     /// The places that an outline keeps of a run with these steps, in which each preemption holds a thread.

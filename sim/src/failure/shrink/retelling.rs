@@ -8,7 +8,8 @@
 //!    ahead, and the same ones behind.
 //! 3. The last moments follow one by one.
 //!
-//! Invariant: a retelling has only faults and orders that its run had.
+//! Invariant: a retelling stops a server, breaks a disk or gives an order only if its run did so. It may add
+//! elections, and lose messages.
 
 use std::{collections::BTreeSet, vec};
 
@@ -49,8 +50,8 @@ const MOST_WRITES: usize = 3;
 const ALL_WRITES_ONE_IN: usize = 6;
 const MOST_OF_ALL_WRITES: usize = 16;
 
-/// A disk that stalls completes fewer requests than one of these before: a write and its sync, or all that a few
-/// files take.
+/// Bounds for the requests that a disk completes before it stalls: for one write with its sync, and for
+/// several files.
 const STALL_REQUESTS: [usize; 2] = [3, 16];
 
 /// What a retelling does next. Its steps depend on the state of the cluster by then.
@@ -95,7 +96,7 @@ impl Retelling {
         for turn in turns {
             match &moments[turn].happening {
                 Happening::Step(Step::Preempt(..)) => {
-                    plan.add_preemption(state_at(told), &moments[turn], moments.get(turn + 1));
+                    plan.add_preemption(state_at(told), &moments[turn], moments[..end].get(turn + 1));
                 }
                 _ => plan.add_turn(state_at(told), &moments[turn]),
             }
@@ -133,7 +134,7 @@ pub(super) fn random_stall(server: Server, rng: &mut Rng) -> Step {
     Step::Stall(server, rng.below(bound) as u64)
 }
 
-/// The steps in which a server wins a pre-vote, and begins a term of which nobody has heard yet. The timers of
+/// The steps in which a server wins a pre-vote, and begins a term that no other server knows yet. The timers of
 /// its voters fire first, or these would protect their leader.
 pub(super) fn new_term(server: Server, voters: &[Server], timeout: Span) -> Vec<Step> {
     let skew = |server| Step::Skew { server, ppm: None, forward: timeout };
@@ -161,7 +162,7 @@ fn some_turns(moments: &[Moment], rng: &mut Rng) -> Vec<usize> {
     let mut turns = all.iter().copied().filter(is_told).collect::<Vec<_>>();
     // A server that is cut off campaigns again and again.
     turns.dedup_by_key(|place| &moments[*place].happening);
-    // A run has many late messages and timers, and they would crowd out the other turns.
+    // A run has many late messages and candidacies, and they would crowd out the other turns.
     let keeps_one_in = random_count(MANY_TURNS, rng);
     let is_minor = |place: &usize| {
         matches!(moments[*place].happening, Happening::LateMessage { .. } | Happening::Candidacy(_))
@@ -247,7 +248,7 @@ impl Plan<'_> {
             let is_ahead = |other: &Observation| other.role == Role::Candidate && shown.term < other.term;
             if let Some((candidate, _)) = state.running.iter().find(|(_, other)| is_ahead(other)) {
                 let candidate = Server::from(*candidate);
-                if self.outline.has_new_terms() {
+                if self.outline.has_pre_votes() {
                     self.add_new_term(candidate, state);
                 } else {
                     self.planned.push(Planned::Happening(Happening::Candidacy(candidate)));
@@ -290,7 +291,7 @@ impl Plan<'_> {
         }
     }
 
-    /// The same for a preemption. The moment after it has brought the thread to its place.
+    /// The same for a preemption. Mostly, the moment after it has brought the thread to its place.
     fn add_preemption(&mut self, since: &State, preemption: &Moment, cause: Option<&Moment>) {
         let told = |moment: &Moment| Planned::Happening(moment.happening.clone());
         // Here the steps that lead to this state may do that.

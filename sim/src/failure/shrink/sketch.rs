@@ -143,7 +143,8 @@ impl<'m> Model<'m> {
 
     /// The same model for a run with this outline.
     pub(super) fn with(self, outline: Option<&'m Outline>) -> Self {
-        Self { outline, ..self }
+        let has_snapshots = self.has_snapshots || outline.is_some_and(|outline| outline.has_snapshots);
+        Self { outline, has_snapshots, ..self }
     }
 
     /// Plays the sketch of this number. The first one is empty: the recovery phase alone finds many bugs.
@@ -344,7 +345,7 @@ impl Sketch<'_> {
         let may_vote = |id: &NodeId| now.latest_members().incoming.contains(id) && !now.believes_to_lead(*id);
         let mut voters = now.ids().filter(may_vote).map(Server::from).collect::<Vec<_>>();
         let server =
-            self.rng.pick(&voters).filter(|_| self.model.outline.is_some_and(Outline::has_new_terms))?;
+            self.rng.pick(&voters).filter(|_| self.model.outline.is_some_and(Outline::has_pre_votes))?;
         voters.retain(|voter| *voter != server);
         Some(new_term(server, &voters, now.options().longest_election_timeout()))
     }
@@ -502,7 +503,8 @@ fn is_sensible(step: &Step, now: &Cluster) -> bool {
             let stays = |id: NodeId| {
                 !change.remove.contains(&Server::from(id)) && !change.learn.contains(&Server::from(id))
             };
-            !change.add.is_empty() || now.ids().any(|id| members.incoming.contains(&id) && stays(id))
+            let joins = |id: NodeId| change.add.contains(&Server::from(id)) && now.shown(id).is_some();
+            now.ids().any(|id| joins(id) || members.incoming.contains(&id) && stays(id))
         }
         Step::Update { server, .. } => {
             now.ids().any(|id| Server::from(id) == *server && members.contains(id))

@@ -142,15 +142,26 @@ fn sketches_have_the_faults_of_their_model_and_no_others() {
 fn an_election_that_is_lost_stays_in_a_script() {
     let programs = [core()];
     let subject = || Subject { checks: vec![Box::new(NoCrash)], ..Subject::new(&programs) };
-    let tried = script(&["partition([[n1]])", "elect(server: n1)", "restart(n2)", "crash(n2)"]);
+    let tried = script(&[
+        "partition([[n1]])",
+        "elect(server: n1)",
+        "elect(server: n4)",
+        "elect(server: n3, even_if_refused: true)",
+        "crash(n2)",
+    ]);
     let options = options_of(&tried);
     let failing = Oracle::new(&options, &subject, "NoCrash", run::RECOVERY_LIMIT).attempt(&tried).failing;
-    let taken = script(&["partition([[n1]])", "elect(server: n1, even_if_refused: true)", "crash(n2)"]);
+    let taken = script(&[
+        "partition([[n1]])",
+        "elect(server: n1, even_if_refused: true)",
+        "elect(server: n3)",
+        "crash(n2)",
+    ]);
     assert_eq!(failing.map(|failing| failing.script), Some(taken));
 }
 
 #[test]
-fn only_a_raft_that_is_known_to_take_snapshots_is_told_to_take_them_early() {
+fn a_setting_or_a_message_shows_that_a_raft_takes_snapshots() {
     let mut told = script(&["deliver(kind: AppendEntries)"]);
     assert!(!settings::has_snapshots(&told));
     told.cluster.snapshots.snapshot_every_bytes = Some(100);
@@ -159,7 +170,7 @@ fn only_a_raft_that_is_known_to_take_snapshots_is_told_to_take_them_early() {
 }
 
 /// Each kind of step that sketches borrow.
-const ALL_KINDS: [&str; 17] = [
+const ALL_KINDS: [&str; 18] = [
     r#"put(to: n1, key: "x", value: "1")"#,
     r#"get(to: n1, key: "x")"#,
     "crash(n1)",
@@ -175,6 +186,7 @@ const ALL_KINDS: [&str; 17] = [
     "change(to: n1, add: [n4])",
     "change(to: n1, learn: [n2])",
     "change(to: n1, remove: [n3])",
+    "change(to: n1, add: [n4], remove: [n1, n2])",
     "snapshot(n1)",
     "compact(n1)",
 ];

@@ -7,7 +7,7 @@
 //! 2. It *wanders*: a random walk among scripts that are as long, or one step longer.
 //! 3. If the script is still hard to read, it starts again from the whole run, with other random edits.
 //!
-//! All this takes many runs of long scripts. So while no script is readable, most of the events go to
+//! All this takes many runs of long scripts. So while no script is readable, half of the events or more go to
 //! [sketches](super::sketch), and to descents from those that fail.
 //!
 //! Scripts are compared by `is_simpler`, which looks first at their `length`: the number of steps, and a few
@@ -370,8 +370,8 @@ impl Walk<'_, '_, '_> {
         let of_edits = self.budget.events() - self.sketches.events.min(self.budget.events());
         let is_exact = MOST_STEPS_TO_SWEEP < self.here.script.steps.len();
         let equal_share = of_edits.saturating_sub(EVENTS_BEFORE_SKETCHES);
-        let first_share = (SKETCHES_FOR_EXACT_EDIT * equal_share).min(EVENTS_OF_LIKELY_SKETCHES);
-        self.sketches.events < if is_exact { first_share.max(equal_share) } else { equal_share }
+        let larger_share = (SKETCHES_FOR_EXACT_EDIT * equal_share).min(EVENTS_OF_LIKELY_SKETCHES);
+        self.sketches.events < if is_exact { larger_share.max(equal_share) } else { equal_share }
     }
 
     /// The first of a batch of sketches that fails.

@@ -97,14 +97,14 @@ fn the_messages_of_an_election_become_elect() {
 }
 
 #[test]
-fn earlier_snapshots_stand_for_requests() {
+fn early_snapshots_stand_for_requests() {
     let put = r#"put(key: "x", value: "1")"#;
-    let before = script(&[put, put, "settle"]);
+    let before = with(script(&[put, put, "settle"]), |it| it.snapshots.keep_entries_behind_snapshot = 5);
     let after = with(script(&[put, "settle"]), |it| {
         it.snapshots.snapshot_every_entries = Some(1);
         it.snapshots.keep_entries_behind_snapshot = 0;
     });
-    assert_among(&results(with_earlier_snapshots, &before, 1..3), &after);
+    assert_among(&results(with_early_snapshots, &before, 1..3), &after);
 }
 
 #[test]
