@@ -166,7 +166,7 @@ fn a_setting_or_a_message_shows_that_a_raft_takes_snapshots() {
     assert!(!settings::has_snapshots(&told));
     told.cluster.snapshots.snapshot_every_bytes = Some(100);
     assert!(settings::has_snapshots(&told));
-    assert!(settings::has_snapshots(&script(&["deliver(kind: InstallSnapshot)"])));
+    assert!(settings::has_snapshots(&script(&[r#"deliver(kind: "InstallSnapshot")"#])));
 }
 
 /// Each kind of step that sketches borrow.
