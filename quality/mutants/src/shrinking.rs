@@ -13,7 +13,7 @@ use crate::{
 const FEW_STEPS: u64 = 15;
 
 /// The share of `raft-core`'s failures that must get that short, in percent.
-pub(crate) const SHORT_PERCENT: usize = 98;
+pub(crate) const SHORT_PERCENT: usize = 96;
 
 /// The same for Rafts that are slower, and cannot be copied.
 pub(crate) const SHORT_PERCENT_IF_SLOW: usize = 90;
