@@ -170,7 +170,7 @@ fn ends_with_a_stale_read(program: &Arc<dyn Implementation>, seed: u64) -> bool 
 /// `shrink::shrink` is a retired function, which users may still call.
 #[test]
 fn a_failing_run_shrinks_to_the_actions_that_it_needs() {
-    hunt::shrinks(&adapter::<messages::CountsRefusals>(), "ElectionQuorum", 18, false);
+    hunt::shrinks(&adapter::<messages::CountsRefusals>(), "ElectionQuorum", 40, false);
 }
 
 #[test]
