@@ -205,16 +205,16 @@ impl Oracle<'_, '_> {
             && player.recovery().is_none()
             && let Some(mut step) = next(player.cluster())
         {
-            // Whether an election is lost shows anew in each script.
+            // The flag is set again below, if the election is still lost.
             if let Step::Elect { even_if_refused, .. } = &mut step {
                 *even_if_refused = false;
             }
             if needs_equal_clocks && player.moves_one_clock(&step) {
                 continue;
             }
-            let played = player.take(&step);
+            let result = player.take(&step);
             let has_failed = player.cluster().violation().is_some();
-            let is_endless = matches!(played, Err(Failure::Endless(_))) || player.cluster().is_spinning();
+            let is_endless = matches!(result, Err(Failure::Endless(_))) || player.cluster().is_spinning();
             // Each further step would take as long.
             if is_endless && !has_failed {
                 return Attempt {
@@ -222,7 +222,7 @@ impl Oracle<'_, '_> {
                     ..Attempt::default()
                 };
             }
-            if played.is_ok() || has_failed {
+            if result.is_ok() || has_failed {
                 taken.steps.push(step);
             } else if let Some(lost) = lost_election(&step, cluster) {
                 // It has still raised terms, or deposed a leader.
@@ -330,7 +330,7 @@ impl Oracle<'_, '_> {
     }
 }
 
-/// A step that has failed, as an election that may be lost. `None` if it may have failed for another reason.
+/// This failed `elect` with `even_if_refused`. `None` for other steps, and if it names an unknown server.
 fn lost_election(step: &Step, cluster: &ScenarioCluster) -> Option<Step> {
     let Step::Elect { server, by, .. } = step else { return None };
     let exists = |server: &Server| matches!(server, Server::Number(number) if *number <= cluster.servers());

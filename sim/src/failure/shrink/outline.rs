@@ -140,7 +140,7 @@ impl Outline {
         script.cluster.by_hand.as_ref()?;
         let beginning = Script { cluster: script.cluster.clone(), steps: Vec::new() };
         let mut player = played(&beginning, (oracle.subject)(), Keep::default());
-        let mut outline = Self::before(script, player.cluster());
+        let mut outline = Self::empty(script, player.cluster());
         let mut requests = BTreeMap::new();
         for step in &script.steps {
             let late = late_message(step, player.cluster());
@@ -165,8 +165,8 @@ impl Outline {
         Some(outline)
     }
 
-    /// The outline of a script that has yet to be played in this cluster.
-    fn before(script: &Script, cluster: &Cluster) -> Self {
+    /// An outline without moments, for a script that has yet to be played in this cluster.
+    fn empty(script: &Script, cluster: &Cluster) -> Self {
         Self {
             moments: Vec::new(),
             end: State::of(cluster),
@@ -368,7 +368,7 @@ mod tests {
     fn empty_outline() -> Outline {
         let core = [implementation::built_in().remove(0)];
         let empty = Script { cluster: ScenarioCluster::default(), steps: Vec::new() };
-        Outline::before(&empty, played(&empty, Subject::new(&core), Keep::default()).cluster())
+        Outline::empty(&empty, played(&empty, Subject::new(&core), Keep::default()).cluster())
     }
 
     /// The places that an outline keeps of a run with these steps, in which each preemption holds a thread.

@@ -23,7 +23,7 @@ use wavetank_engine::{
 };
 use wavetank_process::{
     Observation, Role,
-    raft_core::{LogIndex, NodeId},
+    raft_core::{LogIndex, NodeId, Term},
 };
 
 use super::{
@@ -134,12 +134,12 @@ pub(super) fn random_stall(server: Server, rng: &mut Rng) -> Step {
     Step::Stall(server, rng.below(bound) as u64)
 }
 
-/// The steps in which a server wins a pre-vote, and begins a term that no other server knows yet. The timers of
-/// its voters fire first, or these would protect their leader.
+/// The steps in which a server wins a pre-vote, and begins a term that no other server knows yet. The other
+/// voters time out first, or leader stickiness would make them refuse.
 pub(super) fn new_term(server: Server, voters: &[Server], timeout: Span) -> Vec<Step> {
     let skew = |server| Step::Skew { server, ppm: None, forward: timeout };
     let end = Some(EndpointName::Server(server));
-    let mut steps = voters.iter().copied().map(skew).collect::<Vec<_>>();
+    let mut steps = voters.iter().copied().filter(|voter| *voter != server).map(skew).collect::<Vec<_>>();
     steps.extend([
         Step::Drop(Messages::default()),
         skew(server),
@@ -169,7 +169,7 @@ fn some_turns(moments: &[Moment], rng: &mut Rng) -> Vec<usize> {
     };
     turns.retain(|place| !is_minor(place) || last_ones.contains(place) || rng.one_in(keeps_one_in));
     let mut first = turns.len().saturating_sub(random_count(MANY_TURNS, rng));
-    // A founding configuration is known to all. The last change may still be under way, or some have missed it.
+    // To begin after the last change would hide that it is uncommitted, or that some servers have missed it.
     let is_change = |place: &usize| matches!(moments[*place].happening, Happening::Step(Step::Change(_)));
     if let Some(last_change) = turns.iter().rposition(is_change)
         && turns.len() - last_change < 2 * MANY_TURNS
@@ -245,26 +245,29 @@ impl Plan<'_> {
             let followers = others.filter(|(_, other)| other.last.term == shown.last.term);
             let followers = followers.map(|(id, other)| (*id, other.last.index)).collect::<Vec<_>>();
             self.replicate(leader, LogIndex(0), shown.last.index, &followers);
-            let is_ahead = |other: &Observation| other.role == Role::Candidate && shown.term < other.term;
-            if let Some((candidate, _)) = state.running.iter().find(|(_, other)| is_ahead(other)) {
-                let candidate = Server::from(*candidate);
-                if self.outline.has_pre_votes() {
-                    self.add_new_term(candidate, state);
-                } else {
-                    self.planned.push(Planned::Happening(Happening::Candidacy(candidate)));
-                }
-            }
+            self.add_candidate_after(shown.term, state);
         }
         for down in state.down.iter().filter(|id| state.members.contains(**id)) {
             self.add(Step::Crash(Server::from(*down)));
         }
     }
 
+    /// Makes a server a candidate, if this state has one in a later term.
+    fn add_candidate_after(&mut self, term: Term, state: &State) {
+        let is_ahead = |shown: &Observation| shown.role == Role::Candidate && term < shown.term;
+        let Some((id, _)) = state.running.iter().find(|(_, shown)| is_ahead(shown)) else { return };
+        let candidate = Server::from(*id);
+        if self.outline.has_pre_votes() {
+            self.add_new_term(candidate, state);
+        } else {
+            self.planned.push(Planned::Happening(Happening::Candidacy(candidate)));
+        }
+    }
+
     fn add_new_term(&mut self, server: Server, state: &State) {
         let others = state.running.iter().filter(|(_, shown)| shown.role != Role::Leader).map(|(id, _)| *id);
         let voters = others.filter(|id| state.members.incoming.contains(id)).map(Server::from);
-        let voters = voters.filter(|voter| *voter != server).collect::<Vec<_>>();
-        for step in new_term(server, &voters, self.timeout) {
+        for step in new_term(server, &voters.collect::<Vec<_>>(), self.timeout) {
             self.add(step);
         }
     }
@@ -291,10 +294,10 @@ impl Plan<'_> {
         }
     }
 
-    /// The same for a preemption. Mostly, the moment after it has brought the thread to its place.
+    /// The same for a preemption. Its `cause` is the next moment, which mostly brings the thread to its place.
     fn add_preemption(&mut self, since: &State, preemption: &Moment, cause: Option<&Moment>) {
         let told = |moment: &Moment| Planned::Happening(moment.happening.clone());
-        // Here the steps that lead to this state may do that.
+        // The replication may bring the thread there too, so it comes before or after.
         if self.rng.coin() {
             self.planned.push(told(preemption));
             self.replicate_all(since, &preemption.before);
@@ -403,7 +406,7 @@ impl Planned {
             Happening::Step(step) => step,
             Happening::Candidacy(server) if means.takes_campaign && rng.coin() => Step::Campaign(server),
             Happening::Candidacy(server) => skew(server, timeout),
-            // Among the last moments, its deliveries are told themselves.
+            // Only the last moments get here, and they include the replies to the pre-vote.
             Happening::NewTerm(_) => return None,
             Happening::Resignation(server) => skew(server, timeout * 2),
             Happening::Heartbeat(server) => skew(server, options.tick * options.raft.heartbeat_ticks),

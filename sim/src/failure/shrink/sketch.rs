@@ -343,10 +343,9 @@ impl Sketch<'_> {
 
     fn new_term(&mut self, now: &Cluster) -> Option<Vec<Step>> {
         let may_vote = |id: &NodeId| now.latest_members().incoming.contains(id) && !now.believes_to_lead(*id);
-        let mut voters = now.ids().filter(may_vote).map(Server::from).collect::<Vec<_>>();
+        let voters = now.ids().filter(may_vote).map(Server::from).collect::<Vec<_>>();
         let server =
             self.rng.pick(&voters).filter(|_| self.model.outline.is_some_and(Outline::has_pre_votes))?;
-        voters.retain(|voter| *voter != server);
         Some(new_term(server, &voters, now.options().longest_election_timeout()))
     }
 
