@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"wavetank"
+	"wavetank/internal/bubble"
 	"wavetank/lab/busy"
 )
 
@@ -69,7 +70,7 @@ func newNode(s *wavetank.Server, solution Solution, shape *shape) *node {
 	n.coverage.learn(saved, slices.Clone(s.Log()[:min(end, uint64(len(s.Log())))]))
 	// Make is called with the next input. Some solutions campaign at once, but the answer to a
 	// start has to show what is on the disk.
-	time.AfterFunc(time.Nanosecond, n.awaitPeer)
+	bubble.WithExactTimers(func() { time.AfterFunc(time.Nanosecond, n.awaitPeer) })
 	return n
 }
 

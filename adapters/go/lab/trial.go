@@ -155,7 +155,7 @@ func (t *trial) call(to int, method string, args, reply any) bool {
 		time.Sleep(trialPoll)
 		return false
 	}
-	t.calls = append(t.calls, time.Now())
+	t.calls = append(t.calls, bubble.ExactNow())
 	encoded := wavetank.Encode(args)
 	time.Sleep(time.Millisecond)
 	_, result := handle(t.peers[to], method, encoded)
@@ -176,10 +176,10 @@ func (t *trial) measureElectionTimeout() {
 			}
 			// The first election may begin at once.
 			if !began[i].IsZero() {
-				intervals = append(intervals, time.Since(began[i]))
+				intervals = append(intervals, bubble.ExactNow().Sub(began[i]))
 			}
 			terms[i] = term
-			began[i] = time.Now()
+			began[i] = bubble.ExactNow()
 		}
 	}
 	if len(intervals) > 0 {

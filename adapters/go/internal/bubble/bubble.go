@@ -20,6 +20,9 @@ var hooks struct {
 	wait      func()
 	nextTimer func() int64
 
+	lateness       func() int64
+	setExactTimers func(bool) bool
+
 	onLockOrSend func(func(uintptr))
 	countLocks   func(int32)
 	goroutine    func() uint64
@@ -57,6 +60,16 @@ func NextTimer() (time.Duration, bool) {
 	wait := time.Duration(hooks.nextTimer())
 	return wait, wait >= 0
 }
+
+// WithExactTimers calls f. The timers that f starts do not move the clock past their deadline. All
+// others do, as real timers are slightly late, except those of the bubble's first goroutine.
+func WithExactTimers(f func()) {
+	defer hooks.setExactTimers(hooks.setExactTimers(true))
+	f()
+}
+
+// ExactNow returns the time of the caller's bubble without what late timers have added.
+func ExactNow() time.Time { return time.Now().Add(-time.Duration(hooks.lateness())) }
 
 const (
 	// collectBytes is the growth of the heap that leads to a collection.

@@ -10,6 +10,8 @@ func init() {
 	hooks.nextInput = runtime.WavetankBeginInput
 	hooks.wait = runtime.WavetankWait
 	hooks.nextTimer = runtime.WavetankNextTimer
+	hooks.lateness = runtime.WavetankLateness
+	hooks.setExactTimers = runtime.WavetankSetExactTimers
 	hooks.onLockOrSend = runtime.WavetankOnLockOrSend
 	hooks.countLocks = runtime.WavetankCountLocks
 	hooks.goroutine = runtime.WavetankGoroutine

@@ -32,6 +32,17 @@ var patches = []patch{
 		"wavetankChoose(getg().bubble, uint32(norder+1))"},
 	{"runtime/time.go", 1, "t.rand = cheaprand()", "t.rand = wavetankChoose(getg().bubble, 1<<31)"},
 
+	// Timers appear to fire slightly late: see wavetankDelay. Even a sleep of zero takes time.
+	{"runtime/runtime2.go", 1, "bubble  *synctestBubble", "$0; wavetankExactTimers bool"},
+	{"runtime/proc.go", 1, "newg.bubble = callergp.bubble", "$0; newg.wavetankExactTimers = false"},
+	{"runtime/time.go", 1, "type timer struct {", "$0 wavetankExact bool;"},
+	{"runtime/time.go", 1, `t.trace("maybeAdd")`, "$0; t.wavetankExact = getg().wavetankExactTimers"},
+	{"runtime/time.go", 1, `t.trace("unlockAndRun")`, "$0; if !t.wavetankExact { wavetankDelay(bubble) }"},
+	{"runtime/time.go", 1, "func timeSleep(ns int64) {",
+		"$0 if gp := getg(); ns <= 0 && !gp.wavetankExactTimers { wavetankDelay(gp.bubble) };"},
+	{"runtime/time.go", 1, "sec = bubble.now / ", "sec = (bubble.now + bubble.wavetank.lateness) / "},
+	{"runtime/time.go", 1, "int32(bubble.now % ", "int32((bubble.now + bubble.wavetank.lateness) % "},
+
 	// A select starts the timers of its channels in the order of their addresses. Channels in a
 	// bubble are sorted by their age instead.
 	{"runtime/chan.go", 1, "bubble   *synctestBubble", "$0; wavetankNumber uintptr"},
