@@ -18,7 +18,7 @@ use super::{
     vote_request::{VoteRequest, misnamed_refusal},
 };
 use crate::{
-    checking::{members::listed, names},
+    checking::{audit::DurableState, members::listed, names},
     environment::order::inserted,
 };
 
@@ -149,10 +149,10 @@ impl PreVoteQuorum {
         }
     }
 
-    /// An event is over, in which a server may have put its last entry into requests.
-    fn note_log(&mut self, server: NodeId, before: &Observation, now: &Observation) {
+    /// Records that a request from this server may carry `last` as its last entry.
+    fn note_log(&mut self, server: NodeId, last: EntryId) {
         let named = self.named_entries.entry(server).or_insert(EntryId::ORIGIN);
-        *named = before.last.max(now.last).max(*named);
+        *named = last.max(*named);
     }
 
     /// A server answers a request for a pre-vote.
@@ -195,6 +195,17 @@ impl BuiltIn for PreVoteQuorum {
         let server = &cluster[position];
         let (before, now) = match fact {
             Fact::Observed { before, now } => (before, now),
+            // A process may already send requests while it starts.
+            Fact::Recovered { now, .. } => (now, now),
+            // A request can arrive before its sender is observed again: the sender may block on its disk
+            // in the same event, or crash.
+            Fact::Sent { message, .. } if message.known_kind() == MessageKind::RequestPreVote => {
+                let in_memory = server.observation.map(|shown| shown.last);
+                if let Some(last) = in_memory.or_else(|| server.written().map(DurableState::last)) {
+                    self.note_log(server.id, last);
+                }
+                return Finding::Unconcerned;
+            }
             Fact::Received { from, message } => {
                 self.pre_votes[position].request.0 = VoteRequest::arriving(server, *from, message);
                 return Finding::Unconcerned;
@@ -206,7 +217,7 @@ impl BuiltIn for PreVoteQuorum {
         };
         // The request of a pre-candidate may wait for a write, and leave in a later event.
         if self.pre_votes[position].has_asked || now.role == Role::PreCandidate {
-            self.note_log(server.id, before, now);
+            self.note_log(server.id, before.last.max(now.last));
         }
         let pre_vote = &mut self.pre_votes[position];
         self.grants_name_next_term |= now.term < pre_vote.named;
@@ -374,6 +385,32 @@ mod tests {
         assert_eq!(grants(&[EntryId::new(4, 1)]), Finding::Holds);
         let lost_an_entry = [EntryId::new(3, 2), EntryId::new(1, 1)];
         assert_eq!(grants(&lost_an_entry), Finding::Holds, "the request may be the older one");
+    }
+
+    #[test]
+    fn a_request_counts_even_if_its_sender_has_not_been_observed_since() {
+        let request = message("RequestPreVote", 7);
+        let behind = Observation { last: EntryId::new(1, 1), ..observation(Role::PreCandidate, 6) };
+        let caught_up = Observation { last: EntryId::new(3, 2), ..observation(Role::Follower, 6) };
+        let after_restart = |cluster: &mut [ObservedServer], recovered: Option<Observation>| {
+            let mut check = PreVoteQuorum::default();
+            check.check(&Fact::Observed { before: &behind, now: &behind }, 0, cluster);
+            check.check(&Fact::Crashed, 0, cluster);
+            check.check(&Fact::Sent { to: node(2), message: &request }, 0, cluster);
+            if let Some(now) = &recovered {
+                check.check(&Fact::Recovered { now, log: None }, 0, cluster);
+            }
+            check.check(&Fact::Received { from: node(1), message: &request }, 1, cluster);
+            cluster[1].inputs += 1;
+            check.check(&Fact::Sent { to: node(1), message: &message("RequestPreVoteReply", 7) }, 1, cluster)
+        };
+        assert_eq!(after_restart(&mut with_voter(), Some(caught_up)), Finding::Holds, "sent while starting");
+        assert!(matches!(after_restart(&mut with_voter(), Some(behind)), Finding::Violated(_)));
+
+        let mut blocked = with_voter();
+        blocked[0].observation = None;
+        durable(&mut blocked[0], 6, None, &[1, 3]);
+        assert_eq!(after_restart(&mut blocked, None), Finding::Holds, "it is still starting");
     }
 
     #[test]
