@@ -14,6 +14,7 @@ part_lints() {
     local scripts
     mapfile -t scripts < <(grep -rl '^#!/usr/bin/env bash' .ci benches quality/compat)
     step "scripts" shellcheck --external-sources --check-sourced "${scripts[@]}"
+    step "the CI script" .ci/test_run
     if has_micromamba; then
         need_from_conda actionlint actionlint
         step "workflows" "$tools/actionlint/bin/actionlint" .github/workflows/*.yml docs/explore.yml
@@ -40,7 +41,16 @@ part_lints() {
 part_tests() {
     step "cargo test" cargo test --locked --no-fail-fast
     [[ -n ${ETCD_RAFT_DIR:-} ]] || not_tested "etcd's test files. This needs ETCD_RAFT_DIR"
-    [[ -n ${LINEARIZABILITY_DIR:-} ]] || not_tested "known histories. This needs LINEARIZABILITY_DIR"
+}
+
+# `cargo test` runs these too if it has their data. They are a part of their own so that `tests` is
+# complete without that data.
+part_known_histories() {
+    if [[ -z ${LINEARIZABILITY_DIR:-} ]]; then
+        not_tested "histories with known verdicts. This needs LINEARIZABILITY_DIR"
+        return
+    fi
+    step "histories with known verdicts" cargo test --locked --test known_histories
 }
 
 # Prints `--test=NAME` for each test program of these packages.

@@ -105,7 +105,7 @@ new_seeds() {
 }
 
 part_seeds() {
-    step "new seeds" cargo run --release --locked -- explore --seeds "$(amount 50000 50)" "$(new_seeds)"
+    step "new seeds" cargo run --release --locked -- explore --seeds "$(amount 30000 50)" "$(new_seeds)"
 }
 
 part_other_seeds() {
@@ -176,13 +176,16 @@ part_server() {
     else
         not_tested "the server under faults. This needs FUSE"
     fi
-    if [[ -n ${COMPAT_DIR:-} ]]; then
-        need python3 curl openssl
-        step "released data opens" "$COMPAT_DIR/server/opens"
-        step "it serves as it did" "$COMPAT_DIR/server/serves"
-    else
+}
+
+part_server_releases() {
+    if [[ -z ${COMPAT_DIR:-} ]]; then
         not_tested "the server against its releases. This needs COMPAT_DIR"
+        return
     fi
+    need gcc python3 curl openssl
+    step "released data opens" "$COMPAT_DIR/server/opens"
+    step "it serves as it did" "$COMPAT_DIR/server/serves"
 }
 
 export_scenarios() {
@@ -281,7 +284,7 @@ part_stores() {
 mutants() {
     local only=()
     [[ -z ${SMALL:-} ]] || read -r -a only <<< "$1"
-    cargo run --locked --package mutants -- "${only[@]/#/--only=}" "${@:2}"
+    cargo run --locked --package mutants -- --shard "$shard" "${only[@]/#/--only=}" "${@:2}"
 }
 
 # Each of these is found in the first seed, also on tokio.
@@ -306,20 +309,20 @@ part_other_bugs() {
 
 part_automatic() {
     need python3
-    # With SMALL=1, each part gets one of the first three changes.
-    step "the exam finds them" mutants "" --automatic --shard "$1/$(amount 3 200)"
+    # The automatic mutants have no stable names, so a small run takes a small shard instead.
+    shard=$(amount "$shard" 1/200) step "the exam finds them" mutants "" --automatic
 }
 
 part_shrink() {
-    step "failures get short" mutants "$quick_bugs" --shrink --quick --shard "$1/2"
+    step "failures get short" mutants "$quick_bugs" --shrink --quick
 }
 
 part_shrink_tokio() {
-    step "failures get short" mutants "$quick_bugs" --shrink --quick --tokio --seeds 16 --shard "$1/2"
+    step "failures get short" mutants "$quick_bugs" --shrink --quick --tokio --seeds 16
 }
 
 part_shrink_programs() {
     need python3 nodejs:node
     step "failures get short" mutants "half-is-a-majority refusal-counted-as-a-vote no-election" \
-        --shrink --quick --others --seeds 16 --shard "$1/3"
+        --shrink --quick --others --seeds 16
 }

@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # What the parts of .ci/run share: their builds, and how they install programs.
 
+# An optional sibling of the clone has the test data that is not in the repository. See CONTRIBUTING.md.
 shared="$(cd .. && pwd)/shared"
 if [[ -d $shared ]]; then
     export LINEARIZABILITY_DIR="${LINEARIZABILITY_DIR:-$shared/linearizability}"

@@ -1,5 +1,5 @@
-# Runs the parts of .ci/run side by side: those for each commit at each push, and all at night.
-# CONTRIBUTING.md explains them.
+# Runs the parts of .ci/run in parallel. The table in CONTRIBUTING.md decides which parts run at each
+# push and which run nightly, and at what size.
 name: CI
 on:
   pull_request:
@@ -21,15 +21,9 @@ jobs:
       - id: list
         shell: bash
         env:
-          IS_NIGHT: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
+          WHEN: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 'night' || 'push' }}
         run: |
-          .ci/run --list commit > names
-          if [[ $IS_NIGHT == true ]]; then
-            .ci/run --list night >> names
-          else
-            # What breaks these should not be merged, and here they cost no waiting.
-            printf '%s\n' workspace release other-examples documentation interface oldest-rust >> names
-          fi
+          .ci/run --jobs "$WHEN" > names
           echo "names=$(jq --raw-input . names | jq --slurp --compact-output .)" >> "$GITHUB_OUTPUT"
   run:
     needs: parts
@@ -39,7 +33,8 @@ jobs:
       matrix:
         part: ${{ fromJSON(needs.parts.outputs.names) }}
     runs-on: ubuntu-latest
-    timeout-minutes: 40
+    # Each job builds from scratch. This is at least twice the time of the slowest part and its build.
+    timeout-minutes: 90
     # The parts install Debian's packages as root, and mount disks that lose power. The version of Rust
     # is fixed, so that a new lint fails no unrelated pull request. With `--init`, processes that have
     # ended do not stay as zombies.
@@ -49,13 +44,15 @@ jobs:
       - uses: actions/checkout@v6
         with: { repository: etcd-io/raft, ref: "${{ env.ETCD_RAFT_COMMIT }}", path: target/etcd-raft }
       # For Go, the oldest Rust and the linter of workflows.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with: { init-shell: none }
       - run: rustup component add clippy rustfmt
       - run: git config --global --add safe.directory "$PWD"
       - run: ETCD_RAFT_DIR="$PWD/target/etcd-raft" .ci/run "$PART"
         env:
           PART: ${{ matrix.part }}
+          # A job that had to skip a test must not be green.
+          STRICT: "1"
   macos:
     runs-on: macos-latest
     steps:
