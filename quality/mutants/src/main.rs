@@ -34,6 +34,7 @@ use exploration::Broken;
 use others::Mutant;
 use report::{Examined, Report, Row};
 use scratch::{Scratch, at, sources, workspace};
+use shrinking::Goal;
 
 /// Test the checks with bugs that Raft implementations have had
 ///
@@ -177,9 +178,12 @@ fn examine(arguments: &Arguments) -> Result<bool, String> {
     if arguments.shrink {
         let broken =
             if arguments.others { programs(&mutants, &scratch)? } else { cores(&selected, arguments) };
-        let is_slow = arguments.others || arguments.tokio;
-        let percent = if is_slow { shrinking::SHORT_PERCENT_IF_SLOW } else { shrinking::SHORT_PERCENT };
-        return shrinking::shrink(&broken, &scratch, arguments.seeds, arguments.quick, percent);
+        let goal = match arguments {
+            Arguments { others: true, .. } => Goal::PROGRAMS,
+            Arguments { tokio: true, .. } => Goal::TOKIO,
+            _ => Goal::CORE,
+        };
+        return shrinking::shrink(&broken, &scratch, arguments.seeds, arguments.quick, goal);
     }
     if measures {
         let page = if arguments.others { "others.md" } else { "automatic.md" };

@@ -12,15 +12,32 @@ use crate::{
 /// A scenario with at most this many steps is short enough.
 const FEW_STEPS: u64 = 15;
 
-/// The share of `raft-core`'s failures that must get that short, in percent.
-pub(crate) const SHORT_PERCENT: usize = 96;
+/// The results that a set of bugs must reach.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Goal {
+    /// The share of the bugs that must fail a seed, in percent.
+    found_percent: usize,
+    /// The share of these failures that must shrink to [`FEW_STEPS`], in percent.
+    short_percent: usize,
+}
 
-/// The same for Rafts that are slower, and cannot be copied.
-pub(crate) const SHORT_PERCENT_IF_SLOW: usize = 90;
+impl Goal {
+    /// For `raft-core`. Only bugs that random runs are known to find are tried.
+    pub(crate) const CORE: Self = Self { found_percent: 100, short_percent: 96 };
+
+    /// For `raft-core` on tokio, where most bugs have no effect, with 16 seeds.
+    pub(crate) const TOKIO: Self = Self { found_percent: 20, short_percent: 90 };
+
+    /// For Rafts behind the pipe, with 16 seeds.
+    pub(crate) const PROGRAMS: Self = Self { found_percent: 60, short_percent: 90 };
+
+    fn is_met(self, bugs: usize, found: usize, short: usize) -> bool {
+        0 < found && bugs * self.found_percent <= found * 100 && found * self.short_percent <= short * 100
+    }
+}
 
 /// Shrinks the first failure of each of these named bugs, and prints a line for each. A `quick` search
-/// ends when it is short enough. Returns whether `percent` of them get short enough, and all pass
-/// without their bug.
+/// ends when it is short enough. Returns `true` if the goal is met, and all results pass without their bug.
 ///
 /// # Errors
 /// When a bug cannot be explored.
@@ -29,7 +46,7 @@ pub(crate) fn shrink(
     scratch: &Scratch,
     seeds: u64,
     is_quick: bool,
-    percent: usize,
+    goal: Goal,
 ) -> Result<bool, String> {
     let width = bugs.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
     println!(
@@ -61,6 +78,29 @@ pub(crate) fn shrink(
             is_fair = false;
         }
     }
-    println!("{short} of the {found} that were found shrink to at most {FEW_STEPS} steps");
-    Ok(is_fair && 0 < found && found * percent <= short * 100)
+    println!(
+        "{found} of {} bugs were found; {short} of them shrink to at most {FEW_STEPS} steps",
+        bugs.len()
+    );
+    let is_met = goal.is_met(bugs.len(), found, short);
+    if !is_met {
+        let Goal { found_percent, short_percent } = goal;
+        println!("FAILED: {found_percent} % must be found, and {short_percent} % of those must be short");
+    }
+    Ok(is_fair && is_met)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bugs_that_were_not_found_count_against_the_goal() {
+        assert!(Goal::CORE.is_met(100, 100, 96));
+        assert!(!Goal::CORE.is_met(100, 100, 95));
+        assert!(!Goal::CORE.is_met(100, 99, 99));
+        assert!(Goal::PROGRAMS.is_met(100, 60, 54));
+        assert!(!Goal::PROGRAMS.is_met(100, 1, 1));
+        assert!(!Goal::TOKIO.is_met(0, 0, 0));
+    }
 }

@@ -15,7 +15,7 @@ use super::transcript::transcript;
 use crate::{random::trial::Feature, signature::Signature};
 
 /// To start the servers of a run takes about as long as this many events.
-const EVENTS_TO_START: u64 = 20;
+pub(super) const EVENTS_TO_START: u64 = 20;
 
 /// To start a program again after its crash takes about as long as this many events.
 const EVENTS_TO_RESTART: u64 = 1_500;

@@ -191,6 +191,9 @@ const ALL_KINDS: [&str; 18] = [
     "compact(n1)",
 ];
 
+/// The fewest events that a sketch plays on average. An election and one write take about this many.
+const LEAST_EVENTS: u64 = 40;
+
 /// Sketches know nothing of the budgets and the fault model of a run, so their own rules have to suffice.
 #[test]
 fn no_sketch_fails_on_a_correct_raft() {
@@ -214,9 +217,10 @@ fn no_sketch_fails_on_a_correct_raft() {
         for number in place * 1_000..place * 1_000 + count {
             let attempt = model.attempt(number, &oracle);
             assert_eq!(attempt.failing.map(|failing| failing.script), None, "{check}, sketch {number}");
-            events += attempt.events;
+            // Every attempt is charged for starting its servers, even if it plays nothing.
+            events += attempt.events.saturating_sub(oracle::EVENTS_TO_START);
         }
-        assert!(count * 20 < events, "the sketches for {check} have only {events} events");
+        assert!(count * LEAST_EVENTS < events, "{count} sketches for {check} played only {events} events");
     }
 }
 
