@@ -113,6 +113,10 @@ impl Cluster {
             return;
         }
         port.wake = None;
+        // A server that joined after the client was created may have become the leader.
+        let members = self.world.latest_members();
+        let servers = self.world.observed.iter().map(|server| server.id);
+        port.client.learn_of(servers.filter(|id| members.contains(*id)));
         let mut open = self.open_operation(place);
         while let Some(request) = self.clients[place].client.poll(
             self.world.now,

@@ -133,6 +133,9 @@ struct OpenOperation {
     refused: u64,
     /// The server to which the request was sent last.
     target: NodeId,
+    /// The servers that a client that [retries in rounds](ClientOptions::tries_every_server) has yet to try
+    /// in this round. Empty for other clients.
+    untried: Vec<NodeId>,
 }
 
 impl OpenOperation {
@@ -140,6 +143,7 @@ impl OpenOperation {
     fn send(&mut self, to: NodeId) -> Request {
         self.sent += 1;
         self.target = to;
+        self.untried.retain(|server| *server != to);
         Request { to, id: self.id, bytes: self.bytes.clone() }
     }
 
@@ -202,7 +206,10 @@ impl Client {
             if open.resend_at.is_none_or(|at| now < at) {
                 return None;
             }
-            let to = self.next_target(open.target, choices);
+            let to = match self.options.tries_every_server {
+                true => self.next_in_round(choices)?,
+                false => self.next_target(open.target, choices),
+            };
             self.resend(to)
         } else {
             if self.rested_at.is_none() {
@@ -372,6 +379,7 @@ impl Client {
             sent: 0,
             refused: 0,
             target: to,
+            untried: if self.options.tries_every_server { self.servers.clone() } else { Vec::new() },
         };
         let request = open.send(to);
         self.open = Some(open);
@@ -383,11 +391,13 @@ impl Client {
     fn heed_refusal(&mut self, now: Time, leader: Option<NodeId>) {
         self.status = Some(Status::Refused { leader });
         self.leader = leader.filter(|leader| self.servers.contains(leader));
-        if let Some(OpenOperation { resend_at: Some(resend_at), target, .. }) = &mut self.open {
+        if let Some(OpenOperation { resend_at: Some(resend_at), target, untried, .. }) = &mut self.open {
             // If the refusal names another server, the client asks that server at once. Otherwise
             // there is probably an election, and the client waits.
             let elsewhere = self.leader.is_some_and(|leader| leader != *target);
-            let pause = if elsewhere { Span::ZERO } else { self.options.retry_after };
+            // A client that retries in rounds waits only between rounds.
+            let goes_on = if self.options.tries_every_server { !untried.is_empty() } else { elsewhere };
+            let pause = if goes_on { Span::ZERO } else { self.options.retry_after };
             *resend_at = (now + pause).min(*resend_at);
         }
     }
@@ -432,6 +442,30 @@ impl Client {
                 _ if choices.chance(self.site(labels::CLIENT_TARGET), 1, AGAIN_ODDS) => last,
                 others => *choices.pick(self.site(labels::CLIENT_TARGET), others),
             },
+        }
+    }
+
+    /// Returns the next server of the current round, and starts a new round if necessary. The supposed
+    /// leader comes first. Returns `None` if no operation is open.
+    fn next_in_round(&mut self, choices: &mut Choices) -> Option<NodeId> {
+        let site = self.site(labels::CLIENT_TARGET);
+        let untried = &mut self.open.as_mut()?.untried;
+        if untried.is_empty() {
+            untried.clone_from(&self.servers);
+        }
+        let leader = self.leader.filter(|leader| untried.contains(leader));
+        Some(leader.unwrap_or_else(|| *choices.pick(site, untried)))
+    }
+
+    /// Makes a client that retries in rounds try these servers too, from its next round on.
+    pub(crate) fn learn_of(&mut self, members: impl Iterator<Item = NodeId>) {
+        if !self.options.tries_every_server {
+            return;
+        }
+        for member in members {
+            if !self.servers.contains(&member) {
+                self.servers.push(member);
+            }
         }
     }
 

@@ -36,6 +36,10 @@ pub struct ClientOptions {
     /// If set, the client always asks this server first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub only: Option<NodeId>,
+    /// If `true`, the client retries in rounds: it tries every server once before it tries any of them
+    /// again. It then finds the leader even if refusals name no leader, or the wrong one.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub tries_every_server: bool,
 }
 
 impl Default for ClientOptions {
@@ -53,6 +57,7 @@ impl Default for ClientOptions {
             operations: 100,
             attempts: 12,
             only: None,
+            tries_every_server: false,
         }
     }
 }

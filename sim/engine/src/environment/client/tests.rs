@@ -145,6 +145,34 @@ fn a_retry_is_the_same_request_to_another_server() {
     assert_eq!(bench.recorder.history.operations().len(), 1);
 }
 
+/// Returns the first requests of a client of three servers that retries in rounds, each as its time in
+/// milliseconds and its receiver. Every server refuses immediately, and names `hint` of itself as the leader.
+fn rounds(bench: &mut Bench, requests: usize, hint: fn(u64) -> Option<u64>) -> Vec<(u64, u64)> {
+    let mut sent = Vec::new();
+    for millisecond in 0..1000 {
+        while sent.len() < requests
+            && let Some(request) = bench.poll(at(millisecond))
+        {
+            sent.push((millisecond, request.to.number()));
+            bench.reply(at(millisecond), 1, refused(hint(request.to.number())));
+        }
+    }
+    sent
+}
+
+#[test]
+fn a_client_that_retries_in_rounds_reaches_every_server_whatever_the_hints() {
+    let bench = || Bench::new(ClientOptions { tries_every_server: true, attempts: u64::MAX, ..options() });
+    let no_hint = [(0, 1), (0, 2), (0, 3), (100, 1), (100, 2), (100, 3)];
+    assert_eq!(rounds(&mut bench(), 6, |_| None), no_hint);
+    let each_other = |server| Some(if server == 1 { 3 } else { 1 });
+    assert_eq!(rounds(&mut bench(), 4, each_other), [(0, 1), (0, 3), (0, 2), (100, 1)]);
+
+    let mut joined = bench();
+    joined.client.learn_of([3, 4].map(node).into_iter());
+    assert_eq!(rounds(&mut joined, 5, |_| None), [(0, 1), (0, 2), (0, 3), (0, 4), (100, 1)]);
+}
+
 #[test]
 fn a_single_server_is_asked_again() {
     let mut client = Client::new(ClientId(1), vec![node(1)], options());

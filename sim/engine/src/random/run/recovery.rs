@@ -521,6 +521,7 @@ impl Run {
             read_percent: 50,
             operations: 8,
             attempts: u64::MAX,
+            tries_every_server: true,
             timeout: until.since(self.cluster.now()).max(Span::from_secs(1)),
             ..ClientOptions::default()
         }
