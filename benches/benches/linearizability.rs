@@ -1,13 +1,14 @@
-//! Measures the linearizability checker on four kinds of histories:
+//! Benchmarks the linearizability checker on four kinds of histories:
 //!
-//! - recorded ones, if `LINEARIZABILITY_DIR` names a directory with `verdicts.json`
-//! - generated ones with a single key that all clients use
-//! - generated ones with a million operations, which never write a value twice
-//! - generated files of a set, a queue and a text; here the times include the reading
+//! - recorded histories, if `LINEARIZABILITY_DIR` points to a directory containing `verdicts.json`
+//! - generated histories in which all clients use a single key
+//! - generated histories of a million operations that never write the same value twice
+//! - generated history files for a set, a queue and a string; these timings include parsing
 //!
-//! A table shows the searched nodes, which are the same on every machine, and the best time of a few
-//! runs. The times include the proof of each verdict: an order of the operations that was replayed,
-//! or a few operations that show a violation.
+//! The output table shows the number of search nodes visited, which is the same on every machine,
+//! and the best time out of several runs. The times include producing a proof for each verdict:
+//! either a linearization that is verified by replay, or a few operations that demonstrate the
+//! violation.
 
 #[expect(clippy::disallowed_types, reason = "a benchmark measures real time")]
 use std::time::Instant;

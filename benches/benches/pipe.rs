@@ -1,7 +1,8 @@
-//! Measures what an event of a program in another language costs on wavetank's side of the pipe.
+//! Measures wavetank's CPU cost per event when it drives an implementation in another language over
+//! a pipe.
 //!
-//! The time is that of this thread on a processor, with its share of the kernel. So the program's own
-//! time does not count. This needs Linux and Node.js.
+//! The benchmark measures the CPU time of the current thread, including kernel time, so time spent
+//! in the subprocess is not counted. Requires Linux and Node.js.
 
 use std::{fs, time::Duration};
 

@@ -1,7 +1,8 @@
-//! Measures the simulator:
+//! Benchmarks the simulator. It measures:
 //!
-//! - random runs, with every fault and every check
-//! - the share of the linearizability checker, which checks each answer of a client as it arrives
+//! - random runs with all faults and checks enabled
+//! - the share of time spent in the linearizability checker, which checks each client response as
+//!   it arrives
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use wavetank::{

@@ -1,4 +1,4 @@
-//! Generates histories of a set, a queue and a text, as Jepsen writes them.
+//! Generates set, queue and string histories in Jepsen's format.
 
 use std::{collections::VecDeque, fmt::Write as _};
 

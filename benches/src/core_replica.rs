@@ -1,4 +1,4 @@
-//! A replica of `raft-core`.
+//! A benchmark replica backed by `raft-core`.
 
 use bytes::Bytes;
 use raft_core::{

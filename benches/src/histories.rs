@@ -1,4 +1,4 @@
-//! Generates histories that are used to measure the linearizability checker.
+//! Generates histories for benchmarking the linearizability checker.
 
 use linearizability::{
     ClientId, History, OperationId,

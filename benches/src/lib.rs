@@ -1,11 +1,11 @@
-//! A cluster in memory, which the benchmarks of the core run as fast as possible.
+//! An in-memory cluster that the core benchmarks run as fast as possible.
 //!
-//! The same driver runs every implementation, so only the implementations differ. The driver has
-//! one thread and passes on messages by value. It stores each write in memory before it sends the
-//! messages that rest on it, and it counts every committed entry as applied. In each round, a
-//! replica first receives all its messages, and then produces its outputs once.
+//! All implementations use the same driver, so the comparison is like for like. The driver is
+//! single-threaded and passes messages by value. It stores each write in memory before sending the
+//! messages that depend on it, and treats every committed entry as applied. In each round, a
+//! replica first receives all of its messages and then produces one batch of outputs.
 //!
-//! [`histories`] generates histories for the benchmarks of the linearizability checker.
+//! [`histories`] generates histories for the linearizability checker benchmarks.
 
 pub mod histories;
 pub mod collections;

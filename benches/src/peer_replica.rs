@@ -1,4 +1,4 @@
-//! A replica of TiKV's `raft` crate.
+//! A benchmark replica backed by TiKV's `raft` crate.
 
 use bytes::Bytes;
 use raft::{

@@ -1,4 +1,4 @@
-//! Names of earlier releases. Each module here is re-exported at its old path.
+//! Aliases for names used in earlier releases. Each module is re-exported at its old path.
 
 pub(crate) mod network {
     #[doc(hidden)]

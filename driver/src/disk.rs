@@ -1,8 +1,8 @@
-//! The disk, on a thread of its own.
+//! Performs disk I/O on a dedicated thread.
 //!
-//! The thread handles all requests that have arrived in the meantime together: first reads and
-//! writes in their order, then one sync for each file that has to be synced. So one sync serves all
-//! requests that wait for it, and covers at least what each of them needs.
+//! The thread processes all pending requests as a batch. It first performs the reads and writes in
+//! order, then syncs each file that needs it once. A single sync thus completes all requests
+//! waiting for it, and covers at least the writes that each of them depends on.
 
 use std::{
     collections::BTreeMap,
@@ -12,8 +12,8 @@ use std::{
 
 use raft_wal::disk::{Disk, DiskResult, FileName, Request, RequestId};
 
-/// Starts a thread that carries out the requests from the channel and passes on the answers. The
-/// thread ends when all senders are gone.
+/// Spawns a thread that executes the requests sent to the returned channel and passes each result
+/// to `answer`. The thread exits once all senders have been dropped.
 pub fn start<D: Disk + Send + 'static>(
     mut disk: D,
     answer: impl Fn(RequestId, DiskResult) + Send + 'static,

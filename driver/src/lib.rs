@@ -1,19 +1,19 @@
-//! Runs a [`Process`](wavetank_process::Process) on real sockets, files and clocks. It is the same
-//! process that the simulator tests.
+//! Runs a [`Process`](wavetank_process::Process) on real sockets, files and clocks. The same
+//! process can be tested in the simulator.
 //!
-//! The simulator does not test this crate, so there is as little here as possible. The process
-//! makes all decisions. This crate passes on its messages, disk requests and deadlines. The crate
-//! is correct if it keeps the contract of a [process](wavetank_process):
+//! This crate is not covered by simulation, so it is kept as small as possible. All decisions are
+//! made by the process; this crate only handles its messages, disk requests and deadlines. To be
+//! correct, it must uphold the [process](wavetank_process) contract:
 //!
-//! - Inputs come one at a time. All outputs of an input are carried out, in order, before the next
-//!   input.
-//! - An answer of the disk is true: [`disk`] reports a sync only when the system has reported it,
-//!   and the first failure ends the process.
-//! - Messages may be lost, so queues are bounded and drop messages instead of blocking. But no
-//!   message is made up, and each comes from the member that it names: see [`network`].
-//! - The clock never goes back, and a deadline is never early.
+//! - Inputs are delivered one at a time. All outputs of an input are executed, in order, before the
+//!   next input is delivered.
+//! - Disk results are accurate: [`disk`] reports a sync as complete only after the operating system
+//!   has done so, and the first disk failure terminates the process.
+//! - Messages may be lost, so queues are bounded and drop messages instead of blocking. However,
+//!   messages are never fabricated, and each one comes from its stated sender; see [`network`].
+//! - The clock is monotonic, and a deadline never fires early.
 //!
-//! [`node`] connects these parts.
+//! [`node`] wires these components together.
 
 pub mod disk;
 pub mod network;
@@ -22,6 +22,6 @@ mod compat;
 
 pub use network::{GreetingPolicy, Network, Tls};
 pub use node::{Node, Service};
-/// [`Tls`] contains its configurations.
+/// Re-exported because [`Tls`] contains `rustls` configuration types.
 #[doc(no_inline)]
 pub use rustls;

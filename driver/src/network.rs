@@ -1,15 +1,16 @@
-//! Messages between members, over TCP.
+//! TCP transport for messages between members.
 //!
-//! Each member connects to every other member, and sends only on the connections that it has opened
-//! itself. A connection begins with a greeting. The receiver closes the connection if the greeting
-//! is invalid or names another cluster. Messages that cannot be sent now wait in a bounded queue.
-//! Messages that do not fit are lost: Raft repeats what matters.
+//! Each member connects to every other member and sends only on its outgoing connections. A
+//! connection starts with a greeting (a handshake message). The receiver closes the connection if
+//! the greeting is invalid or is for a different cluster. Messages that cannot be sent immediately
+//! wait in a bounded queue. If the queue is full, messages are dropped, which is safe because Raft
+//! retransmits as needed.
 //!
-//! The service around a process can add something to greetings, and use these additions to decide
-//! which connections to accept: see [`GreetingPolicy`]. The first release adds nothing, and ignores
-//! what others add.
+//! The service that hosts a process can attach extra data to greetings and use it to decide which
+//! connections to accept; see [`GreetingPolicy`]. The first release attaches no data, and ignores
+//! data attached by other members.
 //!
-//! With [`Tls`], both ends show a certificate of the same authority.
+//! With [`Tls`], both ends present a certificate signed by the same certificate authority.
 
 use std::{
     collections::BTreeMap,
@@ -40,26 +41,26 @@ use wavetank_process::raft_core::NodeId;
 #[doc(hidden)]
 pub use crate::compat::network::*;
 
-/// How both ends of a connection prove their identity.
+/// TLS configuration for authenticating both ends of a connection.
 #[derive(Clone, Debug)]
 pub struct Tls {
-    /// For connections that this member opens.
+    /// The configuration for outgoing connections.
     pub client: Arc<ClientConfig>,
-    /// For connections that this member accepts. It should demand a certificate.
+    /// The configuration for incoming connections. It should require a client certificate.
     pub server: Arc<ServerConfig>,
 }
 
-/// Whom a frame is for. The process gets only its own frames. A service can also exchange frames of
-/// its own. Frames contain these numbers.
+/// The recipient of a frame. The process only receives frames addressed to it, so services can use
+/// the same connection for their own frames. The discriminants are part of the wire format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum For {
-    /// For the process.
+    /// The frame is addressed to the process.
     Process = 0,
-    /// For the [service](crate::Service) around the process.
+    /// The frame is addressed to the [service](crate::Service) that hosts the process.
     Service = 1,
 }
 
-/// Called for every frame that arrives, with its sender.
+/// A callback that is invoked for every incoming frame, along with the id of its sender.
 pub type Deliver = Arc<dyn Fn(NodeId, For, Bytes) + Send + Sync>;
 
 /// The first bytes of every connection, before the greeting.
@@ -97,20 +98,22 @@ struct Greeting {
     to: NodeId,
 }
 
-/// What members add to their greetings, and which members they accept because of these additions.
+/// Attaches extra data to outgoing greetings, and uses the data in incoming greetings to decide
+/// which members to accept.
 pub trait GreetingPolicy: Send + Sync + 'static {
-    /// What to add to the greeting when connecting to this member, in at most 512 bytes.
+    /// Returns the data to attach to the greeting sent to member `to`. It must not exceed 512
+    /// bytes.
     fn introduce(&self, to: NodeId) -> Vec<u8>;
 
-    /// Decides whether to accept the messages of a member that has added `introduction` to its
-    /// greeting. A member without a `GreetingPolicy` adds nothing.
+    /// Decides whether to accept messages from a member that attached `introduction` to its
+    /// greeting. If that member has no `GreetingPolicy`, `introduction` is empty.
     ///
     /// # Errors
-    /// When the messages are not accepted. The error says why.
+    /// Returns an error with the reason if the member's messages should be rejected.
     fn admit(&self, from: NodeId, introduction: &[u8]) -> Result<(), String>;
 }
 
-/// The connections of one member.
+/// Manages a member's connections to its peers.
 pub struct Network {
     id: NodeId,
     address: String,
@@ -133,12 +136,11 @@ impl fmt::Debug for Network {
 /// The state of the connection to another member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PeerState {
-    /// Whether there is a connection, as far as this member knows.
+    /// Whether the peer is currently believed to be connected.
     pub is_connected: bool,
-    /// How many bytes wait to be sent.
+    /// The number of bytes waiting to be sent.
     pub queued_bytes: usize,
-    /// How many messages were lost because too many bytes waited, or because the connection was
-    /// gone.
+    /// The number of messages dropped because the queue was full or the connection was lost.
     pub lost_messages: u64,
 }
 
@@ -160,11 +162,11 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Network {
-    /// Accepts connections from other members, which reach this one at `address`, and is ready to
-    /// connect to them.
+    /// Starts the network and begins accepting connections from other members. `address` is the
+    /// address at which they can reach this member.
     ///
     /// # Errors
-    /// When the system cannot start a thread.
+    /// Returns an error if a thread cannot be spawned.
     pub fn start(
         id: NodeId,
         address: String,
@@ -190,20 +192,20 @@ impl Network {
         Ok(network)
     }
 
-    /// Sets what this member adds to greetings, and how it decides about those of others.
+    /// Sets the policy used to extend outgoing greetings and to check incoming ones.
     ///
     /// # Panics
-    /// When the system cannot start a thread.
+    /// Panics if a thread cannot be spawned.
     pub fn set_greeting_policy(self: &Arc<Self>, policy: Arc<dyn GreetingPolicy>) {
         let _again = self.greeting_policy.set(policy);
         self.greet_anew();
     }
 
-    /// Connects to all members once more, and decides again about their greetings. For a
-    /// [`GreetingPolicy`] whose answers have changed.
+    /// Reconnects to all members and re-evaluates their greetings. Call this when the
+    /// [`GreetingPolicy`] would now return different results.
     ///
     /// # Panics
-    /// When the system cannot start a thread.
+    /// Panics if a thread cannot be spawned.
     pub fn greet_anew(self: &Arc<Self>) {
         self.generation.fetch_add(1, Ordering::Relaxed);
         for (id, peer) in locked(&self.peers).iter_mut() {
@@ -211,21 +213,21 @@ impl Network {
         }
     }
 
-    /// Sets the addresses of the other members. A member that is not named here gets messages only
-    /// if it has connected to this one.
+    /// Sets the addresses of the other members. Messages to an unlisted member are only sent if
+    /// that member has connected to this one.
     ///
     /// # Panics
-    /// When the system cannot start a thread.
+    /// Panics if a thread cannot be spawned.
     pub fn set_peers(self: &Arc<Self>, addresses: &BTreeMap<NodeId, String>) {
         let one = |(id, address): (&NodeId, &String)| (*id, vec![address.clone()]);
         self.set_addresses(&addresses.iter().map(one).collect());
     }
 
-    /// The same as [`set_peers`](Self::set_peers), with several addresses for a member, the
-    /// likeliest first. They are tried in turn.
+    /// Like [`set_peers`](Self::set_peers), but accepts several addresses per member. The addresses
+    /// are tried in order, so list the most likely one first.
     ///
     /// # Panics
-    /// When the system cannot start a thread.
+    /// Panics if a thread cannot be spawned.
     pub fn set_addresses(self: &Arc<Self>, addresses: &BTreeMap<NodeId, Vec<String>>) {
         let mut peers = locked(&self.peers);
         peers.retain(|id, peer| addresses.contains_key(id) || peer.advertised.is_some());
@@ -240,7 +242,7 @@ impl Network {
         }
     }
 
-    /// Secures new connections in this way from now on. Open connections stay as they are.
+    /// Sets the TLS configuration for new connections. Existing connections are not affected.
     pub fn set_tls(&self, tls: Tls) {
         *locked(&self.tls) = Some(tls);
     }
@@ -249,7 +251,7 @@ impl Network {
         locked(&self.tls).clone()
     }
 
-    /// The state of the connections to the other members.
+    /// Returns the state of the connection to each peer.
     pub fn peers(&self) -> BTreeMap<NodeId, PeerState> {
         locked(&self.peers).iter().map(|(id, peer)| (*id, *locked(&peer.state))).collect()
     }
@@ -277,7 +279,7 @@ impl Network {
             return true;
         };
         if locked(&self.refused).insert(from, reason.clone()).as_ref() != Some(&reason) {
-            log::warn!("refuses the messages of {from}: {reason}");
+            log::warn!("rejecting messages from {from}: {reason}");
             if let Some(peer) = locked(&self.peers).get_mut(&from) {
                 *peer = self.dial(from, mem::take(&mut peer.addresses), peer.advertised.take());
             }
@@ -285,7 +287,8 @@ impl Network {
         false
     }
 
-    /// Sends a frame, or loses it.
+    /// Sends a frame on a best-effort basis. The frame is dropped if the peer is unknown or its
+    /// queue is full.
     pub fn send(&self, to: NodeId, what: For, bytes: Bytes) {
         let peers = locked(&self.peers);
         let Some(Peer { frames, state, .. }) = peers.get(&to) else { return };
@@ -341,7 +344,7 @@ impl Network {
                     Err(error) => {
                         let reason = error.to_string();
                         if *locked(&logged) != reason {
-                            log::warn!("closed a new connection: {reason}");
+                            log::warn!("closed an incoming connection: {reason}");
                             *locked(&logged) = reason;
                         }
                     }
@@ -372,19 +375,19 @@ impl Network {
         let mut magic = [0; MAGIC.len()];
         stream.read_exact(&mut magic)?;
         if magic != *MAGIC {
-            return Err(io::Error::other("it uses another protocol"));
+            return Err(io::Error::other("the peer uses a different protocol"));
         }
         let (_, greeting) = read_frame(&mut stream, 1 << 10)?;
         let (Greeting { cluster, from, address, to }, introduction) =
             postcard::take_from_bytes(&greeting).map_err(io::Error::other)?;
         if cluster != self.cluster {
             return Err(io::Error::other(format!(
-                "{from} belongs to the cluster {cluster:?}, and this member to {:?}",
+                "{from} belongs to cluster {cluster:?}, but this member belongs to {:?}",
                 self.cluster
             )));
         }
         if to != self.id {
-            return Err(io::Error::other(format!("{from} has connected to {to}, and this is {}", self.id)));
+            return Err(io::Error::other(format!("{from} tried to reach {to}, but this is {}", self.id)));
         }
         if !self.admits(from, introduction) {
             return Ok(None);
@@ -521,7 +524,7 @@ impl PeerSender {
             let first = match self.waiting.recv_timeout(LOOK) {
                 Ok(first) => first,
                 Err(RecvTimeoutError::Timeout) if has_hung_up(socket) => {
-                    return Err(io::Error::other("it has hung up"));
+                    return Err(io::Error::other("the peer closed the connection"));
                 }
                 Err(RecvTimeoutError::Timeout) => continue,
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
@@ -558,25 +561,25 @@ fn read_frame(stream: &mut impl Read, most: usize) -> io::Result<(For, Bytes)> {
     let what = match what {
         0 => For::Process,
         1 => For::Service,
-        _ => return Err(io::Error::other("a frame of no known kind")),
+        _ => return Err(io::Error::other("unknown frame type")),
     };
     if most < length {
-        return Err(io::Error::other(format!("a frame of {length} bytes")));
+        return Err(io::Error::other(format!("frame too large: {length} bytes")));
     }
     let mut bytes = vec![0; length];
     stream.read_exact(&mut bytes)?;
     Ok((what, bytes.into()))
 }
 
-/// The member that has opened a connection, according to the first bytes on it. `None` if there are
-/// too few bytes.
+/// Returns the member that opened a connection, given the first bytes received on it. Returns
+/// `None` if more bytes are needed.
 pub fn connecting_member(first: &[u8]) -> Option<NodeId> {
     let (_, greeting) = read_frame(&mut first.strip_prefix(MAGIC)?, 1 << 10).ok()?;
     postcard::from_bytes::<Greeting>(&greeting).ok().map(|greeting| greeting.from)
 }
 
-/// The frames for a process among bytes that were sent. The bytes must begin with a greeting or
-/// with a whole frame.
+/// Extracts the frames addressed to the process from a captured byte stream. `bytes` must start
+/// with a greeting or a complete frame.
 pub fn frames(mut bytes: &[u8]) -> Vec<Bytes> {
     bytes = bytes.strip_prefix(MAGIC).unwrap_or(bytes);
     let mut frames = Vec::new();

@@ -1,4 +1,5 @@
-//! A member of a real cluster. Its process has a thread of its own, and no other thread touches it.
+//! Runs one member of a real cluster. The member's process runs on a dedicated thread and is never
+//! accessed from other threads.
 
 use std::{
     collections::BTreeMap,
@@ -24,23 +25,24 @@ use crate::{
     network::{For, Network},
 };
 
-/// The code around a process, which serves its clients.
+/// The application code that hosts a process and serves its clients.
 pub trait Service: Send + Sync + 'static {
-    /// The process has answered a request that was passed to it.
+    /// Called when the process responds to a request.
     fn answered(&self, id: RequestId, outcome: Outcome);
 
-    /// The process has run a branch of code that it [seldom reaches](wavetank_process::branches).
-    /// For example, it has taken a snapshot.
+    /// Called when the process executes a [rarely reached branch](wavetank_process::branches), such
+    /// as taking a snapshot.
     fn reached(&self, _branch: &'static str) {}
 
-    /// The process refused an operator's request.
+    /// Called when the process rejects an operator's request.
     fn refused(&self, reason: String);
 
-    /// The process has ended: its disk has failed, or it has panicked. The member must stop.
+    /// Called when the process terminates, for example after a disk failure or a panic. The member
+    /// must then shut down.
     fn ended(&self, reason: String);
 }
 
-/// A running process.
+/// A handle to a running process.
 pub struct Node<P> {
     events: Sender<Event<P>>,
     /// How many messages wait for the process.
@@ -69,10 +71,11 @@ enum Event<P> {
 }
 
 impl<P: Process + 'static> Node<P> {
-    /// Starts a process, which first recovers what an earlier one has written to this disk.
+    /// Starts a process. The process first recovers any state that was previously written to
+    /// `disk`.
     ///
     /// # Errors
-    /// When the system cannot start a thread.
+    /// Returns an error if a thread cannot be spawned.
     pub fn start(
         disk: impl Disk + Send + 'static,
         network: Arc<Network>,
@@ -90,7 +93,7 @@ impl<P: Process + 'static> Node<P> {
             let ending = Arc::clone(&service);
             let world = World { disk, network, service, messages, choices: System, refused: BTreeMap::new() };
             let run = std::panic::AssertUnwindSafe(|| world.run(make(), &events));
-            let end = std::panic::catch_unwind(run).unwrap_or_else(|_| "the process has panicked".to_owned());
+            let end = std::panic::catch_unwind(run).unwrap_or_else(|_| "the process panicked".to_owned());
             ending.ended(end);
         };
         thread::Builder::new().name("process".to_owned()).spawn(run)?;
@@ -108,7 +111,8 @@ impl<P: Process + 'static> Node<P> {
         let _ended = self.events.send(Event::Input(input));
     }
 
-    /// Calls `look` with the process, between two of its inputs. `None` if the process has ended.
+    /// Calls `look` with a reference to the process, between two inputs. Returns `None` if the
+    /// process has terminated.
     pub fn look<T: Send + 'static>(&self, look: impl FnOnce(&P) -> T + Send + 'static) -> Option<T> {
         let (sender, seen) = channel();
         let look = Box::new(move |process: &P| {
@@ -185,7 +189,7 @@ impl World {
                     process.deadline().is_some_and(|deadline| deadline <= now()).then_some(Input::Timer)
                 }
                 Err(RecvTimeoutError::Timeout) => Some(Input::Timer),
-                Err(RecvTimeoutError::Disconnected) => return "it was stopped".to_owned(),
+                Err(RecvTimeoutError::Disconnected) => return "the process was stopped".to_owned(),
             };
         }
     }
@@ -196,7 +200,7 @@ impl World {
             Output::Send { to, bytes } => self.network.send(to, For::Process, bytes),
             Output::Disk { id, request } => {
                 if self.disk.send((id, request)).is_err() {
-                    return Some("the thread of its disk has ended".to_owned());
+                    return Some("the disk thread exited".to_owned());
                 }
             }
             Output::Reply { id, outcome } => self.service.answered(id, outcome),

@@ -1,5 +1,6 @@
-// etcd's raft library in the tank: docs/any-language.md says what is read and written here, and the library's documentation how
-// it is driven. Election timeouts are counted here, for its generator cannot be given a seed.
+// Connects etcd's raft library to wavetank. See docs/any-language.md for the protocol, and the library's
+// documentation for how to drive it. Election timeouts are tracked here because the library's
+// random number generator cannot be seeded.
 package main
 
 import (

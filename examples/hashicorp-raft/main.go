@@ -1,10 +1,10 @@
-// Hashicorp-raft connects HashiCorp's Raft, unchanged, to wavetank. See docs/go.md.
+// Hashicorp-raft connects the unmodified HashiCorp Raft library to wavetank. See docs/go.md.
 //
 //	examples/hashicorp-raft/build
 //	wavetank exam ./examples/hashicorp-raft/hashicorp-raft
 //
-// This file starts the library and passes requests to it. The others implement its interfaces:
-// stores.go and snapshots.go the disk, and transport.go the network.
+// This file starts the library and forwards requests to it. The other files implement its
+// interfaces: stores.go and snapshots.go provide storage, and transport.go provides the network.
 package main
 
 import (
@@ -22,18 +22,18 @@ import (
 
 // Turn a feature off to get past its bugs, which docs/found.md lists.
 var (
-	reads     = flag.Bool("reads", true, "serve reads with VerifyLeader, and not through the log")
+	reads     = flag.Bool("reads", true, "serve reads with VerifyLeader instead of through the log")
 	members   = flag.Bool("members", true, "support membership changes")
 	transfers = flag.Bool("transfers", true, "support leadership transfers")
 	snapshots = flag.Bool("snapshots", true, "take snapshots")
 	pipelines = flag.Bool("pipelines", true, "send entries without waiting for each reply")
-	fastPath  = flag.Bool("fast-path", true, "serve heartbeats beside the main loop, as its TCP transport does")
+	fastPath  = flag.Bool("fast-path", true, "handle heartbeats outside the main loop, like the TCP transport")
 	verbose   = flag.Bool("v", false, "write the library's log to standard error")
 )
 
 // The library's user chooses the timeout of its TCP transport. A short one lets a leader repeat
 // lost entries soon, and a long one lets late replies reach the library.
-var callTimeout = flag.Int("call-timeout", 1, "election timeouts until a request fails")
+var callTimeout = flag.Int("call-timeout", 1, "request timeout, in election timeouts")
 
 // The coverage points.
 const (

@@ -1,4 +1,4 @@
-//! Names of earlier releases. Each module here is re-exported at its old path.
+//! Names from earlier releases. Each module is re-exported at its old path.
 
 /// `simulated::disk`, as the second release had it.
 pub(crate) mod simulated_disk {
@@ -6,11 +6,11 @@ pub(crate) mod simulated_disk {
     #[doc(hidden)]
     pub use crate::disk::{Naming, Operation, Tree as Names};
 
-    /// Files have plain numbers.
+    /// A numeric file id.
     #[doc(hidden)]
     pub type FileId = u64;
 
-    /// A path from the root.
+    /// A path relative to the root.
     #[doc(hidden)]
     pub type Name = String;
 }

@@ -1,16 +1,18 @@
-//! What a disk keeps when the power fails. Simulated and mounted disks share this model.
+//! Models which data survives a power loss. Both simulated and mounted disks use this model.
 //!
-//! - A [`File`] has pages of 4096 bytes and sectors of 512 bytes, and lists how it has changed since
+//! - A [`File`] consists of 4096-byte pages and 512-byte sectors, and tracks the changes made since
 //!   its last sync.
-//! - A [`Tree`] has the names of files and folders, and lists how they have changed since their
-//!   folder was last synced.
+//! - A [`Tree`] holds the directory entries, and tracks the changes made since each directory was
+//!   last synced.
 //!
-//! [`Guarantees`] decide which of these changes a power loss may leave, and [`Decide`] which of them
-//! it leaves. `quality/compat/tests/disks.rs` says in other words what each kind of disk may leave.
+//! [`Guarantees`] determines which of these changes may survive a power loss, and [`Decide`]
+//! chooses which ones actually do. `quality/compat/tests/disks.rs` contains a separate description
+//! of the allowed outcomes for each kind of disk.
 //!
-//! The simulator's default disk is *mild*: its guarantees are `None`. This module decides which
-//! names a mild disk keeps, but not which content. `sim/engine/src/environment/disk/` decides that, sector
-//! by sector. It also does so for a [torn write](DiskFault::Tear), on every simulated disk.
+//! The simulator's default disk is *mild*, which is represented by guarantees of `None`. For a mild
+//! disk, this module decides which directory entries survive, while
+//! `sim/engine/src/environment/disk/` decides the file contents sector by sector. That module also
+//! handles [torn writes](DiskFault::Tear) for all simulated disks.
 
 mod content;
 mod faults;
@@ -26,26 +28,29 @@ pub use file::{FailedSyncs, File, Unwritten};
 pub use names::{Entry, Names, Naming, Rename, TOP, Tree};
 pub use operation::{FileOperation, Operation};
 
-/// What a file system keeps beyond the promises of the manual pages.
+/// The guarantees that a file system provides beyond those in the man pages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Guarantees {
-    /// Nothing. Even so, a file holds only zeros and bytes that were written to it. A real file system
-    /// may show the old data of other files, as ext4 does with `data=writeback`.
+    /// No additional guarantees. However, a file only ever contains zeros and bytes that were
+    /// written to it, whereas a real file system may expose stale data from other files, as ext4
+    /// does with `data=writeback`.
     #[default]
     AsDocumented,
-    /// ext4 as it is usually mounted, since Linux 5.6.
+    /// The behaviour of ext4 with its usual mount options, since Linux 5.6.
     ///
-    /// - Names survive up to some moment. In practice, though undocumented, a sync also writes all
-    ///   names if it writes the file's own metadata: `fsync` does after a change, `fdatasync` if
-    ///   the file has grown or got new space. One case is not tested: a second overwrite within a
-    ///   tick of Linux's coarse clock changes no metadata, so its `fsync` writes no names.
-    /// - A file can have its new length, while new pages read as zeros: the journal gets the length
-    ///   [before the data is written][length]. Until Linux 5.6 it waited for the data of new pages,
-    ///   which the option `dioread_nolock` ends (Linux, commit 244adf6426ee). A new page is there
-    ///   whole or not at all.
-    /// - A file that replaces another one by a rename has its length (`auto_da_alloc`). Its data is
-    ///   probably there, which is not a guarantee (Linux, commit 0e20270454e4).
+    /// - Directory changes survive in order, up to some point in time. Although this is
+    ///   undocumented, a sync that writes the file's own metadata also persists all directory
+    ///   changes. `fsync` does so after any change, and `fdatasync` does so if the file has grown
+    ///   or been allocated new space. One case is not tested: a second overwrite within the same
+    ///   tick of Linux's coarse clock changes no metadata, so its `fsync` persists no directory
+    ///   changes.
+    /// - A file can have its new length while its new pages read as zeros, because the length is
+    ///   journalled [before the data is written][length]. Before Linux 5.6, the journal waited for
+    ///   the data of new pages, but the `dioread_nolock` option removes this wait (Linux commit
+    ///   244adf6426ee). A new page survives either completely or not at all.
+    /// - A file that is renamed over another keeps its length (`auto_da_alloc`). Its data probably
+    ///   survives too, but this is not guaranteed (Linux commit 0e20270454e4).
     ///
     /// [length]: https://lore.kernel.org/linux-ext4/20230324092907.1341457-1-cccheng@synology.com/
     Ext4,
@@ -56,27 +61,27 @@ const PAGES_PER_TEAR: usize = 4;
 
 /// Decides what survives a power loss.
 pub trait Decide {
-    /// How much of a file, or of the names, survives.
+    /// Chooses how much of a file, or of the directory changes, survives.
     fn extent(&mut self) -> Extent;
 
-    /// A number below `options`. The lowest leaves the least.
+    /// Returns a number less than `options`. The lowest number preserves the least data.
     fn choose(&mut self, options: usize) -> usize;
 
-    /// Whether a page is made of two versions, sector by sector.
+    /// Returns `true` if a page should be torn, so that it contains sectors from two versions.
     fn tears(&mut self) -> bool {
         // Not 0: the lowest choice stands for the simplest outcome, and that is a whole page.
         self.choose(PAGES_PER_TEAR) == 1
     }
 }
 
-/// How much of what was not synced survives.
+/// The amount of unsynced data that survives a power loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Extent {
-    /// Nothing.
+    /// No changes survive.
     Nothing,
-    /// Everything.
+    /// All changes survive.
     Everything,
-    /// Each change survives or not.
+    /// Each change may or may not survive.
     Some,
 }
 

@@ -1,10 +1,10 @@
-//! `std::fs`, for code that also runs in a simulation.
+//! A replacement for `std::fs`, for code that also needs to run in a simulation.
 //!
-//! Write `use wavetank_fs as fs;` where you would write `use std::fs;`. In your program this *is*
-//! `std::fs`: the crate only re-exports it. wavetank turns on the feature `simulated` in your
-//! tests, and in everything else that is built with `wavetank-process`. Then the files that a
-//! simulated server opens are on that server's disk, which can lose its power. On all other threads
-//! they are real files as usual, but only the functions listed here exist.
+//! Write `use wavetank_fs as fs;` instead of `use std::fs;`. In production, this crate simply
+//! re-exports `std::fs`. wavetank enables the `simulated` feature in your tests and in any other
+//! build that includes `wavetank-process`. With this feature, the files that a simulated server
+//! opens are stored on its simulated disk, which can lose power. All other threads still use real
+//! files, but only the functions listed here are available.
 //!
 //! ```
 //! use std::io::{Read, Seek, Write};
@@ -27,41 +27,42 @@
 //! # }
 //! ```
 //!
-//! # What a simulated disk keeps
+//! # Durability on a simulated disk
 //!
-//! When a process is killed, the operating system still has what the process has written, and the
-//! next process finds it. When the power fails, only this is certain to survive:
+//! When a process is killed, the operating system retains the data it has written, and the next
+//! process can read it. After a power loss, only the following is guaranteed to survive:
 //!
-//! - the content and the length of a file when [`sync_all`](File::sync_all) or
-//!   [`sync_data`](File::sync_data) last returned;
-//! - the entries of a folder when the folder *itself* was last synced. Files that were created,
-//!   renamed or removed since then may be there or not ([fsync(2)]). To sync a new folder also makes
-//!   its own entry durable, as the usual file systems of Linux do.
+//! - The contents and length of a file as of the last time [`sync_all`](File::sync_all) or
+//!   [`sync_data`](File::sync_data) returned.
+//! - The entries of a directory as of the last time the directory *itself* was synced. Files that
+//!   were created, renamed or removed since then may or may not be present ([fsync(2)]). Syncing a
+//!   new directory also makes its own entry durable, as on common Linux file systems.
 //!
-//! Disks are mild by default. `Harness::strict_disks` of wavetank asks for everything that the
-//! manual pages allow.
+//! By default, simulated disks are *mild*. Use wavetank's `Harness::strict_disks` to enable every
+//! outcome that the man pages allow.
 //!
-//! What was written since then may survive or not, in pieces of 512 bytes or of 4 KiB. So a renamed
-//! file may have its new name without its content, as on [ext4] with `noauto_da_alloc`. Bytes beside
-//! those that were written stay, which [SQLite](https://www.sqlite.org/psow.html) relies on too.
+//! Data written since the last sync may or may not survive, in units of 512 bytes or 4 KiB. A
+//! renamed file can therefore end up with its new name but without its contents, as on [ext4] with
+//! `noauto_da_alloc`. Bytes adjacent to a write are never damaged, an assumption that
+//! [SQLite](https://www.sqlite.org/psow.html) also makes.
 //!
-//! A sync of a file may fail. What was not written then may be lost, even if reads still return it
-//! and the next sync succeeds. So the process has to end, and the next one has to write the data
-//! again before it relies on what it reads. No other operation fails, not even the sync of a
-//! folder: a file system that cannot write its own structures takes no more writes at all.
+//! Syncing a file can fail. The unwritten data may then be lost, even if reads still return it and
+//! the next sync succeeds. The process must therefore exit, and the next process must rewrite the
+//! data before relying on it. No other operation fails, not even a directory sync, because a file
+//! system that cannot write its own metadata stops accepting writes altogether.
 //!
 //! [fsync(2)]: https://man7.org/linux/man-pages/man2/fsync.2.html
 //! [ext4]: https://docs.kernel.org/admin-guide/ext4.html
 //!
-//! # What does not run on a simulated disk
+//! # Unsupported features
 //!
-//! Everything that bypasses `std::fs`:
+//! Code that bypasses `std::fs` cannot run on a simulated disk. The following are not supported:
 //!
 //! - memory maps;
-//! - RocksDB and other libraries that are not written in Rust or open their files themselves;
-//! - threads other than the one on which the process was called;
-//! - [`Path::exists`](std::path::Path::exists) and similar methods (use [`exists`]);
-//! - `canonicalize`, file locks and descriptors, links, permissions and times.
+//! - RocksDB and other libraries that are not written in Rust or that open their own files;
+//! - file access from any thread other than the one that runs the process;
+//! - [`Path::exists`](std::path::Path::exists) and similar methods (use [`exists`] instead);
+//! - `canonicalize`, file locks, file descriptors, links, permissions and timestamps.
 
 #[cfg(feature = "disk")]
 pub mod disk;

@@ -1,13 +1,14 @@
-//! The files of a simulated server, for the simulator.
+//! The simulator's interface to the files of a simulated server.
 //!
-//! Blocking code runs to completion at once; its file operations are then replayed one by one in
-//! virtual time. A message that the code sent between two operations leaves between them. Until the
-//! last operation is done, the process receives and sends nothing else. A crash between two
-//! operations discards the rest. So no process needs a thread or a stack of its own.
+//! Blocking code runs to completion immediately, and its file operations are then replayed one by
+//! one in virtual time. A message that the code sent between two operations is released between
+//! them. The process sends and receives nothing else until the last operation has completed, and a
+//! crash between two operations discards the remaining ones. This way, a process does not need its
+//! own thread or stack.
 //!
-//! The price: such code reads from its disk only what it has written itself. So of all disk faults
-//! it meets only failed syncs, because these are decided when the code calls. A loss of power may
-//! tear what it has written.
+//! The drawback is that such code only ever reads back the data it has written. The only disk fault
+//! it can observe is a failed sync, because that outcome is decided at the time of the call. A
+//! power loss can still tear the data it has written.
 
 pub mod metadata;
 pub mod disk;
@@ -37,30 +38,30 @@ impl Drop for Entered {
     }
 }
 
-/// Runs a process with these files.
+/// Runs `process` with `files` as the current thread's file system.
 pub fn enter<R>(files: &Rc<RefCell<Files>>, process: impl FnOnce() -> R) -> R {
     let _entered = Entered { before: CURRENT.replace(Some(Rc::clone(files))) };
     process()
 }
 
-/// Makes these the files of this thread, and returns those that it had. This is for a process with
-/// several threads, which pass its files on while they take turns.
+/// Replaces the current thread's files and returns the previous ones. This lets the threads of a
+/// multi-threaded process hand the files to each other as they take turns.
 pub fn switch(files: Option<Rc<RefCell<Files>>>) -> Option<Rc<RefCell<Files>>> {
     CURRENT.replace(files)
 }
 
-/// The number of operations that the running process has done so far.
+/// Returns the number of file operations that the current process has performed so far.
 pub fn count_operations() -> u64 {
     CURRENT.with_borrow(|files| files.as_ref().map_or(0, |files| files.borrow().count_operations()))
 }
 
-/// Takes the next of the first `count` operations of the running process, if there is one that was
-/// not taken before.
+/// Takes the current process's next pending operation, provided that it is among the first `count`
+/// operations.
 pub fn take_operation(count: u64) -> Option<Operation> {
     current()?.borrow_mut().take_operation(count)
 }
 
-/// The files of the running process, if it is simulated.
+/// Returns the files of the current process, if it is simulated.
 pub fn current() -> Option<Rc<RefCell<Files>>> {
     CURRENT.with_borrow(Clone::clone)
 }
@@ -83,6 +84,6 @@ fn with_files<R>(action: impl FnOnce(&mut Files) -> io::Result<R>) -> io::Result
     CURRENT.with_borrow(|files| match files {
         Some(files) => action(&mut files.borrow_mut()),
         // For example, a buffer that is dropped after its process has ended still tries to write.
-        None => Err(io::Error::other("the process of this file has ended")),
+        None => Err(io::Error::other("the process that opened this file has exited")),
     })
 }

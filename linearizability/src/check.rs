@@ -1,4 +1,5 @@
-//! Checks whole histories: divides them, decides each part, and combines the results.
+//! Checks a complete history by splitting it into parts, checking each part, and combining the
+//! results.
 
 use std::{
     iter, mem,
@@ -22,22 +23,24 @@ use crate::{
     witness::verify_witness,
 };
 
-/// Checks a history.
+/// Checks whether a history is linearizable.
 ///
 /// # Panics
-/// When the verifier rejects an order that was found, when a hint of the specification proves to be
-/// wrong, and when an operation has no key.
+/// Panics if the verifier rejects the order that the checker found, if one of the specification's
+/// hints turns out to be wrong, or if an operation has no key.
 pub fn check<S: Specification>(spec: &S, history: &HistoryOf<S>, budget: Budget) -> Report {
     check_with(spec, history, budget, Options::default(), &NEVER_STOPPED)
 }
 
-/// Checks a history until `stop` is set, for example by a thread that sleeps until a time limit.
-/// The result is that of [`check`] if it is known by then. Otherwise the verdict is
-/// [`Unknown`](Verdict::Unknown), and names the nodes searched so far as the budget. A violation
-/// that is being explained at that time may have a larger core, and may not be confirmed.
+/// Checks a history, stopping early once `stop` is set (for example, by a timeout thread).
+///
+/// If the check finishes in time, the result is the same as that of [`check`]. Otherwise the
+/// verdict is [`Unknown`](Verdict::Unknown), and the number of nodes searched so far is reported as
+/// the budget. If `stop` is set while a violation is being explained, the violation may have a
+/// larger core and may be unconfirmed.
 ///
 /// # Panics
-/// As [`check`].
+/// Panics under the same conditions as [`check`].
 pub fn check_until<S: Specification>(
     spec: &S,
     history: &HistoryOf<S>,
@@ -47,12 +50,13 @@ pub fn check_until<S: Specification>(
     check_with(spec, history, budget, Options::default(), stop)
 }
 
-/// Checks a history with a suggested order, such as that of a replicated log. If this order
-/// explains everything, it is the witness, and no search is needed. If it does not, it may simply
-/// be wrong, and the history is checked as usual.
+/// Checks a history, trying a candidate order first, such as the order of a replicated log.
+///
+/// If the candidate explains every response, it becomes the witness and no search is needed.
+/// Otherwise the candidate may simply be wrong, so the history is checked as usual.
 ///
 /// # Panics
-/// As [`check`].
+/// Panics under the same conditions as [`check`].
 pub fn check_with_candidate<S: Specification>(
     spec: &S,
     history: &HistoryOf<S>,
@@ -93,7 +97,7 @@ pub(crate) fn check_with<S: Specification>(
     let report = check_parts(&parts, bare(history.events().len() as u64), budget, options, stop);
     if let Verdict::Linearizable { witness } = &report.verdict {
         let certificate = verify_witness(spec, history, witness);
-        assert!(certificate.is_ok(), "an order was found that explains nothing: {certificate:?}");
+        assert!(certificate.is_ok(), "the verifier rejected the order that was found: {certificate:?}");
     }
     report
 }

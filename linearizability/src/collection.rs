@@ -1,6 +1,7 @@
-//! The operations on a set, a queue or a list, with numbers for the elements. A specification
-//! translates its operations into this form. So the algorithms in `fast::collections` compare only
-//! numbers, and are compiled once.
+//! Represents operations on a set, queue or list, with each element replaced by a number.
+//!
+//! A specification translates its operations into this form, so the algorithms in
+//! `fast::collections` only compare numbers and are compiled only once.
 
 use std::{fmt, hash::Hash};
 
@@ -38,7 +39,7 @@ pub(crate) enum Access {
     Nothing,
 }
 
-/// The operations on one collection. Only this crate can create one.
+/// The operations on a single collection. This type cannot be constructed outside this crate.
 pub struct Collection<'a> {
     pub(crate) shape: Shape,
     /// One action for each operation.

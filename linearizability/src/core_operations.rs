@@ -1,9 +1,9 @@
-//! Finds the core of a violation: a few operations that prove it.
+//! Finds the core of a violation: a small set of operations that is enough to prove it.
 //!
-//! Groups of operations are relaxed, one after the other. A relaxed operation may take effect at
-//! any time after its invocation, with any answer, or never. If the rest still cannot be explained,
-//! the relaxed operations are not needed. (It would be wrong to *delete* operations: without a
-//! write, a correct read of its value looks like a violation.)
+//! The algorithm relaxes one group of operations at a time. A relaxed operation may take effect at
+//! any time after its invocation, with any response, or not at all. If the remaining operations
+//! still cannot be linearized, the relaxed ones are not needed for the proof. *Deleting* operations
+//! would be wrong: once a write is removed, a correct read of its value looks like a violation.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -1,9 +1,11 @@
-//! Checks parts of a history without a search, if the operations determine their order. This is
-//! tested for each part. If a value was written twice, or an operation has no general
-//! [view](crate::specification::View), the search decides.
+//! Fast paths that check part of a history without searching.
 //!
-//! The verifier replays every order that is found here. A refutation names operations that prove
-//! it, and a search then confirms it with these.
+//! A fast path applies when the operations themselves determine their order, which is tested
+//! separately for each part. If a value was written twice, or an operation has no generic
+//! [view](crate::specification::View), the checker falls back to the search.
+//!
+//! The verifier replays every order that a fast path finds. When a fast path finds a violation, it
+//! lists the operations that prove it, and a search over those operations then confirms the result.
 
 mod registers;
 mod unique_writes;

@@ -1,5 +1,5 @@
-//! Reads and writes histories in files: those of Jepsen, JSON lines, and reports of etcd's
-//! robustness tests.
+//! Reads and writes history files. The supported formats are Jepsen histories, JSON lines, and
+//! reports from etcd's robustness tests.
 
 mod invisible;
 mod words;
@@ -20,29 +20,29 @@ use crate::{
 pub use invisible::invisible_in;
 pub use order::Order;
 
-/// Why a file cannot be read as a history.
+/// An error returned when a file cannot be parsed as a history.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {problem}{}", if text.is_empty() { String::new() } else { format!(", in `{text}`") })]
 pub struct ReadError {
-    /// The line, from 1.
+    /// The line number, starting at 1.
     pub line: u64,
-    /// The text of the line, shortened if it is long.
+    /// The contents of the line, truncated if it is long.
     pub text: String,
-    /// What is wrong with the line.
+    /// The problem with the line.
     pub problem: ReadProblem,
 }
 
-/// What is wrong with a line.
+/// The reason why a line was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadProblem {
     /// The line is not in the expected format.
     #[error("expected {expected}")]
     Syntax {
-        /// What was expected.
+        /// A description of the expected input.
         expected: String,
     },
-    /// The event does not fit the earlier ones.
-    #[error("expected an event that fits those before it: {0}")]
+    /// The event is inconsistent with earlier events.
+    #[error("expected an event that is consistent with the earlier ones: {0}")]
     Record(#[from] RecordError),
 }
 
@@ -52,32 +52,35 @@ impl ReadProblem {
     }
 }
 
-/// What a file contains besides its history. Every part that was left out is counted.
+/// Statistics about a history file, including a count of everything that the parser skipped.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Contents {
-    /// The number of lines.
+    /// The number of lines in the file.
     pub lines: u64,
-    /// What was left out.
+    /// The input that was skipped, grouped by kind.
     pub left_out: Vec<LeftOut>,
 }
 
-/// Parts of a file that do not belong to its history. `wavetank check --json` prints these fields.
+/// One kind of input that was skipped because it is not part of the history.
+/// `wavetank check --json` prints these fields.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 #[non_exhaustive]
 pub struct LeftOut {
-    /// What these parts are, and so why they were left out.
+    /// A description of the skipped input, which also explains why it was skipped.
     pub what: &'static str,
-    /// How many there are.
+    /// The number of occurrences.
     pub count: u64,
-    /// The line of the first.
+    /// The line number of the first occurrence.
     pub first_line: u64,
 }
 
-/// The description of an event that is incomplete because the writer was stopped.
+/// The description used for an event that is incomplete because the process writing the file was
+/// stopped.
 pub const CUT_OFF: &str = "an event that is cut off at the end of the file";
 
-/// The description of an event in a log that is not read, because it seems to be only quoted.
+/// The description used for a logged event that is skipped because it appears to be a quotation of
+/// an event.
 pub const NOT_FROM_WRITER: &str = "an event that is not from a logger that writes events";
 
 impl Contents {
@@ -97,31 +100,31 @@ impl Contents {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Recording<I, O> {
-    /// The history.
+    /// The parsed history.
     pub history: History<I, O>,
     /// The initial value of every key.
     pub initial: Option<&'static str>,
-    /// What else there is in the file.
+    /// Statistics about the file, including any skipped input.
     pub contents: Contents,
-    /// How many compare-and-sets failed without an `:error`. It is unknown whether these compared
-    /// at all.
+    /// The number of compare-and-set operations that failed without an `:error`. The file does not
+    /// show whether they performed the comparison.
     pub unexplained_cas: u64,
-    /// How many reads returned `nil`.
+    /// The number of reads that returned `nil`.
     pub nil_reads: u64,
-    /// Whether some numbers in values have quotes, and others have none.
+    /// Whether the values contain a mix of quoted and unquoted numbers.
     pub mixes_quotes: bool,
-    /// The names of those clients whose processes have names instead of numbers.
+    /// The process name of each client that the file identifies by name rather than by number.
     pub names: BTreeMap<ClientId, String>,
-    /// How long before an earlier event in the file an event happened, at most, in nanoseconds. 0
-    /// if the events have no times, or a clock was set back.
+    /// The largest amount, in nanoseconds, by which an event's timestamp precedes that of an event
+    /// earlier in the file. This is 0 if the events have no timestamps or a clock went backwards.
     pub disorder_ns: u64,
-    /// The order of the events.
+    /// Whether the events are ordered by file position or by timestamp.
     pub order: Order,
 }
 
 impl<I, O> Recording<I, O> {
-    /// Says who the clients of these operations are, if the file has other [names](Self::names) for
-    /// them: "client 1 is anna".
+    /// Returns a sentence such as "client 1 is anna" for each client of these operations that has a
+    /// different [name](Self::names) in the file.
     pub fn who_did(&self, operations: &[OperationId]) -> Vec<String> {
         let operations = operations.iter().filter_map(|&id| self.history.operation(id));
         who_are(&self.names, &mut operations.map(|operation| operation.client))
@@ -205,10 +208,10 @@ pub(crate) fn found_in_set(mut elements: Vec<String>, again: &str) -> BTreeSet<S
     elements.into_iter().collect()
 }
 
-/// The objects that a history is about.
+/// The kind of object that a history operates on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
-    /// Registers, maps and texts.
+    /// Registers, maps and strings.
     Map,
     /// Locks without leases.
     Locks,

@@ -1,5 +1,5 @@
-//! Hashing that gives the same results on every machine and in every run. So node counts, budgets
-//! and verdicts are the same as well.
+//! Deterministic hashing. Hashes are identical on every machine and in every run, so node counts,
+//! budgets and verdicts are too.
 
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 
@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 /// The first 64 bits of the golden ratio's fraction: an odd number without a pattern.
 const MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// A hasher without a random seed.
+/// A hasher that does not use a random seed.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FixedHasher(u64);
 

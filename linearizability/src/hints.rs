@@ -1,8 +1,8 @@
-//! Tests the hints of a specification, because a wrong hint makes verdicts wrong.
+//! Tests a specification's hints. An incorrect hint can make the checker return the wrong verdict.
 //!
-//! From the initial state, the test visits every state that the inputs lead to, up to a limit. In
-//! each state it compares every hint with the results of [`apply`](Specification::apply), for every
-//! input and answer.
+//! Starting from the initial state, the test visits every state that the inputs can reach, up to a
+//! limit. In each state, it compares every hint with the result of [`apply`](Specification::apply)
+//! for every input and response.
 
 use std::collections::VecDeque;
 
@@ -11,30 +11,30 @@ use crate::{
     specification::{Effect, Specification, View},
 };
 
-/// A hint that is wrong.
+/// An error returned when a hint is incorrect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the hint {hint} is wrong: {what}")]
 pub struct WrongHint {
-    /// The method that gives the hint.
+    /// The name of the method that returned the hint.
     pub hint: &'static str,
-    /// The state, the input and the answer for which the hint is wrong.
+    /// A description of the state, input and response for which the hint is incorrect.
     pub what: String,
 }
 
-/// The extent of a test.
+/// Statistics on how much a hint test covered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tried {
-    /// The number of states.
+    /// The number of states visited.
     pub states: u64,
-    /// The number of answers.
+    /// The number of distinct responses tested.
     pub answers: u64,
 }
 
-/// Tests all hints about operations on one key, with these inputs and with these answers. Answers
-/// that occur in the test are added.
+/// Tests all hints for operations on a single key, using the given inputs and responses. Any other
+/// responses produced during the test are tested as well.
 ///
 /// # Errors
-/// The first wrong hint.
+/// Returns the first incorrect hint.
 pub fn test<S: Specification>(
     spec: &S,
     key: &S::Key,
@@ -132,7 +132,7 @@ impl<'s, S: Specification> World<'s, S> {
     fn test_effect(&self, state: &S::State, input: &S::Input) -> Result<(), WrongHint> {
         let stays = self.spec.apply(state, input).into_iter().all(|(_, next)| next == *state);
         let fine = stays || self.spec.effect(input) != Effect::Read;
-        wrong_unless(fine, "effect", || format!("{input:?} is a read and changes {state:?}"))
+        wrong_unless(fine, "effect", || format!("{input:?} is declared as a read, but changes {state:?}"))
     }
 
     fn test_in_place(&self, state: &S::State, input: &S::Input) -> Result<(), WrongHint> {
@@ -142,7 +142,7 @@ impl<'s, S: Specification> World<'s, S> {
             None => next == *state,
         };
         wrong_unless(fine, "apply_in_place", || {
-            format!("{input:?} does something else to {state:?} in place")
+            format!("{input:?} gives a different result when applied to {state:?} in place")
         })
     }
 
@@ -152,11 +152,14 @@ impl<'s, S: Specification> World<'s, S> {
         let same = here.iter().all(|one| there.contains(one)) && there.iter().all(|one| here.contains(one));
         let blind = self.spec.effect(input) == Effect::Overwrite;
         wrong_unless(same || !blind, "effect", || {
-            format!("{input:?} overwrites, and does not do in {state:?} what it does in the beginning")
+            format!(
+                "{input:?} is declared as an overwrite, but behaves differently in {state:?} than in the \
+                 initial state"
+            )
         })?;
         match self.spec.view(input, None) {
             View::Write(_) => {
-                let what = || format!("{input:?} writes, and depends on {state:?}");
+                let what = || format!("{input:?} is declared as a write, but depends on {state:?}");
                 wrong_unless(same && here.len() == 1, "view", what)
             }
             View::Swap { from, to } => {
@@ -166,7 +169,7 @@ impl<'s, S: Specification> World<'s, S> {
                 };
                 let fine = here.iter().all(|(_, next)| result(next));
                 wrong_unless(fine, "view", || {
-                    format!("{input:?} swaps, and does something else in {state:?}")
+                    format!("{input:?} is declared as a swap, but behaves differently in {state:?}")
                 })
             }
             View::Opaque | View::Read(_) | View::Append(_) | View::ReadList(_) => Ok(()),
@@ -183,9 +186,9 @@ impl<'s, S: Specification> World<'s, S> {
         let nexts = self.nexts(state, input, answer);
         let stays = nexts.iter().all(|next| next == state);
         wrong_unless(stays || !self.spec.is_pure(input, answer), "is_pure", || {
-            format!("{input:?} answered {answer:?} changes {state:?}")
+            format!("{input:?} with response {answer:?} changes {state:?}")
         })?;
-        let (possible, what) = (!nexts.is_empty(), || format!("{input:?} answered {answer:?} in {state:?}"));
+        let (possible, what) = (!nexts.is_empty(), || format!("{input:?} returned {answer:?} in {state:?}"));
         let leads_to = |to: Option<&S::State>| nexts.iter().all(|next| to.is_none_or(|to| to == next));
         match self.spec.view(input, Some(answer)) {
             View::Opaque | View::Append(_) => Ok(()),
@@ -216,7 +219,7 @@ impl<'s, S: Specification> World<'s, S> {
             matches!(self.spec.view(input, Some(output)), View::ReadList(other) if other == list)
         });
         let fine = !possible || elsewhere.next().is_none();
-        wrong_unless(fine, "view", || format!("{input:?} reads {list:?} in {state:?} and elsewhere"))
+        wrong_unless(fine, "view", || format!("{input:?} reads {list:?} in both {state:?} and another state"))
     }
 
     /// An input that cannot notice an extension must be impossible after it, and after one more
@@ -279,14 +282,14 @@ impl<'s, S: Specification> World<'s, S> {
                     let lost = !self.nexts(state, input, answer).is_empty()
                         && !self.spec.can_reach(start, input, Some(answer));
                     wrong_unless(!lost, "can_reach", || {
-                        format!("{start:?} grows into {state:?}, where {input:?} is answered {answer:?}")
+                        format!("{start:?} can grow into {state:?}, where {input:?} returns {answer:?}")
                     })?;
                 }
                 for input in inputs {
                     let changes = self.spec.apply(state, input).into_iter().any(|(_, next)| next != *state);
                     let lost = changes && !self.spec.can_reach(start, input, None);
                     wrong_unless(!lost, "can_reach", || {
-                        format!("{start:?} grows into {state:?}, which {input:?} changes")
+                        format!("{start:?} can grow into {state:?}, which is changed by {input:?}")
                     })?;
                 }
             }

@@ -1,25 +1,26 @@
-//! Histories: what clients recorded, and from which linearizability is checked.
+//! Histories of client operations, which are the input to the linearizability checker.
 //!
-//! The only order in a history is that of its events, numbered from 1. The recorder must make sure
-//! that this order is real: if a client had an answer before it sent the next request, the answer
-//! is recorded first. Times are labels for the reader and are never compared: clocks are coarse,
-//! and equal times would hide a violation.
+//! A history is ordered only by its event numbers, which start at 1. The recorder must ensure that
+//! this order matches real time: if a client received a response before sending its next request,
+//! the response must be recorded first. Timestamps are informational and are never compared,
+//! because clocks are coarse and equal timestamps would hide a violation.
 //!
-//! An operation ends in one of four ways. If these are confused, verdicts are worthless.
+//! An operation has one of four outcomes. The verdict is only meaningful if each outcome is
+//! recorded correctly.
 //!
-//! | ending | what is known |
+//! | outcome | meaning |
 //! |---|---|
-//! | completed | it took effect once, between invocation and answer, and had this output |
-//! | failed | it certainly had no effect, and never will have one |
+//! | completed | the operation took effect once, between its invocation and its response, and returned the recorded output |
+//! | failed | the operation definitely had no effect, and never will |
 //! | abandoned | the client timed out; the operation may take effect at any later time, or never |
-//! | open | the same as abandoned, as far as the history goes |
+//! | open | the history ends before the operation does; treated the same as abandoned |
 
 use std::fmt;
 
 use crate::{hash::Lookup, sort};
 
-/// A client, which invokes one operation after the other. Record a process with several open
-/// operations as several clients.
+/// Identifies a client, which invokes one operation at a time. If a process has several operations
+/// in flight, record it as several clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClientId(pub u64);
 
@@ -29,7 +30,7 @@ impl fmt::Display for ClientId {
     }
 }
 
-/// An operation of a history. Numbered from 1, in the order of invocation.
+/// Identifies an operation in a history. Operations are numbered from 1, in invocation order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OperationId(pub u64);
 
@@ -39,7 +40,7 @@ impl fmt::Display for OperationId {
     }
 }
 
-/// The position of an event in its history, from 1: the only order there is.
+/// The position of an event in its history, starting at 1. Events are ordered by this number alone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EventNumber(pub u64);
 
@@ -49,25 +50,25 @@ impl fmt::Display for EventNumber {
     }
 }
 
-/// One event of a history.
+/// A single event in a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// The position of the event.
+    /// The position of the event in the history.
     pub number: EventNumber,
-    /// The operation that it belongs to.
+    /// The operation that the event belongs to.
     pub operation: OperationId,
-    /// What happened.
+    /// The kind of event.
     pub kind: EventKind,
 }
 
-/// What happens to an operation.
+/// The kind of an event: either an invocation or one of the ways an operation can end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum EventKind {
     /// A client invoked the operation.
     Invoke,
-    /// The client got the answer.
+    /// The client received the response.
     Complete,
-    /// The operation certainly had no effect, and never will have one.
+    /// The operation definitely had no effect, and never will.
     Fail,
     /// The client timed out.
     Abandon,
@@ -84,21 +85,21 @@ impl fmt::Display for EventKind {
     }
 }
 
-/// An operation of a client, and how it ended.
+/// A client operation and its outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation<I, O> {
-    /// The number of the operation.
+    /// The ID of the operation.
     pub id: OperationId,
-    /// The client.
+    /// The client that invoked the operation.
     pub client: ClientId,
-    /// What was asked.
+    /// The client's request.
     pub input: I,
-    /// The event of the invocation.
+    /// The event at which the operation was invoked.
     pub invoked: EventNumber,
-    /// The time of the invocation: a label, in nanoseconds since a moment that the recorder
-    /// chooses.
+    /// The time of the invocation, in nanoseconds since an epoch chosen by the recorder. This value
+    /// is informational.
     pub invoked_at_ns: u64,
-    /// How the operation ended.
+    /// The outcome of the operation.
     pub ending: Ending<O>,
 }
 
@@ -142,26 +143,26 @@ impl<I, O> Operation<I, O> {
     }
 }
 
-/// How an operation ended. See the [module's page](self).
+/// The outcome of an operation. See the [module documentation](self) for details.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ending<O> {
-    /// The operation has not ended.
+    /// The operation is still in progress.
     Open,
-    /// The operation ended with an answer.
+    /// The operation returned a response.
     Completed {
-        /// The event of the answer.
+        /// The event at which the client received the response.
         event: EventNumber,
-        /// The time of the answer: a label.
+        /// The time of the response. This value is informational.
         at_ns: u64,
-        /// What was answered.
+        /// The response that the client received.
         output: O,
     },
-    /// The operation had no effect, and never will have one.
+    /// The operation had no effect, and never will.
     Failed {
-        /// The event at which this was known.
+        /// The event at which the failure became known.
         event: EventNumber,
     },
-    /// It is unknown whether the operation takes effect, and when.
+    /// The operation may take effect at any time after its invocation, or never.
     Abandoned {
         /// The event at which the client timed out.
         event: EventNumber,
@@ -169,7 +170,8 @@ pub enum Ending<O> {
 }
 
 impl<O> Ending<O> {
-    /// The event that ended the operation, and the kind of this event.
+    /// Returns the number and kind of the event that ended the operation, or `None` if it is still
+    /// open.
     pub fn event(&self) -> Option<(EventNumber, EventKind)> {
         match self {
             Self::Open => None,
@@ -180,64 +182,64 @@ impl<O> Ending<O> {
     }
 }
 
-/// A remark of the recorder, for example on a fault or a change of leader. Notes do not influence
-/// verdicts.
+/// An annotation added by the recorder, for example to mark a fault or a leader change. Notes do
+/// not affect the verdict.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
-    /// The remark.
+    /// The text of the note.
     pub text: String,
-    /// The text of an earlier note that is no longer true, if there is one.
+    /// The text of an earlier note that this note ends, if any.
     pub ends: Option<String>,
-    /// The last event before the note; 0 if there was none.
+    /// The last event before the note, or 0 if there is none.
     pub after: EventNumber,
-    /// The time of the note: a label.
+    /// The time of the note. This value is informational.
     pub at_ns: u64,
 }
 
-/// The number of operations for each ending.
+/// The number of operations with each outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "formats", derive(serde::Serialize))]
 pub struct OutcomeCounts {
-    /// Operations with an answer.
+    /// The number of operations that returned a response.
     pub completed: u64,
-    /// Operations that certainly had no effect.
+    /// The number of operations that definitely had no effect.
     pub failed: u64,
-    /// Operations with unknown outcome.
+    /// The number of operations whose outcome is unknown.
     pub abandoned: u64,
-    /// Operations that have not ended.
+    /// The number of operations that are still in progress.
     pub open: u64,
 }
 
-/// Why an event does not fit a history. The event was not recorded.
+/// An error returned when an event is inconsistent with the history. The event is not recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     /// The operation was never invoked.
     #[error("{0} was never invoked")]
     UnknownOperation(OperationId),
-    /// The operation's number is already in use.
-    #[error("{0} was invoked before")]
+    /// The operation ID is already in use.
+    #[error("{0} was already invoked")]
     DuplicateOperation(OperationId),
     /// The operation has already ended.
-    #[error("{id} ended before: it {kind} at {event}")]
+    #[error("{id} has already ended ({kind} at {event})")]
     AlreadyEnded {
-        /// The operation.
+        /// The ID of the operation.
         id: OperationId,
-        /// How the operation ended.
+        /// The kind of event that ended the operation.
         kind: EventKind,
         /// The event that ended the operation.
         event: EventNumber,
     },
     /// The client already has an open operation.
-    #[error("{client} has {open} open")]
+    #[error("{client} is still waiting for {open}")]
     ClientBusy {
-        /// The client.
+        /// The ID of the client.
         client: ClientId,
-        /// The open operation of the client.
+        /// The operation that the client is still waiting for.
         open: OperationId,
     },
 }
 
-/// A history of operations with inputs `I` and outputs `O`, recorded event by event.
+/// A history of operations with inputs `I` and outputs `O`, recorded one event at a time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct History<I, O> {
     events: Vec<Event>,
@@ -256,10 +258,10 @@ impl<I, O> Default for History<I, O> {
 }
 
 impl<I, O> History<I, O> {
-    /// Records that a client invokes an operation. Call this before the request is sent.
+    /// Records that a client invoked an operation. Call this before sending the request.
     ///
     /// # Errors
-    /// [`RecordError::ClientBusy`].
+    /// Returns [`RecordError::ClientBusy`] if the client already has an open operation.
     pub fn invoke(&mut self, client: ClientId, input: I, at_ns: u64) -> Result<OperationId, RecordError> {
         if let Some(&open) = self.open.get(&client) {
             return Err(RecordError::ClientBusy { client, open });
@@ -272,35 +274,41 @@ impl<I, O> History<I, O> {
         Ok(id)
     }
 
-    /// Records that the client got its answer. Call this when the client handles the answer, not
-    /// when it arrives.
+    /// Records that the client received a response. Call this when the client handles the response,
+    /// not when the response arrives.
     ///
     /// # Errors
-    /// [`RecordError::UnknownOperation`] and [`RecordError::AlreadyEnded`].
+    /// Returns [`RecordError::UnknownOperation`] if the operation was never invoked, or
+    /// [`RecordError::AlreadyEnded`] if it has already ended.
     pub fn complete(&mut self, id: OperationId, output: O, at_ns: u64) -> Result<(), RecordError> {
         self.end(id, EventKind::Complete, |event| Ending::Completed { event, at_ns, output })
     }
 
-    /// Records that the operation certainly had no effect, and never will have one. An answer like
-    /// "I am no longer the leader" does not prove this, if the request was already forwarded.
+    /// Records that the operation definitely had no effect, and never will. A response such as "I
+    /// am no longer the leader" does not prove this if the request was already forwarded.
     ///
     /// # Errors
-    /// [`RecordError::UnknownOperation`] and [`RecordError::AlreadyEnded`].
+    /// Returns [`RecordError::UnknownOperation`] if the operation was never invoked, or
+    /// [`RecordError::AlreadyEnded`] if it has already ended.
     pub fn fail(&mut self, id: OperationId) -> Result<(), RecordError> {
         self.end(id, EventKind::Fail, |event| Ending::Failed { event })
     }
 
-    /// Records that the client timed out: the operation may take effect now, much later, or never.
+    /// Records that the client timed out. The operation may still take effect at any later time, or
+    /// never.
     ///
     /// # Errors
-    /// [`RecordError::UnknownOperation`] and [`RecordError::AlreadyEnded`].
+    /// Returns [`RecordError::UnknownOperation`] if the operation was never invoked, or
+    /// [`RecordError::AlreadyEnded`] if it has already ended.
     pub fn abandon(&mut self, id: OperationId) -> Result<(), RecordError> {
         self.end(id, EventKind::Abandon, |event| Ending::Abandoned { event })
     }
 
-    /// Records what else happened at this point, such as a fault or a change of leader. Drawings of
-    /// the history show it. For something that lasts, record a second note that `ends` the first,
-    /// by its text. Notes never change a verdict.
+    /// Adds a note at the current point in the history, for example to mark a fault or a leader
+    /// change.
+    ///
+    /// Notes appear in visualizations of the history and never affect the verdict. To record
+    /// something that has a duration, add a second note and pass the text of the first as `ends`.
     ///
     /// ```
     /// let mut history = linearizability::History::<u8, u8>::default();
@@ -336,33 +344,33 @@ impl<I, O> History<I, O> {
         number
     }
 
-    /// All events, in order.
+    /// Returns all events, in order.
     pub fn events(&self) -> &[Event] {
         &self.events
     }
 
-    /// All operations, by id.
+    /// Returns all operations, sorted by ID.
     pub fn operations(&self) -> &[Operation<I, O>] {
         &self.operations
     }
 
-    /// All notes, in order.
+    /// Returns all notes, in order.
     pub fn notes(&self) -> &[Note] {
         &self.notes
     }
 
-    /// The operation with this number.
+    /// Returns the operation with the given ID, if it exists.
     pub fn operation(&self, id: OperationId) -> Option<&Operation<I, O>> {
         // Numbers begin with 1, so 0 wraps to a position that no operation has.
         self.operations.get(position(id))
     }
 
-    /// The open operation of a client.
+    /// Returns the client's open operation, if it has one.
     pub fn open_operation(&self, client: ClientId) -> Option<&Operation<I, O>> {
         self.operation(*self.open.get(&client)?)
     }
 
-    /// The history up to and including the event `last`.
+    /// Returns a copy of the history up to and including the event `last`.
     pub fn prefix(&self, last: EventNumber) -> Self
     where
         I: Clone,
@@ -412,7 +420,7 @@ impl<I, O> History<I, O> {
         rearranged
     }
 
-    /// The number of operations for each ending.
+    /// Returns the number of operations with each outcome.
     pub fn counts(&self) -> OutcomeCounts {
         let mut counts = OutcomeCounts::default();
         for operation in &self.operations {

@@ -1,14 +1,14 @@
-//! Draws a history as an HTML page: operations as bars, a lane for each client, time from left to
-//! right. The page is a single file, and works without a network.
+//! Renders a history as an HTML report. Operations are drawn as bars, with one lane per client and
+//! time running from left to right. The report is a single file that works offline.
 //!
-//! If the history is linearizable, a line runs through all bars, in the order that was found. It
-//! has a dot where each operation took effect. If the history is not linearizable, the page gives
-//! the reason in a sentence, opens at the answer that cannot be explained, and marks the operations
-//! that prove it. [Notes](History::note) are drawn behind the operations. The address can select an
-//! operation and a key, as in `page.html#op=7&key=x`.
+//! If the history is linearizable, a line connects the bars in the order that the checker found,
+//! with a dot at the point where each operation took effect. Otherwise, the report summarizes the
+//! violation in one sentence, opens at the response that cannot be explained, and highlights the
+//! operations that prove the violation. [Notes](History::note) are drawn behind the operations. The
+//! URL fragment can select an operation and a key, as in `page.html#op=7&key=x`.
 //!
-//! This module prepares the data. Two scripts beside this file draw it: `layout.js` computes all
-//! positions, and `page.js` draws the visible part and has the controls.
+//! This module only prepares the data, which two scripts then draw: `layout.js` computes all
+//! positions, and `page.js` draws the visible area and implements the controls.
 
 // Only `page_with` depends on the specification. The other functions are compiled once, and because
 // they are `#[inline]`, only by a program that draws pages.
@@ -29,12 +29,12 @@ const MAX_OPERATIONS: usize = 50_000;
 /// shortened.
 const MAX_CHARACTERS: usize = 500;
 
-/// Draws a history and its verdict.
+/// Renders a history and its verdict as an HTML report.
 pub fn page<S: Specification>(title: &str, spec: &S, history: &HistoryOf<S>, report: &Report) -> String {
     page_with(title, &[], spec, history, report)
 }
 
-/// Draws a history and its verdict, with remarks on the verdict.
+/// Renders a history and its verdict as an HTML report, with additional remarks about the verdict.
 pub fn page_with<S: Specification>(
     title: &str,
     remarks: &[String],
@@ -78,7 +78,7 @@ fn assemble(title: &str, remarks: &[String], mut data: Value) -> String {
 fn data(shown: &[InWords], counts: OutcomeCounts, notes: &[Note], verdict: &Verdict) -> Value {
     let (name, reason, violation) = match verdict {
         Verdict::Linearizable { .. } => {
-            ("linearizable", "One order of the operations explains every answer.".to_owned(), None)
+            ("linearizable", "The operations have an order that explains every response.".to_owned(), None)
         }
         Verdict::Violation(violation) => ("violation", violation.reason().to_owned(), Some(&**violation)),
         Verdict::Unknown { .. } => ("unknown", verdict.to_string(), None),

@@ -1,5 +1,5 @@
-//! The checker for key-value maps. It is compiled with this crate, so it is also fast in programs
-//! that are compiled without optimization.
+//! A non-generic checker for key-value maps. It is compiled as part of this crate, so it stays fast
+//! even when the calling crate is built without optimizations.
 
 use std::sync::atomic::AtomicBool;
 
@@ -11,18 +11,18 @@ use crate::{
     verdict::{Budget, Report},
 };
 
-/// Checks a history of the map, as [`check`](crate::check()) does.
+/// Checks a key-value history. Equivalent to [`check`](crate::check()).
 ///
 /// # Panics
-/// As [`check`](crate::check()).
+/// Panics under the same conditions as [`check`](crate::check()).
 pub fn judge(specification: &KeyValue, history: &History<Command, Reply>, budget: Budget) -> Report {
     judge_until(specification, history, budget, &NEVER_STOPPED)
 }
 
-/// Checks a history of the map until `stop` is set, as [`check_until`] does.
+/// Checks a key-value history, stopping early once `stop` is set. Equivalent to [`check_until`].
 ///
 /// # Panics
-/// As [`check`](crate::check()).
+/// Panics under the same conditions as [`check`](crate::check()).
 pub fn judge_until(
     specification: &KeyValue,
     history: &History<Command, Reply>,
@@ -32,19 +32,21 @@ pub fn judge_until(
     check_until(specification, history, budget, stop)
 }
 
-/// Reads a history of the map in JSON lines, as [`json_lines::read`](crate::formats::json_lines::read) does.
+/// Reads a key-value history in the JSON lines format, like
+/// [`json_lines::read`](crate::formats::json_lines::read).
 ///
 /// # Errors
-/// As `json_lines::read`, and at the first answer of the wrong kind for its request.
+/// Returns the same errors as `json_lines::read`. Also returns an error for the first response
+/// whose type does not match its request.
 #[cfg(feature = "formats")]
 pub fn read(text: &str) -> Result<History<Command, Reply>, crate::formats::ReadError> {
     crate::formats::json_lines::read_answers(text, Command::can_have)
 }
 
-/// Like [`read`], and also returns what else the file contains.
+/// Like [`read`], but also returns information about the rest of the file.
 ///
 /// # Errors
-/// As [`read`].
+/// Returns the same errors as [`read`].
 #[cfg(feature = "formats")]
 pub fn read_all(text: &str) -> Result<crate::formats::Recording<Command, Reply>, crate::formats::ReadError> {
     crate::formats::json_lines::read_all(text, Command::can_have)

@@ -1,14 +1,15 @@
 //! Checks whether recorded histories of concurrent operations are linearizable.
 //!
-//! Clients send operations to a store, several at a time, and record the answers. Such a history is
-//! *linearizable* if there is one order of the operations, consistent with real time, in which a
-//! single copy of the store would have given the same answers (Herlihy and Wing 1990). Lost writes,
-//! stale reads and locks that are held twice all lead to histories without such an order.
+//! Clients send concurrent operations to a store and record the responses. The resulting history is
+//! *linearizable* if the operations can be put in an order that is consistent with real time and in
+//! which a single copy of the store would have returned the same responses (Herlihy and Wing 1990).
+//! No such order exists if, for example, a write is lost, a read is stale, or two clients hold the
+//! same lock.
 //!
-//! # A history of your own system
+//! # Checking your own system
 //!
-//! Record what clients do: each invocation before the request is sent, and each answer when the
-//! client has it. Then check the history:
+//! Record each invocation before the client sends the request, and each response once the client
+//! has received it. Then check the history:
 //!
 //! ```
 //! use linearizability::{Budget, ClientId, History, Verdict, check, specifications::register::*};
@@ -29,70 +30,78 @@
 //! # Ok::<(), linearizability::RecordError>(())
 //! ```
 //!
-//! There are [specifications] of registers with compare-and-set, key-value maps, sets, queues,
-//! locks with leases, and lists. For other objects, implement [`Specification`]; its main part is
-//! `apply`. Histories can be read from and written to [files](formats). [`Online`] checks a history
-//! while it is recorded, answer by answer.
+//! The crate includes [specifications] for registers with compare-and-set, key-value maps, sets,
+//! queues, locks with leases, and lists. For other objects, implement the [`Specification`] trait,
+//! whose main method is `apply`. Histories can be read from and written to [files](formats). To
+//! check each response as it is recorded, use [`Online`].
 //!
-//! # What is recorded
+//! # Recording operations
 //!
 //! An operation ends in one of three ways:
 //!
-//! - It [completes](History::complete) with an answer.
-//! - It [fails](History::fail): it certainly had no effect, and never will have one.
-//! - It is [abandoned](History::abandon): it may take effect at any later time, or never.
+//! - It [completes](History::complete) with a response.
+//! - It [fails](History::fail), meaning that it definitely had no effect and never will.
+//! - It is [abandoned](History::abandon), meaning that it may take effect at any later time, or
+//!   never.
 //!
-//! A time-out is not a failure. If these are confused, verdicts are worthless. Only the order in
-//! which events are recorded counts; times are labels. [Notes](History::note) on faults and changes
-//! of leader are shown where a history is drawn.
+//! Record a timeout as abandoned, not as failed; confusing the two makes the verdict meaningless.
+//! The checker uses only the order in which events are recorded, and ignores their timestamps. You
+//! can add [notes](History::note) about faults and leader changes, which appear when the history is
+//! visualized.
 //!
 //! # Verdicts
 //!
-//! A [`Verdict`] is one of three, and cannot be mistaken for another:
+//! A check returns one of three distinct [`Verdict`]s:
 //!
-//! - *Linearizable* comes with an order of the operations. A [verifier](verify_witness), which
-//!   shares no code with the search, has replayed it.
-//! - *Violation* means that every order was ruled out. It names the first event up to which no
-//!   order exists, and a few operations that prove it, whatever all others did. A second,
-//!   independent search checks both, and the verdict says what it [confirmed](Confirmation).
-//! - *Unknown* means that the [`Budget`] ended first, or that the two searches [contradict each
+//! - *Linearizable* includes a valid order of the operations. The order has been replayed by a
+//!   [verifier](verify_witness) that shares no code with the search.
+//! - *Violation* means that every possible order was ruled out. It identifies the first event at
+//!   which the history stops being linearizable, and a few operations that prove this regardless of
+//!   what the other operations did. A second, independent search checks both claims, and the
+//!   verdict records which of them were [confirmed](Confirmation).
+//! - *Unknown* means that the [`Budget`] ran out, or that the two searches [contradicted each
 //!   other](UnknownReason::Contradiction).
 //!
-//! A verdict is the same on every machine, with any number of threads: the budget counts nodes and
-//! bytes, not seconds, hashes have no random seed, and threads do not share a search.
+//! The verdict is the same on every machine and with any number of threads. This is because the
+//! budget is measured in nodes and bytes rather than seconds, hashing uses no random seed, and a
+//! search is never shared between threads.
 //!
 //! # How it works
 //!
-//! The problem is NP-complete even for one register (Gibbons and Korach 1997), but real histories
-//! are much easier. First, a history is divided by key. If every value is written only once to a
-//! register, a list, a text or a queue, or if a set only grows, the answers determine the order, and
-//! sorting is enough. Otherwise a depth-first search tries orders.
+//! The problem is NP-complete even for a single register (Gibbons and Korach 1997), but real
+//! histories are much easier to check. The checker first partitions the history by key. If each
+//! value is written only once to a register, list, string or queue, or if a set only grows, the
+//! responses determine the order and sorting is enough. Otherwise, a depth-first search tries the
+//! possible orders.
 //!
-//! The search places operations *just in time*, only when an answer forces them, and enters no
-//! configuration twice. The module `search` lists further reductions, and proves that none changes a
-//! verdict. Several keys are searched in turn, with growing limits, so that a hard key does not hide
-//! an easy violation in another.
+//! The search places operations *just in time*, that is, only when a response requires it, and it
+//! never visits the same configuration twice. The `search` module describes further reductions and
+//! proves that none of them changes the verdict. Keys are searched in round-robin order with
+//! increasing limits, so that a hard key cannot hide an easy violation on a different key.
 //!
-//! # In which order to read
+//! # Reading the source
 //!
-//! 1. The interface: [`history`] has what is recorded, [`specification`] what operations mean, and
-//!    [`verdict`] the results. [`oracle`] is the definition of linearizability, as a search through
-//!    all orders.
-//! 2. The search: `sets`, `model` (a specification in numbers), `problem` (what a search has to
-//!    explain) and `search`.
-//! 3. A whole history: `semantics` (a specification without its types), `partition` (by key),
-//!    `witness` (the verifier), `fast` (without a search), `part_search` (one key, up to the first
-//!    bad event), `core_operations` and `story` (the explanation). [`check`](check()) combines
-//!    them, [`key_value`] compiles the translations for maps, and `of_strings` for sets and queues.
-//! 4. [`hints`] tests specifications, and [`online`] checks a history event by event.
+//! 1. Start with the interface: [`history`] defines the recorded data, [`specification`] the
+//!    semantics of operations, and [`verdict`] the results. [`oracle`] implements the definition of
+//!    linearizability directly, by searching through all orders.
+//! 2. The search consists of `sets`, `model` (a numeric encoding of a specification), `problem`
+//!    (the input to a search) and `search`.
+//! 3. A complete history is checked using `semantics` (a type-erased specification), `partition`
+//!    (partitioning by key), `witness` (the verifier), `fast` (checks that need no search),
+//!    `part_search` (searching one key for the first bad event), and `core_operations` and `story`
+//!    (explaining a violation). [`check`](check()) ties these together. [`key_value`] provides a
+//!    precompiled checker for maps, and `of_strings` does the same for sets and queues.
+//! 4. [`hints`] tests specifications, and [`online`] checks a history one event at a time.
 //!
-//! # Limits
+//! # Limitations
 //!
-//! - A client has one open operation. Record a client with several as several clients.
-//! - Weaker guarantees, such as sequential consistency or intentionally stale reads, need another
-//!   checker.
-//! - Transactions are operations on several keys. Verdicts on them are correct, but all keys that
-//!   they connect are as hard to check as a single key.
+//! - A client can have only one operation in flight. If it has several, record it as several
+//!   clients.
+//! - Weaker guarantees, such as sequential consistency or intentionally stale reads, require a
+//!   different checker.
+//! - A transaction is treated as an operation on several keys. The verdict is still correct, but
+//!   keys that are linked by transactions are as hard to check as if all their operations were on a
+//!   single key.
 
 mod sort;
 mod hash;

@@ -1,9 +1,9 @@
-//! A specification in numbers, so that the search compares numbers and not values. Equal operations
-//! share a class, states are numbered as they appear, and the result of a class in a state is
-//! computed once.
+//! Encodes a specification numerically, so that the search compares numbers instead of values.
+//! Equal operations share a class, states are numbered in order of appearance, and the result of
+//! applying a class to a state is computed only once.
 //!
-//! The search sees only numbers. It keeps results in [`Known`], and asks the specification through
-//! [`Rules`]. So it is compiled once, and not for each specification.
+//! The search works only with these numbers. It caches results in [`Known`] and queries the
+//! specification through [`Rules`], so it is compiled once rather than once per specification.
 
 use std::borrow::BorrowMut;
 

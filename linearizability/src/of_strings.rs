@@ -1,6 +1,6 @@
-//! The checker for sets and queues of strings, as files have them. Like [`key_value`](crate::key_value),
-//! it is compiled with this crate, so it is also fast in programs that are compiled without
-//! optimization.
+//! A non-generic checker for sets and queues of strings, as read from history files. Like
+//! [`key_value`](crate::key_value), it is compiled as part of this crate, so it stays fast even
+//! when the calling crate is built without optimizations.
 
 use std::{collections::BTreeSet, sync::atomic::AtomicBool};
 
@@ -15,7 +15,7 @@ use crate::{
     verdict::{Budget, Report},
 };
 
-/// Checks a history of a set, as [`check_until`] does.
+/// Checks a history of operations on a single set. Equivalent to [`check_until`].
 pub fn check_set(
     set: &Set<String>,
     history: &HistoryOf<Set<String>>,
@@ -25,7 +25,7 @@ pub fn check_set(
     check_until(set, history, budget, stop)
 }
 
-/// Checks a history of several sets, as [`check_until`] does.
+/// Checks a history of operations on several sets. Equivalent to [`check_until`].
 pub fn check_sets(
     sets: &Sets<String, String>,
     history: &HistoryOf<Sets<String, String>>,
@@ -35,7 +35,7 @@ pub fn check_sets(
     check_until(sets, history, budget, stop)
 }
 
-/// Checks a history of queues, as [`check_until`] does.
+/// Checks a history of queue operations. Equivalent to [`check_until`].
 pub fn check_queues(
     queues: &Queues<String, String>,
     history: &HistoryOf<Queues<String, String>>,
@@ -67,11 +67,11 @@ impl SetAnswer {
     }
 }
 
-/// Reads a history of a set in JSON lines. If a read has an element `x` twice, it has `x` and
-/// `a second x`, which nobody has added.
+/// Reads a history of set operations in the JSON lines format. If a read returns an element `x`
+/// twice, it is treated as returning `x` and `a second x`, an element that was never added.
 ///
 /// # Errors
-/// As [`json_lines::read_all`].
+/// Returns the same errors as [`json_lines::read_all`].
 pub fn read_set(text: &str) -> Result<Recording<set::Input<String>, set::Output<String>>, ReadError> {
     let can_have = |input: &set::Input<String>, answer: &SetAnswer| input.can_have(&answer.kind());
     let recording = json_lines::read_all(text, can_have)?;
@@ -92,10 +92,10 @@ pub fn read_set(text: &str) -> Result<Recording<set::Input<String>, set::Output<
     Ok(recording.map(|input| input, output))
 }
 
-/// Reads a history of queues in JSON lines.
+/// Reads a history of queue operations in the JSON lines format.
 ///
 /// # Errors
-/// As [`json_lines::read_all`].
+/// Returns the same errors as [`json_lines::read_all`].
 pub fn read_queues(
     text: &str,
 ) -> Result<Recording<queue::Input<String, String>, queue::Output<String>>, ReadError> {

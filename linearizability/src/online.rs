@@ -1,18 +1,18 @@
-//! Checks a history while it is recorded. Each answer is checked when it comes, so a test can stop
-//! at the event that breaks linearizability.
+//! Checks a history while it is being recorded. Each response is checked as it arrives, so a test
+//! can stop at the event that violates linearizability.
 //!
-//! For each part of the history, the checker keeps one order that explains everything so far.
-//! Usually the operation that was just answered can be added at its end. If not, the end of the
-//! order is searched anew:
+//! For each part of the history, the checker maintains one order that explains all events so far.
+//! An operation that has just completed can usually be appended to this order. If it cannot, the
+//! checker searches for a new suffix:
 //!
-//! - The order stays as it is up to a point before which no operation is in progress any more. The
-//!   *window* after that point has a few dozen operations, however long the history is.
-//! - Operations in progress may be in the window, with any answer, or not. When their answers come,
-//!   they are checked again.
-//! - If this gives no order, an earlier choice may have been wrong. More and more of the order is
-//!   then searched anew.
-//! - If the whole order was searched anew and there is none, this answer is the first that cannot
-//!   be explained.
+//! - The order is kept up to a point before which no operation is still in progress. The *window*
+//!   after that point contains a few dozen operations, regardless of the length of the history.
+//! - An operation that is in progress may be placed in the window with any response, or left out.
+//!   It is checked again when its response arrives.
+//! - If no order is found, an earlier choice may have been wrong, so the search is repeated on
+//!   progressively longer suffixes.
+//! - If searching the entire history still finds no order, this response is the first one that
+//!   cannot be explained.
 
 use std::collections::BTreeSet;
 
@@ -33,20 +33,20 @@ use crate::{
     verdict::{Budget, Confirmation, Precision, Report, UnknownReason, Verdict, Violation},
 };
 
-/// The verdict so far.
+/// The verdict for the events checked so far.
 #[must_use]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress<'a> {
-    /// Everything so far can be explained.
+    /// The history is linearizable so far.
     Explained,
-    /// Everything before the event of this violation can be explained. Later events were not
-    /// checked.
+    /// A violation was found. The history is linearizable before the violating event, and later
+    /// events were not checked.
     Violation(&'a Violation),
-    /// An answer needed more searching than the budget allows. Later events were not checked.
+    /// Checking a response exceeded the search budget. Later events were not checked.
     Unknown(UnknownReason),
 }
 
-/// A checker that follows a history while it is recorded.
+/// An incremental checker that checks a history while it is being recorded.
 #[derive(Debug)]
 pub struct Online<S: Specification> {
     spec: S,
@@ -84,7 +84,7 @@ enum Checked {
 }
 
 impl<S: Specification> Online<S> {
-    /// A checker for a new history. The budget is for each answer.
+    /// Creates a checker for a new history. The budget applies to each response separately.
     pub fn new(spec: S, budget: Budget) -> Self {
         Self {
             spec,
@@ -102,15 +102,17 @@ impl<S: Specification> Online<S> {
         }
     }
 
-    /// From now on, a violation only says which event it is, and no second search confirms it. An
-    /// explanation takes much longer than finding the violation. So use this when hundreds of
-    /// similar histories are checked.
+    /// Disables explanations. After this call, a violation reports only the event at which it
+    /// occurred and is not confirmed by a second search.
+    ///
+    /// Explaining a violation takes much longer than finding it, so use this when checking hundreds
+    /// of similar histories.
     pub fn be_brief(&mut self) {
         self.explains = false;
     }
 
-    /// A checker with the same settings that has checked a copy of the same history. `spec` must be
-    /// the same specification.
+    /// Creates a checker with the same settings and runs it on `history`, which must be a copy of
+    /// this checker's history. `spec` must be the same specification that this checker uses.
     #[must_use]
     pub fn again(&self, spec: S, history: &HistoryOf<S>) -> Self {
         let mut copy = Self { explains: self.explains, ..Self::new(spec, self.budget) };
@@ -118,7 +120,7 @@ impl<S: Specification> Online<S> {
         copy
     }
 
-    /// The verdict so far.
+    /// Returns the verdict for the events checked so far.
     pub fn progress(&self) -> Progress<'_> {
         match &self.state {
             Standing::Explained => Progress::Explained,
@@ -127,21 +129,23 @@ impl<S: Specification> Online<S> {
         }
     }
 
-    /// How many answers were checked.
+    /// Returns the number of responses checked so far.
     pub fn answers(&self) -> u64 {
         self.answers
     }
 
-    /// How many of these answers depended on the state. The others fit every state.
+    /// Returns the number of checked responses that depended on the state. The remaining responses
+    /// would be valid in any state.
     pub fn telling_answers(&self) -> u64 {
         self.telling_answers
     }
 
-    /// Checks the events that were recorded since the last call. The history must be the same each
-    /// time.
+    /// Checks the events that were recorded since the last call. Every call must pass the same
+    /// history.
     ///
     /// # Panics
-    /// As [`check`], and when the history has become shorter.
+    /// Panics if the history is shorter than on the previous call, and under the same conditions as
+    /// [`check`].
     pub fn advance(&mut self, history: &HistoryOf<S>) -> Progress<'_> {
         let seen = usize::try_from(self.events).expect("events are in memory");
         for event in &history.events()[seen..] {
@@ -154,13 +158,14 @@ impl<S: Specification> Online<S> {
         self.progress()
     }
 
-    /// The report on the whole history, as [`check`] would give it. If every event was checked and
-    /// can be explained, the order is already known, and is only replayed. After a
-    /// [contradiction](UnknownReason::Contradiction), the report never says that the history is
-    /// linearizable.
+    /// Returns a report for the whole history, as [`check`] would.
+    ///
+    /// If all events were checked without finding a violation, the order is already known and only
+    /// needs to be replayed. After a [contradiction](UnknownReason::Contradiction), the history is
+    /// never reported as linearizable.
     ///
     /// # Panics
-    /// As [`check`].
+    /// Panics under the same conditions as [`check`].
     pub fn report(&self, history: &HistoryOf<S>) -> Report {
         let is_all = self.events == history.events().len() as u64;
         match self.state {

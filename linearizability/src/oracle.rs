@@ -1,16 +1,16 @@
-//! The oracle: tries every order, one operation after the other. It uses no hints and shares no
-//! code with the search.
+//! A reference checker that tries every order, adding one operation at a time. It uses no hints and
+//! shares no code with the main search.
 //!
-//! The tests compare every other way of checking with it. It also has to confirm a violation before
-//! the violation is reported, so that a mistake in the search cannot accuse a correct store.
+//! The tests compare all other checking algorithms against this oracle. It is also used to confirm
+//! a violation before it is reported, so that a bug in the search does not cause a false positive.
 //!
 //! The oracle skips two kinds of orders:
 //!
-//! - An order is not continued if a similar one was already tried. The earlier order has the same
-//!   answered operations, the same final state, and all or some of the same unanswered operations,
-//!   but no others. Whatever can follow the new order can also follow the earlier one.
-//! - Of equal unanswered operations, the one that was invoked first takes effect first, because
-//!   they could change places.
+//! - It does not extend an order if it has already tried one with the same completed operations,
+//!   the same final state, and a subset of the same unanswered operations. Any continuation of the
+//!   new order would also be a valid continuation of the earlier one.
+//! - Identical unanswered operations are interchangeable, so they are only tried in invocation
+//!   order.
 
 use std::{
     collections::BTreeSet,
@@ -25,8 +25,8 @@ use crate::{
     states::{INITIAL, Reached, States, StatesOf},
 };
 
-/// The first event up to which no order explains the history, if there is one. This has no limits,
-/// so use it for histories of a few operations only.
+/// Returns the first event at which the history stops being linearizable, if any. The search is
+/// unbounded, so use this only for histories with a few operations.
 pub fn first_violation<S: Specification>(spec: &S, history: &HistoryOf<S>) -> Option<EventNumber> {
     let ends = |event: &&Event| matches!(event.kind, EventKind::Complete | EventKind::Fail);
     let mut candidates = history.events().iter().filter(ends).map(|event| event.number);

@@ -1,5 +1,5 @@
-//! Searches one part of a history: whether it can be explained, and if not, the first event up to
-//! which it cannot.
+//! Searches one part of a history to decide whether it is linearizable and, if it is not, to find
+//! the first event that cannot be explained.
 
 use crate::{
     model::StateId,

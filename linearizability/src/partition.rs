@@ -1,8 +1,8 @@
-//! Divides a history into parts that can be checked separately: one for each key. Keys that some
-//! operation uses together are in one part.
+//! Partitions a history by key into parts that can be checked independently. Keys that are used
+//! together by any operation belong to the same part.
 //!
-//! A history is linearizable if and only if each of its parts is (Herlihy and Wing 1990, locality;
-//! Horn and Kroening 2015). Every operation is in exactly one part.
+//! A history is linearizable if and only if all of its parts are (the locality property; see
+//! Herlihy and Wing 1990, and Horn and Kroening 2015). Every operation belongs to exactly one part.
 
 use crate::{
     hash::Interner,
@@ -78,7 +78,7 @@ impl PartOperation {
 #[inline]
 pub(crate) fn bare(number: u64) -> u32 {
     let bare = u32::try_from(number).ok().filter(|&bare| bare < NEVER);
-    bare.unwrap_or_else(|| panic!("event {number}: a history may have fewer than {NEVER} events"))
+    bare.unwrap_or_else(|| panic!("event {number}: a history must have fewer than {NEVER} events"))
 }
 
 /// Divides a history. The parts are ordered by their first keys.
@@ -94,7 +94,7 @@ pub(crate) fn divide<'h, S: Specification>(spec: &'h S, history: &'h HistoryOf<S
         match spec.keys(&operation.input) {
             Keys::One(key) => first_keys.push(groups.add(names.intern(key))),
             Keys::Several(keys) => {
-                assert!(!keys.is_empty(), "{:?} concerns no key", operation.input);
+                assert!(!keys.is_empty(), "{:?} has no keys", operation.input);
                 let mut first = None;
                 for key in keys {
                     let key = groups.add(names.intern(key));

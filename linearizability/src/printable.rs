@@ -1,13 +1,13 @@
-//! Escapes text for terminals. Keys, values and names may come from anywhere, and may contain
-//! escape codes, or a line break followed by a forged line.
+//! Escapes strings for display in a terminal. Keys, values and names are untrusted input: they may
+//! contain escape codes, or a line break followed by a forged line of output.
 
 use std::{
     borrow::Cow,
     fmt::{Debug, Write as _},
 };
 
-/// The text with control characters in Rust's notation, such as `\n` and `\u{1b}`. The result is a
-/// single line.
+/// Escapes the control characters in `text` using Rust notation, such as `\n` and `\u{1b}`. The
+/// result is always a single line.
 pub fn printable(text: &str) -> Cow<'_, str> {
     if !text.contains(is_obeyed) {
         return Cow::Borrowed(text);
@@ -22,14 +22,16 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     Cow::Owned(shown)
 }
 
-/// Whether a terminal may do anything but show this character. This includes control characters
-/// other than the tab, and characters that break lines or change the direction of writing.
+/// Returns `true` if a terminal might interpret this character instead of displaying it. This
+/// includes all control characters except tab, and characters that break lines or change the text
+/// direction.
 pub fn is_obeyed(character: char) -> bool {
     character != '\t' && character.is_control()
         || matches!(character, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// A value as `Debug` shows it, but in words: `Enqueue("q", 5)` becomes `enqueue q, 5`.
+/// Formats a value as plain words, based on its `Debug` output. For example, `Enqueue("q", 5)`
+/// becomes `enqueue q, 5`.
 pub fn words(value: &impl Debug) -> String {
     words_of_debug(&format!("{value:?}"))
 }
@@ -96,8 +98,8 @@ fn end_of_text(shown: &str) -> usize {
     end.map_or(shown.len(), |end| end + 2)
 }
 
-/// Shortens a text to this number of characters. The beginning and the end remain, because two
-/// texts may differ in either.
+/// Shortens `text` to at most `most` characters by removing the middle. Both ends are kept, because
+/// two strings may differ at either end.
 pub fn shorten(text: &str, most: usize) -> String {
     let all = text.chars().count();
     if all <= most {
@@ -112,7 +114,7 @@ pub fn shorten(text: &str, most: usize) -> String {
 const MAX_NAMES: usize = 16;
 const MAX_NAME_CHARACTERS: usize = 80;
 
-/// A list of names on one line. Long lists and long names are shortened.
+/// Formats a list of names on one line, shortening long lists and long names.
 pub fn list(names: &[String]) -> String {
     let mut shown: Vec<_> =
         names.iter().take(MAX_NAMES).map(|name| shorten(name, MAX_NAME_CHARACTERS)).collect();

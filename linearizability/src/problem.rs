@@ -1,5 +1,5 @@
-//! The input of a search: operations in numbers, and for each answer the operations in progress
-//! before it.
+//! The input to a search: the numerically encoded operations and, for each response, the operations
+//! that were in progress just before it.
 
 use std::ops::Range;
 

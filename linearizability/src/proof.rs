@@ -1,17 +1,19 @@
-//! Checks whether a few operations alone prove a violation. This is fast, however many other
-//! operations there are.
+//! Checks whether a small set of operations is enough to prove a violation. The check is fast
+//! regardless of how many other operations there are.
 //!
-//! The definition of a [core](crate::Violation::core) allows the other operations to take effect at
-//! any time after their invocation, with any answer, or never. This module allows them more: at any
-//! time, with any answer, and any number of times. If even then no order explains the few
-//! operations, there is none. If there is an order, nothing follows.
+//! The definition of a [core](crate::Violation::core) allows each of the other operations to take
+//! effect at any time after its invocation, with any response, or not at all. This module is more
+//! permissive: they may take effect at any time, with any response, and any number of times. If the
+//! small set has no valid order even then, the violation is proven. If it does have one, the result
+//! is inconclusive.
 //!
-//! Because the others can repeat, it does not matter which of them took effect, only which states
-//! they can lead to. An overwrite leads to the same state from everywhere, so it is applied only
-//! once. The specification states this as a hint, which is tested before it is used. If several
-//! keys are checked together, a write replaces only some of them, and counts as any other change.
+//! Because the other operations may repeat, only the states that they can reach matter, not which
+//! of them took effect. An overwrite leads to the same state from any starting state, so it is
+//! applied only once. The specification declares overwrites through a hint, which is tested before
+//! it is used. When several keys are checked together, a write replaces only some of them and is
+//! treated like any other update.
 //!
-//! This module shares no code with the search.
+//! This module shares no code with the main search.
 
 use std::{
     collections::BTreeSet,

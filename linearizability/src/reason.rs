@@ -1,9 +1,9 @@
-//! Explains in one sentence why a history is not linearizable, if a single answer shows it: a read
-//! of a value that was never written, or that had already been overwritten.
+//! Produces a one-sentence explanation for a violation that a single response reveals, namely a
+//! read of a value that was never written or had already been overwritten.
 //!
-//! The sentence must be certain. A value may come from a write that was abandoned or is still open,
-//! or from an operation whose [view](crate::Specification::view) does not tell what it writes, such as an
-//! append. Then there is no such sentence.
+//! The explanation must always be true. None is produced if the value could have come from an
+//! abandoned or open write, or from an operation whose [view](crate::Specification::view) does not
+//! specify what it writes, such as an append.
 
 use crate::{
     history::EventNumber,
@@ -41,7 +41,7 @@ pub(crate) fn reason(part: &Part<'_>, last: u32, core: &[u32], confirmation: Con
 
 /// The explanation that fits every violation.
 pub(crate) fn no_order(event: EventNumber) -> String {
-    format!("no order of operations explains everything up to {event}.")
+    format!("no order of the operations explains the history up to {event}.")
 }
 
 /// The explanation that fits every violation, with the operation that ended at this event.
@@ -50,13 +50,13 @@ fn unexplained_end(part: &Part<'_>, last: u32) -> Option<Reason> {
         (0..).zip(&part.operations).find(|(_, operation)| operation.ended() == Some(last))?;
     let told = match operation.end {
         End::Answered { event: _ } => format!("`{}`", shorten(&part.semantics.show_output(position))),
-        End::Failed { event: _ } => "that it failed".to_owned(),
+        End::Failed { event: _ } => "a failure".to_owned(),
         End::Never => return None,
     };
     let (client, input) = (operation.client, shorten(&part.semantics.show_input(position)));
     let keys = printable::list(&part.semantics.show_keys());
     let sentence = format!(
-        "{client} asked `{input}` and was told {told}, which no order of the operations on {keys} explains."
+        "{client} sent `{input}` and got {told}, which no order of the operations on {keys} can explain."
     );
     Some(Reason { sentence, operations: vec![position] })
 }
@@ -115,7 +115,7 @@ pub(crate) fn impossible_read(
         if semantics.effect(position) == Effect::Read { ("read", "from") } else { ("found", "in") };
     let Some(until) = written_until else {
         found.filter(|_| all_known)?;
-        let sentence = format!("{client} {read} {value} {from} {key}, but nobody had written {value}.");
+        let sentence = format!("{client} {read} {value} {from} {key}, but no client had written {value}.");
         return Some(Reason { sentence, operations: vec![position] });
     };
     let invoked = |other: u32| part.operations[other as usize].invoked;
@@ -125,14 +125,14 @@ pub(crate) fn impossible_read(
     let before = &part.operations[other as usize];
     let sentence = match held {
         Some(held) => format!(
-            "{client} {read} {value} {from} {key}, after {} had found {}, with no write of {value} in between.",
+            "{client} {read} {value} {from} {key} after {} had seen {}, with no write of {value} in between.",
             before.client,
             shown(held)
         ),
         None => {
             let old = if found.is_some() { "the old value " } else { "" };
             let input = shorten(&semantics.show_input(other));
-            format!("{client} {read} {old}{value} {from} {key}, after `{input}` had been answered.")
+            format!("{client} {read} {old}{value} {from} {key} after `{input}` had completed.")
         }
     };
     Some(Reason { sentence, operations: vec![other.min(position), other.max(position)] })

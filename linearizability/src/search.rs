@@ -1,24 +1,27 @@
-//! The search: looks for an order of all calls that explains every answer, by depth-first search.
+//! A depth-first search for an order of all calls that explains every response.
 //!
-//! A *call* is an operation in numbers (`problem::Call`). An order is built *just in time* (Lowe
-//! 2017): calls are placed only when an answer forces them. At each answer whose call is not yet
-//! placed, some calls in progress are placed, and last the answered one. This misses no order: in
-//! any valid order, each call can take effect later, just before the first answer of itself or of a
-//! call after it. The order stays the same, and each call still takes effect while it is in
-//! progress.
+//! A *call* is a numerically encoded operation (`problem::Call`). The order is built *just in time*
+//! (Lowe 2017): a call is placed only when a response requires it. On reaching a response whose
+//! call is not yet placed, the search places some of the calls in progress, followed by that call.
+//! No valid order is missed this way. In any valid order, each call can be delayed until just
+//! before the earliest response that belongs to it or to a later call. This preserves the order,
+//! and each call still takes effect while it is in progress.
 //!
 //! A configuration ([`Node`]) holds everything that the rest of the search depends on: the next
-//! answer, the placed calls that are still in progress, the unanswered calls that are placed, and
-//! the state.
+//! response, the placed calls that are still in progress, the placed calls that have no response,
+//! and the state.
 //!
-//! Five reductions leave out parts of the search. None may change a verdict: tests switch each of
-//! them off. The reason why a reduction is correct stands beside the function that applies it:
+//! Five reductions prune the search. None of them may change the verdict, and the tests verify this
+//! by disabling each one. The correctness argument for each is documented on the function that
+//! applies it:
 //!
-//! - `PureAtOnce`: a call that changes no state is placed at once; see `place_pure`.
-//! - `Twins`: equal calls are placed in a fixed order; see `waits_for_twin`.
-//! - `Dominance`: a configuration is skipped if a visited one can do as much; see `dominates`.
-//! - `OverwritesWait`: an overwrite that no other call notices need not be placed; see `waits`.
-//! - `LookAhead`: a configuration is skipped if a coming read is impossible; see `has_future`.
+//! - `PureAtOnce`: a call that does not change the state is placed immediately; see `place_pure`.
+//! - `Twins`: identical calls are placed in a fixed order; see `waits_for_twin`.
+//! - `Dominance`: a configuration is skipped if a visited one allows all of its continuations; see
+//!   `dominates`.
+//! - `OverwritesWait`: an overwrite that no other call observes need not be placed; see `waits`.
+//! - `LookAhead`: a configuration is skipped if it makes an upcoming read impossible; see
+//!   `has_future`.
 
 mod reductions;
 #[cfg(test)]
@@ -407,7 +410,7 @@ impl<'p> Search<'p> {
     #[cold]
     fn impure(&self, class: ClassId, state: StateId) -> String {
         let (input, state) = self.rules.show(class, state);
-        format!("{input} is called pure, and changed {state}")
+        format!("{input} is declared pure, but it changed {state}")
     }
 
     /// Puts the answered call directly before an overwrite that was placed while it was in

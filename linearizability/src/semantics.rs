@@ -1,8 +1,8 @@
-//! What the operations of one part of a history mean, without the types of their specification.
+//! A type-erased interface to the semantics of the operations in one part of a history.
 //!
-//! The checker names operations by their positions in the part, and values and states by numbers.
-//! So it is compiled once, and for each specification only the short translations here, in `model`
-//! and in `states`.
+//! The checker identifies operations by their position in the part, and values and states by
+//! number. As a result, it is compiled only once. Only the thin translation layers in this module,
+//! `model` and `states` are compiled for each specification.
 
 use crate::{
     collection::Collection,

@@ -1,9 +1,9 @@
-//! The two kinds of sets in a configuration of the search.
+//! The two kinds of set that make up a search configuration.
 //!
-//! An answered operation matters only while it is in progress. It gets a slot, which is reused
-//! later, and sets of slots are a [`Mask`]. An unanswered operation stays in progress for ever. It
-//! has an index that is never reused, and configurations share sets of such indices:
-//! [`SharedSets`].
+//! An operation with a response matters only while it is in progress. It is assigned a reusable
+//! slot, and a set of slots is stored as a [`Mask`]. An operation with no response stays in
+//! progress forever. It is assigned an index that is never reused, and sets of these indices are
+//! shared between configurations through [`SharedSets`].
 
 use crate::hash::{Table, mix};
 

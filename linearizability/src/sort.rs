@@ -1,5 +1,5 @@
-//! Two sorts that are compiled once. Those of `std` are compiled for each type and each closure,
-//! which makes the first build longer.
+//! Two sorting routines that are compiled only once. The sorts in `std` are monomorphized for every
+//! type and closure, which slows down the first build.
 
 use std::cmp::Ordering;
 

@@ -1,9 +1,10 @@
-//! Specifications: what operations mean.
+//! Specifications, which define the semantics of operations.
 //!
-//! [`apply`](Specification::apply) alone defines this. The other methods are *hints*: statements
-//! about `apply` that make checking fast. A wrong hint makes verdicts wrong. By default, the
-//! methods state nothing. [`hints::test`](crate::hints::test) tests hints, and all specifications
-//! in this crate pass it.
+//! The semantics are defined entirely by [`apply`](Specification::apply). The other methods are
+//! *hints*, which describe properties of `apply` that speed up checking. An incorrect hint can
+//! cause a wrong verdict. The default implementations make no claims. Use
+//! [`hints::test`](crate::hints::test) to test your hints; all specifications in this crate pass
+//! that test.
 
 use std::{fmt::Debug, hash::Hash, vec};
 
@@ -19,66 +20,72 @@ pub(crate) type HistoryOf<S> = History<<S as Specification>::Input, <S as Specif
 /// An operation of such a history.
 pub(crate) type OperationOf<S> = Operation<<S as Specification>::Input, <S as Specification>::Output>;
 
-/// The meaning of operations.
+/// Defines the semantics of the operations on an object.
 pub trait Specification: Sync {
-    /// The keys by which a history is divided.
+    /// The key type by which a history is partitioned.
     type Key: Clone + Ord + Hash + Debug + Send + Sync;
-    /// What a client asks.
+    /// A request sent by a client.
     type Input: Clone + Eq + Hash + Debug + Send + Sync;
-    /// The answer.
+    /// A response received by a client.
     type Output: Clone + Eq + Hash + Debug + Send + Sync;
-    /// The content of the keys in one part of a history. That is one key, unless operations concern
-    /// several.
+    /// The state of the keys in one part of a history. A part has a single key unless some
+    /// operation accesses several.
     type State: Clone + Eq + Hash + Debug + Send + Sync;
-    /// The values in [views](Self::view); `()` if there are no views.
+    /// The value type used in [views](Self::view). Use `()` if the specification has no views.
     type Value: Clone + Eq + Hash + Debug + Send + Sync;
 
-    /// The keys that an operation concerns.
+    /// Returns the keys that an operation accesses.
     fn keys(&self, input: &Self::Input) -> Keys<Self::Key>;
 
-    /// The initial content of these keys, which are sorted. There is one key, unless an operation
-    /// concerns several.
+    /// Returns the initial state of the given keys. The slice is sorted, and contains a single key
+    /// unless some operation accesses several.
     fn initial(&self, keys: &[Self::Key]) -> Self::State;
 
-    /// The possible answers of an operation, and the state after each.
+    /// Returns every possible response to an operation, each paired with the resulting state.
     fn apply(&self, state: &Self::State, input: &Self::Input) -> Outcomes<Self::Output, Self::State>;
 
-    /// Whether a recorded answer agrees with one that [`apply`](Self::apply) gives. A recorded
-    /// answer with less detail may agree with several.
+    /// Returns `true` if a recorded response matches one returned by [`apply`](Self::apply). A
+    /// recorded response that has less detail may match several.
     fn agrees(&self, foretold: &Self::Output, observed: &Self::Output) -> bool {
         foretold == observed
     }
 
-    /// Hint: does what [`apply`](Self::apply) does, without a copy of the state, and returns the only
-    /// possible answer. This matters for states that grow with the history. `None`, with the state
-    /// unchanged, is always safe.
+    /// Hint: applies an operation like [`apply`](Self::apply), but without copying the state, and
+    /// returns the only possible response.
+    ///
+    /// This speeds up checking when the state grows with the history. It is always safe to leave
+    /// the state unchanged and return `None`.
     fn apply_in_place(&self, _state: &mut Self::State, _input: &Self::Input) -> Option<Self::Output> {
         None
     }
 
-    /// Hint: how an operation changes the state.
+    /// Hint: returns the kind of effect that an operation has on the state.
     fn effect(&self, _input: &Self::Input) -> Effect {
         Effect::Update
     }
 
-    /// Hint: whether an operation with this output never changes the state. This is true of reads,
-    /// and of a compare-and-set that failed.
+    /// Hint: returns `true` if an operation with this output never changes the state. Examples are
+    /// reads and failed compare-and-set operations.
     fn is_pure(&self, input: &Self::Input, _output: &Self::Output) -> bool {
         self.effect(input) == Effect::Read
     }
 
-    /// Hint: whether some sequence of operations with the effects [`Effect::Read`] and
-    /// [`Effect::Extend`] leads from this state to one in which the input has this output. Without
-    /// an output: to one that the input changes. `true` is always safe.
+    /// Hint: returns `true` if some sequence of [`Effect::Read`] and [`Effect::Extend`] operations
+    /// leads from this state to one in which the input produces this output.
+    ///
+    /// If the output is `None`, the target is instead a state that the input changes. It is always
+    /// safe to return `true`.
     fn can_reach(&self, _state: &Self::State, _input: &Self::Input, _output: Option<&Self::Output>) -> bool {
         true
     }
 
-    /// Hint: whether an operation can have this output while the state still shows what `extension`
-    /// has added. Without an output: whether it can change such a state, other than by a blind
-    /// write. This is only called if the effect of `extension` is [`Effect::Extend`]. Operations
-    /// that extend or overwrite notice nothing, unless their answers depend on the state. `true` is
-    /// always safe.
+    /// Hint: returns `true` if an operation can produce this output while the state still contains
+    /// the data that `extension` added.
+    ///
+    /// If the output is `None`, returns `true` if the operation can change such a state other than
+    /// by a blind write. This method is only called if the effect of `extension` is
+    /// [`Effect::Extend`]. Operations that extend or overwrite the state do not observe the
+    /// extension, unless their responses depend on the state. It is always safe to return `true`.
     fn may_notice(
         &self,
         _extension: &Self::Input,
@@ -88,19 +95,20 @@ pub trait Specification: Sync {
         true
     }
 
-    /// Hint: the operation in general terms, which faster algorithms understand. `output` is `None`
-    /// if it is unknown.
+    /// Hint: describes the operation in a generic form that the fast paths can use. `output` is
+    /// `None` if the response is unknown.
     fn view<'a>(&self, _input: &'a Self::Input, _output: Option<&'a Self::Output>) -> View<'a, Self::Value> {
         View::Opaque
     }
 
-    /// Hint: the initial value of a key, as in views; `None` if it has none.
+    /// Hint: returns the initial value of a key as it appears in views, or `None` if the key has no
+    /// initial value.
     fn initial_value(&self, _key: &Self::Key) -> Option<Self::Value> {
         None
     }
 
-    /// Hint of the specifications in this crate: the operations of one part of a history as those on
-    /// a set, a queue or a list.
+    /// Hint: translates the operations in one part of a history into operations on a set, queue or
+    /// list. Only the specifications in this crate implement this.
     #[doc(hidden)]
     fn collection<'a>(
         &self,
@@ -109,32 +117,32 @@ pub trait Specification: Sync {
         None
     }
 
-    /// The size of a state in bytes, for the memory budget.
+    /// Returns the size of a state in bytes. This is used to enforce the memory budget.
     fn state_bytes(&self, _state: &Self::State) -> u64 {
         size_of::<Self::State>() as u64
     }
 
-    /// A key in words.
+    /// Formats a key for display.
     fn show_key(&self, key: &Self::Key) -> String {
         words(key)
     }
 
-    /// An input in words.
+    /// Formats an input for display.
     fn show_input(&self, input: &Self::Input) -> String {
         words(input)
     }
 
-    /// An output in words.
+    /// Formats an output for display.
     fn show_output(&self, output: &Self::Output) -> String {
         words(output)
     }
 
-    /// A value of a [view](Self::view) in words.
+    /// Formats a value from a [view](Self::view) for display.
     fn show_value(&self, value: &Self::Value) -> String {
         words(value)
     }
 
-    /// A state in words.
+    /// Formats a state for display.
     fn show_state(&self, state: &Self::State) -> String {
         words(state)
     }
@@ -146,19 +154,19 @@ pub(crate) const fn owned_bytes<T>() -> usize {
     if std::mem::needs_drop::<T>() { 32 } else { 0 }
 }
 
-/// The keys of an operation.
+/// The keys that an operation accesses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Keys<K> {
-    /// One key.
+    /// A single key.
     One(K),
-    /// Several keys, at least one. Their parts of the history are checked together.
+    /// A non-empty list of keys. The operations on all of these keys are checked together.
     Several(Vec<K>),
-    /// Every key of the history.
+    /// Every key in the history.
     All,
 }
 
-/// The possible results of an operation in a state: none if it is not possible there, and one if it
-/// is deterministic.
+/// The possible results of applying an operation to a state. A deterministic operation has one
+/// result, and an operation that is impossible in that state has none.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcomes<O, S> {
     /// The result of a deterministic operation needs no memory of its own.
@@ -167,20 +175,20 @@ pub struct Outcomes<O, S> {
 }
 
 impl<O, S> Outcomes<O, S> {
-    /// The operation is not possible.
+    /// An empty set of outcomes, meaning that the operation is not possible.
     pub const NONE: Self = Self { one: None, several: Vec::new() };
 
-    /// The operation has this output, and leaves this state.
+    /// Creates a single outcome with the given output and resulting state.
     pub const fn one(output: O, state: S) -> Self {
         Self { one: Some((output, state)), several: Vec::new() }
     }
 
-    /// The operation has one of these results.
+    /// Creates a set of alternative outcomes for a nondeterministic operation.
     pub const fn several(outcomes: Vec<(O, S)>) -> Self {
         Self { one: None, several: outcomes }
     }
 
-    /// All results.
+    /// Converts the outcomes into a vector.
     pub fn into_vec(self) -> Vec<(O, S)> {
         self.into_iter().collect()
     }
@@ -210,39 +218,40 @@ impl<O, S> Iterator for OutcomesIter<O, S> {
     }
 }
 
-/// How an operation changes the state.
+/// The kind of effect that an operation has on the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// The operation never changes the state.
     Read,
-    /// The operation adds to what is there; see [`Specification::can_reach`].
+    /// The operation only adds to the existing state. See [`Specification::can_reach`].
     Extend,
-    /// The operation's output and the new content of its keys do not depend on the state: a blind
-    /// write.
+    /// A blind write: neither the output nor the new contents of the operation's keys depend on the
+    /// previous state.
     Overwrite,
-    /// Any change. This is always safe.
+    /// The operation may change the state in any way. This is always a safe choice.
     Update,
 }
 
-/// An operation in general terms. `None` stands for a key that was never written, unless
-/// [`Specification::initial_value`] gives it a value.
+/// A generic description of an operation. A value of `None` represents a key that was never
+/// written, unless [`Specification::initial_value`] gives the key a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum View<'a, V> {
-    /// An operation that no other view describes. Faster algorithms are not used.
+    /// An operation that does not fit any other view. The fast paths are not used.
     Opaque,
-    /// The key now has this value, whatever it had before.
+    /// The operation sets the key to this value, regardless of its previous value.
     Write(&'a V),
-    /// The key has this value.
+    /// The operation read this value from the key.
     Read(Option<&'a V>),
-    /// The key had the value `from` and now has `to`. Without an output, possibly nothing happened.
+    /// The operation changed the key's value from `from` to `to`. If its output is unknown, it may
+    /// have had no effect.
     Swap {
         /// The old value.
         from: Option<&'a V>,
         /// The new value.
         to: &'a V,
     },
-    /// The key has a list, and this is now its last element.
+    /// The operation appends this element to the list stored at the key.
     Append(&'a V),
-    /// The key has this list.
+    /// The operation read this list from the key.
     ReadList(&'a [V]),
 }

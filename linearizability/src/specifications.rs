@@ -1,7 +1,7 @@
-//! The specifications that this crate provides.
+//! Built-in specifications.
 //!
-//! A new one needs tests in `linearizability/src/tests`: examples in `meanings.rs`, histories in
-//! `workloads.rs` and `fuzz.rs`, and its hints in `hints.rs`.
+//! When adding a specification, also add tests in `linearizability/src/tests`: examples in
+//! `meanings.rs`, histories in `workloads.rs` and `fuzz.rs`, and hint tests in `hints.rs`.
 
 pub mod register;
 pub mod key_value;

@@ -1,5 +1,6 @@
-//! A specification in numbers for the second searches, `oracle` and `proof`, so that they are
-//! compiled once. Unlike `model`, which serves the first search, it remembers no results.
+//! Encodes a specification numerically for the confirming searches, `oracle` and `proof`, so that
+//! they are compiled only once. Unlike `model`, which is used by the main search, this module does
+//! not cache results.
 
 use crate::{
     hash::Interner,

@@ -1,5 +1,5 @@
-//! Describes a violation in words: what cannot be explained, which states were possible, and what
-//! proves it.
+//! Builds the description of a violation: the event that cannot be explained, the states that were
+//! possible before it, and the operations that prove the violation.
 
 use std::fmt::Write as _;
 
@@ -20,7 +20,7 @@ const MAX_STATES: usize = 8;
 
 /// The remark on a violation of which nothing was confirmed.
 pub(crate) const UNCONFIRMED: &str =
-    "This was not confirmed: a second search, which shares nothing with the first, ended before it knew.";
+    "This violation is unconfirmed: a second, independent search stopped before it reached a result.";
 
 /// Describes a violation whose first bad event is `last`, beginning with the reason. `states` are
 /// those that were possible before it, in words.
@@ -38,7 +38,7 @@ pub(crate) fn tell(
     if let Some(position) = in_question {
         let held = match states.len() {
             0 => String::new(),
-            _ => format!("; before it there may have been, for example, {}", name_states(states)),
+            _ => format!("; the state before it could have been, for example, {}", name_states(states)),
         };
         write_line(&mut story, &format!("{}{held}.", describe(part, position as u32, last)));
     }
@@ -48,9 +48,10 @@ pub(crate) fn tell(
     write_line(
         &mut story,
         match confirmation {
-            Confirmation::Core => "These operations prove it, whatever the others did:",
+            Confirmation::Core => "These operations prove the violation, regardless of what the others did:",
             Confirmation::Violation | Confirmation::Nothing => {
-                "These operations prove it, whatever the others did (no second search has confirmed this list):"
+                "These operations prove the violation, regardless of what the others did (this list was not \
+                 confirmed by a second search):"
             }
         },
     );
@@ -81,15 +82,15 @@ fn describe(part: &Part<'_>, position: u32, last: u32) -> String {
     match end {
         End::Answered { event } if *event <= last => {
             let output = shorten(&part.semantics.show_output(position), MAX_CHARACTERS);
-            format!("events {invoked} to {event}: {client} asked `{input}` and was told `{output}`")
+            format!("events {invoked} to {event}: {client} sent `{input}` and got `{output}`")
         }
         End::Failed { event } if *event <= last => {
-            format!("events {invoked} to {event}: {client} asked `{input}`, which failed without effect")
+            format!("events {invoked} to {event}: {client} sent `{input}`, which failed and had no effect")
         }
         End::Answered { .. } | End::Failed { .. } => {
-            format!("event {invoked} on: {client} asked `{input}` and was not yet answered")
+            format!("event {invoked} onward: {client} sent `{input}` and was still waiting for a response")
         }
-        End::Never => format!("event {invoked} on: {client} asked `{input}` and was never answered"),
+        End::Never => format!("event {invoked} onward: {client} sent `{input}` and never got a response"),
     }
 }
 
@@ -98,7 +99,7 @@ fn name_states(states: &mut dyn ExactSizeIterator<Item = String>) -> String {
     let more = states.len().saturating_sub(MAX_STATES);
     let mut names: Vec<_> = states.take(MAX_STATES).map(|state| shorten(&state, MAX_CHARACTERS)).collect();
     if 0 < more {
-        names.push(format!("one of {more} more"));
+        names.push(format!("one of {more} others"));
     }
     names.join(" or ")
 }

@@ -1,5 +1,5 @@
-//! The results of a check. There are three verdicts, none of them is a boolean, and none converts
-//! into another.
+//! The results of a check. There are three distinct verdicts, which cannot be converted into each
+//! other or into a boolean.
 
 use std::fmt;
 
@@ -8,146 +8,149 @@ use crate::{
     printable::list,
 };
 
-/// The limits of a check. They do not depend on time, so a verdict is the same on every machine and
-/// with any number of threads.
+/// Resource limits for a check. The limits are not time-based, so the verdict is the same on every
+/// machine and with any number of threads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
-    /// The most nodes of the search, over all keys.
+    /// The maximum number of search nodes, summed over all keys.
     pub nodes: u64,
-    /// The most bytes that searches may use at any time.
+    /// The maximum amount of memory, in bytes, that the searches may use at any one time.
     pub bytes: u64,
 }
 
 impl Default for Budget {
-    /// Four million nodes, and 512 MiB.
+    /// Returns a budget of four million nodes and 512 MiB.
     fn default() -> Self {
         Self { nodes: 4_000_000, bytes: 512 << 20 }
     }
 }
 
-/// The verdict of a check, and its cost.
+/// The verdict of a check, together with the resources it used.
 #[must_use]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
-    /// The verdict.
+    /// The verdict of the check.
     pub verdict: Verdict,
-    /// The cost.
+    /// The resources that the check used.
     pub cost: Cost,
-    /// Groups of keys that were checked together because some operation concerned several of them.
-    /// Such a group is as hard to check as a single key with all their operations.
+    /// Groups of keys that were checked together because an operation accessed several of them. A
+    /// group is as hard to check as if all of its operations were on a single key.
     pub merged_keys: Vec<Vec<String>>,
 }
 
-/// The cost of a check.
+/// The resources used by a check.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cost {
-    /// Nodes searched, over all keys and rounds.
+    /// The total number of nodes searched, across all keys and rounds.
     pub nodes: u64,
-    /// The most bytes that the search for one key used.
+    /// The peak memory usage of the search for any single key, in bytes.
     pub peak_bytes: u64,
-    /// Keys decided without a search.
+    /// The number of keys that were checked without a search.
     pub fast_keys: u64,
-    /// Keys decided by search.
+    /// The number of keys that required a search.
     pub searched_keys: u64,
 }
 
-/// Whether a history is linearizable.
+/// The result of checking whether a history is linearizable.
 #[must_use]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// The history is linearizable.
     Linearizable {
-        /// An order that explains every answer, replayed by a verifier that shares no code with the
-        /// search. It contains every answered operation, and those unanswered ones that must have
-        /// taken effect.
+        /// An order of the operations that explains every response. It has been replayed by a
+        /// verifier that shares no code with the search. The order contains every completed
+        /// operation, plus any operation without a response that must have taken effect.
         witness: Vec<OperationId>,
     },
     /// The history is not linearizable.
     Violation(Box<Violation>),
     /// The check could not decide whether the history is linearizable.
     Unknown {
-        /// The reason.
+        /// The reason why the check was inconclusive.
         reason: UnknownReason,
-        /// The undecided keys, as text. All others can be explained.
+        /// The keys that could not be decided, formatted as strings. The operations on all other
+        /// keys are linearizable.
         undecided_keys: Vec<String>,
     },
 }
 
-/// Why a history is not linearizable.
+/// Describes why a history is not linearizable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// The key, as text; several if they were checked together.
+    /// The affected key, formatted as a string. Contains several keys if they were checked
+    /// together.
     pub keys: Vec<String>,
-    /// The first event up to which no order explains everything: an answer, or the record that an
-    /// operation failed.
+    /// The first event at which the history stops being linearizable. This is either a response or
+    /// a recorded failure.
     pub first_bad: EventNumber,
-    /// Whether this event is certainly the first.
+    /// Whether `first_bad` is exact or only an upper bound.
     pub precision: Precision,
-    /// Operations that prove the violation, in the order of invocation. Even if every other
-    /// operation could take effect at any time after its invocation, with any answer, or never, no
-    /// order would explain these.
+    /// The operations that prove the violation, in invocation order. These operations have no valid
+    /// order, even if every other operation is allowed to take effect at any time after its
+    /// invocation, with any response, or not at all.
     pub core: Vec<OperationId>,
-    /// What a second search confirmed.
+    /// The extent to which a second search confirmed the violation.
     pub confirmation: Confirmation,
-    /// An explanation in several lines. The first is the [reason](Self::reason).
+    /// A multi-line explanation. The first line is the [reason](Self::reason).
     pub story: String,
 }
 
 impl Violation {
-    /// Why there is no order, in one sentence: "client 2 read `1` from x, but nobody had written
-    /// `1`." If no single answer shows the violation, the sentence says that no order explains
-    /// everything.
+    /// Returns a one-sentence explanation of the violation, such as "client 2 read `1` from x, but
+    /// no client had written `1`." If no single response reveals the violation, the sentence just
+    /// states that no order explains the history.
     pub fn reason(&self) -> &str {
         self.story.lines().next().unwrap_or_default()
     }
 }
 
-/// What a second search has confirmed of a violation. The second search tries every order, and
-/// shares no code with the first one. Its limits are low; if they are reached, nothing is
-/// confirmed. If it contradicts the first search, the verdict is not a violation but a
-/// [`Contradiction`](UnknownReason::Contradiction).
+/// The extent to which a second search confirmed a violation.
+///
+/// The second search tries every order and shares no code with the first. It has low resource
+/// limits and confirms nothing if it reaches them. If it contradicts the first search, the check
+/// reports a [`Contradiction`](UnknownReason::Contradiction) instead of a violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Confirmation {
-    /// The core proves the violation.
+    /// The second search confirmed that the core proves the violation.
     Core,
-    /// There is no order up to the first bad event.
+    /// The second search confirmed that no valid order exists up to the first bad event.
     Violation,
-    /// The second search confirmed nothing.
+    /// The second search did not confirm the violation.
     Nothing,
 }
 
-/// Whether the first bad event of a violation is known exactly. It *is* certain that no order
-/// explains everything up to this event.
+/// Indicates whether the first bad event of a violation is known exactly. In either case, the
+/// history up to that event is definitely not linearizable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Precision {
-    /// The event is the first one: everything up to the event before can be explained.
+    /// The event is the first bad one: the history is linearizable up to the previous event.
     Exact,
-    /// The event is an upper bound. The budget ended before an earlier bad event was ruled out for
-    /// these keys.
+    /// The event is an upper bound. The budget ran out before an earlier bad event could be ruled
+    /// out for some keys.
     AtMost {
-        /// The keys in question.
+        /// The keys that may have an earlier bad event.
         undecided_keys: Vec<String>,
     },
 }
 
-/// Why a check could not decide.
+/// The reason why a check was inconclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UnknownReason {
-    /// The node budget ended.
+    /// The node budget was exhausted.
     Nodes {
-        /// The budget.
+        /// The budget, in nodes.
         budget: u64,
     },
-    /// The memory budget ended.
+    /// The memory budget was exhausted.
     Bytes {
-        /// The budget.
+        /// The budget, in bytes.
         budget: u64,
     },
-    /// One search ruled out every order up to an event, and a second search found one. This says
-    /// nothing about the history, but something is wrong in the specification's hints or in the
-    /// checker. Later events were not checked.
+    /// One search ruled out every order up to an event, but a second search found a valid one. This
+    /// indicates a bug in the specification's hints or in the checker, and implies nothing about
+    /// the history. Later events were not checked.
     Contradiction {
-        /// The event.
+        /// The event that the two searches disagree about.
         event: EventNumber,
     },
 }
@@ -155,12 +158,12 @@ pub enum UnknownReason {
 impl fmt::Display for UnknownReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Nodes { budget } => write!(f, "the budget of {budget} states was spent"),
-            Self::Bytes { budget } => write!(f, "the budget of {budget} bytes was spent"),
+            Self::Nodes { budget } => write!(f, "the budget of {budget} states ran out"),
+            Self::Bytes { budget } => write!(f, "the budget of {budget} bytes ran out"),
             Self::Contradiction { event } => write!(
                 f,
-                "the checker contradicted itself about {event} (a bug in it or in the specification's hints, not in \
-                 the history)"
+                "the checker's two searches disagreed about {event} (this is a bug in the checker or in the \
+                 specification's hints, not in the history)"
             ),
         }
     }
@@ -181,20 +184,21 @@ impl fmt::Display for Verdict {
 }
 
 impl Report {
-    /// For tests: panics unless the history is linearizable.
+    /// Asserts that the history is linearizable. Intended for use in tests.
     ///
     /// # Panics
-    /// When there is a violation, and when the verdict is unknown: an undecided history has not
-    /// passed.
+    /// Panics if a violation was found or if the verdict is unknown. An inconclusive check does not
+    /// count as a pass.
     #[track_caller]
     pub fn assert_linearizable(&self) {
         assert!(matches!(self.verdict, Verdict::Linearizable { .. }), "{}", self.verdict);
     }
 
-    /// For tests of histories that may be too hard: panics only if there is a violation.
+    /// Asserts that no violation was found. Use this in tests whose histories may be too hard to
+    /// decide.
     ///
     /// # Panics
-    /// When there is a violation.
+    /// Panics if a violation was found.
     #[track_caller]
     pub fn assert_no_violation_found(&self) {
         assert!(!matches!(self.verdict, Verdict::Violation(_)), "{}", self.verdict);

@@ -1,5 +1,6 @@
-//! The verifier: replays an order of operations, and decides whether it explains a history. It
-//! shares no code with the search, so a mistake there cannot make a wrong order pass.
+//! The verifier, which replays an order of operations to check that it explains a history. It
+//! shares no code with the search, so a bug in the search cannot cause an invalid order to be
+//! accepted.
 
 use crate::{
     hash::Interner,
@@ -8,34 +9,35 @@ use crate::{
     specification::{HistoryOf, Keys, Specification},
 };
 
-/// Why an order does not show that a history is linearizable.
+/// An error returned when an order fails to prove that a history is linearizable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WitnessError {
-    /// The history has no such operation.
+    /// The order contains an operation that is not in the history.
     #[error("{0} is not in the history")]
     UnknownOperation(OperationId),
     /// An operation occurs twice in the order.
-    #[error("{0} stands twice in the order")]
+    #[error("{0} appears twice in the order")]
     Repeated(OperationId),
-    /// A failed operation is in the order.
-    #[error("{0} failed, and yet stands in the order")]
+    /// The order contains an operation that failed.
+    #[error("{0} failed, but appears in the order")]
     Failed(OperationId),
-    /// An operation comes after another one that was invoked only after its answer.
-    #[error("{0} stands behind an operation that was invoked after its end")]
+    /// An operation is ordered after another one that was not invoked until it had completed.
+    #[error("{0} completed before an operation that precedes it in the order was invoked")]
     OutOfTime(OperationId),
-    /// In this order, an operation would have had another answer.
-    #[error("{0} would have been answered otherwise")]
+    /// In this order, an operation would have returned a different response.
+    #[error("{0} would have returned a different response")]
     OtherAnswer(OperationId),
-    /// An answered operation is not in the order.
-    #[error("{0} was answered, and does not stand in the order")]
+    /// A completed operation is missing from the order.
+    #[error("{0} completed, but is missing from the order")]
     Missing(OperationId),
 }
 
-/// Replays an order and decides whether it explains the history. Every answered operation must take
-/// effect once, between its invocation and its answer, and with this answer.
+/// Replays an order and checks that it explains the history. Every completed operation must take
+/// effect exactly once, between its invocation and its response, and must return the recorded
+/// response.
 ///
 /// # Errors
-/// When the order does not explain the history.
+/// Returns an error if the order does not explain the history.
 pub fn verify_witness<S: Specification>(
     spec: &S,
     history: &HistoryOf<S>,

@@ -1,4 +1,4 @@
-//! A test as a program, with arguments, JSON and exit codes.
+//! Runs a power-loss test as a command-line tool, with arguments, JSON output and exit codes.
 
 use std::{env, process::ExitCode};
 
@@ -8,10 +8,15 @@ use wavetank_fs::disk::Guarantees;
 use crate::{failure::Failure, place::Place, power_loss::PowerLoss};
 
 impl PowerLoss {
-    /// Runs the test as a program. It takes the arguments `--seed N`, `--power-losses N`,
-    /// `--skip-creation`, `--ext4` and `--json`. Its exit code is 0 if nothing was lost, 1 if something was,
-    /// 2 if the arguments or the store cannot be used, and 3 without FUSE, or if a fault never had an
-    /// effect.
+    /// Runs the test as a command-line tool that accepts `--seed N`, `--power-losses N`,
+    /// `--skip-creation`, `--ext4` and `--json`.
+    ///
+    /// The exit code is:
+    ///
+    /// - 0 if no data was lost.
+    /// - 1 if data was lost.
+    /// - 2 if the arguments are invalid or the store cannot be tested.
+    /// - 3 if FUSE is unavailable or a requested fault never took effect.
     #[track_caller]
     pub fn command(mut self) -> ExitCode {
         let place = Place::here();
@@ -28,7 +33,8 @@ impl PowerLoss {
                 ("--power-losses", Some(count)) => self.plan.power_losses = count,
                 _ => {
                     eprintln!(
-                        "error: {argument} is not understood; try --seed 7, --power-losses 1000, --skip-creation, --ext4 or --json"
+                        "error: invalid argument {argument}; valid examples are --seed 7, \
+                         --power-losses 1000, --skip-creation, --ext4 and --json"
                     );
                     return ExitCode::from(2);
                 }

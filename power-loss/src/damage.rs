@@ -1,4 +1,4 @@
-//! What is wrong with a store after a power loss, and what has led to it.
+//! Describes the damage to a store after a power loss, and the events that led to it.
 
 use crate::{
     disk::Disk,
@@ -35,15 +35,15 @@ impl Problem {
     pub(crate) fn describe(&self) -> (&'static str, String) {
         match self {
             Self::Lost(Difference { details, is_partial: true }) => {
-                ("an interrupted write is there in part", details.clone())
+                ("an interrupted write was partially applied", details.clone())
             }
             Self::Lost(Difference { details, .. }) => ("an acknowledged write is missing", details.clone()),
-            Self::Unreadable(ReadError::DoesNotOpen(error)) => ("the store does not open", error.clone()),
+            Self::Unreadable(ReadError::DoesNotOpen(error)) => ("the store fails to open", error.clone()),
             Self::Unreadable(ReadError::Wrong(error)) => {
-                ("the store opens and cannot be read", error.clone())
+                ("the store opens but cannot be read", error.clone())
             }
             Self::Ends(how) => ("the store crashes or hangs", format!("its process {how}")),
-            Self::Changed(wrong) => ("the store has lost what it held when it was opened", wrong.clone()),
+            Self::Changed(wrong) => ("data that the store had already recovered is gone", wrong.clone()),
         }
     }
 }

@@ -1,7 +1,8 @@
-//! A disk in memory as the kernel sees it, which knows what a power loss would leave of it.
+//! An in-memory disk that tracks both what the kernel sees and what would survive a power loss.
 //!
-//! The [model](wavetank_fs::disk) decides what is durable. This adds modes and times, and knows how
-//! much space is left. The same operations give the same disk.
+//! The [model](wavetank_fs::disk) decides which data is durable. This module adds file modes,
+//! timestamps and free-space accounting. The same sequence of operations always produces the same
+//! disk.
 
 use std::{
     collections::BTreeMap,

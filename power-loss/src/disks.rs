@@ -1,4 +1,4 @@
-//! Disks to use in tests.
+//! In-memory disks for use in tests.
 
 use std::{
     fs, io,
@@ -18,8 +18,8 @@ use crate::{
     shared::{NOTES_NAME, Shared},
 };
 
-/// Small disks in memory that lose their power on command. They are folders of this computer as long
-/// as they are mounted, which needs Linux.
+/// A set of small in-memory disks that can lose power on demand. While mounted, each disk appears
+/// as an ordinary folder on the host. Mounting requires Linux.
 ///
 /// ```no_run
 /// # fn main() -> std::io::Result<()> {
@@ -38,22 +38,22 @@ pub struct Disks {
     root: PathBuf,
 }
 
-/// What a power loss has taken.
+/// A summary of what was lost in a power loss.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Lost {
-    /// Pages of 4 KiB that are older than before, or torn.
+    /// The number of 4 KiB pages that reverted to older contents or were torn.
     pub pages: usize,
-    /// Names that were not added, renamed or removed after all.
+    /// The number of directory entries whose creation, renaming or removal was undone.
     pub names: usize,
 }
 
 impl Disks {
-    /// Mounts disks at a folder, which is made if need be and removed at the end. There are none
-    /// yet. The seed decides what survives a power loss.
+    /// Mounts an empty set of disks at `root`. The folder is created if necessary and removed on
+    /// unmount. The seed determines which data survives a power loss.
     ///
     /// # Errors
-    /// When there is no FUSE here, or does not allow it. `ResourceBusy` if something is mounted
-    /// at this folder already.
+    /// Returns an error if FUSE is unavailable or does not permit the mount. Returns `ResourceBusy`
+    /// if something is already mounted at `root`.
     pub fn mount(root: &Path, seed: u64) -> io::Result<Self> {
         Self::on(Mountpoint::new(root)?, seed)
     }
@@ -69,10 +69,10 @@ impl Disks {
         Ok(Self { shared, session: Mutex::new(Some((session, mountpoint))), root })
     }
 
-    /// Unmounts them, which also happens when they are dropped.
+    /// Unmounts the disks. This also happens automatically on drop.
     ///
     /// # Errors
-    /// When a process still uses them.
+    /// Returns an error if a process is still using the disks.
     pub fn unmount(&self) -> io::Result<()> {
         // Whatever waits keeps the file system open.
         self.shared.state().hanging.clear();
@@ -80,13 +80,13 @@ impl Disks {
         session.map_or(Ok(()), |(session, _mountpoint)| session.umount_and_join())
     }
 
-    /// The folder of a disk. A new name gets an empty disk.
+    /// Returns the folder of the named disk, creating an empty disk if none has that name.
     ///
     /// # Errors
-    /// When the name cannot be that of a folder.
+    /// Returns an error if `name` is not a valid folder name.
     pub fn folder(&self, name: &str) -> io::Result<PathBuf> {
         if name.is_empty() || name.starts_with('.') || name.contains('/') || name.ends_with(NOTES_NAME) {
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, format!("{name:?} cannot name a disk")));
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, format!("invalid disk name {name:?}")));
         }
         let mut state = self.shared.state();
         if state.number(name).is_none() {
@@ -96,12 +96,13 @@ impl Disks {
         Ok(self.root.join(name))
     }
 
-    /// Decides what the disks keep that are made from now on.
+    /// Sets the durability guarantees for disks created after this call.
     pub fn set_file_system(&self, file_system: Guarantees) {
         self.shared.state().guarantees = file_system;
     }
 
-    /// Forgets what a disk has not synced, or a part of it. Its processes must have ended.
+    /// Simulates a power loss, discarding some or all of the disk's unsynced data. All processes
+    /// that use the disk must have exited first.
     pub fn lose_power(&self, name: &str) -> Lost {
         let mut state = self.shared.state();
         let Some(Mounted { mut disk, faults, effects, .. }) = state.take(name) else {
@@ -118,14 +119,16 @@ impl Disks {
         Lost { pages, names: lost.len() }
     }
 
-    /// Lets something go wrong on a disk, or ends that. Nothing happens if there is no disk of this
-    /// name yet: [`folder`](Self::folder) makes it. A process sees corrupted data once the kernel
-    /// reads it again, at the latest after a power loss. Reads do not fail, because the kernel would
-    /// repeat them, and a [`Tear`](DiskFault::Tear) has no effect.
+    /// Injects a fault into a disk, or clears it if `is_there` is `false`.
     ///
-    /// As on Linux, the pages of a failed sync then count as written, though any of them may be
-    /// missing on the disk: the sync after that succeeds, and writes only what has been changed
-    /// since. Each descriptor that was open hears of the error once.
+    /// Does nothing if the disk does not exist yet; call [`folder`](Self::folder) to create it. A
+    /// process sees corrupted data once the kernel rereads it, which happens after a power loss at
+    /// the latest. Reads never fail, because the kernel would retry them, and
+    /// [`Tear`](DiskFault::Tear) has no effect.
+    ///
+    /// As on Linux, the pages of a failed sync are marked clean, even though any of them may not
+    /// have reached the disk. The next sync succeeds and writes only the data that changed since
+    /// the failure. The error is reported once to each file descriptor that was open at the time.
     pub fn set_fault(&self, name: &str, fault: DiskFault, is_there: bool) {
         let disks = &mut self.shared.state().disks;
         if let Some((_, mounted)) = disks.values_mut().find(|(named, _)| named == name) {
@@ -133,18 +136,22 @@ impl Disks {
         }
     }
 
-    /// Makes a disk full, or gives it room again. Files can still be written where they have space.
+    /// Marks a disk as full, or frees it again. While the disk is full, writes to already allocated
+    /// space still succeed.
     pub fn set_full(&self, name: &str, is_full: bool) {
         self.set_fault(name, DiskFault::Full, is_full);
     }
 
-    /// Lets the next sync of a file fail that has something to write.
+    /// Sets whether the next sync of a file with unsynced data fails.
     pub fn fail_next_sync(&self, name: &str, fails: bool) {
         self.set_fault(name, DiskFault::Fail(DiskOperation::Sync), fails);
     }
 
-    /// Lets a disk hang, or ends that: meanwhile it answers no write and no sync, and a process that waits
-    /// for one cannot even be killed. Returns how many requests have waited since it began to hang.
+    /// Makes a disk hang, or lets it resume.
+    ///
+    /// While the disk hangs, writes and syncs block, and a process that is waiting for one cannot
+    /// even be killed. Returns the number of requests that have blocked since the disk started
+    /// hanging.
     pub fn set_hanging(&self, name: &str, hangs: bool) -> usize {
         let mut state = self.shared.state();
         let Some(number) = state.number(name) else { return 0 };
@@ -169,7 +176,7 @@ impl Disks {
         mounted.map(|mounted| (mounted.record.unwrap_or_default(), mounted.effects)).unwrap_or_default()
     }
 
-    /// How often the faults of all disks have had an effect.
+    /// Returns the number of times that faults took effect, summed over all disks.
     pub fn effects(&self) -> Effects {
         self.shared.state().disks.values().fold(Effects::default(), |sum, (_, mounted)| sum + mounted.effects)
     }

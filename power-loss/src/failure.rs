@@ -1,4 +1,4 @@
-//! Why a test has not passed, and what to do next.
+//! Reports why a test did not pass, and how to investigate the failure.
 
 use std::{
     env, fmt, fs, io,
@@ -33,45 +33,47 @@ const NUMBER: &str = "number";
 const HOW_TO_GET_FUSE: &str = "On Linux, install the package fuse3. A container also needs \
     --device /dev/fuse --cap-add SYS_ADMIN --security-opt apparmor=unconfined.";
 
-/// Why a test has not passed.
+/// The reason why a test did not pass.
 #[derive(Debug)]
 pub enum Failure {
-    /// The store has lost something, or does not open any more.
+    /// The store lost data or can no longer be opened.
     Damaged(Box<Damaged>),
-    /// A store that an earlier failure has kept was opened again, and this is still wrong.
+    /// A store saved by an earlier failure was reopened and is still damaged. Contains a
+    /// description of the damage.
     StillDamaged(String),
-    /// There is no FUSE here, so nothing was tested.
+    /// FUSE is unavailable, so nothing was tested.
     NotTested(io::Error),
-    /// Nothing was lost, but one of the faults that were asked for never had an effect.
+    /// No data was lost, but one of the requested faults never took effect.
     Idle {
-        /// The fault.
+        /// The fault that never took effect.
         fault: Fault,
-        /// What was tested.
+        /// A summary of what was tested.
         report: Report,
     },
-    /// The test cannot work like this.
+    /// The test cannot run with the current setup. Contains the reason.
     Unusable(String),
 }
 
-/// A store that did not survive a power loss.
+/// A report on a store that did not survive a power loss.
 #[derive(Clone, Debug, Serialize)]
 pub struct Damaged {
-    /// What was tested.
+    /// The name of the test or executable.
     #[serde(rename = "implementation")]
     pub name: String,
-    /// What is wrong, in one line.
+    /// A one-line summary of the problem.
     pub problem: String,
-    /// What exactly is wrong.
+    /// A detailed description of the problem.
     pub details: String,
-    /// The seed that shows it.
+    /// The seed that reproduces the failure.
     pub seed: u64,
-    /// What the store did, when it lost its power, and what survived.
+    /// The steps that led to the failure: the store's operations, the power loss, and the data that
+    /// survived.
     pub steps: Vec<String>,
-    /// A folder with the store as it was found, and the whole story.
+    /// The folder that contains the damaged store and the full list of steps.
     pub folder: PathBuf,
-    /// The command that opens this folder again.
+    /// The command that reopens the saved store.
     pub open_again: String,
-    /// The command that runs the seed again.
+    /// The command that reruns this seed.
     pub run_again: String,
 }
 
@@ -83,14 +85,14 @@ impl fmt::Display for Failure {
             Self::Damaged(damaged) => damaged.fmt(f),
             Self::NotTested(error) => write!(
                 f,
-                "power loss was NOT TESTED, because no file system can be mounted with FUSE here: {}\n\
+                "power loss was NOT TESTED, because a FUSE file system could not be mounted: {}\n\
                  {HOW_TO_GET_FUSE}",
                 error.to_string().trim()
             ),
             Self::Idle { fault, report } => write!(
                 f,
-                "{} power losses took nothing that was acknowledged, but {fault:?} never had an effect in {} \
-                 seeds.\nIf this store cannot suffer it, remove `.fault(Fault::{fault:?})`.",
+                "no acknowledged data was lost in {} power losses, but {fault:?} never took effect in {} \
+                 seeds.\nIf this fault does not apply to your store, remove `.fault(Fault::{fault:?})`.",
                 report.power_losses, report.seeds
             ),
             Self::StillDamaged(details) => {
@@ -112,17 +114,17 @@ impl fmt::Display for Damaged {
         for step in &self.steps[hidden..] {
             writeln!(f, "  {step}")?;
         }
-        writeln!(f, "\nthe store as it was found: {}", self.folder.join(STORE).display())?;
-        writeln!(f, "to open it again, for example in a debugger:\n  {}", self.open_again)?;
+        writeln!(f, "\nthe damaged store was saved to: {}", self.folder.join(STORE).display())?;
+        writeln!(f, "to reopen it, for example in a debugger:\n  {}", self.open_again)?;
         write!(
             f,
-            "to see whether a change has helped, with the same features and variables as before:\n  {}",
+            "to check a fix, run this with the same features and environment variables as before:\n  {}",
             self.run_again
         )
     }
 }
 
-/// Without files and processes, nothing can be tested.
+/// An I/O error means that the test cannot create the files or processes it needs.
 impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Self {
         Self::Unusable(error.to_string())
@@ -167,7 +169,7 @@ impl Damaged {
             fs::write(folder.join(STORY), steps.join("\n") + "\n")
         };
         if let Err(error) = save() {
-            steps.push(format!("(it could not be kept in {}: {error})", folder.display()));
+            steps.push(format!("(could not save the store to {}: {error})", folder.display()));
         }
         let variables = variables.iter().filter_map(|name| Some((*name, env::var(name).ok()?)));
         let variables: Vec<_> = variables.collect();
@@ -193,7 +195,7 @@ pub(crate) fn kept(folder: &Path, copy: &Path, place: &Place) -> io::Result<Opti
     }
     let expected = serde_json::from_str(&fs::read_to_string(folder.join(EXPECTED))?)?;
     let copied = Command::new("cp").arg("-R").arg(folder.join(STORE)).arg(copy).status()?;
-    if copied.success() { Ok(Some(expected)) } else { Err(io::Error::other("it cannot be copied")) }
+    if copied.success() { Ok(Some(expected)) } else { Err(io::Error::other("could not copy the store")) }
 }
 
 #[cfg(test)]

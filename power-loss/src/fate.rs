@@ -1,7 +1,8 @@
-//! Decides what survives a power loss.
+//! Decides which data survives a power loss.
 //!
-//! Each decision is a number below a bound, and 0 always means that nothing survives. So a list of
-//! numbers describes a power loss completely, and replacing numbers by 0 makes it simpler.
+//! Each decision is a bounded integer, where 0 always means that nothing survives. A list of
+//! integers therefore describes a power loss completely, and it can be simplified by replacing
+//! entries with 0.
 
 use wavetank_fs::disk::{Decide, Extent};
 

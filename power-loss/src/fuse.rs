@@ -1,8 +1,9 @@
-//! The disks as a file system of this computer, by FUSE.
+//! Exposes the disks to the host as a FUSE file system.
 //!
-//! The kernel passes on each write at once, so their order is known. Reads and memory maps go
-//! through its page cache; pages that were changed through a map arrive when the kernel writes them
-//! back, at the latest with `msync` or when the map is closed. The kernel itself keeps file locks.
+//! The kernel forwards each write immediately, so the order of writes is known. Reads and memory
+//! maps go through the page cache. Pages modified through a memory map arrive when the kernel
+//! writes them back, which happens no later than `msync` or the closing of the map. File locks are
+//! handled by the kernel itself.
 
 #![expect(clippy::disallowed_types, reason = "files have times, on which nothing here depends")]
 

@@ -1,4 +1,4 @@
-//! What is tested: something that writes, and reads back what must be there.
+//! The interface to the store under test, which writes data and reads it back.
 
 use std::{fmt::Display, path::Path};
 
@@ -10,25 +10,26 @@ use crate::{
     random::Random,
 };
 
-/// A kind of store. [`PowerLoss::new`](crate::PowerLoss::new) has one for keys and values; others
-/// can be brought with [`PowerLoss::of`](crate::PowerLoss::of).
+/// A store under test. [`PowerLoss::new`](crate::PowerLoss::new) provides an implementation for
+/// key-value stores. To test any other kind of store, implement this trait and pass it to
+/// [`PowerLoss::of`](crate::PowerLoss::of).
 ///
-/// Both functions are called in a process of their own, whose current folder is that of the store.
+/// Each method is called in a separate subprocess, whose working directory is the store's folder.
 pub trait Implementation {
-    /// Opens the store in this folder and makes the writes that the recorder asks for.
+    /// Opens the store in `folder` and performs the writes that the recorder requests.
     ///
     /// # Errors
-    /// When it does not open.
+    /// Returns an error if the store cannot be opened.
     fn write(&self, folder: &Path, recorder: &Recorder) -> Result<(), String>;
 
-    /// Opens the store in this folder and returns everything that it holds.
+    /// Opens the store in `folder` and returns all of its contents.
     ///
     /// # Errors
-    /// When it does not open, or when something is wrong in it.
+    /// Returns an error if the store cannot be opened or its contents are invalid.
     fn read(&self, folder: &Path) -> Result<Items, ReadError>;
 }
 
-/// Says which writes to make, and records what became of them.
+/// Specifies which writes to perform, and records the outcome of each one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recorder {
     pub(crate) seed: u64,
@@ -36,30 +37,34 @@ pub struct Recorder {
     pub(crate) closes: bool,
 }
 
-/// What a write changes: the name of each item and its new content, or `None` if it is removed.
+/// The changes that a write makes. Each entry holds the name of an item and its new content, or
+/// `None` if the item is removed.
 pub type Changes<'a> = &'a [(&'a str, Option<&'a str>)];
 
 impl Recorder {
-    /// The writes to make, by their numbers.
+    /// Returns the numbers that identify the writes to perform.
     pub fn numbers(&self) -> &[u64] {
         &self.numbers
     }
 
-    /// A generator for the content of a write. It is the same each time.
+    /// Returns a random number generator for the content of the given write. It produces the same
+    /// sequence every time.
     pub fn random(&self, number: u64) -> Random {
         Random::new(self.seed, number)
     }
 
-    /// Whether the store is closed after the last write. Otherwise its process is killed.
+    /// Returns `true` if the store should be closed after the last write. Otherwise, its process is
+    /// killed with the store still open.
     pub fn closes(&self) -> bool {
         self.closes
     }
 
-    /// Makes a write: says what it changes, calls `write`, and records whether that was
-    /// acknowledged. After a power loss in between, the store must hold all changes or none.
+    /// Performs an atomic write: records the changes, calls `write`, and records whether the store
+    /// acknowledged it. If power is lost during the write, the store must contain either all of the
+    /// changes or none of them.
     ///
     /// # Errors
-    /// That of `write`.
+    /// Returns any error returned by `write`.
     pub fn write<E: Display>(
         &self,
         what: &str,
@@ -69,10 +74,11 @@ impl Recorder {
         self.write_in_parts(what, &[changes], write)
     }
 
-    /// The same for a write that may be there in part: each part only with all before it.
+    /// Like [`write`](Self::write), but for a write that may be partially applied. After a power
+    /// loss, the store may contain any prefix of `parts`.
     ///
     /// # Errors
-    /// That of `write`.
+    /// Returns any error returned by `write`.
     pub fn write_in_parts<E: Display>(
         &self,
         what: &str,

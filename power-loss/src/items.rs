@@ -1,20 +1,20 @@
-//! What a store holds, and what it may hold after a power loss.
+//! Represents the contents of a store, and the contents that are allowed after a power loss.
 
 use std::{collections::BTreeMap, fmt};
 
 use serde::{Deserialize, Serialize};
 
-/// The content of a store: the name of each item, and a description of what it holds. Two
-/// descriptions are equal only if the contents are.
+/// The contents of a store, as a map from item names to descriptions of their values. Different
+/// values must have different descriptions.
 pub type Items = BTreeMap<String, String>;
 
-/// Why a store could not be read.
+/// An error returned when a store cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReadError {
-    /// It does not open. After a failed sync a store may refuse to, instead of guessing what it has
-    /// lost.
+    /// The store cannot be opened. This is allowed after a failed sync, where a store may refuse to
+    /// open rather than guess which data it lost.
     DoesNotOpen(String),
-    /// It opens, and then something is missing or wrong. This is never allowed.
+    /// The store opens, but some of its data is missing or incorrect. This is never allowed.
     Wrong(String),
 }
 
@@ -115,7 +115,8 @@ fn differences(expected: &BTreeMap<String, Vec<Option<String>>>, found: &Items) 
     wrong.collect()
 }
 
-/// What a value is called in reports: its beginning, its length, and a checksum of the rest.
+/// Describes a value for use in reports. A long value is abbreviated to a prefix, its length and a
+/// checksum.
 pub fn describe(value: &[u8]) -> String {
     const SHOWN: usize = 40;
     let text = String::from_utf8_lossy(&value[..value.len().min(SHOWN)]).escape_debug().to_string();

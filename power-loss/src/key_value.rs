@@ -1,4 +1,4 @@
-//! Stores for keys and values.
+//! The test workload for key-value stores.
 
 use std::{fmt::Display, mem, path::Path};
 

@@ -1,7 +1,7 @@
-//! A power-loss test for any store, as one `cargo test`.
+//! A power-loss test for any store that runs as an ordinary `cargo test`.
 //!
-//! Databases promise that what they have acknowledged survives a power loss. This crate tests that
-//! promise for the store as it is, with its threads, memory maps and file locks:
+//! Databases guarantee that acknowledged writes survive a power loss. This crate tests that
+//! guarantee on the unmodified store, including its threads, memory maps and file locks:
 //!
 //! ```no_run
 //! use std::{fs, io::{self, Write}, path::{Path, PathBuf}};
@@ -29,35 +29,36 @@
 //! PowerLoss::new(open, write, read).run();
 //! ```
 //!
-//! This test fails, and says how a value gets lost: `File::create` empties the old file before the
-//! new value is there.
+//! This test fails and shows how a value gets lost: `File::create` truncates the old file before
+//! the new value is written.
 //!
 //! # How it works
 //!
-//! The store writes in a process of its own, on a small file system in memory ([`Disks`]). The test
-//! records what reaches the disk. Then it takes the disk as it was at some moment, removes what was
-//! not synced or a part of it, and opens the store there. The store must open, and hold every value
-//! that it had acknowledged. A write that was not acknowledged may be there whole or not at all.
-//! Power is then lost once more, during or after the recovery, and the store is opened again.
+//! The store runs in a subprocess and writes to a small in-memory file system ([`Disks`]). The test
+//! records every change that reaches the disk. It then restores the disk to its state at some point
+//! in the recording, discards some or all of the unsynced data, and opens the store on the result.
+//! The store must open successfully and contain every value that it had acknowledged. An
+//! unacknowledged write must be either fully present or fully absent. The test then cuts the power
+//! a second time, during or after recovery, and opens the store again.
 //!
-//! # What a disk keeps
+//! # Durability guarantees
 //!
-//! What the manual pages promise, and no more: see [`FileSystem`].
+//! The disks guarantee only what the man pages do. See [`FileSystem`] for details.
 //!
-//! - `fsync` and `fdatasync` make the content and the length of a file durable.
-//! - A new, renamed or removed name is durable after `fsync` of the *folder*. fsync(2): "Calling
-//!   fsync() does not necessarily ensure that the entry in the directory containing the file has
-//!   also reached disk."
-//! - Everything else survives, is lost or is torn: file by file, in pages of 4096 and sectors of
-//!   512 bytes.
-//! - This also holds for what a failed sync did not write. Later syncs write only what is written
-//!   again.
-//! - Changes of a memory map count as written from `msync` on, or when the map is closed. Linux may
-//!   write such pages earlier, which is not tested.
-//! - `sync`, `syncfs` and `sync_file_range` do not reach these disks. A store that relies on them
-//!   looks as if it never synced.
+//! - `fsync` and `fdatasync` make a file's contents and length durable.
+//! - Creating, renaming or removing a file is only durable after an `fsync` of its *folder*. From
+//!   fsync(2): "Calling fsync() does not necessarily ensure that the entry in the directory
+//!   containing the file has also reached disk."
+//! - Any other change may survive, be lost or be torn. This is decided separately for each file, at
+//!   the granularity of 4096-byte pages and 512-byte sectors.
+//! - The same applies to data that a failed sync did not write. Later syncs persist that data only
+//!   if it is written again.
+//! - Changes to a memory map count as written once `msync` is called or the map is closed. Linux
+//!   may write such pages earlier, but this is not tested.
+//! - `sync`, `syncfs` and `sync_file_range` have no effect on these disks. A store that relies on
+//!   them will appear never to have synced.
 //!
-//! It needs Linux with FUSE. Elsewhere the test says that nothing was tested.
+//! The test requires Linux with FUSE. On other systems, it reports that nothing was tested.
 
 #![cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only Linux mounts disks"))]
 

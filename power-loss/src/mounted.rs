@@ -1,4 +1,4 @@
-//! A disk in use: what happens to it is recorded, and things go wrong on it.
+//! A mounted disk, which records operations and injects faults.
 
 #![expect(clippy::disallowed_types, reason = "files have times, on which nothing here depends")]
 
@@ -63,12 +63,12 @@ pub(crate) enum Event {
     Note(Note),
 }
 
-/// How often the faults of a disk have had an effect.
+/// The number of times that disk faults took effect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Effects {
-    /// Requests that were refused because the disk was full.
+    /// The number of requests that were rejected because the disk was full.
     pub refused: u64,
-    /// Syncs that failed.
+    /// The number of syncs that failed.
     pub failed_syncs: u64,
 }
 

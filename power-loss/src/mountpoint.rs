@@ -1,11 +1,12 @@
-//! Folders on which file systems are mounted, and how they are cleaned up.
+//! Creates mount points and cleans them up.
 //!
-//! A mount outlives its process. So each has a guard, a small shell process in a group of its own,
-//! which Ctrl-C does not reach. It waits until its input ends, which happens however the test ends,
-//! and then unmounts what is still there. If the guard was killed as well, the next test does that.
+//! A mount outlives the process that created it, so each mount has a guard: a small shell process
+//! that runs in its own process group, where Ctrl-C does not reach it. The guard waits for its
+//! stdin to close, which happens no matter how the test exits, and then unmounts anything that is
+//! left. If the guard is killed as well, the next test performs the cleanup.
 //!
-//! The list of mounts tells whose a mount is: its source contains the number of the process. So
-//! nothing else is ever unmounted.
+//! The source of each mount includes the ID of the owning process and is visible in the mount
+//! table. This ensures that unrelated file systems are never unmounted.
 
 use std::{
     fs, io,
@@ -50,7 +51,7 @@ impl Mountpoint {
         fs::create_dir_all(path)?;
         let path = path.canonicalize()?;
         if fs::metadata(&path)?.dev() != fs::metadata(path.join(".."))?.dev() {
-            let reason = format!("{} is in use: something is mounted there already", path.display());
+            let reason = format!("{} is in use: a file system is already mounted there", path.display());
             return Err(io::Error::new(io::ErrorKind::ResourceBusy, reason));
         }
         let source = format!("power-loss:{}:{}", std::process::id(), LAST.fetch_add(1, Ordering::Relaxed));

@@ -1,4 +1,4 @@
-//! Systems without FUSE, where nothing can be mounted and so nothing is tested.
+//! A stub for systems without FUSE, where mounting always fails and nothing is tested.
 
 use std::io;
 
@@ -14,5 +14,5 @@ impl Session {
 }
 
 pub(crate) fn mount(_: Shared, _: &Mountpoint) -> io::Result<Session> {
-    Err(io::Error::new(io::ErrorKind::Unsupported, "this needs Linux"))
+    Err(io::Error::new(io::ErrorKind::Unsupported, "only Linux is supported"))
 }

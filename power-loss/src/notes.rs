@@ -1,7 +1,8 @@
-//! What the process of a store tells its test: lines of JSON, written to a file of the test's own.
+//! Messages from the store's process to the test, written as JSON lines to a file that the test
+//! provides.
 //!
-//! They arrive in one order with the changes of the disk, so it is known what was acknowledged
-//! before a power loss.
+//! The messages are recorded in the same sequence as the disk changes, so the test knows which
+//! writes were acknowledged before a power loss.
 
 use std::{
     fs::File,
@@ -20,11 +21,12 @@ static FILE: OnceLock<File> = OnceLock::new();
 /// Begins to take notes in a file that exists.
 pub(crate) fn begin(file: &Path) -> io::Result<()> {
     let file = File::options().write(true).open(file)?;
-    FILE.set(file).map_err(|_| io::Error::other("this process takes notes already"))
+    FILE.set(file).map_err(|_| io::Error::other("this process has already opened its notes file"))
 }
 
-/// Says which function of the store is called next. A report names it if the process crashes or
-/// hangs there. Writes that a [`Recorder`](crate::Recorder) makes need no such note.
+/// Records which of the store's functions is about to be called, so that the report can name it if
+/// the process crashes or hangs there. This is not needed for writes made through a
+/// [`Recorder`](crate::Recorder).
 pub fn note_call(function: &str) {
     Note::Calls(function.to_owned()).send();
 }

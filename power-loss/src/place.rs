@@ -1,4 +1,5 @@
-//! Where a test is, from which follow the command that repeats it and the folder for what it found.
+//! Identifies a test by its location. The location determines the command that reruns the test and
+//! the folder where its failures are saved.
 
 use std::{
     cell::Cell,

@@ -1,4 +1,4 @@
-//! What a test does, as far as its settings and a seed decide it.
+//! Derives the steps of a test from its settings and a seed.
 
 use std::time::Duration;
 
@@ -9,16 +9,16 @@ use crate::{implementation::Recorder, mounted::Schedule, random::Random};
 /// Seeds that go through the moments in turn.
 const SYSTEMATIC: u64 = 4;
 
-/// A fault beside power losses.
+/// A fault to inject in addition to power losses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {
-    /// The process is killed, and the next one opens the store before the power fails. What that
-    /// one has shown must survive.
+    /// The process is killed, and a new process opens the store before power is lost. Any data that
+    /// the new process reads must survive the power loss.
     Crash,
-    /// A sync reports an error. As on Linux, the next one succeeds and does not write what the
-    /// first one did not. In half of the cases the store is opened again before the power fails.
+    /// A sync returns an error. As on Linux, the next sync succeeds without writing the data that
+    /// the failed one missed. In half of the cases, the store is reopened before power is lost.
     FailedSync,
-    /// The disk is full for a while.
+    /// The disk is temporarily full.
     FullDisk,
 }
 

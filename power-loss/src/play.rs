@@ -1,4 +1,4 @@
-//! Lets a store write, and decides when it loses its power.
+//! Runs a store's writes and chooses the points at which power is lost.
 
 use crate::{
     damage::Damage,
@@ -64,21 +64,21 @@ pub(crate) fn record(
     if !ran.has_noted(&Note::Reached) {
         let how = ran.failure.unwrap_or_default();
         return Err(Failure::Unusable(format!(
-            "the store runs in a process of its own, and that one does not come to this test: it {how}\n\
-             Call `run` on the thread of the test function, and look at the results of an earlier test in \
-             the same function only after it."
+            "the subprocess that runs the store did not reach this test: it {how}\n\
+             Call `run` on the test function's thread. If the function contains an earlier power-loss test, \
+             do not inspect its results until after this call."
         )));
     }
     if ran.effects == Effects::default() && !store.had_failed_sync {
         let error = ran.events.iter().find_map(|event| match event {
-            Event::Note(Note::Found(Err(error))) => Some(format!("the store does not open: {error}")),
-            Event::Note(Note::Failed(error)) => Some(format!("a write fails: {error}")),
+            Event::Note(Note::Found(Err(error))) => Some(format!("the store failed to open: {error}")),
+            Event::Note(Note::Failed(error)) => Some(format!("a write failed: {error}")),
             _ => None,
         });
         let end = ran.failure.as_ref().map(|failure| format!("the store's process {failure}"));
         let is_idle = !ran.has_noted(&Note::Acknowledged);
-        if let Some(wrong) = error.or(end).or(is_idle.then(|| "no write was made".to_owned())) {
-            return Err(Failure::Unusable(format!("{wrong}, though nothing has failed below it")));
+        if let Some(wrong) = error.or(end).or(is_idle.then(|| "the store made no writes".to_owned())) {
+            return Err(Failure::Unusable(format!("{wrong}, even though no disk fault had occurred")));
         }
     }
     Ok(Recording { events: ran.events, ..store.clone() })

@@ -1,4 +1,4 @@
-//! The test of a few lines.
+//! The builder that configures and runs a power-loss test.
 
 use std::{
     env,
@@ -39,8 +39,8 @@ const REQUIRED: &str = "WAVETANK_REQUIRE_FUSE";
 /// How long a test runs before it says how far it is, and how often it does so then.
 const PROGRESS: Duration = Duration::from_secs(10);
 
-/// A test of a store. See the [crate's page](crate).
-#[must_use = "nothing is tested until it is run"]
+/// A power-loss test for a store. See the [crate documentation](crate) for an example.
+#[must_use = "a power-loss test does nothing until it is run"]
 pub struct PowerLoss {
     implementation: Box<dyn Implementation>,
     pub(crate) plan: Plan,
@@ -53,11 +53,11 @@ impl std::fmt::Debug for PowerLoss {
 }
 
 impl PowerLoss {
-    /// Tests a store for keys and values.
+    /// Creates a test for a key-value store.
     ///
-    /// - `open` opens the store in a folder, or makes a new one there.
-    /// - `write` writes a value under a key, which may have one already. When it returns, the value
-    ///   is durable.
+    /// - `open` opens the store in the given folder, creating it if necessary.
+    /// - `write` stores a value under a key, replacing any existing value. The value must be
+    ///   durable by the time it returns.
     /// - `read` returns the value of a key, if there is one.
     pub fn new<S, V, E, F, G>(
         open: impl Fn(&Path) -> Result<S, E> + 'static,
@@ -74,60 +74,62 @@ impl PowerLoss {
         Self::of(KeyValue { open, write, read })
     }
 
-    /// Tests any other kind of store.
+    /// Creates a test for any other kind of store.
     pub fn of(implementation: impl Implementation + 'static) -> Self {
         let plan = Plan { power_losses: 300, shrinks: Duration::from_secs(5), ..Plan::default() };
         Self { implementation: Box::new(implementation), plan }
     }
 
-    /// Tests a log store for a Raft, as `Harness::storage` of wavetank does in a simulation. This
-    /// one needs neither `wavetank_fs` nor a store that can be simulated.
+    /// Creates a test for a Raft log store, similar to the one that wavetank's `Harness::storage`
+    /// runs in a simulation. Unlike that test, this one does not require the store to use
+    /// `wavetank_fs` or to support simulation.
     #[cfg(feature = "raft")]
     pub fn storage<S: wavetank_process::Storage>() -> Self {
         Self::of(crate::storage::LogStore::<S>(std::marker::PhantomData))
     }
 
-    /// How often power is lost, about. The default is 300.
+    /// Sets the approximate number of power losses to test. The default is 300.
     pub fn power_losses(mut self, count: u64) -> Self {
         self.plan.power_losses = count;
         self
     }
 
-    /// Loses no power before the first write is acknowledged. Many stores cannot be opened after a
-    /// power loss that interrupted their creation, and this finds what else is wrong.
+    /// Skips power losses before the first write is acknowledged. Many stores cannot be opened if a
+    /// power loss interrupts their creation; use this option to look for other bugs in such a
+    /// store.
     pub fn skip_creation(mut self) -> Self {
         self.plan.skips_creation = true;
         self
     }
 
-    /// Adds another kind of fault, which some of the seeds get.
+    /// Adds a kind of fault to inject. Only some of the seeds use each fault.
     pub fn fault(mut self, fault: Fault) -> Self {
         self.plan.faults.push(fault);
         self
     }
 
-    /// The file system on which the store has to be safe. The default promises no more than the
-    /// manual pages.
+    /// Sets the file system whose guarantees the store may rely on. The default guarantees only
+    /// what the man pages do.
     pub fn file_system(mut self, file_system: Guarantees) -> Self {
         self.plan.file_system = file_system;
         self
     }
 
-    /// Names an environment variable on which the store depends. The commands that a report shows
-    /// then set it as it was.
+    /// Declares an environment variable that the store depends on. The commands in a failure report
+    /// then set the variable to the value it had during the test.
     pub fn variable(mut self, name: &'static str) -> Self {
         self.plan.variables.push(name);
         self
     }
 
-    /// Runs the test. Without FUSE it says that nothing was tested, and returns.
+    /// Runs the test. If FUSE is unavailable, prints a message that nothing was tested and returns.
     ///
-    /// The store runs in new processes of this program, which come to this call again. So this must
-    /// be called on the thread of the test function, and whatever stands before it is done in each
-    /// of them, in another folder.
+    /// The store runs in subprocesses, which re-execute the current binary up to this call. This
+    /// method must therefore be called on the test function's thread. Any code before the call also
+    /// runs in each subprocess, with a different working directory.
     ///
     /// # Panics
-    /// When the store has lost something, with a report. Also without FUSE, if
+    /// Panics with a failure report if the store loses data. Also panics if FUSE is unavailable and
     /// `WAVETANK_REQUIRE_FUSE` is set.
     #[track_caller]
     pub fn run(self) {
@@ -136,18 +138,20 @@ impl PowerLoss {
             Ok(report) => println!("{}: {report}", place.name()),
             Err(failure @ Failure::NotTested(_)) if env::var_os(REQUIRED).is_none() => {
                 // Test runners capture `println!` and `eprintln!`, but not direct writes to stderr.
-                _ = writeln!(io::stderr(), "{}: {failure}\n{REQUIRED}=1 makes this an error.", place.name());
+                _ = writeln!(io::stderr(), "{}: {failure}\nSet {REQUIRED}=1 to fail instead.", place.name());
             }
             Err(failure) => panic!("{failure}"),
         }
     }
 
-    /// Runs the test, and returns what happened. If a function contains several tests, it must not
-    /// look at the results before the last one has ended: in the processes of the others, all
-    /// results are empty.
+    /// Runs the test and returns the result instead of panicking.
+    ///
+    /// If a function contains several power-loss tests, it must not inspect any result until the
+    /// last test has finished. This is because a test returns an empty result in the subprocesses
+    /// started by the other tests.
     ///
     /// # Errors
-    /// When the store has lost something, or could not be tested.
+    /// Returns an error if the store lost data or could not be tested.
     #[track_caller]
     pub fn try_run(&self) -> Result<Report, Failure> {
         self.test(&Place::here())
@@ -161,8 +165,8 @@ impl PowerLoss {
             return self.open_again(Path::new(&folder), place);
         }
         let again = Again::new(place).ok_or_else(|| {
-            let reason = "this thread has no name, so no other process can come to this test. Call `run` on \
-                          the thread of the test function";
+            let reason = "the current thread has no name, so a subprocess cannot locate this test. Call \
+                          `run` on the test function's thread";
             Failure::Unusable(reason.to_owned())
         })?;
         let mut plan = self.plan.clone();
@@ -187,7 +191,7 @@ impl PowerLoss {
         let tell = |lost: u64| {
             if PROGRESS * told <= stopwatch.elapsed() {
                 told += 1;
-                _ = writeln!(io::stderr(), "{name}: {lost} power losses so far, nothing is missing");
+                _ = writeln!(io::stderr(), "{name}: {lost} power losses tested so far, no data lost");
             }
         };
         search::search(&plan, &runner, place, tell)

@@ -1,8 +1,8 @@
-//! The process of the store: this program, started again.
+//! Runs the store in a subprocess by re-executing the current binary.
 //!
-//! A test's own program contains the store. So the test starts it again with the name of the test
-//! and a [`Task`] in its environment. The new process comes to the same call of
-//! [`run`](crate::PowerLoss::run), finds its task, and ends there.
+//! The store is linked into the test binary, so the test starts that binary again, passing the
+//! test's name and putting a [`Task`] in the environment. The subprocess reaches the same call to
+//! [`run`](crate::PowerLoss::run), performs its task, and exits without returning from the call.
 
 use std::{
     env,
@@ -151,5 +151,5 @@ pub(crate) fn failure(status: ExitStatus, errors: &str, call: &str) -> String {
         |line: &&str| !line.is_empty() && !line.starts_with("note: ") && !line.starts_with("stack backtrace");
     let lines: Vec<_> = errors.lines().filter(is_told).take(4).collect();
     let lines = if lines.is_empty() { String::new() } else { format!(": {}", lines.join("\n  ")) };
-    format!("ends with {status} in {call}{lines}")
+    format!("terminated ({status}) in {call}{lines}")
 }

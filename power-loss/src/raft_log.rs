@@ -1,8 +1,8 @@
-//! What a Raft writes to its log: terms, votes, and entries that follow one another.
+//! The test workload for Raft log stores: terms, votes and consecutive entries.
 //!
-//! A Raft never writes just anything, and its log store may rely on that. So this writes what
-//! servers do write: a vote in a later term, entries at the end, and now and then a new leader's
-//! entries in place of the last ones.
+//! Raft only issues certain sequences of writes, and a log store may rely on this. The workload
+//! therefore generates the same writes as a real server: it votes in a later term, appends entries,
+//! and occasionally replaces the last entries with those of a new leader.
 
 use crate::{
     implementation::{Changes, Recorder},
@@ -10,48 +10,50 @@ use crate::{
     random::Random,
 };
 
-/// The content of a log store, as an [`Implementation`](crate::Implementation) needs it for any
-/// Raft.
+/// The contents of a Raft log store. Use this to write an [`Implementation`](crate::Implementation)
+/// for the log store of any Raft library.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RaftLog {
     /// The current term.
     pub term: u64,
-    /// Who got the vote in it.
+    /// The candidate that received this server's vote in the current term, if any.
     pub vote: Option<u64>,
-    /// The term and the content of each entry. The first one has the index 1.
+    /// The term and payload of each entry, starting at index 1.
     pub entries: Vec<(u64, Vec<u8>)>,
-    /// Whether new entries are empty.
+    /// Whether newly generated entries have empty payloads.
     pub is_blank: bool,
 }
 
 /// How the names of items begin that are entries.
 const ENTRY: &str = "entry ";
 
-/// One write, which becomes durable before the server sends anything that rests on it.
+/// A single write to the log store. It must be durable before the server sends any message that
+/// depends on it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RaftWrite {
-    /// Term and vote, if they change.
+    /// The new term and vote, if they changed.
     pub vote: Option<(u64, Option<u64>)>,
-    /// The index of the first new entry. Everything from there on is replaced.
+    /// The index of the first new entry. Any existing entries at or after this index are replaced.
     pub first: u64,
-    /// The new entries. If there are none, the log stays.
+    /// The new entries. If this is empty, the log is left unchanged.
     pub entries: Vec<(u64, Vec<u8>)>,
 }
 
 impl RaftLog {
-    /// An empty log, for entries without content.
+    /// Creates an empty log that generates entries with empty payloads.
     pub fn blank() -> Self {
         Self { is_blank: true, ..Self::default() }
     }
 
-    /// Draws the next write, tells the recorder, and calls `write` with it.
+    /// Generates the next random write, records it with the recorder, and passes it to `write`.
     ///
-    /// A store may make such a write step by step, if the log is one that a Raft can have written at
-    /// each moment: first term and vote, then old entries are removed, the last one first, and then
-    /// the new ones are added.
+    /// The store may apply the write in several steps, provided that every intermediate state is a
+    /// valid Raft log. It must first write the term and vote, then remove old entries starting from
+    /// the last one, and finally append the new entries.
     ///
     /// # Errors
-    /// That of `write`. A Raft halts then, and writes nothing more to its log store.
+    /// Returns any error returned by `write`. After such an error, a Raft server halts and makes no
+    /// further writes to its log store.
     pub fn write<E: std::fmt::Display>(
         &mut self,
         recorder: &Recorder,
@@ -77,8 +79,8 @@ impl RaftLog {
         Ok(())
     }
 
-    /// Makes all writes that the recorder asks for, up to the first one that fails. `write` also
-    /// gets the terms of the entries so far.
+    /// Performs all the writes that the recorder requests, stopping at the first failure. `write`
+    /// also receives the terms of the entries currently in the log.
     pub fn write_all<E: std::fmt::Display>(
         &mut self,
         recorder: &Recorder,
@@ -139,10 +141,11 @@ impl RaftLog {
         }
     }
 
-    /// The log as items, for [`Implementation::read`](crate::Implementation::read).
+    /// Validates the log and converts it into the items that
+    /// [`Implementation::read`](crate::Implementation::read) returns.
     ///
     /// # Errors
-    /// When no Raft can have written such a log.
+    /// Returns an error if Raft could not have produced this log.
     pub fn checked(&self) -> Result<Items, ReadError> {
         let terms = self.entries.iter().map(|(term, _)| *term).chain([self.term]);
         let mut previous = 0;
@@ -153,7 +156,7 @@ impl RaftLog {
                 } else {
                     "the vote".to_owned()
                 };
-                let wrong = format!("{what} has term {term}, after an entry of term {previous}");
+                let wrong = format!("{what} has term {term}, but follows an entry with term {previous}");
                 return Err(ReadError::Wrong(wrong));
             }
             previous = term;

@@ -1,11 +1,11 @@
-//! Numbers that are the same each time.
+//! Deterministic random number generation.
 
 use rand_chacha::{
     ChaCha8Rng,
     rand_core::{Rng as _, SeedableRng as _},
 };
 
-/// A small generator of repeatable numbers.
+/// A small deterministic random number generator.
 #[derive(Clone, Debug)]
 pub struct Random(ChaCha8Rng);
 
@@ -17,7 +17,7 @@ impl Random {
         Self(random)
     }
 
-    /// A number below this one.
+    /// Returns a random number less than `bound`.
     pub fn below(&mut self, bound: u64) -> u64 {
         self.0.next_u64() % bound.max(1)
     }

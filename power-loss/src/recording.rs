@@ -1,7 +1,8 @@
-//! What a store did to its disk, from which the state of the disk at each moment follows.
+//! A recording of a store's disk operations, from which the state of the disk at any point can be
+//! reconstructed.
 //!
-//! So the store has to write only once. Every power loss is then applied to a copy of the disk as
-//! it was at that moment.
+//! This means that the store has to perform its writes only once. Each power loss is then applied
+//! to a copy of the disk as it was at the chosen point.
 
 use wavetank_fs::disk::{FileOperation, Guarantees, Operation};
 

@@ -1,4 +1,5 @@
-//! Reduces a failure: to fewer processes, writes and power losses, and to less that survives them.
+//! Shrinks a failure by reducing the number of processes, writes and power losses, and the amount
+//! of unsynced data that survives.
 
 use crate::{
     damage::Damage,

@@ -1,4 +1,4 @@
-//! What a test has done: how many power losses it has tried, and which faults had an effect.
+//! Summarizes a test run: how many power losses were tested, and which faults took effect.
 
 use std::fmt;
 
@@ -6,37 +6,39 @@ use serde::Serialize;
 
 use crate::plan::Fault;
 
-/// What was done and found.
+/// Statistics about a test run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Report {
-    /// The seed, if only one was asked for. Its writes were repeated with other power losses.
+    /// The seed, if the test was limited to a single one. In that case, the same writes were
+    /// repeated with different power losses.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
-    /// How many seeds ran.
+    /// The number of seeds that were run.
     pub seeds: u64,
-    /// How often power was lost.
+    /// The number of power losses that were simulated.
     pub power_losses: u64,
-    /// How many syncs failed.
+    /// The number of syncs that failed.
     pub failed_syncs: u64,
-    /// How many requests a full disk refused.
+    /// The number of requests that were rejected because the disk was full.
     pub refused: u64,
-    /// How often a process was killed and its store opened before the power failed.
+    /// The number of times that a process was killed and its store was reopened before the power
+    /// loss.
     pub crashes: u64,
-    /// How often a store that had a failed sync said that it is damaged.
+    /// The number of times that a store reported itself as damaged after a failed sync.
     pub declared_damaged: u64,
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} power losses took nothing that was acknowledged", self.power_losses)?;
+        write!(f, "no acknowledged data was lost in {} power losses", self.power_losses)?;
         if let Some(seed) = self.seed {
-            write!(f, " by the writes of seed {seed}")?;
+            write!(f, " with the writes from seed {seed}")?;
         }
         let others = [
-            (self.crashes, "crashes before them"),
+            (self.crashes, "process crashes"),
             (self.failed_syncs, "failed syncs"),
-            (self.refused, "requests refused by a full disk"),
-            (self.declared_damaged, "stores that said they were damaged by a failed sync"),
+            (self.refused, "requests rejected by a full disk"),
+            (self.declared_damaged, "stores that reported damage after a failed sync"),
         ];
         others
             .iter()

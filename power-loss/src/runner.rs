@@ -1,4 +1,4 @@
-//! Lets a store write, takes away its power, and looks at what it finds.
+//! Runs a store's writes, simulates power losses, and checks the data that the store recovers.
 
 use std::{
     io,
@@ -103,7 +103,7 @@ impl Runner {
         let mut ran = Ran { events, effects, failure: None };
         if !ran.has_noted(&Note::Done) {
             ran.failure = Some(if LIMIT <= stopwatch.elapsed() {
-                format!("takes longer than {} s in {}", LIMIT.as_secs(), ran.last_call())
+                format!("took longer than {} s in {}", LIMIT.as_secs(), ran.last_call())
             } else {
                 process::failure(status, &errors, &ran.last_call())
             });

@@ -1,9 +1,9 @@
-//! Tries one seed after the other.
+//! Searches for a failure by running seeds in sequence.
 //!
-//! The first seeds make one to four writes to an empty folder and lose power at each moment in turn,
-//! with everything and with nothing that was not synced. So the first failure is short. Later seeds
-//! write more, draw the moments and what survives at random, and go on with what a store has
-//! recovered.
+//! The first seeds make one to four writes to an empty folder and cut the power at each point in
+//! turn, both keeping and discarding all unsynced data. This keeps the first failure short. Later
+//! seeds make more writes, choose the power-loss points and the surviving data at random, and
+//! continue from the state that the store recovered.
 
 use crate::{
     failure::{Damaged, Failure},
@@ -72,11 +72,11 @@ fn try_without_faults(plan: &Plan, runner: &Runner) -> Result<(), Failure> {
     let writes = Recorder { seed: 0, numbers: (1..=5).collect(), closes: true };
     let recording = record(runner, &Recording::empty(plan.file_system), &writes, Schedule::default())?;
     if recording.moments().len() == 1 {
-        let reason = "nothing was written in the folder that `open` gets. Does the store use another one?";
+        let reason = "nothing was written to the folder passed to `open`. Does the store use another folder?";
         return Err(Failure::Unusable(reason.to_owned()));
     }
     let (disk, expected) = recording.at(recording.events.len());
     let Err(problem) = runner.open(&disk, &expected)? else { return Ok(()) };
     let (problem, details) = problem.describe();
-    Err(Failure::Unusable(format!("no power was lost so far, and {problem}: {details}")))
+    Err(Failure::Unusable(format!("even without a power loss, {problem}: {details}")))
 }

@@ -1,4 +1,5 @@
-//! The disks of one mount, which the kernel's requests and the test use from different threads.
+//! The disks of a single mount, shared between the test and the thread that handles kernel
+//! requests.
 
 use std::{
     collections::BTreeMap,

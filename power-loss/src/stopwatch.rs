@@ -1,5 +1,5 @@
-//! The time that a person waits. Nothing that a test decides depends on it, except how far it
-//! reduces a failure.
+//! Measures wall-clock time. Test results do not depend on it, except that it limits how far a
+//! failure is shrunk.
 
 #![expect(clippy::disallowed_types, reason = "this is the clock of the person who waits")]
 

@@ -1,4 +1,4 @@
-//! Log stores as `Harness::storage` of wavetank takes them.
+//! An adapter for the log stores that wavetank's `Harness::storage` accepts.
 
 use std::{io, marker::PhantomData, path::Path};
 

@@ -1,4 +1,4 @@
-//! Tells what happened to a store, in lines.
+//! Formats the events that led to a failure as a list of steps.
 
 use std::ops::Range;
 

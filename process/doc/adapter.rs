@@ -1,4 +1,4 @@
-//! An adapter for the smallest Raft: the only voter of its cluster, which needs no messages.
+//! An adapter for a trivial Raft: a single voter, which never needs to send messages.
 
 use bytes::Bytes;
 use wavetank_process::{
@@ -8,16 +8,16 @@ use wavetank_process::{
 
 struct LoneVoter {
     id: NodeId,
-    /// The state in memory.
+    /// The in-memory state.
     state: Observation,
-    /// The entries that are not committed yet, the oldest first.
+    /// The uncommitted entries, oldest first.
     open: Vec<Committed>,
-    /// What the replica has not been given yet.
+    /// Outputs that the replica has not drained yet.
     outputs: Outputs,
 }
 
 impl LoneVoter {
-    /// Appends an entry, and asks for a write.
+    /// Appends an entry and requests a write.
     fn append(&mut self, command: Option<Bytes>) {
         let Observation { term, vote, last, commit, .. } = self.state;
         let entry = Entry { term, payload: command.clone().into() };
@@ -39,7 +39,7 @@ impl Adapter for LoneVoter {
         Ok(Self { id: boot.id, state, open: open.collect(), outputs: Outputs::default() })
     }
 
-    /// At its first tick, the server elects itself.
+    /// The server elects itself on its first tick.
     fn advance(&mut self, _ticks: u64) {
         if self.state.role != Role::Leader {
             self.state.role = Role::Leader;
@@ -66,7 +66,8 @@ impl Adapter for LoneVoter {
         outputs.committed.append(&mut self.outputs.committed);
     }
 
-    /// The next entry of this term is on the disk of a majority. It commits all entries before it.
+    /// The next entry of this term is now durable on a majority, which also commits all earlier
+    /// entries.
     fn persisted(&mut self) {
         let own = self.open.iter().position(|entry| entry.id.term == self.state.term);
         let own = own.expect("each write has an entry");

@@ -1,5 +1,5 @@
-//! A database around any state machine in memory. Each command replaces one file, so the state and the
-//! index of its last entry are always saved together.
+//! A database that wraps any in-memory state machine. Each command replaces a single file, so the
+//! state and the last applied index are always saved together.
 
 use std::io;
 

@@ -23,7 +23,7 @@ impl Storage for OneFile {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Default::default(),
             Err(error) => return Err(error),
         };
-        // A process that crashed after its rename may not have synced the folder.
+        // A process that crashed after the rename may not have synced the directory.
         fs::File::open(".")?.sync_all()?;
         let log = LogSlice::new(EntryId::ORIGIN, entries.clone()).map_err(io::Error::other)?;
         Ok((Self { hard_state, commit, entries }, Recovered { hard_state, commit, snapshot: None, log }))

@@ -1,19 +1,18 @@
-//! The Raft implementation of a [`Replica`](crate::Replica).
+//! The interface between a [`Replica`](crate::Replica) and its Raft implementation.
 //!
-//! The trait suits implementations that were written without wavetank. Its less obvious parts have
-//! these reasons:
+//! The trait is designed for implementations that were written without wavetank in mind. This
+//! explains its less obvious parts:
 //!
-//! - Election timeouts come from outside. TiKV's crate takes them from a thread's random generator,
-//!   so its adapter overwrites each timeout before the timer can fire.
-//! - Writes have no numbers. They become durable in order, and each is acknowledged once. If an
+//! - Election timeouts are supplied by the caller. TiKV's crate takes them from a thread-local
+//!   random number generator, so its adapter overwrites each timeout before the timer can fire.
+//! - Writes are not numbered. They become durable in order, and each is acknowledged once. If an
 //!   implementation numbers its writes, its adapter keeps track of the numbers.
 //! - An invalid message is an error, even if the library drops it silently. Otherwise a faulty
 //!   sender would look like a lossy network.
-//! - To apply a change of members, an adapter gets only the id of the entry, and finds the change
-//!   in its own log. So a Raft whose members never change has nothing to implement.
-//! - A new member can use a snapshot only if the snapshot lists it as a member. Only the
-//!   implementation knows that a follower waits for such a snapshot, so the implementation asks for
-//!   a new one.
+//! - To apply a membership change, an adapter receives only the entry id and looks up the change in
+//!   its own log. A Raft with fixed membership therefore has nothing to implement.
+//! - A new member can only use a snapshot that lists it as a member. Only the implementation knows
+//!   when a follower is waiting for such a snapshot, so it is responsible for requesting one.
 
 use std::{collections::BTreeSet, mem};
 
@@ -35,23 +34,23 @@ use crate::{
     state_hasher::StateHasher,
 };
 
-/// What an implementation gets when its process starts.
+/// The parameters passed to an implementation when its process starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Boot {
-    /// The name of the implementation. An adapter for several implementations starts the one with
-    /// this name.
+    /// The name of the implementation. An adapter that supports several implementations uses it to
+    /// select which one to start.
     pub program: String,
     /// The id of the server.
     pub id: NodeId,
-    /// The voters with which the cluster began. A server that is neither in this list nor among the
-    /// learners waits to be added. It still needs both lists, because the log holds only changes to
-    /// them.
+    /// The initial voters of the cluster. A server that is neither an initial voter nor an initial
+    /// learner waits to be added. It still needs both lists, because the log only records changes
+    /// to them.
     pub voters: Vec<NodeId>,
-    /// The learners with which the cluster began. They receive the log but have no vote.
+    /// The initial learners of the cluster. Learners receive the log but do not vote.
     pub learners: Vec<NodeId>,
-    /// How often this server has started before: 0 for the first time.
+    /// The number of times this server has started before, so 0 on the first start.
     pub incarnation: u64,
-    /// The seed for an implementation that [generates random numbers](Adapter::DRAWS) itself, for
+    /// The seed for an implementation that [generates its own random numbers](Adapter::DRAWS), for
     /// example for election timeouts.
     pub seed: u64,
     /// The settings of the implementation.
@@ -59,54 +58,53 @@ pub struct Boot {
 }
 
 impl Boot {
-    /// The configuration with which the cluster began.
+    /// Returns the initial configuration of the cluster.
     ///
     /// # Errors
-    /// When a server is a voter and a learner at once.
+    /// Returns an error if a server is listed as both a voter and a learner.
     pub fn founding(&self) -> Result<Configuration, ConfigurationError> {
         let voters = self.voters.iter().copied().collect::<Majority>();
         Configuration::new(voters.into(), self.learners.iter().copied().collect(), BTreeSet::new(), None)
     }
 }
 
-/// What the log store found on the disk.
+/// The state that the log store recovered from disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovered {
-    /// Term and vote.
+    /// The current term and vote.
     pub hard_state: HardState,
-    /// The last commit index that was written. The server may have known a higher one, and the
+    /// The last commit index that was persisted. The server may have known a higher one, and the
     /// snapshot may end at a higher index.
     pub commit: LogIndex,
-    /// The latest snapshot. The state machine starts from it.
+    /// The latest snapshot, from which the state machine is restored.
     pub snapshot: Option<StoredSnapshot>,
-    /// The whole log since its last compaction. The snapshot covers everything before.
+    /// All entries since the last log compaction. Earlier entries are covered by the snapshot.
     pub log: LogSlice,
 }
 
-/// A snapshot, and what it covers.
+/// A snapshot and its metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredSnapshot {
-    /// The last entry that it covers, and the members as of that entry.
+    /// The last entry covered by the snapshot, and the configuration as of that entry.
     pub meta: SnapshotMeta,
-    /// The state machine's state, as bytes.
+    /// The serialized state of the state machine.
     pub bytes: Bytes,
 }
 
-/// One write that an implementation wants durable. Writes become durable in order.
+/// A write that the implementation needs to have persisted. Writes become durable in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Persist {
-    /// Term and vote, if they changed.
+    /// The term and vote, if either has changed.
     pub hard_state: Option<HardState>,
-    /// The present commit index. When a change of members becomes committed, an implementation
-    /// should write this index even if there is nothing else to write. Otherwise this server could
-    /// forget the index in a restart. By then, every other server that knew the index could have been
-    /// removed.
+    /// The current commit index. When a membership change is committed, an implementation should
+    /// persist this index even if it has nothing else to write. Otherwise the server could lose the
+    /// index on a restart, after every other server that knew it has been removed.
     pub commit: LogIndex,
-    /// A snapshot that replaces the state machine's state and the whole log. Its bytes were saved
-    /// before the implementation learned of it.
+    /// A snapshot that replaces the state machine's state and the entire log. The snapshot data was
+    /// saved before the implementation was notified of it.
     pub snapshot: Option<SnapshotMeta>,
-    /// Entries to append, after the snapshot if there is one. They replace all entries of the log
-    /// from the first new index on.
+    /// Entries to append, after the snapshot if there is one. They replace any existing entries at
+    /// or after the first new index.
     pub entries: Option<LogSlice>,
 }
 
@@ -115,7 +113,7 @@ pub struct Persist {
 pub struct Committed {
     /// The id of the entry.
     pub id: EntryId,
-    /// The command, exactly as it was proposed. `None` for an entry that does not concern the state
+    /// The command, exactly as it was proposed, or `None` if the entry is not meant for the state
     /// machine.
     pub command: Option<Bytes>,
 }
@@ -127,8 +125,8 @@ pub struct SnapshotSend {
     pub to: NodeId,
     /// The last entry that the snapshot covers.
     pub last: EntryId,
-    /// The implementation's own message. The peer's implementation gets it once its replica has the
-    /// whole snapshot.
+    /// The implementation's own snapshot message. It is delivered to the peer's implementation once
+    /// the peer's replica has received the whole snapshot.
     pub message: Bytes,
 }
 
@@ -137,11 +135,11 @@ pub struct SnapshotSend {
 pub enum ReadOutcome {
     /// The read may be served as soon as the state machine has applied this index.
     At(LogIndex),
-    /// The read will never be served. The client may ask again.
+    /// The read will never be served. The client may retry it.
     Lost,
 }
 
-/// Why an implementation refused a request. The request has had no effect.
+/// The reason an implementation refused a request. A refused request has no effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refusal {
     /// Only the leader can serve the request.
@@ -149,38 +147,38 @@ pub enum Refusal {
         /// The leader, if known.
         leader: Option<NodeId>,
     },
-    /// Another change of members may be under way.
+    /// Another membership change may be in progress.
     ChangePending,
-    /// The implementation serves reads only through the log. So the replica proposes the read as a
-    /// command, and answers it when the command is applied.
+    /// The implementation only serves reads through the log. The replica proposes the read as a
+    /// command and responds once the command has been applied.
     ThroughLog,
-    /// Another reason, as text.
+    /// Any other reason, as a human-readable string.
     Other(String),
 }
 
-/// Everything that an implementation wants done at one moment. The caller owns the buffers and
+/// The pending work that an implementation passes to its replica. The caller owns the buffers and
 /// reuses them.
 #[derive(Clone, Debug, Default)]
 pub struct Outputs {
-    /// Messages that may leave now, in order. An implementation that writes files itself calls
-    /// [`send`](Self::send) instead. A message that it adds here directly waits for all file
-    /// operations of the same call.
+    /// Messages that can be sent immediately, in order. An implementation that writes its own files
+    /// should call [`send`](Self::send) instead, because a message pushed here directly is delayed
+    /// until all file operations of the same call have completed.
     pub sends: Vec<(NodeId, Bytes)>,
     /// For each message in `sends`, how many file operations came before it. Messages beyond the
     /// end of this list wait for all operations.
     sent_after: Vec<u64>,
-    /// Messages that are true only once certain writes are durable, such as votes. They leave as
-    /// soon as all writes handed out so far are durable, including those in `writes`.
+    /// Messages that depend on durable state, such as votes. They are sent as soon as all writes
+    /// issued so far are durable, including those in `writes`.
     pub promises: Vec<(NodeId, Bytes)>,
     /// Snapshots to send.
     pub snapshots: Vec<SnapshotSend>,
-    /// Writes, in order.
+    /// Writes to persist, in order.
     pub writes: Vec<Persist>,
     /// Entries to apply, in order.
     pub committed: Vec<Committed>,
-    /// Reads that were answered.
+    /// The results of read requests.
     pub reads: Vec<(RequestId, ReadOutcome)>,
-    /// The rare moments that the implementation has come to.
+    /// The coverage points that the implementation has reached.
     pub(crate) reached: Vec<&'static str>,
     /// Commands that were proposed earlier, and are refused now.
     pub(crate) refused: Vec<Bytes>,
@@ -189,27 +187,27 @@ pub struct Outputs {
 }
 
 impl Outputs {
-    /// Sends a message at this moment: after the operations on [files](crate::fs) that are already
-    /// done, and before any later ones.
+    /// Sends a message after the [file](crate::fs) operations performed so far, and before any
+    /// later ones.
     pub fn send(&mut self, to: NodeId, message: Bytes) {
         self.sent_after.resize(self.sends.len(), u64::MAX);
         self.sent_after.push(fs::simulated::count_operations());
         self.sends.push((to, message));
     }
 
-    /// Says that the implementation has come to one of its [rare moments](Adapter::MOMENTS).
+    /// Records that the implementation has reached one of its [coverage points](Adapter::MOMENTS).
     pub fn reached(&mut self, moment: &'static str) {
         self.reached.push(moment);
     }
 
-    /// Refuses a command that was [proposed](Adapter::propose) earlier: that proposal was not appended,
-    /// and never will be. Its client learns this at once, instead of timing out.
+    /// Refuses a command that was [proposed](Adapter::propose) earlier but was not appended and
+    /// never will be. The client is notified immediately instead of timing out.
     pub fn refuse(&mut self, command: Bytes) {
         self.refused.push(command);
     }
 
-    /// Makes the next write that is added to `writes` also set a named value, or with `None` remove it.
-    /// The durable values come back in [`Adapter::start_with_store`].
+    /// Attaches a named value to the next write that is added to `writes`. Passing `None` removes
+    /// the value. After a restart, the durable values are passed to [`Adapter::start_with_store`].
     pub fn store(&mut self, name: String, content: Option<Bytes>) {
         self.values.push((self.writes.len() as u64, name, content));
     }
@@ -225,7 +223,7 @@ impl Outputs {
         self.sends.drain(..).map(move |(to, message)| (to, message, sent_after.next().unwrap_or(u64::MAX)))
     }
 
-    /// Whether there is nothing to do.
+    /// Returns `true` if there is no pending work.
     #[inline]
     pub fn is_empty(&self) -> bool {
         let Self { sends, promises, snapshots, writes, committed, reads, .. } = self;
@@ -238,40 +236,42 @@ impl Outputs {
     }
 }
 
-/// A Raft implementation, as a [`Replica`](crate::Replica) drives it.
+/// A Raft implementation that can be driven by a [`Replica`](crate::Replica).
 ///
-/// For each input, the replica calls these functions, in this order:
+/// For each input, the replica calls the following methods in order:
 ///
-/// 1. [`advance`](Self::advance), if a tick has passed.
-/// 2. The function for the input: [`step`](Self::step) for a message, [`propose`](Self::propose) or
-///    [`read`](Self::read) for a request, [`persisted`](Self::persisted) for a write that is durable
-///    now.
-/// 3. [`set_election_timeout`](Self::set_election_timeout), if the implementation wants one, and
-///    [`drain`](Self::drain). Both are repeated until there are no more outputs.
+/// 1. [`advance`](Self::advance), if a tick has elapsed.
+/// 2. The handler for the input: [`step`](Self::step) for a message, [`propose`](Self::propose) or
+///    [`read`](Self::read) for a request, or [`persisted`](Self::persisted) for a write that has
+///    become durable.
+/// 3. [`set_election_timeout`](Self::set_election_timeout), if the implementation needs a new
+///    timeout, and [`drain`](Self::drain). Both are repeated until there are no more outputs.
 ///
-/// The same calls must always lead to the same behaviour. This includes election timeouts. Either
-/// the implementation says when it [wants a timeout](Self::wants_election_timeout), and gets it
-/// from the replica. Or it [generates timeouts itself](Self::DRAWS), with a generator that starts
-/// from [`Boot::seed`].
+/// The implementation must be deterministic: the same sequence of calls must always produce the
+/// same behaviour, including election timeouts. It can either [request
+/// timeouts](Self::wants_election_timeout) from the replica, or [generate its own](Self::DRAWS)
+/// with a random number generator seeded from [`Boot::seed`].
 ///
 /// # New versions of messages
 ///
-/// A cluster is upgraded one server at a time. So a new version of an implementation reads the
-/// messages of the previous version too. It writes such messages until all members can read its
-/// own:
+/// A cluster is upgraded one server at a time, so a new version of an implementation must also be
+/// able to read the previous message format. It keeps sending the old format until all members can
+/// read the new one:
 ///
-/// 1. Read both versions, and write the old one.
-/// 2. Raise [`StateMachine::FORMAT`](crate::StateMachine::FORMAT), for example to 3, even if
-///    commands stay as they are. A member that announces 3 can read the new messages.
-/// 3. Write the new version as soon as [`use_format`](Self::use_format) is called with 3 or more.
-///    For an implementation that is used with several state machines, make that number a setting.
+/// 1. Accept both formats, but send only the old one.
+/// 2. Increase [`StateMachine::FORMAT`](crate::StateMachine::FORMAT), for example to 3, even if the
+///    commands are unchanged. A member that announces format 3 can read the new messages.
+/// 3. Start sending the new format once [`use_format`](Self::use_format) is called with 3 or
+///    higher. If the implementation is used with several state machines, make this number
+///    configurable.
 ///
-/// To test this, call `Harness::upgraded_to` with a [`Replica`](crate::Replica) that
+/// To test an upgrade, call `Harness::upgraded_to` with a [`Replica`](crate::Replica) that
 /// [announces](crate::Replica::announcing) its formats.
 ///
 /// # Example
 ///
-/// `Harness::adapter::<LoneVoter>()` tests this one, in clusters of one voter.
+/// The following adapter can be tested in single-voter clusters with
+/// `Harness::adapter::<LoneVoter>()`.
 ///
 /// ```
 #[doc = include_str!("../doc/adapter.rs")]
@@ -282,26 +282,29 @@ pub trait Adapter: Sized + 'static {
     /// The implementation's name on the command line and in traces.
     const NAME: &'static str;
 
-    /// Whether the implementation generates random numbers itself, and so needs a
+    /// Whether the implementation generates its own random numbers and therefore needs a
     /// [seed](Boot::seed).
     const DRAWS: bool = false;
 
-    /// Whether entries that were handed out may be applied [later](crate::Tuning::max_busy_ticks), when the
-    /// implementation has handled other inputs. Then a change of members must not take effect before
-    /// [`apply_change`](Self::apply_change).
+    /// Whether the replica may [delay applying](crate::Tuning::max_busy_ticks) committed entries
+    /// while the implementation handles other inputs. If so, a membership change must not take
+    /// effect before [`apply_change`](Self::apply_change) is called.
     const APPLIES_LATER: bool = false;
 
-    /// Whether one call of [`drain`](Self::drain) hands out everything that there is, and a new election
-    /// timeout adds nothing. Then the replica does not ask again after it has only sent messages.
+    /// Whether a single call to [`drain`](Self::drain) returns all pending outputs, and setting a
+    /// new election timeout produces no more. If so, the replica does not call `drain` again when
+    /// the outputs contained only messages.
     const DRAINS_AT_ONCE: bool = false;
 
-    /// Rare moments of the implementation's own code, such as "a leader left a joint configuration". It
-    /// [says](Outputs::reached) when it comes to one. A test in which no run does fails, as with a check
-    /// that was never exercised.
+    /// Coverage points in the implementation's own code, such as "a leader left a joint
+    /// configuration". The implementation [reports](Outputs::reached) each point when it reaches
+    /// it. A test fails if no run reaches one of the points, just as it does if a check is never
+    /// exercised.
     const MOMENTS: &'static [&'static str] = &[];
 
-    /// Where the implementation's design differs from etcd's. The checks take this into account. An
-    /// adapter for several implementations gets [the name](Boot::program) of one of them.
+    /// Returns the ways in which the implementation's design differs from etcd's, so that the
+    /// checks can take them into account. For an adapter that supports several implementations, the
+    /// argument is the [name](Boot::program) of one of them.
     fn semantics(_program: &str) -> Semantics {
         Semantics {
             removed_leader_stays: Self::REMOVED_LEADER_STAYS,
@@ -311,222 +314,227 @@ pub trait Adapter: Sized + 'static {
         }
     }
 
-    /// The faults of a minority that do not keep the other servers from serving clients. Some random
-    /// runs end with one of these faults. Tests with a log store or a state machine of your own
-    /// ignore this. The argument is as for [`semantics`](Self::semantics).
+    /// Returns the lasting faults that the implementation tolerates: while a minority of servers
+    /// has such a fault, the rest must keep serving clients. Some random runs end with one of these
+    /// faults. Tests that use your own log store or state machine ignore this declaration. The
+    /// argument is the same as for [`semantics`](Self::semantics).
     fn endures(_program: &str) -> BTreeSet<LastingFault> {
         BTreeSet::new()
     }
 
-    /// What the implementation demands of its clusters. The argument is as for
-    /// [`semantics`](Self::semantics).
+    /// Returns the implementation's requirements for the cluster setup. The argument is the same as
+    /// for [`semantics`](Self::semantics).
     fn setup(_program: &str) -> Setup {
         Setup::default()
     }
 
-    /// Declares anything else. The declaration comes filled with what the items above say. The first
-    /// argument is as for [`semantics`](Self::semantics).
+    /// Declares any additional properties. The declaration is pre-filled from the constants and
+    /// methods above. The first argument is the same as for [`semantics`](Self::semantics).
     fn declare(_program: &str, _declaration: &mut Declaration) {}
 
     // Start and time.
 
-    /// Starts from what was recovered from the disk.
+    /// Starts the implementation from the state recovered from disk.
     ///
     /// # Errors
-    /// When the settings or the recovered state are invalid. The error says why, and the process
-    /// halts.
+    /// Returns an error if the settings or the recovered state are invalid. The process then halts.
     fn start(boot: &Boot, recovered: Recovered) -> Result<Self, String>;
 
-    /// Like [`start`](Self::start), for an implementation that [stores](Outputs::store) values of its own.
+    /// Like [`start`](Self::start), but for an implementation that [stores](Outputs::store) its own
+    /// values.
     ///
     /// # Errors
-    /// As for `start`.
+    /// Returns an error in the same cases as `start`.
     fn start_with_store(boot: &Boot, recovered: Recovered, _store: Values) -> Result<Self, String> {
         Self::start(boot, recovered)
     }
 
-    /// Lets `ticks` ticks pass, at least one. After a pause of the process, there may be more ticks
-    /// than [`ticks_until_timeout`](Self::ticks_until_timeout) has returned. If a timer has expired
-    /// several times by then, it should fire only once: one heartbeat, one election. But a leader
-    /// that serves reads under a lease must count all ticks, or its lease lasts too long.
+    /// Advances the logical clock by `ticks` ticks, which is at least one. After the process has
+    /// been paused, `ticks` may exceed the value returned by
+    /// [`ticks_until_timeout`](Self::ticks_until_timeout). A timer that expired several times in
+    /// that interval should fire only once, sending one heartbeat or starting one election.
+    /// However, a leader that serves lease-based reads must count every tick, or its lease will
+    /// last too long.
     fn advance(&mut self, ticks: u64);
 
-    /// The number of ticks until the next timer fires, at least one. `None`: no timer will fire.
-    /// `Some(1)` is always correct, but makes runs slower.
+    /// Returns the number of ticks until the next timer fires (at least one), or `None` if no timer
+    /// is pending. Returning `Some(1)` is always correct, but makes runs slower.
     fn ticks_until_timeout(&self) -> Option<u64> {
         Some(1)
     }
 
-    /// Whether the election timer was reset since the last
+    /// Returns `true` if the election timer has been reset since the last call to
     /// [`set_election_timeout`](Self::set_election_timeout).
     fn wants_election_timeout(&self) -> bool {
         false
     }
 
-    /// Supplies the election timeout, in ticks from the timer's reset.
+    /// Sets the election timeout, measured in ticks since the timer was reset.
     fn set_election_timeout(&mut self, _ticks: u64) {}
 
-    // Messages of peers.
+    // Messages from peers.
 
-    /// Handles a message of a peer. A message that installs a snapshot is invalid here: it comes
-    /// through [`install_snapshot`](Self::install_snapshot).
+    /// Handles a message from a peer. Snapshot messages are invalid here, because they are
+    /// delivered through [`install_snapshot`](Self::install_snapshot).
     ///
     /// # Errors
-    /// When the message is invalid. The error says why. Nothing has changed then.
+    /// Returns an error if the message is invalid. The state is left unchanged in that case.
     fn step(&mut self, from: NodeId, bytes: &[u8]) -> Result<(), String>;
 
-    /// Whether a correct peer can have sent the message that was [refused](Self::step) last. If
-    /// not, the simulator reports a violation. Otherwise the refusal has the same effect as a lost
-    /// message.
+    /// Returns `true` if the most recently [refused](Self::step) message could have come from a
+    /// correct peer. If so, the message is treated as lost. Otherwise the simulator reports a
+    /// violation.
     fn excuses_peer(&self) -> bool {
         true
     }
 
-    /// Whether the message that was [refused](Self::step) last proves that this server has lost
-    /// entries that it had acknowledged.
+    /// Returns `true` if the most recently [refused](Self::step) message proves that this server
+    /// has lost entries it had acknowledged.
     fn has_lost_entries(&self) -> bool {
         false
     }
 
-    /// Tells the implementation that all members can read this format of the state machine. So they
-    /// can also read the [messages](Adapter#new-versions-of-messages) that were introduced with
-    /// this format. A replica that [announces](crate::Replica::announcing) its formats calls this
-    /// repeatedly. The format starts at 1, and never decreases while the process runs.
+    /// Notifies the implementation that all members can read the given state machine format, and
+    /// therefore also the [messages](Adapter#new-versions-of-messages) introduced with it. A
+    /// replica that [announces](crate::Replica::announcing) its formats calls this method
+    /// repeatedly. The format starts at 1 and never decreases while the process is running.
     fn use_format(&mut self, _format: u8) {}
 
-    // Requests of clients.
+    // Client requests.
 
-    /// Appends a command to the log. If the command is committed, it will be applied. If it is
-    /// lost, this is not reported.
+    /// Appends a command to the log. The command is applied if it is committed, but it may also be
+    /// lost without notice.
     ///
     /// # Errors
-    /// When the command was not appended and never will be.
+    /// Returns an error if the command was not appended and never will be.
     fn propose(&mut self, command: Bytes) -> Result<(), Refusal>;
 
-    /// [Proposes](Self::propose) a command to the leader, even if that is another server. The
-    /// command may be lost, or appended twice.
+    /// [Proposes](Self::propose) a command, forwarding it to the leader if necessary. The command
+    /// may be lost or appended twice.
     ///
     /// # Errors
-    /// When no leader is known, or when only the leader itself can propose.
+    /// Returns an error if no leader is known, or if the command would have to be forwarded and the
+    /// implementation does not support that.
     fn pass_on(&mut self, command: Bytes) -> Result<(), Refusal> {
         self.propose(command)
     }
 
-    /// Asks for an index at which a linearizable read may be served. An implementation without such
-    /// reads does not implement this function. Its reads then go [through the
-    /// log](Refusal::ThroughLog), as commands do.
+    /// Requests an index at which a linearizable read can be served. If this method is not
+    /// implemented, reads go [through the log](Refusal::ThroughLog) like commands.
     ///
     /// # Errors
-    /// When this server cannot find such an index.
+    /// Returns an error if this server cannot determine such an index.
     fn read(&mut self, _id: RequestId) -> Result<(), Refusal> {
         Err(Refusal::ThroughLog)
     }
 
-    // Requests of operators.
+    // Operator requests.
 
     /// Starts an election.
     ///
     /// # Errors
-    /// When this server cannot start an election now.
+    /// Returns an error if this server cannot currently start an election.
     fn campaign(&mut self) -> Result<(), Refusal> {
-        Err(Refusal::Other(format!("{} campaigns only when its timer says so", Self::NAME)))
+        Err(Refusal::Other(format!("{} does not support campaigning on request", Self::NAME)))
     }
 
-    /// Hands the leadership over to another server.
+    /// Transfers leadership to another server.
     ///
     /// # Errors
-    /// When this server does not lead, or the other server cannot take over.
+    /// Returns an error if this server is not the leader, or if the target cannot take over.
     fn transfer(&mut self, _to: NodeId) -> Result<(), Refusal> {
-        Err(Refusal::Other(format!("{} cannot hand its leadership over", Self::NAME)))
+        Err(Refusal::Other(format!("{} does not support leadership transfer", Self::NAME)))
     }
 
-    /// Forgets who leads, without leaving the term. An operator asks for this when the leader is
-    /// believed to be dead. A quorum of servers that have forgotten the leader can elect another
-    /// one at once. The leader may still be alive, so refuse this if it may hold a lease.
+    /// Forgets the current leader while remaining in the same term. An operator requests this when
+    /// the leader is believed to be dead, so that a quorum of servers can elect a new one
+    /// immediately. The leader may still be alive, so refuse the request if it might hold a lease.
     ///
     /// # Errors
-    /// When this server leads, knows no leader, or must not forget it.
+    /// Returns an error if this server is the leader, has no known leader, or is not allowed to
+    /// forget it.
     fn forget_leader(&mut self) -> Result<(), Refusal> {
-        Err(Refusal::Other(format!("{} cannot forget its leader", Self::NAME)))
+        Err(Refusal::Other(format!("{} does not support forgetting its leader", Self::NAME)))
     }
 
-    /// Tells a leader that `peer` could not be reached. The last messages to `peer` are probably
-    /// lost.
+    /// Reports to a leader that `peer` is unreachable. The most recent messages to `peer` were
+    /// probably lost.
     ///
     /// # Errors
-    /// When the report changes nothing, for example because this server does not lead.
+    /// Returns an error if the report has no effect, for example because this server is not the
+    /// leader.
     fn report_unreachable(&mut self, _peer: NodeId) -> Result<(), Refusal> {
-        Err(Refusal::Other(format!("{} needs no reports about the network", Self::NAME)))
+        Err(Refusal::Other(format!("{} does not use reports of unreachable peers", Self::NAME)))
     }
 
     // Membership changes.
 
-    /// Appends a change of members to the log (§4). It takes effect either at once or in
-    /// [`apply_change`](Self::apply_change), as [`Semantics::configuration`] declares.
+    /// Appends a membership change to the log (§4). The change takes effect either immediately or
+    /// in [`apply_change`](Self::apply_change), as declared by [`Semantics::configuration`].
     ///
     /// # Errors
-    /// When the change was not appended and never will be. An implementation whose members never
-    /// change always returns an error.
+    /// Returns an error if the change was not appended and never will be. An implementation with
+    /// fixed membership always returns an error.
     fn propose_change(&mut self, _change: ConfChange) -> Result<(), Refusal> {
-        Err(Refusal::Other(format!("the members of {} never change", Self::NAME)))
+        Err(Refusal::Other(format!("{} does not support membership changes", Self::NAME)))
     }
 
-    /// Applies the entry `id`, which was handed out without a command. If it is a change of members
-    /// that is not in effect yet, it takes effect now. Returns whether the entry is a change that
-    /// is now in effect. If a change does not fit the present configuration, all servers skip it,
-    /// and the result is `false`.
+    /// Applies the committed entry `id`, which carries no command. If the entry is a membership
+    /// change that is not yet in effect, it takes effect now. Returns `true` if the entry is a
+    /// change that is now in effect. If a change is invalid for the current configuration, every
+    /// server skips it and this method returns `false`.
     ///
     /// # Errors
-    /// When the implementation cannot tell whether the change is in effect. Other servers may have
-    /// applied the change, so the replica halts. The error says why.
+    /// Returns an error if the implementation cannot determine whether the change is in effect. The
+    /// replica then halts, because other servers may have applied the change.
     fn apply_change(&mut self, _id: EntryId) -> Result<bool, String> {
         Ok(false)
     }
 
-    /// The [`context`](ConfChange::context) of the change that was [applied](Self::apply_change)
-    /// last, for the state machine.
+    /// Returns the [`context`](ConfChange::context) of the most recently
+    /// [applied](Self::apply_change) change. The replica passes it to the state machine.
     fn change_context(&self) -> Bytes {
         Bytes::new()
     }
 
-    // Outputs, and what became of them.
+    // Outputs and their completion.
 
     /// Moves all pending outputs to the end of `outputs`.
     fn drain(&mut self, outputs: &mut Outputs);
 
-    /// Tells the implementation that the next write is durable. Called once for each write, in
-    /// order. If the write contains a snapshot, the state machine already has the snapshot's state.
+    /// Notifies the implementation that the next write is durable. This is called once per write,
+    /// in order. If the write contains a snapshot, the state machine has already been restored from
+    /// it.
     fn persisted(&mut self);
 
-    /// Tells the implementation that the state machine has applied the entries up to `index`. This is
-    /// not called for a state that came from a snapshot.
+    /// Notifies the implementation that the state machine has applied all entries up to `index`.
+    /// This is not called when the state is restored from a snapshot.
     fn applied(&mut self, _index: LogIndex) {}
 
     // Snapshots.
 
-    /// Handles the message that came with a snapshot of everything up to `last`. The bytes of the
-    /// snapshot are already durable here. To install the snapshot, the implementation hands out a
-    /// write that contains it. If it does not, the replica discards the snapshot.
+    /// Handles the message that accompanies a snapshot covering all entries up to `last`. The
+    /// snapshot data is already durable on this server. To install the snapshot, the implementation
+    /// must issue a write that contains it. Otherwise the replica discards the snapshot.
     ///
     /// # Errors
-    /// When the message is invalid or belongs to another snapshot. The error says why. Nothing has
-    /// changed then.
+    /// Returns an error if the message is invalid or refers to a different snapshot. The state is
+    /// left unchanged in that case.
     fn install_snapshot(&mut self, _from: NodeId, last: EntryId, _message: &[u8]) -> Result<(), String> {
-        Err(format!("a snapshot of {last}, which {} has no use for", Self::NAME))
+        Err(format!("a snapshot of {last}, but {} does not support snapshots", Self::NAME))
     }
 
-    /// Whether a later write may still install the snapshot that was
-    /// [offered](Self::install_snapshot). As long as this is possible, the replica keeps the
-    /// snapshot's bytes.
+    /// Returns `true` if a later write may still install the [offered](Self::install_snapshot)
+    /// snapshot. The replica keeps the snapshot data for as long as this returns `true`.
     fn may_install_snapshot(&self) -> bool {
         false
     }
 
-    /// The members of the cluster as of the last applied entry: those that a snapshot taken now
-    /// would contain. `None` for an implementation that has no snapshots and whose members never
-    /// change. Then the replica takes no snapshots, even if
+    /// Returns the cluster configuration as of the last applied entry, which is the one that a
+    /// snapshot taken now would contain. Returns `None` if the implementation supports neither
+    /// snapshots nor membership changes. In that case the replica takes no snapshots, even if
     /// [`wants_snapshot`](Self::wants_snapshot) returns `true`, and never calls
-    /// `snapshot_available`, `compact` and `report_snapshot`.
+    /// `snapshot_available`, `compact` or `report_snapshot`.
     fn configuration(&self) -> Option<Configuration> {
         None
     }
@@ -536,87 +544,91 @@ pub trait Adapter: Sized + 'static {
         None
     }
 
-    /// Why the replica must take no snapshots, even if there is a [`configuration`](Self::configuration).
+    /// Returns a reason if the replica must not take snapshots even though a
+    /// [`configuration`](Self::configuration) is available.
     fn lacks_snapshots(&self) -> Option<&'static str> {
         None
     }
 
-    /// An operator asks for a snapshot. An implementation that takes its snapshots by itself answers here.
-    /// With `None`, the replica takes it.
+    /// Handles an operator's snapshot request, for implementations that take their own snapshots.
+    /// Return `None` to let the replica take the snapshot.
     fn take_own_snapshot(&mut self) -> Option<Result<(), Refusal>> {
         None
     }
 
-    /// Whether a follower needs a snapshot but cannot use the latest one, for example because that
-    /// snapshot does not list the follower as a member. The replica then takes a new snapshot ahead
-    /// of time.
+    /// Returns `true` if a follower needs a snapshot but cannot use the latest one, for example
+    /// because it does not list the follower as a member. The replica then takes a new snapshot
+    /// ahead of schedule.
     fn wants_snapshot(&self) -> bool {
         false
     }
 
-    /// Tells the implementation that a new snapshot is durable and may be sent. It covers
-    /// everything up to `snapshot.last`, which is already applied.
+    /// Notifies the implementation that a new snapshot is durable and can be sent. The snapshot
+    /// covers all entries up to `snapshot.last`, which has already been applied.
     fn snapshot_available(&mut self, _snapshot: SnapshotMeta) {}
 
-    /// Tells the implementation that it may remove the entries up to `to` from memory. An available
-    /// snapshot covers them.
+    /// Notifies the implementation that it may drop the entries up to `to` from memory, because an
+    /// available snapshot covers them.
     fn compact(&mut self, _to: LogIndex) {}
 
-    /// Tells the implementation that sending a snapshot to `peer` has ended. The report may come
-    /// late, when the implementation no longer leads.
+    /// Reports the outcome of sending a snapshot to `peer`. The report may arrive after this server
+    /// has lost leadership.
     fn report_snapshot(&mut self, _peer: NodeId, _outcome: SnapshotOutcome) {}
 
     // What the checks and model checking see.
 
-    /// The state in memory, for the checks. The replica itself sets `applied` and `machine_digest`.
+    /// Returns the in-memory state for the checks to inspect. The replica fills in `applied` and
+    /// `machine_digest`.
     ///
-    /// Memory may be ahead of the disk, but never behind it: a write that was handed out is visible
-    /// here at once. `commit` is the implementation's own commit index, even if it covers entries
-    /// that are not durable here yet.
+    /// The in-memory state may be ahead of the disk but never behind it: a write must be reflected
+    /// here as soon as it is issued. `commit` is the implementation's own commit index, even if it
+    /// covers entries that are not yet durable on this server.
     fn observe(&self) -> Observation;
 
-    /// A digest of the state machine that the implementation has beside the replica's, as of the last
-    /// entry that was [applied](Self::applied); 0 if it has none.
+    /// Returns a digest of the implementation's own state machine, if it keeps one in addition to
+    /// the replica's, and 0 otherwise. The digest reflects the state as of the last
+    /// [applied](Self::applied) entry.
     fn own_state(&self) -> u128 {
         0
     }
 
-    /// A copy for [`Process::fork`](crate::Process::fork). `None` if there is none.
+    /// Returns a copy for [`Process::fork`](crate::Process::fork), or `None` if copying is not
+    /// supported.
     fn fork(&self) -> Option<Self> {
         None
     }
 
-    /// A digest of everything that decides what the implementation does next. It becomes part of a
-    /// run's hash, so that a difference between two runs is noticed soon.
+    /// Returns a digest of all state that affects the implementation's next actions. The digest is
+    /// included in the run's hash, so that a divergence between two runs is detected early.
     fn digest(&self) -> u128 {
         0
     }
 
-    /// Adds everything that decides what the implementation does from now on, for [exhaustive
-    /// searches](crate::Process::hash_state). Returns `false` if the implementation cannot say this,
-    /// which is the default, or not at this moment.
+    /// Feeds all state that affects the implementation's future behaviour into the hasher, for
+    /// [model checking](crate::Process::hash_state). Returns `false` if this is not supported (the
+    /// default) or not currently possible.
     ///
-    /// If `Debug` shows all fields, `state.add(&format!("{self:?}"))` is enough.
+    /// If the `Debug` output includes all fields, `state.add(&format!("{self:?}"))` is sufficient.
     fn hash_state(&self, _state: &mut StateHasher) -> bool {
         false
     }
 
-    /// The whole log as it is in memory. After each start, a check compares it with the log on the
-    /// disk. `None` if the implementation cannot show its log; then nothing is compared. An
-    /// implementation that writes its log itself has to show it.
+    /// Returns the entire in-memory log. After each start, a check compares it with the log on
+    /// disk. Returns `None` if the implementation cannot expose its log, in which case the
+    /// comparison is skipped. An implementation that persists its own log must expose it.
     fn log(&self) -> Option<LogSlice> {
         None
     }
 
-    /// The id of the entry before the first one of the [log](Self::log), and the entries after
-    /// `index`. If the log begins later, all its entries are returned. This function is called for
-    /// each change of the log while a trace is kept. So an implementation with a long log should
-    /// copy only the entries after `index`.
+    /// Returns the id of the entry that precedes the [log](Self::log), together with the entries
+    /// after `index`. If the log starts after `index`, all of its entries are returned. While a
+    /// trace is being recorded, this method is called on every log change, so an implementation
+    /// with a long log should copy only the requested entries.
     fn log_behind(&self, index: LogIndex) -> Option<(EntryId, LogSlice)> {
         self.log().map(|log| part_behind(&log, index))
     }
 
-    /// See [`Process::preemption`](crate::Process::preemption). Orders are carried out in
+    /// See [`Process::preemption`](crate::Process::preemption). Preemption requests are executed in
     /// [`drain`](Self::drain).
     #[doc(hidden)]
     fn preemption(&mut self) -> Option<&mut Preemption> {
@@ -625,15 +637,15 @@ pub trait Adapter: Sized + 'static {
 
     // How messages are shown.
 
-    /// Describes a message. `None` if these bytes are not a message. This function is called for
-    /// every message, so it must be cheap. If decoding takes long, use
-    /// [`Recent`](crate::message::Recent).
+    /// Describes a message, or returns `None` if the bytes are not a valid message. This function
+    /// is called for every message, so it must be cheap. If decoding is expensive, cache the
+    /// results with [`Recent`](crate::message::Recent).
     fn describe(bytes: &[u8]) -> Option<Description>;
 
-    /// Renders a message as one line, which begins with its kind and uses the paper's names.
-    /// `command` renders the commands in the message, because only the state machine can read them.
-    /// [`message::render`](crate::message::render) does all this for messages that serde can
-    /// encode.
+    /// Renders a message as a single line that starts with its kind and uses the names from the
+    /// Raft paper. Use `command` to render any commands in the message, since only the state
+    /// machine can decode them. [`message::render`](crate::message::render) implements this for
+    /// messages encoded with serde.
     fn render(bytes: &[u8], _command: &dyn Fn(&[u8]) -> String) -> String {
         match Self::describe(bytes) {
             Some(Description { kind, term, promise: _ }) => format!("{kind} {term}"),

@@ -1,4 +1,4 @@
-//! Names of earlier releases. Each is re-exported at its old path.
+//! Names from earlier releases, each re-exported at its old path.
 
 #[doc(hidden)]
 pub use crate::process::Choose as Chance;

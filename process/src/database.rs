@@ -11,16 +11,17 @@ use crate::{
     state_machine::{RestoreError, StateMachine},
 };
 
-/// A state machine that keeps its state on disk, such as a database. Its functions use the files of
-/// [`fs`](crate::fs), and return when they are done. If one of them fails, the process ends.
+/// A state machine that keeps its state on disk, such as a database. Its methods perform blocking
+/// I/O through [`fs`](crate::fs). If any of them fails, the process terminates.
 ///
-/// After a restart, the replica applies the entries after the last one that the database contains.
-/// So the database has to record the index of an entry in the same transaction as the entry's
-/// effect. It need not sync each transaction, because the log still holds the entry.
+/// After a restart, the replica applies all entries after the last one that the database contains.
+/// The database must therefore record an entry's index in the same transaction as the entry's
+/// effects. It does not need to sync every transaction, because the entry is still in the log.
 ///
 /// # Example
 ///
-/// `Harness::database::<Saved<Kv>>(KvWorkload::default())` tests this one.
+/// The following database can be tested with
+/// `Harness::database::<Saved<Kv>>(KvWorkload::default())`.
 ///
 /// ```
 #[doc = include_str!("../doc/database.rs")]
@@ -29,43 +30,44 @@ pub trait Database: Sized + 'static {
     /// The database's name in traces.
     const NAME: &'static str;
 
-    /// Opens the database, or creates it. Also returns the index of the last entry that it contains;
-    /// 0 for a new database.
+    /// Opens or creates the database. Returns it together with the index of the last entry it
+    /// contains, which is 0 for a new database.
     ///
     /// # Errors
-    /// When the database cannot be opened.
+    /// Returns an error if the database cannot be opened.
     fn open() -> io::Result<(Self, LogIndex)>;
 
-    /// Applies the command of the entry at `index`, and returns the reply. Clients also read by
-    /// commands. A retried request has the same id as before. It must not take effect again, and the
-    /// reply must be the same as the first time.
+    /// Applies the command of the entry at `index` and returns the reply. Client reads are also
+    /// submitted as commands. A retried request has the same id as the original. It must not take
+    /// effect again, and must receive the same reply as the first time.
     ///
     /// # Errors
-    /// When the database fails. A command that a client should not have sent is no failure.
+    /// Returns an error if the database fails. An invalid command from a client does not count as a
+    /// failure.
     fn apply(&mut self, index: LogIndex, id: RequestId, command: &[u8]) -> io::Result<Bytes>;
 
-    /// Everything that the database contains, except the index of the last entry. Databases that have
-    /// applied the same entries must return the same bytes.
+    /// Serializes the entire contents of the database, except for the last applied index. Databases
+    /// that have applied the same entries must return the same bytes.
     ///
     /// # Errors
-    /// When the database cannot be read.
+    /// Returns an error if the database cannot be read.
     fn snapshot(&self) -> io::Result<Bytes>;
 
-    /// Replaces everything by a [`snapshot`](Self::snapshot), which contains the entries up to
-    /// `index`. If this is interrupted, the next process tries it again, unless [`open`](Self::open)
-    /// then returns `index`.
+    /// Replaces the entire contents with a [`snapshot`](Self::snapshot) that covers the entries up
+    /// to `index`. If the restore is interrupted, it is retried after the restart, unless
+    /// [`open`](Self::open) then returns `index`.
     ///
     /// # Errors
-    /// When the database cannot be written.
+    /// Returns an error if the database cannot be written.
     fn restore(&mut self, index: LogIndex, snapshot: &[u8]) -> io::Result<()>;
 
-    /// Renders a command in a few words, for traces.
+    /// Renders a short description of a command for traces.
     fn render(command: &[u8]) -> String {
         format!("({} bytes)", command.len())
     }
 }
 
-/// Makes a [`StateMachine`] from a [`Database`].
+/// Adapts a [`Database`] to the [`StateMachine`] trait.
 pub struct OnDisk<D> {
     /// `None` until the database is open.
     database: Option<D>,
@@ -133,7 +135,8 @@ impl<D: Database> StateMachine for OnDisk<D> {
         digest
     }
 
-    /// To read the database again would be one more operation on its files, and change the run.
+    /// Uses the cached snapshot, because reading the database again would add a file operation and
+    /// change the run.
     fn contents(&self) -> BTreeMap<String, String> {
         BTreeMap::from([("the snapshot".to_owned(), self.snapshot.borrow().escape_ascii().to_string())])
     }
@@ -142,7 +145,7 @@ impl<D: Database> StateMachine for OnDisk<D> {
         succeeded("read", self.database.as_ref().expect("it is open").snapshot())
     }
 
-    /// The database takes the snapshot when it is [opened](Self::open).
+    /// Stores the snapshot, which is applied to the database when it is [opened](Self::open).
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), RestoreError> {
         self.snapshot.replace(Bytes::copy_from_slice(snapshot));
         Ok(())

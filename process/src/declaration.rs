@@ -1,13 +1,14 @@
-//! Everything that an implementation declares about itself, as one value.
+//! The properties that an implementation declares about itself, collected in a single value.
 //!
-//! An adapter is asked for it once, before the first run. Every way to connect a Raft has a function
-//! `declare` that may change it, so a new declaration is a field here, and nothing in those traits.
-//! The compiler then asks for its name in the pipe, in `for_each_field`. If it describes the design of
-//! a Raft, it is a field of [`Semantics`], which every check sees. A check gets another field through
-//! `ObservedServer::declare`.
+//! An adapter is queried for its declaration once, before the first run. Every integration trait
+//! has a `declare` function that can modify it, so a new property only needs a field here and no
+//! changes to those traits. The compiler then requires you to give the field a pipe protocol name
+//! in `for_each_field`. A property that describes the design of a Raft belongs in [`Semantics`],
+//! which is visible to every check. Other fields reach a check through `ObservedServer::declare`.
 //!
-//! Outside Rust, add it to `Program` in `adapters/go`, and to `docs/any-language.md`. In a rolling
-//! upgrade, the cluster has the value of the old version, unless `Derived::declaration` combines the two.
+//! For other languages, also add the property to `Program` in `adapters/go` and to
+//! `docs/any-language.md`. During a rolling upgrade, the cluster uses the old version's value
+//! unless `Derived::declaration` combines the two.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,34 +19,37 @@ use crate::{
     semantics::{LastingFault, Semantics},
 };
 
-/// What an implementation declares about itself.
+/// The properties that an implementation declares about itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Declaration {
-    /// Where its design differs from etcd's.
+    /// The ways in which the implementation's design differs from etcd's.
     pub semantics: Semantics,
-    /// What it demands of its clusters.
+    /// The implementation's requirements for the cluster setup.
     pub setup: Setup,
-    /// Whether the members of its cluster can change. If not, random runs ask for no changes.
+    /// Whether membership changes are supported. If not, random runs do not request any.
     pub members_change: bool,
-    /// The faults of a minority that do not keep the other servers from serving clients. Some random
-    /// runs end with one of these faults.
+    /// The lasting faults that the implementation tolerates: while a minority of servers has such a
+    /// fault, the rest must keep serving clients. Some random runs end with one of these faults.
     pub endures: BTreeSet<LastingFault>,
-    /// The rules whose warnings fail a run. This demands only as much of a rule as holds in every
-    /// design. A declaration in [`Semantics`] demands more.
+    /// The rules whose warnings are treated as failures. Only the part of a rule that holds for
+    /// every design is enforced. A declaration in [`Semantics`] enables stricter checking.
     pub enforces: BTreeSet<String>,
-    /// The names of its coverage points. A test fails if no run reaches one of them.
+    /// The names of the implementation's coverage points. A test fails if any of them is never
+    /// reached.
     pub moments: &'static [&'static str],
-    /// What its authors call the things that reports speak of.
+    /// The implementation's own terminology, for use in reports.
     pub vocabulary: Vocabulary,
-    /// Whether it is a program behind the pipe. Its name is then a command line.
+    /// Whether the implementation is a subprocess that uses the pipe protocol. If so, its name is a
+    /// command line.
     pub is_program: bool,
-    /// Whether its threads can be held between their critical sections.
+    /// Whether the implementation's threads can be preempted between critical sections.
     pub is_preemptible: bool,
-    /// The settings of a scenario's cluster that do not reach it. Reports leave them out.
+    /// The cluster settings of a scenario that are not passed to the implementation. They are
+    /// omitted from reports.
     pub untold_settings: Vec<&'static str>,
-    /// Whether [`Semantics::configuration`] was chosen, even if it has the default value. No hint
-    /// advises the other value then.
+    /// Whether [`Semantics::configuration`] was set explicitly, even if only to the default value.
+    /// If so, hints never suggest the other value.
     pub has_chosen_configuration: bool,
 }
 
@@ -67,23 +71,25 @@ impl Default for Declaration {
     }
 }
 
-/// What the authors of an implementation call the things that reports speak of.
+/// Maps the terms used in reports to an implementation's own terminology.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Vocabulary {
-    /// Whether their servers count from 0: n1 is their server 1, and the last one their server 0.
+    /// Whether the implementation numbers its servers from 0. If so, n1 is its server 1 and the
+    /// last server is its server 0.
     pub last_server_is_zero: bool,
-    /// Words of reports, each with what it means in their code. A report explains those that it uses.
+    /// Terms that appear in reports, each mapped to its meaning in the implementation's code. A
+    /// report explains the terms that it uses.
     pub words: BTreeMap<String, String>,
 }
 
-/// Gets each field that a program may declare, with its name in the pipe.
+/// A visitor that receives each declarable field along with its name in the pipe protocol.
 #[doc(hidden)]
 pub trait DeclaredFields {
     fn field<T: DeserializeOwned>(&mut self, name: &'static str, value: &mut T);
 
-    /// A list of names that last as long as the process.
+    /// Visits a list of names with a static lifetime.
     fn names(&mut self, name: &'static str, value: &mut &'static [&'static str]);
 }
 

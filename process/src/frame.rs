@@ -1,6 +1,6 @@
-//! What replicas send each other: messages of their implementations, and chunks of snapshots.
+//! The frames that replicas exchange, which carry Raft messages and snapshot chunks.
 //!
-//! The first byte of a frame tells its kind:
+//! The first byte of a frame identifies its kind:
 //!
 //! | byte | content |
 //! |---|---|
@@ -8,12 +8,12 @@
 //! | 1 | a chunk of a snapshot |
 //! | 2 | the reply to a chunk |
 //!
-//! Chunks and their replies are encoded with postcard. A checksum comes before them (CRC-32, little
-//! endian, of what follows).
+//! Chunks and their replies are encoded with postcard and prefixed with a little-endian CRC-32 of
+//! the encoded bytes.
 //!
-//! The first byte also tells the format: 3 to 5 are the same kinds in format 2, and so on. A
-//! replica whose version does not read a format refuses its frames. All formats have the same
-//! layout so far.
+//! The first byte also encodes the format: values 3 to 5 are the same three kinds in format 2, and
+//! so on. A replica refuses frames in a format that its version cannot read. So far, all formats
+//! share the same layout.
 
 use bytes::{Bytes, BytesMut};
 use raft_core::EntryId;
@@ -135,14 +135,14 @@ fn checked(kind: u8, content: &impl Serialize) -> Bytes {
 
 fn verified<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, String> {
     let Some((checksum, content)) = bytes.split_first_chunk() else {
-        return Err("a frame cut short".to_owned());
+        return Err("a truncated frame".to_owned());
     };
     if crc32fast::hash(content) != u32::from_le_bytes(*checksum) {
-        return Err("a frame with a wrong checksum".to_owned());
+        return Err("a frame with an invalid checksum".to_owned());
     }
     match postcard::take_from_bytes(content) {
         Ok((content, [])) => Ok(content),
-        Ok(_) => Err("a frame that goes on behind its end".to_owned()),
+        Ok(_) => Err("a frame with trailing bytes".to_owned()),
         Err(error) => Err(error.to_string()),
     }
 }

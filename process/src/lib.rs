@@ -1,22 +1,22 @@
 //! The interface between the simulator and the code under test.
 //!
-//! A [`Process`] is everything that runs on one server. Message bytes, disk answers, client
-//! requests and the passing of time go in. Message bytes, disk requests, replies and the next
-//! deadline come out.
+//! A [`Process`] represents all the code that runs on one server. Its inputs are messages, disk
+//! responses, client requests and the passage of time. Its outputs are messages, disk requests,
+//! replies and its next deadline.
 //!
-//! [`Replica`] is a ready-made process. It consists of three parts, each of which can be replaced:
-//! an [`Adapter`] (a Raft implementation), a [`LogStore`] (which makes writes durable) and a
-//! [`StateMachine`] (to which committed commands are applied).
+//! [`Replica`] is a ready-made process with three replaceable parts: an [`Adapter`] (the Raft
+//! implementation), a [`LogStore`] (which persists writes) and a [`StateMachine`] (which applies
+//! committed commands).
 //!
 //! | to test | implement |
 //! |---|---|
 //! | a Raft implementation | [`Adapter`] |
-//! | a log store that blocks | [`Storage`] |
-//! | a state machine that is a database | [`Database`] |
-//! | a server with storage and a protocol of its own | [`Process`] and [`Server`] |
+//! | a blocking log store | [`Storage`] |
+//! | an on-disk state machine | [`Database`] |
+//! | a server with its own storage and protocol | [`Process`] and [`Server`] |
 //!
-//! The interface has no threads, futures or clocks. A process is called, does its work and returns.
-//! So the same inputs give the same outputs on every computer.
+//! The interface uses no threads, futures or clocks. A process is called, does its work and
+//! returns, so the same inputs produce the same outputs on every machine.
 
 pub mod logging;
 #[doc(hidden)]

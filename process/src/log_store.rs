@@ -1,4 +1,5 @@
-//! Where a [`Replica`](crate::Replica) keeps what must survive a crash.
+//! Durable storage for the parts of a [`Replica`](crate::Replica)'s state that must survive a
+//! crash.
 
 use bytes::Bytes;
 use raft_core::{EntryId, LogIndex, SnapshotMeta};
@@ -12,8 +13,8 @@ use crate::{
     options::Tuning,
 };
 
-/// The disk as a log store sees it. It numbers requests and queues them until the replica passes
-/// them on.
+/// A log store's handle to the disk. It assigns ids to requests and queues them until the replica
+/// submits them.
 #[derive(Clone, Debug, Default)]
 pub struct DiskQueue {
     last_id: u64,
@@ -21,7 +22,7 @@ pub struct DiskQueue {
 }
 
 impl DiskQueue {
-    /// Queues a request, and returns the id with which the disk will answer it.
+    /// Queues a request and returns the id that the disk's response will carry.
     pub fn submit(&mut self, request: Request) -> RequestId {
         self.last_id += 1;
         let id = RequestId(self.last_id);
@@ -35,117 +36,119 @@ impl DiskQueue {
         self.requests.is_empty()
     }
 
-    /// Takes the queued requests, in order.
+    /// Removes and returns the queued requests, in order.
     #[inline]
     pub fn drain(&mut self) -> impl Iterator<Item = (RequestId, Request)> + '_ {
         self.requests.drain(..)
     }
 }
 
-/// What an answer of the disk has led to.
+/// The result of handling a disk response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StoreEvent {
-    /// Nothing yet.
+    /// No operation has completed yet.
     Pending,
-    /// The log is open, and everything in it is durable. This is boxed because it happens only
-    /// once, and all other events are small.
+    /// The log is open and its contents are durable. The payload is boxed because this event occurs
+    /// only once and all other events are small.
     Recovered(Box<Recovered>),
-    /// The write with this number and all writes before it are durable.
+    /// All writes up to and including this number are durable.
     Durable(u64),
-    /// The bytes of the snapshot of everything up to this entry are durable. The log does not name
-    /// this snapshot yet.
+    /// The data of the snapshot that ends at this entry is durable. The log does not reference the
+    /// snapshot yet.
     SnapshotSaved(EntryId),
 }
 
-/// Why a store cannot continue: the disk failed, or its content is damaged.
+/// A fatal log store error, caused by a disk failure or corrupted data.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct StoreError(pub String);
 
-/// Stores the hard state, entries and snapshots. Like everything in this crate, it does no IO: it
-/// sends requests to a disk, and handles the answers.
+/// Stores the hard state, entries and snapshots. Like the rest of this crate, a log store performs
+/// no I/O itself. Instead, it submits requests to a disk and handles the responses.
 ///
-/// A snapshot must be durable before the log names it. So its bytes are saved first. When they are
-/// durable, the store reports [`StoreEvent::SnapshotSaved`]. Then there are three possibilities: a
-/// write installs the snapshot, [`name_snapshot`](Self::name_snapshot) names it, or it is
+/// A snapshot must be durable before the log references it, so its data is saved first. Once the
+/// data is durable, the store reports [`StoreEvent::SnapshotSaved`]. The snapshot is then either
+/// installed by a write, recorded in the log by [`name_snapshot`](Self::name_snapshot), or
 /// discarded.
 pub trait LogStore: Default + 'static {
-    /// Takes the server's settings, before the store is opened.
+    /// Applies the server's settings. This is called before the store is opened.
     fn configure(&mut self, _tuning: &Tuning) {}
 
-    /// Begins to read what an earlier incarnation has written. When this is done, the store reports
-    /// [`StoreEvent::Recovered`].
+    /// Starts reading the data written by earlier incarnations. The store reports
+    /// [`StoreEvent::Recovered`] when it has finished.
     fn open(&mut self, disk: &mut DiskQueue);
 
-    /// Makes a write durable. When this is done, the store reports [`StoreEvent::Durable`]. Called
-    /// only after recovery, and possibly before earlier writes are durable. Writes are numbered
-    /// from 1.
+    /// Starts persisting a write. The store reports [`StoreEvent::Durable`] when it has finished.
+    /// This is only called after recovery, but may be called before earlier writes are durable.
+    /// Writes are numbered from 1.
     fn append(&mut self, number: u64, write: &Persist, disk: &mut DiskQueue);
 
-    /// Makes the write with this number, which is still to come, also [set a value](crate::Outputs::store).
+    /// Attaches a [named value](crate::Outputs::store) to the upcoming write with the given number.
     ///
     /// # Panics
-    /// When the store keeps no values, which is the default.
+    /// Panics if the store does not support named values, which is the default.
     fn set_value(&mut self, _write: u64, name: String, _content: Option<Bytes>) {
-        panic!("the Raft stores the value {name:?}, and this log store keeps no values");
+        panic!("the Raft tried to store the value {name:?}, but this log store does not support values");
     }
 
-    /// The values that were recovered. Called once, after [`StoreEvent::Recovered`].
+    /// Returns the recovered values. This is called once, after [`StoreEvent::Recovered`].
     fn take_values(&mut self) -> Values {
         Values::new()
     }
 
-    /// Begins to save the bytes of a snapshot of everything up to `last`.
+    /// Starts saving the data of a snapshot that covers all entries up to `last`.
     fn save_snapshot(&mut self, last: EntryId, bytes: &[u8], disk: &mut DiskQueue);
 
-    /// Like [`save_snapshot`](Self::save_snapshot), but the store can keep `bytes` without a copy,
-    /// and need not compute their CRC-32, which is `checksum`. This saves time for large snapshots.
+    /// Like [`save_snapshot`](Self::save_snapshot), but lets the store keep `bytes` without copying
+    /// them, and supplies their CRC-32 as `checksum`. This is faster for large snapshots.
     fn save_shared_snapshot(&mut self, last: EntryId, bytes: Bytes, _checksum: u32, disk: &mut DiskQueue) {
         self.save_snapshot(last, &bytes, disk);
     }
 
-    /// Names a saved snapshot in the log, without removing entries. The log must hold the
-    /// snapshot's last entry. As soon as the new name is durable, the store may remove the snapshot
-    /// that the log named before.
+    /// Records a saved snapshot in the log without removing any entries. The log must contain the
+    /// snapshot's last entry. Once the record is durable, the store may delete the previous
+    /// snapshot.
     fn name_snapshot(&mut self, snapshot: &SnapshotMeta, disk: &mut DiskQueue);
 
-    /// Discards a snapshot that was saved but not named.
+    /// Discards a snapshot that was saved but never recorded in the log.
     fn discard_snapshot(&mut self, last: EntryId);
 
-    /// Removes the entries up to `to` from the log. The snapshot that was named last covers them.
-    /// The store may postpone this until a later call, to remove more entries at once. Returns
-    /// whether the removal has begun.
+    /// Removes the entries up to `to` from the log. They are covered by the most recently recorded
+    /// snapshot. The store may defer the removal to a later call in order to remove a larger batch.
+    /// Returns `true` if the removal has started.
     fn compact(&mut self, to: LogIndex, disk: &mut DiskQueue) -> bool;
 
-    /// For stores that block: the next event that does not come from an answer of the disk. Called
-    /// until there are no more events.
+    /// Returns the next event that was not triggered by a disk response. This is used by blocking
+    /// stores, and is called repeatedly until there are no more events.
     ///
     /// # Errors
-    /// When the store cannot continue.
+    /// Returns an error if the store cannot continue.
     fn finished(&mut self) -> Result<Option<StoreEvent>, StoreError> {
         Ok(None)
     }
 
-    /// A copy for [`Process::fork`](crate::Process::fork). `None` if there is none.
+    /// Returns a copy for [`Process::fork`](crate::Process::fork), or `None` if copying is not
+    /// supported.
     fn fork(&self) -> Option<Self> {
         None
     }
 
-    /// Whether the store can keep snapshots. If not, the replica takes none.
+    /// Returns `true` if the store supports snapshots. Otherwise the replica does not take any.
     fn keeps_snapshots() -> bool {
         true
     }
 
-    /// Whether the store does blocking IO. The simulator cannot inject disk errors into such a
-    /// store: the store has already continued when the operation takes place in virtual time.
+    /// Returns `true` if the store performs blocking I/O. The simulator cannot inject disk errors
+    /// into such a store, because the call has already returned by the time the operation happens
+    /// in virtual time.
     fn blocks() -> bool {
         false
     }
 
-    /// Handles an answer of the disk.
+    /// Handles a response from the disk.
     ///
     /// # Errors
-    /// When the store cannot continue.
+    /// Returns an error if the store cannot continue.
     fn complete(
         &mut self,
         id: RequestId,

@@ -1,14 +1,15 @@
-//! Collects the log lines of processes for the simulator's traces.
+//! Captures log output from processes so that it can be shown in traces.
 //!
-//! While a process handles an input, the simulator [collects](collect) what is logged on that
-//! thread. At all other times, lines are not even formatted. Lines come from three crates, or
-//! directly from [`write()`]:
+//! While a process handles an input, the simulator [collects](collect) everything logged on that
+//! thread. At other times, log lines are not even formatted. Lines can be written directly with
+//! [`write()`] or through one of three crates:
 //!
-//! - `log`: the first trace installs a logger. If the program has already installed its own logger,
-//!   that logger gets the lines, and no trace shows them.
-//! - `tracing`: while lines are collected, our subscriber replaces any other. Spans are not shown.
-//! - `slog`: with the feature `slog`, put a `SlogDrain` into your root logger. Traces show the
-//!   values of records, but not the values of loggers.
+//! - `log`: a logger is installed when the first trace is recorded. If the application has already
+//!   installed its own logger, lines go to that logger and do not appear in traces.
+//! - `tracing`: wavetank's subscriber overrides any other while lines are being collected. Spans
+//!   are not shown.
+//! - `slog`: enable the `slog` feature and add a `SlogDrain` to your root logger. Traces show the
+//!   key-value pairs of records, but not those of loggers.
 
 mod log;
 mod tracing;
@@ -25,7 +26,7 @@ use serde::Serialize;
 #[cfg(feature = "slog")]
 pub use slog::SlogDrain;
 
-/// How important a line is, from the most to the least important.
+/// The severity of a log line, ordered from most to least severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Level {
@@ -33,11 +34,11 @@ pub enum Level {
     Error,
     /// Something unexpected happened.
     Warn,
-    /// What an operator may want to know.
+    /// Information that is useful to an operator.
     Info,
-    /// What the author of the code may want to know.
+    /// Information that is useful to a developer.
     Debug,
-    /// Every step.
+    /// Very detailed, step-by-step information.
     Trace,
 }
 
@@ -56,16 +57,17 @@ impl fmt::Display for Level {
 /// One log line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Line {
-    /// How important the line is.
+    /// The severity of the line.
     pub level: Level,
-    /// Where the line comes from: usually the path of a module.
+    /// The source of the line, usually a module path.
     pub target: String,
     /// The text, followed by the values that were logged with it.
     pub message: String,
 }
 
 impl fmt::Display for Line {
-    /// Writes one line. Control characters are escaped, so that they do not control the terminal.
+    /// Writes a single line. Control characters are escaped so that they cannot affect the
+    /// terminal.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { level, target, message } = self;
         write!(f, "{level} ")?;
@@ -87,13 +89,13 @@ thread_local! {
     static LINES: RefCell<Option<Vec<Line>>> = const { RefCell::new(None) };
 }
 
-/// Whether lines that are logged on this thread now are collected.
+/// Returns `true` if log lines on this thread are currently being collected.
 pub fn is_collecting() -> bool {
     // A thread may still log while it ends, when its thread-local variables no longer exist.
     LINES.try_with(|lines| lines.borrow().is_some()).unwrap_or(false)
 }
 
-/// Logs a line, if lines are collected now.
+/// Logs a line if collection is active, and does nothing otherwise.
 pub fn write(level: Level, target: &str, message: impl fmt::Display) {
     if is_collecting() {
         // Formatting the message may itself log a line, so `LINES` must not be borrowed yet.
@@ -103,7 +105,8 @@ pub fn write(level: Level, target: &str, message: impl fmt::Display) {
     }
 }
 
-/// For drivers: calls `act`, and also returns what was logged on this thread meanwhile.
+/// Calls `act` and returns its result along with the lines logged on this thread during the call.
+/// Intended for drivers.
 pub fn collect<T>(act: impl FnOnce() -> T) -> (T, Vec<Line>) {
     log::install();
     let _subscribed = tracing::subscribe();
@@ -112,7 +115,8 @@ pub fn collect<T>(act: impl FnOnce() -> T) -> (T, Vec<Line>) {
     (result, LINES.take().unwrap_or_default())
 }
 
-/// For drivers: takes the lines that [`collect`] has so far. It goes on collecting.
+/// Takes the lines that [`collect`] has gathered so far, without stopping the collection. Intended
+/// for drivers.
 pub fn take_collected() -> Vec<Line> {
     let taken = LINES.try_with(|lines| lines.borrow_mut().as_mut().map(std::mem::take));
     taken.ok().flatten().unwrap_or_default()

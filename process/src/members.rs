@@ -1,11 +1,11 @@
-//! For Rafts whose entries list the members after a membership change. An entry of wavetank says what
-//! changes.
+//! Support for Rafts whose membership entries contain the complete new configuration. In wavetank,
+//! such an entry contains only the changes.
 
 use std::collections::BTreeSet;
 
 use raft_core::{ConfChange, Configuration, Leave, MemberChange, Payload, Transition};
 
-/// What an entry changes, if the members were `before` and the entry lists the members `after`.
+/// Returns the payload of an entry that changes the configuration from `before` to `after`.
 pub fn payload(before: &Configuration, after: &Configuration) -> Payload {
     if before == after {
         return Payload::Noop;

@@ -13,23 +13,24 @@ pub use crate::recent::Recent;
 /// Encodes a message.
 ///
 /// # Panics
-/// When the message contains a sequence whose length serde does not know.
+/// Panics if the message contains a sequence whose length is unknown to serde.
 pub fn encode<M: Serialize>(message: &M) -> Bytes {
     // Most messages fit into this buffer, so it does not have to grow.
     let bytes = postcard::to_extend(message, Vec::with_capacity(64));
-    bytes.unwrap_or_else(|error| panic!("this message cannot be written: {error}")).into()
+    bytes.unwrap_or_else(|error| panic!("failed to encode the message: {error}")).into()
 }
 
-/// Decodes a message that [`encode`] has encoded.
+/// Decodes a message produced by [`encode`].
 ///
 /// # Errors
-/// When the bytes are not such a message. The error says why.
+/// Returns an error if the bytes are not a valid message.
 pub fn decode<M: DeserializeOwned>(bytes: &[u8]) -> Result<M, String> {
-    postcard::from_bytes(bytes).map_err(|error| format!("{} bytes that are no message: {error}", bytes.len()))
+    postcard::from_bytes(bytes).map_err(|error| format!("invalid message of {} bytes: {error}", bytes.len()))
 }
 
-/// Renders a message as one line: first its kind, which is a variant of an enum, then its other
-/// fields by name, without `from` and `to`. `command` renders the commands in the message.
+/// Renders a message as a single line. The line starts with the message kind (an enum variant),
+/// followed by the names and values of all other fields except `from` and `to`. Commands in the
+/// message are rendered with `command`.
 pub fn render<M: Serialize + DeserializeOwned>(bytes: &[u8], command: &dyn Fn(&[u8]) -> String) -> String {
     let value = decode::<M>(bytes)
         .and_then(|message| serde_json::to_value(message).map_err(|error| error.to_string()));
@@ -58,8 +59,8 @@ fn is_variant(value: &Value) -> bool {
 /// How many kinds of messages are shown with their own names.
 const MAX_KINDS: usize = 256;
 
-/// The name of a kind of messages, kept for ever, for a [`Description`](crate::Description) of a message
-/// that names its kind itself.
+/// Interns the name of a message kind for the lifetime of the process. Use this to build a
+/// [`Description`](crate::Description) when the name is read from the message itself.
 pub fn kind(name: &str) -> &'static str {
     static KINDS: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
     let mut kinds = KINDS.lock().expect("no thread panics while it holds the lock");
@@ -74,12 +75,12 @@ pub fn kind(name: &str) -> &'static str {
     }
 }
 
-/// The length of the shortest command: the id of its request alone takes this many bytes. A shorter
-/// sequence of bytes is shown as numbers.
+/// The minimum length of a command, which is the size of its request id. Shorter byte sequences are
+/// rendered as numbers.
 pub const MIN_COMMAND_BYTES: usize = 16;
 
-/// Renders a part of a message: fields by name, without `from` and `to`, and long sequences of
-/// bytes as commands.
+/// Renders part of a message. Fields other than `from` and `to` are shown with their names, and
+/// long byte sequences are rendered as commands.
 pub fn render_value(value: &Value, command: &dyn Fn(&[u8]) -> String) -> String {
     let render = |value| render_value(value, command);
     match value {

@@ -1,24 +1,25 @@
-//! The kinds of messages that checks, scripts and reports know.
+//! The message kinds that checks, scenarios and reports recognize.
 //!
-//! A [`Description`](crate::Description) and a trace have the name of a kind, because an implementation
-//! may have kinds of its own. Code that decides by a kind turns the name into a [`MessageKind`] first.
+//! A [`Description`](crate::Description) or a trace stores the kind as a string, because
+//! implementations may define their own kinds. Code that branches on the kind first converts the
+//! string to a [`MessageKind`].
 
 /// Makes the enum, and the ways to and from its names.
 macro_rules! kinds {
     ($($(#[$about:meta])+ $kind:ident,)+) => {
-        /// A kind of message. Its name in traces is that of its variant.
+        /// The kind of a message. Traces show the name of the variant.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[non_exhaustive]
         pub enum MessageKind {
             $($(#[$about])+ $kind,)+
-            /// A kind of the implementation's own, whose name ends with `Reply`.
+            /// An implementation-specific kind whose name ends with `Reply`.
             OtherReply,
-            /// Any other kind of the implementation's own.
+            /// Any other implementation-specific kind.
             Other,
         }
 
         impl MessageKind {
-            /// The kind that has this name.
+            /// Returns the kind with the given name.
             #[inline]
             pub fn of(name: &str) -> Self {
                 match name {
@@ -28,7 +29,7 @@ macro_rules! kinds {
                 }
             }
 
-            /// The name for a [`Description`](crate::Description).
+            /// Returns the name to use in a [`Description`](crate::Description).
             #[inline]
             pub const fn name(self) -> &'static str {
                 match self {
@@ -42,43 +43,44 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// Asks whether the sender would get a vote. It has the term that would be entered.
+    /// Asks whether the receiver would vote for the sender. It carries the term that the sender
+    /// would campaign in.
     RequestPreVote,
-    /// Says that the sender would vote for the candidate.
+    /// Indicates that the sender would vote for the candidate.
     RequestPreVoteReply,
-    /// Asks for a vote.
+    /// Requests a vote.
     RequestVote,
     /// Grants or refuses a vote.
     RequestVoteReply,
-    /// From a leader, with or without entries.
+    /// Sent by a leader to replicate entries. It may be empty.
     AppendEntries,
-    /// Accepts or refuses entries.
+    /// Accepts or rejects entries.
     AppendEntriesReply,
-    /// From a leader, never with entries.
+    /// A heartbeat from a leader. It never carries entries.
     Heartbeat,
-    /// Answers a heartbeat.
+    /// The response to a heartbeat.
     HeartbeatReply,
-    /// Tells a follower to campaign at once.
+    /// Instructs a follower to start an election immediately.
     TimeoutNow,
-    /// A snapshot or a part of one, as an implementation sends it by itself.
+    /// All or part of a snapshot, sent by the implementation itself.
     InstallSnapshot,
-    /// Answers an `InstallSnapshot`.
+    /// The response to an `InstallSnapshot`.
     InstallSnapshotReply,
-    /// A part of a snapshot, as a [`Replica`](crate::Replica) sends it for its Raft.
+    /// A snapshot chunk, sent by a [`Replica`](crate::Replica) on behalf of its Raft.
     SnapshotChunk,
-    /// Says how much of a snapshot has arrived.
+    /// Reports how much of a snapshot has been received.
     SnapshotChunkReply,
-    /// A command that a follower passes on to its leader.
+    /// A command that a follower forwards to its leader.
     Propose,
-    /// A read that a follower passes on to its leader.
+    /// A read request that a follower forwards to its leader.
     ReadIndex,
-    /// The index at which that read may be answered.
+    /// Carries the index at which a forwarded read can be served.
     ReadIndexReply,
-    /// A request for a leadership transfer that a follower passes on.
+    /// A leadership transfer request that a follower forwards to its leader.
     TransferLeader,
-    /// The request of a client.
+    /// A request from a client.
     Request,
-    /// The answer to a client.
+    /// A response to a client.
     Reply,
 }
 
@@ -119,25 +121,26 @@ impl MessageKind {
         }
     }
 
-    /// Whether a leader sends this in the ordinary course of its term: entries, or a heartbeat.
+    /// Returns `true` for the messages that a leader sends during normal operation: entries and
+    /// heartbeats.
     #[inline]
     pub fn is_of_leader(self) -> bool {
         self.purpose() == Purpose::Leading
     }
 
-    /// Whether this answers [such a message](Self::is_of_leader).
+    /// Returns `true` for a reply to [entries or a heartbeat](Self::is_of_leader).
     #[inline]
     pub fn is_reply_to_leader(self) -> bool {
         self.purpose() == Purpose::Following
     }
 
-    /// Whether this answers any message.
+    /// Returns `true` for any kind of reply.
     #[inline]
     pub fn is_reply(self) -> bool {
         matches!(self.purpose(), Purpose::Following | Purpose::OtherReply)
     }
 
-    /// Whether this has a snapshot, or a part of one.
+    /// Returns `true` if the message carries all or part of a snapshot.
     #[inline]
     pub fn has_snapshot(self) -> bool {
         self.purpose() == Purpose::Snapshot

@@ -1,4 +1,4 @@
-//! What the checks see of a process, and of a message.
+//! The views of processes and messages that are exposed to the checks.
 
 use raft_core::{EntryId, LogIndex, NodeId, Term};
 use serde::{Deserialize, Serialize};
@@ -9,19 +9,19 @@ use crate::message_kind::MessageKind;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Role {
-    /// The replica follows a leader, or waits for one.
+    /// The replica is following a leader or waiting for one.
     #[default]
     Follower,
-    /// The replica asks whether it could win an election.
+    /// The replica is checking whether it could win an election.
     PreCandidate,
-    /// The replica asks for votes.
+    /// The replica is requesting votes.
     Candidate,
-    /// The replica leads.
+    /// The replica is the leader.
     Leader,
 }
 
 impl Role {
-    /// The role's name, in lower case.
+    /// Returns the lowercase name of the role.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Follower => "follower",
@@ -32,21 +32,21 @@ impl Role {
     }
 }
 
-/// The state of a replica, as far as the checks compare it. It uses no heap memory, so it is cheap
-/// to read after every event.
+/// The part of a replica's state that the checks inspect. It requires no heap allocation, so it is
+/// cheap to read after every event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize)]
 pub struct Observation {
     /// The replica's role.
     pub role: Role,
-    /// The replica's term, in memory: the disk may still be behind.
+    /// The replica's in-memory term. The term on disk may lag behind.
     pub term: Term,
-    /// The replica's vote in that term, in memory.
+    /// The replica's in-memory vote in that term.
     pub vote: Option<NodeId>,
-    /// The leader that the replica knows.
+    /// The current leader, if known to the replica.
     pub leader: Option<NodeId>,
-    /// The last entry of the replica's log, in memory.
+    /// The last entry of the replica's in-memory log.
     pub last: EntryId,
-    /// The commit index that the replica knows.
+    /// The replica's commit index.
     pub commit: LogIndex,
     /// The last entry that the state machine has applied.
     pub applied: LogIndex,
@@ -56,44 +56,44 @@ pub struct Observation {
 }
 
 impl Observation {
-    /// In place of a digest: the process has started, and its state machine has yet to restore what is
-    /// `applied`. Until then it must not answer clients.
+    /// A placeholder digest for a process that has started but whose state machine has not yet been
+    /// restored up to `applied`. The process must not respond to clients in this state.
     #[doc(hidden)]
     pub const NOT_RESTORED: u128 = u128::from_be_bytes(*b"not restored yet");
 }
 
-/// What a message promises other servers. The sender must be able to keep the promise after a
-/// crash, so it needs a durable write before the message leaves.
+/// A promise that a message makes to other servers. The sender must be able to keep the promise
+/// after a crash, so the corresponding write must be durable before the message is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Promise {
-    /// Nothing beyond the message's term.
+    /// The message promises nothing beyond its term.
     None,
-    /// The sender's vote in the message's term.
+    /// The sender has voted in the message's term.
     Vote {
-        /// The candidate that got the vote.
+        /// The candidate that received the vote.
         candidate: NodeId,
     },
-    /// The sender's log holds the leader's entries up to an index.
+    /// The sender's log contains the leader's entries up to a given index.
     Holds {
         /// The index of the last of these entries.
         index: LogIndex,
     },
 }
 
-/// What traces and checks need to know of a message.
+/// The information about a message that traces and checks need.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Description {
-    /// The message's name, as traces show it. The checks know the names of [`MessageKind`], and ignore
-    /// messages with other names. The name of every reply ends with `Reply`.
+    /// The name of the message, as shown in traces. The checks recognize the names in
+    /// [`MessageKind`] and ignore all other messages. The name of a reply always ends with `Reply`.
     pub kind: &'static str,
     /// The message's term.
     pub term: Term,
-    /// What the message promises.
+    /// The promise that the message makes.
     pub promise: Promise,
 }
 
 impl Description {
-    /// The kind that the message's name stands for.
+    /// Returns the [`MessageKind`] that corresponds to the message's name.
     #[inline]
     pub fn known_kind(&self) -> MessageKind {
         MessageKind::of(self.kind)

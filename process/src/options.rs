@@ -1,72 +1,76 @@
-//! The settings of a Raft: those that a run gives it, and those that it demands of every run.
+//! Raft settings: the options that a run passes to an implementation, and the implementation's
+//! requirements for every run.
 
 use std::collections::BTreeSet;
 
-/// The settings that implementations share. All times are in ticks.
+/// The settings common to all implementations. All durations are in ticks.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(default)]
 pub struct RaftOptions {
-    /// The base T of the election timeout: each timeout is a random number from `T..2T`.
+    /// The base election timeout T. Each timeout is chosen at random from `T..2T`.
     pub election_timeout_ticks: u64,
-    /// The time between two heartbeats of a leader.
+    /// The interval between a leader's heartbeats.
     pub heartbeat_ticks: u64,
-    /// Whether a server asks the others whether it could win, before it starts an election.
+    /// Whether a server checks that it could win an election before starting one (PreVote).
     pub pre_vote: bool,
-    /// Whether a leader steps down when no quorum replies to it.
+    /// Whether a leader steps down when it stops receiving replies from a quorum.
     pub check_quorum: bool,
-    /// The most payload bytes in one `AppendEntries`. A single entry may be larger.
+    /// The maximum payload size of an `AppendEntries` message, in bytes. A single entry may exceed
+    /// this limit.
     pub max_message_bytes: u64,
-    /// The most unanswered `AppendEntries` to one follower.
+    /// The maximum number of unacknowledged `AppendEntries` messages per follower.
     pub max_inflight_messages: usize,
-    /// When snapshots are taken, and how they are sent.
+    /// Settings for taking and sending snapshots.
     pub snapshots: SnapshotOptions,
-    /// Settings that few clusters change.
+    /// Advanced settings that rarely need to be changed.
     pub tuning: Tuning,
 }
 
-/// Settings that few clusters change. An implementation ignores the settings that it does not
+/// Advanced settings that rarely need to be changed. An implementation ignores any that it does not
 /// support.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Tuning {
-    /// The most payload bytes in flight to one follower, at least 1. The last message may exceed
-    /// the limit.
+    /// The maximum number of in-flight payload bytes per follower. Must be at least 1. The last
+    /// message may exceed the limit.
     pub max_inflight_bytes: Option<u64>,
-    /// The most bytes of entries that are applied at once, at least 1. A single entry may be
-    /// larger.
+    /// The maximum total size, in bytes, of the entries applied in one batch. Must be at least 1. A
+    /// single entry may exceed the limit.
     pub max_applying_bytes: Option<u64>,
-    /// The most payload bytes of commands that a leader accepts before they are applied. If
-    /// all accepted commands are applied, a leader accepts a command of any size.
+    /// The maximum total payload size, in bytes, of the commands that a leader has accepted but not
+    /// yet applied. If no commands are pending, the leader accepts a command of any size.
     pub max_uncommitted_bytes: Option<u64>,
-    /// By how many ticks a leader's lease is shorter than an election timeout. `None`: there is no
-    /// lease, and a leader asks a quorum before it serves a read.
+    /// The number of ticks by which a leader's lease is shorter than the election timeout. If
+    /// `None`, leases are disabled and the leader contacts a quorum before serving a read.
     pub lease_margin_ticks: Option<u64>,
-    /// Whether a follower passes requests on to its leader instead of refusing them.
+    /// Whether a follower forwards requests to its leader instead of refusing them.
     pub forward_requests: bool,
     /// Whether committed entries are applied before they are durable on this server.
     pub apply_before_durable: bool,
-    /// Whether a removed leader keeps leading until its process is ended.
+    /// Whether a leader that has been removed from the cluster remains leader until its process is
+    /// stopped.
     pub removed_leader_stays: bool,
     /// Whether an invalid membership change is replaced by a no-op entry instead of being refused.
     pub replace_unfit_changes: bool,
-    /// How many bytes of a snapshot are made in one step, at least 1. The replica handles other
-    /// inputs between two steps. `None`: 1 MiB.
+    /// The number of snapshot bytes to serialize per step. Must be at least 1. The replica handles
+    /// other inputs between steps. If `None`, 1 MiB is used.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot_step_bytes: Option<u64>,
-    /// The length of the log at which a new snapshot is taken, as a multiple of the latest
-    /// snapshot's length. `None`: four times. A smaller number saves memory and disk space, a
-    /// larger one saves writes.
+    /// The log size that triggers a new snapshot, as a multiple of the size of the latest snapshot.
+    /// If `None`, the factor is 4. A smaller value saves memory and disk space, while a larger one
+    /// reduces writes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log_per_snapshot: Option<u64>,
-    /// The most ticks for which the state machine is busy at a time, at least 1. Meanwhile the
-    /// replica goes on, and committed entries wait, as in a server that applies them in the
-    /// background. For simulations, and only for implementations that [allow
-    /// it](crate::Adapter::APPLIES_LATER). `None`: the state machine is never busy.
+    /// The maximum number of consecutive ticks for which the state machine can be busy. Must be at
+    /// least 1. While it is busy, the replica keeps running and committed entries are queued, as in
+    /// a server that applies them in the background. This is meant for simulations, and only
+    /// affects implementations that [allow it](crate::Adapter::APPLIES_LATER). If `None`, the state
+    /// machine is never busy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_busy_ticks: Option<u64>,
-    /// Leave this off: it exists so that old saved runs, which lack the field, replay unchanged. With
-    /// it, the built-in log only syncs its file when it is opened, and does not write the unsynced data
-    /// again. That can lose data after a failed sync.
+    /// Leave this disabled. It exists only so that old saved runs, which lack this field, replay
+    /// unchanged. If enabled, the built-in log syncs its file on opening but does not rewrite the
+    /// unsynced data, which can lose data after a failed sync.
     #[serde(default = "saved_before")]
     pub trusts_second_sync: bool,
 }
@@ -76,27 +80,28 @@ fn saved_before() -> bool {
     true
 }
 
-/// When a [`Replica`](crate::Replica) takes snapshots, how many entries it keeps although a
-/// snapshot covers them, and how it sends snapshots.
+/// Controls when a [`Replica`](crate::Replica) takes snapshots, how many entries it retains after
+/// taking one, and how it sends them.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct SnapshotOptions {
-    /// A snapshot is taken after this many applied entries. `None`: no number of entries causes a
-    /// snapshot.
+    /// The number of applied entries after which a snapshot is taken. If `None`, the entry count
+    /// never triggers a snapshot.
     pub snapshot_every_entries: Option<u64>,
-    /// A snapshot is also taken after this many applied bytes of the log, or later if the latest
-    /// snapshot [is long](Tuning::log_per_snapshot). `None`: no number of bytes causes a snapshot.
+    /// The number of applied log bytes after which a snapshot is taken. The threshold is higher if
+    /// the latest snapshot [is large](Tuning::log_per_snapshot). If `None`, the log size never
+    /// triggers a snapshot.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot_every_bytes: Option<u64>,
-    /// How many entries stay in the log although a snapshot covers them, for followers that lag a
-    /// little.
+    /// The number of entries to retain in the log even though a snapshot covers them, so that
+    /// slightly lagging followers can catch up.
     pub keep_entries_behind_snapshot: u64,
-    /// The most bytes of a snapshot in one message; at least 1.
+    /// The maximum number of snapshot bytes per message. Must be at least 1.
     pub snapshot_chunk_bytes: u64,
 }
 
 impl Default for SnapshotOptions {
-    /// No snapshots are taken.
+    /// Returns options with snapshots disabled.
     fn default() -> Self {
         Self {
             snapshot_every_entries: None,
@@ -122,32 +127,34 @@ impl Default for RaftOptions {
     }
 }
 
-/// What an implementation demands of the clusters in which it runs. By default it takes any.
+/// An implementation's requirements for the clusters it runs in. By default, there are none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Setup {
-    /// Its shortest election timeout in ticks, if that is fixed. The simulator then changes the length
-    /// of a tick, so that this many take as long as the election timeout of the run.
+    /// The implementation's minimum election timeout in ticks, if it is fixed. The simulator then
+    /// scales the tick length so that this number of ticks equals the run's election timeout.
     pub election_ticks: Option<u64>,
-    /// The numbers of voters with which a cluster can begin; empty if any number will do.
+    /// The supported numbers of initial voters. An empty set allows any number.
     pub cluster_sizes: BTreeSet<u64>,
-    /// Whether the founding members begin in term 1, with an entry of that term in their logs. Some
-    /// libraries keep the members there. The checks see an entry without a command.
+    /// Whether the initial members start in term 1, with an entry from that term already in their
+    /// logs. Some libraries store the initial configuration in this entry. The checks see it as an
+    /// entry without a command.
     pub founding_entry: bool,
-    /// Whether its members can change, but are all voters. Then no cluster begins with learners.
+    /// Whether the implementation supports membership changes but not learners. If so, clusters
+    /// never start with learners.
     pub lacks_learners: bool,
-    /// Whether it saves nothing yet, so that a server would forget its promises in a crash. Then no
-    /// server restarts.
+    /// Whether the implementation does not persist its state yet, so that a crash would make a
+    /// server forget its promises. If so, servers are never restarted.
     pub lacks_persistence: bool,
 }
 
 impl Setup {
-    /// Whether a cluster can begin with this many voters.
+    /// Returns `true` if a cluster can start with the given number of voters.
     pub fn allows(&self, voters: u64) -> bool {
         self.cluster_sizes.is_empty() || self.cluster_sizes.contains(&voters)
     }
 
-    /// The allowed number of voters that is nearest to this one.
+    /// Returns the supported number of voters that is closest to `voters`.
     pub fn nearest_size(&self, voters: u64) -> u64 {
         self.cluster_sizes.iter().copied().min_by_key(|size| size.abs_diff(voters)).unwrap_or(voters)
     }

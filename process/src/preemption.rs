@@ -1,42 +1,42 @@
-//! Holds one thread of a process between two of its critical sections, while the others go on.
+//! Suspends one thread of a process between two critical sections while the other threads continue.
 //!
-//! A simulated thread runs until it blocks. Without preemption, no message and no timer would ever come
-//! between an unlock and the next lock, and a Raft that relies on that would pass.
+//! A simulated thread runs until it blocks. Without preemption, no message or timer would ever be
+//! handled between an unlock and the next lock, so a Raft that wrongly relies on this would pass.
 //!
-//! A *place* is a lock or a send in the implementation's code. Its name has no line number, so that a
-//! scenario still fits after its user has added a line for debugging.
+//! A *place* is a lock or send operation in the implementation's code. Place names do not include
+//! line numbers, so a scenario remains valid when the user adds a line for debugging.
 
 use serde::Deserialize;
 
-/// What the simulator and a process tell each other about preemption. Each takes out what the other has
-/// put in.
+/// The preemption requests and reports exchanged between the simulator and a process. Each side
+/// removes the items that the other has added.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Preemption {
-    /// What the process has to do, in order.
+    /// The requests that the process must execute, in order.
     pub orders: Vec<PreemptionOrder>,
-    /// The places to which a thread has come for the first time.
+    /// The places that a thread has reached for the first time.
     pub new_places: Vec<String>,
-    /// The threads that have just been held.
+    /// The threads that have just been preempted.
     pub preempted: Vec<Preempted>,
 }
 
-/// What the simulator wants of a process.
+/// A preemption request from the simulator to a process.
 #[derive(Debug)]
 pub enum PreemptionOrder {
-    /// Hold the next thread that comes to this place.
+    /// Preempt the next thread that reaches this place.
     HoldAt(String),
-    /// Let all threads go on, and hold no more.
+    /// Resume all threads and stop preempting.
     Resume,
 }
 
-/// A thread that is held.
+/// A preempted thread.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Preempted {
     /// The name of the place.
     pub place: String,
-    /// Where that is in the source, such as `the lock at raft.go:213`.
+    /// The source location of the place, such as `the lock at raft.go:213`.
     pub before: String,
 }

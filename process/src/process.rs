@@ -1,6 +1,6 @@
-//! Everything that runs on one server, driven from outside.
+//! The [`Process`] trait, which represents all the code on one server and is driven by the caller.
 //!
-//! Invariant: a process never sees virtual time, only its own clock, which drifts.
+//! Invariant: a process never sees virtual time. It only sees its own clock, which drifts.
 
 use std::{cell::RefCell, collections::BTreeMap, fmt, rc::Rc};
 
@@ -22,19 +22,19 @@ pub(crate) fn part_behind(log: &LogSlice, index: LogIndex) -> (EntryId, LogSlice
     (log.prev(), log.after(index).expect("the log reaches there"))
 }
 
-/// A time on the process's own clock, in nanoseconds since its server first started. The clocks of
+/// A time on the process's own clock, in nanoseconds since its server first started. Clocks on
 /// different servers run at different rates, so their times are never compared.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LocalTime(pub u64);
 
 impl LocalTime {
-    /// The time this many nanoseconds later, at most the last possible time.
+    /// Returns the time `nanoseconds` later, saturating at the maximum value.
     pub const fn after(self, nanoseconds: u64) -> Self {
         Self(self.0.saturating_add(nanoseconds))
     }
 }
 
-/// A client of the cluster. Numbered from 1.
+/// Identifies a client of the cluster. Clients are numbered from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ClientId(pub u64);
 
@@ -44,85 +44,85 @@ impl fmt::Display for ClientId {
     }
 }
 
-/// A client's request. Retries of a request have the same id, so a server can distinguish them from
-/// new requests.
+/// Identifies a client request. Retries reuse the same id, so that a server can distinguish them
+/// from new requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId {
-    /// The client that asks.
+    /// The client that sent the request.
     pub client: ClientId,
-    /// The number of the request. Each client counts its requests from 1.
+    /// The sequence number of the request. Each client numbers its requests from 1.
     pub sequence: u64,
 }
 
-/// What an operator may ask of a process at any time.
+/// A request that an operator can send to a process at any time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Control {
     /// Start an election.
     Campaign,
-    /// Hand the leadership to this server.
+    /// Transfer leadership to the given server.
     Transfer(NodeId),
-    /// Change the members of the cluster.
+    /// Change the cluster membership.
     Change(ConfChange),
     /// Forget the leader, which is known to be dead.
     ForgetLeader,
-    /// Assume that this peer is unreachable. The library that sends the messages has reported this.
+    /// Treat the given peer as unreachable, as reported by the transport library.
     Unreachable(NodeId),
     /// Take a snapshot of the state machine.
     Snapshot,
-    /// Remove from the log what the latest snapshot covers.
+    /// Remove the log entries that are covered by the latest snapshot.
     Compact,
 }
 
-/// Something that happens to a process.
+/// An event that is delivered to a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
     /// The process starts. This is the first input of each incarnation.
     Start,
     /// A message arrived.
     Message {
-        /// The sender. The network guarantees that this is the true sender.
+        /// The sender. The network guarantees that this cannot be forged.
         from: NodeId,
         /// The message.
         bytes: Bytes,
     },
-    /// The disk answered a request of this incarnation.
+    /// The disk completed a request made by this incarnation.
     Disk {
-        /// The request.
+        /// The id of the request.
         id: disk::RequestId,
-        /// The answer.
+        /// The result of the request.
         result: disk::DiskResult,
     },
-    /// A client asks for something.
+    /// A client request arrived.
     Request {
-        /// The client, and the number of its request.
+        /// The client and the sequence number of its request.
         id: RequestId,
         /// The request, in the state machine's own encoding.
         bytes: Bytes,
     },
-    /// An operator asks for something.
+    /// An operator request arrived.
     Control(Control),
     /// The [deadline](Process::deadline) has passed.
     Timer,
 }
 
-/// How a client's request ended, as the server reports it.
+/// The outcome of a client request, as reported by the server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Done; the state machine's reply.
+    /// The request completed. Contains the state machine's reply.
     Done(Bytes),
-    /// Refused *before* anything was done: the request has had no effect and never will. A server
-    /// that is not certain of this must not reply.
+    /// The request was refused *before* any work was done, so it has had no effect and never will.
+    /// A server that cannot guarantee this must not reply.
     Refused {
         /// A server that may be able to serve the request.
         leader: Option<NodeId>,
     },
 }
 
-/// Something that a process does.
+/// An action performed by a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Send these bytes.
+    /// Send a message.
     Send {
         /// The receiver.
         to: NodeId,
@@ -131,74 +131,76 @@ pub enum Output {
     },
     /// Send a request to the disk.
     Disk {
-        /// An id for the request. This incarnation has not used it before.
+        /// An id for the request, which must be unique within this incarnation.
         id: disk::RequestId,
         /// The request.
         request: disk::Request,
     },
-    /// Blocking code has done this operation on a file, through [`fs`]. The process and its later
-    /// outputs wait until the operation is done in virtual time.
+    /// Blocking code performed this file operation through [`fs`]. The process and its subsequent
+    /// outputs are delayed until the operation completes in virtual time.
     File(Operation),
-    /// Answer a client.
+    /// Reply to a client.
     Reply {
-        /// The request that is answered.
+        /// The id of the request being answered.
         id: RequestId,
-        /// The answer.
+        /// The outcome of the request.
         outcome: Outcome,
     },
     /// An operator's request was refused.
     ControlRefused {
-        /// The reason, as text.
+        /// A human-readable reason.
         reason: String,
     },
-    /// A message of a peer was refused. It has changed nothing.
+    /// A message from a peer was refused and had no effect.
     MessageRefused {
         /// The sender.
         from: NodeId,
-        /// The reason, as text.
+        /// A human-readable reason.
         reason: String,
-        /// Whether no correct peer could have sent the message.
+        /// Whether the message could only have come from a faulty peer.
         is_impossible: bool,
     },
-    /// The process has run a branch of code that it seldom reaches. The simulator counts this, so
-    /// that tests can ask whether a branch was ever reached.
+    /// The process executed a rarely reached branch. The simulator counts these events so that
+    /// tests can check whether a branch was ever reached.
     Reached {
         /// The branch's name.
         branch: &'static str,
     },
-    /// The process halts for an external reason, such as a failed or damaged disk. It handles no
-    /// more inputs until it is started again.
+    /// The process halts because of an external problem, such as a failed or corrupted disk. It
+    /// handles no further inputs until it is restarted.
     Halt {
-        /// The reason, as text.
+        /// A human-readable reason.
         reason: String,
     },
 }
 
-/// The purpose of a random choice, as a number. Choices for different purposes are independent: an
-/// additional choice for one purpose does not change the choices for others. Processes use the
-/// numbers below 256, and the simulator uses the others.
+/// A number that identifies the purpose of a random choice. Choices with different labels are
+/// independent, so making an extra choice for one label does not affect the others. Labels below
+/// 256 are for processes, and the rest are reserved for the simulator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Label(pub u16);
 
 impl Label {
-    /// [`Replica`](crate::Replica)'s choice of an election timeout.
+    /// The label that [`Replica`](crate::Replica) uses to choose an election timeout.
     pub const ELECTION_TIMEOUT: Self = Self(1);
 
-    /// [`Replica`](crate::Replica)'s choice of a seed, for an implementation that generates random
-    /// numbers itself.
+    /// The label that [`Replica`](crate::Replica) uses to choose a seed for an implementation that
+    /// generates its own random numbers.
     pub const SEED: Self = Self(2);
 
-    /// [`Replica`](crate::Replica)'s choice of how long its state machine is busy.
+    /// The label that [`Replica`](crate::Replica) uses to choose how long its state machine stays
+    /// busy.
     pub const BUSY: Self = Self(3);
 }
 
 /// The source of all random choices.
 pub trait Choose {
-    /// Returns a number below `bound`, which is at least 1. Smaller numbers stand for milder
-    /// choices. If all choices are 0, nothing unusual happens in a run.
+    /// Returns a number less than `bound`, which must be at least 1. Smaller numbers represent
+    /// milder choices, and nothing unusual happens in a run where every choice is 0.
     fn choose(&mut self, label: Label, bound: u64) -> u64;
 
-    /// For how many ticks the state machine is to be busy from now on, because a scenario demands it.
+    /// Returns the number of ticks, starting now, for which a scenario requires the state machine
+    /// to be busy.
     fn demanded_busy_ticks(&mut self) -> u64 {
         0
     }
@@ -208,7 +210,7 @@ pub trait Choose {
 /// all memory.
 const MAX_OUTPUTS: usize = 1 << 20;
 
-/// What a process may use while it handles an input.
+/// The environment available to a process while it handles an input.
 #[expect(
     missing_debug_implementations,
     reason = "it borrows the driver's own parts for the length of a call"
@@ -222,14 +224,14 @@ pub struct Context<'a> {
 }
 
 impl<'a> Context<'a> {
-    /// Creates a context, for drivers. `now` is the time on the process's own clock. `outputs`
-    /// collects what the process does.
+    /// Creates a context. This is intended for drivers. `now` is the time on the process's own
+    /// clock, and `outputs` collects the process's outputs.
     #[inline]
     pub fn new(now: LocalTime, outputs: &'a mut Vec<Output>, choices: &'a mut dyn Choose) -> Self {
         Self { now, outputs, choices, files: fs::simulated::current() }
     }
 
-    /// The time on the process's own clock.
+    /// Returns the current time on the process's own clock.
     #[inline]
     pub fn now(&self) -> LocalTime {
         self.now
@@ -238,21 +240,22 @@ impl<'a> Context<'a> {
     /// Adds an output. Outputs take effect in the order in which they were added.
     ///
     /// # Panics
-    /// When there are more than a million outputs for this input.
+    /// Panics if more than about a million outputs are emitted for a single input.
     #[inline]
     pub fn emit(&mut self, output: Output) {
         self.emit_after(u64::MAX, output);
     }
 
-    /// Adds an output between two [operations on files](fs::simulated::count_operations): after the
-    /// first `operations` of them, and before the other ones.
+    /// Adds an output at a given position among the [file
+    /// operations](fs::simulated::count_operations). It takes effect after the first `operations`
+    /// operations and before the rest.
     ///
     /// # Panics
-    /// As [`emit`](Self::emit).
+    /// Panics in the same case as [`emit`](Self::emit).
     #[inline]
     pub fn emit_after(&mut self, operations: u64, output: Output) {
         self.file_operations(operations);
-        assert!(self.outputs.len() < MAX_OUTPUTS, "it does {MAX_OUTPUTS} things for one input, and goes on");
+        assert!(self.outputs.len() < MAX_OUTPUTS, "one input produced more than {MAX_OUTPUTS} outputs");
         self.outputs.push(output);
     }
 
@@ -285,7 +288,7 @@ impl<'a> Context<'a> {
     }
 }
 
-/// Lets a process handle an input with these [files](fs).
+/// Delivers an input to a process, using the given simulated [files](fs).
 pub fn handle(
     process: &mut dyn Process,
     input: Input,
@@ -299,116 +302,124 @@ pub fn handle(
     });
 }
 
-/// The payload of a panic that is caused by a program in another language. Reports show this text,
-/// and no place in the source of the adapter.
+/// The panic payload for an error caused by an implementation in another language. Reports show
+/// this message without a source location in the adapter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProgramMistake(pub String);
 
-/// The payload of a panic that says what a process uses and wavetank cannot simulate, where, and what
-/// to use instead. Reports name this as a limit of wavetank, and not as a bug of the process.
+/// The panic payload for a feature that wavetank cannot simulate. The message states which feature
+/// the process used, where, and what to use instead. Reports present this as a limitation of
+/// wavetank rather than a bug in the process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unsupported(pub String);
 
-/// Everything that runs on one server. See the [crate's page](crate).
+/// All the code that runs on one server. See the [crate documentation](crate) for an overview.
 ///
-/// The process is dropped when its server crashes. The next incarnation finds everything that was
-/// durable. Data that was written but was not durable may be there completely, partly or not at
-/// all.
+/// The process is dropped when its server crashes. All durable data is available to the next
+/// incarnation. Data that was written but not yet durable may survive completely, partially or not
+/// at all.
 pub trait Process {
-    /// Handles one input. A panic in this function is reported as a bug of the process, with the
-    /// seed that reproduces it.
+    /// Handles a single input. A panic in this method is reported as a bug in the process, along
+    /// with the seed that reproduces it.
     fn handle(&mut self, input: Input, context: &mut Context<'_>);
 
-    /// Whether the process may use [files](fs) in functions that only show something. If not, the
-    /// simulator saves some time.
+    /// Returns `true` if the process may access [files](fs) from methods that only inspect its
+    /// state. Returning `false` makes the simulation slightly faster.
     fn uses_files(&self) -> bool {
         true
     }
 
-    /// The time on the process's own clock at which it wants an [`Input::Timer`]. Called after
-    /// every input.
+    /// Returns the local time at which the process should next receive an [`Input::Timer`]. This is
+    /// called after every input.
     fn deadline(&self) -> Option<LocalTime>;
 
-    /// What the checks see of the process. `None` while it has nothing to show, for example during
-    /// recovery.
+    /// Returns the state that the checks inspect, or `None` if it is not available, for example
+    /// during recovery.
     fn observe(&self) -> Option<Observation>;
 
-    /// A digest of everything that decides what the process does next. It becomes part of a run's
-    /// hash, so that a difference between two runs is noticed soon. Called from time to time.
+    /// Returns a digest of all state that affects the process's next actions. This is called
+    /// periodically and included in the run's hash, so that a divergence between two runs is
+    /// detected early.
     fn digest(&self) -> u128 {
         0
     }
 
-    /// A copy of the process, which does the same from now on if it gets the same inputs. `None` if
-    /// there can be no copy, or not at this moment. With copies, failures are reduced faster: what
-    /// many runs have in common is run only once.
+    /// Returns a copy of the process that behaves identically given the same inputs, or `None` if
+    /// copying is not supported or not currently possible. Copies make shrinking faster, because a
+    /// prefix shared by many runs is executed only once.
     fn fork(&self) -> Option<Box<dyn Process>> {
         None
     }
 
-    /// Adds everything that decides what the process does from now on, whatever its inputs. An
-    /// exhaustive search takes two processes of a server for the same if they add the same, and
-    /// tries only one of them. What is on the disk need not be added.
+    /// Feeds all state that affects the process's future behaviour, for any inputs, into the
+    /// hasher. If two processes on the same server hash the same data, the model checker treats
+    /// them as equivalent and explores only one of them. On-disk state does not need to be
+    /// included.
     ///
-    /// Returns `false` if the process cannot say this, which is the default, or not at this moment.
+    /// Returns `false` if this is not supported (the default) or not currently possible.
     fn hash_state(&self, _state: &mut StateHasher) -> bool {
         false
     }
 
-    /// What the process's [state machine](crate::StateMachine::contents) holds, in words. Empty if
-    /// the process does not report it. Called only while a trace is kept.
+    /// Returns a human-readable view of the process's [state
+    /// machine](crate::StateMachine::contents), or an empty map if the process does not expose it.
+    /// This is only called while a trace is being recorded.
     fn contents(&self) -> BTreeMap<String, String> {
         BTreeMap::new()
     }
 
-    /// The log that the process holds in memory. `None` if it cannot show its log. Called once the
-    /// process has recovered, to compare the log with the disk.
+    /// Returns the process's in-memory log, or `None` if the process cannot expose it. This is
+    /// called after recovery to compare the log with the one on disk.
     fn log(&self) -> Option<LogSlice> {
         None
     }
 
-    /// The entry before the first one in the [log](Self::log), and the entries after `index`: all
-    /// entries if the log begins later, none if it ends earlier. This is called for each change of
-    /// the log while a trace is kept. So a process with a long log should copy only these entries.
+    /// Returns the id of the entry that precedes the [log](Self::log), together with the entries
+    /// after `index`. All entries are returned if the log starts after `index`, and none if it ends
+    /// earlier. While a trace is being recorded, this is called on every log change, so a process
+    /// with a long log should copy only the requested entries.
     fn log_behind(&self, index: LogIndex) -> Option<(EntryId, LogSlice)> {
         self.log().map(|log| part_behind(&log, index))
     }
 
-    /// A digest of the [log](Self::log) from its beginning up to `index`. While it stays the same, the
-    /// checks read only the entries [behind](Self::log_behind) that index. `None` if the log does not
-    /// reach there, or the process keeps no such digests.
+    /// Returns a digest of the [log](Self::log) up to `index`. As long as the digest is unchanged,
+    /// the checks read only the entries [after](Self::log_behind) that index. Returns `None` if the
+    /// log does not extend to `index` or the process does not maintain such digests.
     fn log_digest(&self, _index: LogIndex) -> Option<u64> {
         None
     }
 
-    /// The members of the cluster as of the last applied entry. If the log already names a snapshot
-    /// that replaces its entries, the members as of that snapshot. `None` if the process does not
-    /// report its members.
+    /// Returns the cluster configuration as of the last applied entry. If the log already
+    /// references a snapshot that replaces its entries, returns the configuration of that snapshot
+    /// instead. Returns `None` if the process does not report its configuration.
     fn configuration(&self) -> Option<Configuration> {
         None
     }
 
-    /// The members by which the server counts votes and replicas now. The checks compare them with
-    /// those that its log [puts into force](crate::InForce). So wrong members show at once, and not
-    /// only if this server leads later. `None` if the process does not report them, or not now.
+    /// Returns the configuration that the server currently uses to count votes and replicas. The
+    /// checks compare it with the configuration that should be [in effect](crate::InForce)
+    /// according to the log. This exposes an incorrect configuration immediately, even if the
+    /// server never becomes leader. Returns `None` if the process does not report this
+    /// configuration or cannot do so at the moment.
     fn configuration_in_force(&self) -> Option<Configuration> {
         None
     }
 
-    /// The snapshot that covers the entries that the [log](Self::log) no longer holds. `None` if
-    /// there is none.
+    /// Returns the snapshot that covers the entries removed from the [log](Self::log), if there is
+    /// one.
     fn snapshot(&self) -> Option<SnapshotMeta> {
         None
     }
 
-    /// Whether the Raft will never see this message, which is about to arrive. That is so for the answer
-    /// to a call that has timed out.
+    /// Returns `true` if this incoming message will be dropped before it reaches the Raft. This
+    /// happens to the response to an RPC that has timed out.
     #[doc(hidden)]
     fn discards(&self, _message: &[u8]) -> bool {
         false
     }
 
-    /// For a process whose threads can be held. After new orders it gets an [`Input::Timer`].
+    /// Returns the preemption state if the process's threads can be preempted. The process receives
+    /// an [`Input::Timer`] after new requests are added.
     #[doc(hidden)]
     fn preemption(&mut self) -> Option<&mut Preemption> {
         None

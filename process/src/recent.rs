@@ -1,4 +1,4 @@
-//! A cache for messages that take long to decode.
+//! A cache for messages that are expensive to decode.
 
 use std::{array, cell::RefCell, fmt, rc::Rc};
 
@@ -7,11 +7,12 @@ use xxhash_rust::xxh3::xxh3_128;
 /// The number of messages that are remembered. Each has one place, and replaces what is there.
 const PLACES: usize = 256;
 
-/// Remembers what the latest messages say.
+/// A cache of recently decoded messages.
 ///
-/// The simulator [describes](crate::Adapter::describe) a message when it is sent, and hands it to
-/// the receiver as the same bytes. Many messages are also equal, such as heartbeats. So an adapter
-/// whose messages take long to decode keeps one of these in a thread-local variable:
+/// The simulator [describes](crate::Adapter::describe) each message when it is sent, and later
+/// delivers the same bytes to the receiver. In addition, many messages are identical, such as
+/// heartbeats. An adapter whose messages are expensive to decode can avoid repeating the work by
+/// keeping this cache in a thread-local variable:
 ///
 /// ```
 /// use wavetank_process::message::Recent;
@@ -29,7 +30,7 @@ pub struct Recent<T>(RefCell<[Option<Known<T>>; PLACES]>);
 type Known<T> = (u128, Rc<T>);
 
 impl<T> Default for Recent<T> {
-    /// Nothing is remembered.
+    /// Creates an empty cache.
     fn default() -> Self {
         Self(RefCell::new(array::from_fn(|_| None)))
     }
@@ -42,10 +43,10 @@ impl<T> fmt::Debug for Recent<T> {
 }
 
 impl<T> Recent<T> {
-    /// What these bytes say. They are decoded only if this is not remembered.
+    /// Returns the decoded message, calling `decode` only if it is not cached.
     ///
     /// # Errors
-    /// When the bytes cannot be decoded.
+    /// Returns an error if the bytes cannot be decoded.
     pub fn read<E>(&self, bytes: &[u8], decode: impl FnOnce(&[u8]) -> Result<T, E>) -> Result<Rc<T>, E> {
         let digest = xxh3_128(bytes);
         let place = (digest % PLACES as u128) as usize;

@@ -1,23 +1,23 @@
-//! The ready-made process: it connects a Raft implementation, a log store and a state machine.
+//! A ready-made process that combines a Raft implementation, a log store and a state machine.
 //!
-//! The replica first recovers its log, and handles nothing else before that is done. Then it passes
-//! each input to the implementation. Before it handles the next input, it does everything that the
-//! implementation wants done. Only committed entries may [wait](backlog). The replica answers a
-//! command when the command is applied here. It recognises the command by the id of its request and
-//! never by its index, since another command may have taken its place.
+//! The replica first recovers its log, and handles no other work until recovery is complete. It
+//! then passes each input to the implementation and processes all resulting outputs before it
+//! handles the next input. Only committed entries may be [queued](backlog) for later. The replica
+//! replies to a command once it has applied the command locally. It identifies commands by request
+//! id rather than by log index, because a different command may have been committed at that index.
 //!
-//! Replicas send each other frames of their own, which contain the implementation's messages and
-//! the chunks of snapshots. Four parts of the replica have modules of their own: the [backlog] of committed
-//! entries, [snapshots], changes of [members], and new [formats] while a cluster is upgraded.
+//! Replicas communicate using their own frames, which carry the implementation's messages and
+//! snapshot chunks. Separate modules handle the [backlog] of committed entries, [snapshots],
+//! [membership changes](members), and new [formats] during a rolling upgrade.
 //!
-//! Some implementations expect that each write is durable [before the next
-//! input](Writes::BeforeNextInput). For them, the replica holds back all inputs while a write is
-//! not durable. It also holds back everything that came with the write: messages, committed
-//! entries, answers to reads, and the new commit index.
+//! Some implementations expect each write to be durable [before the next
+//! input](Writes::BeforeNextInput). For these, the replica buffers all inputs while a write is
+//! pending. It also delays the outputs that came with the write: messages, committed entries, read
+//! results and the new commit index.
 //!
-//! A replica is generic, so it is compiled in the crate that chooses its parts. Small functions of
-//! this crate that it calls for every input are marked with `#[inline]`: otherwise that crate could
-//! not inline them.
+//! `Replica` is generic, so it is compiled in the crate that instantiates it. The small functions
+//! in this crate that it calls for every input are marked `#[inline]` so that they can be inlined
+//! across crates.
 
 pub mod branches;
 mod backlog;
@@ -53,7 +53,7 @@ use crate::{
     state_machine::StateMachine,
 };
 
-/// A process put together from a Raft implementation `A`, a log store `L` and a state machine `S`.
+/// A process composed of a Raft implementation `A`, a log store `L` and a state machine `S`.
 #[derive(Debug)]
 pub struct Replica<A, L, S> {
     boot: Boot,
@@ -134,17 +134,18 @@ struct Read {
     index: Option<LogIndex>,
 }
 
-/// The reason that a replica gives when it refuses an operator's request because a write has to be
-/// durable [before the next input](Writes::BeforeNextInput). The operator may ask again.
-pub const WRITE_UNDER_WAY: &str = "a write is under way";
+/// The reason given when a replica refuses an operator request because a pending write must be
+/// durable [before the next input](Writes::BeforeNextInput). The operator may retry the request.
+pub const WRITE_UNDER_WAY: &str = "a write is in progress";
 
-/// The reason for which a replica [halts on loss](Replica::halting_on_loss).
+/// The reason given when a replica [halts because it has lost entries](Replica::halting_on_loss).
 pub const LOST_ENTRIES: &str = "it has lost entries that it had acknowledged";
 
 impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
-    /// Creates a replica that is about to start. A tick of its clock takes `tick` nanoseconds.
+    /// Creates a replica that has not been started yet. `tick` is the length of a tick in
+    /// nanoseconds.
     pub fn new(boot: Boot, tick: u64) -> Self {
-        assert!(0 < tick, "a tick takes time");
+        assert!(0 < tick, "the tick length must be greater than 0");
         Self {
             boot,
             tick,
@@ -158,16 +159,16 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
         }
     }
 
-    /// Makes the replica halt as soon as a leader's message proves that this server has [lost
-    /// entries](Adapter::has_lost_entries), for example because its disk was replaced by an older
-    /// copy. By default the replica refuses the message and continues, so that a simulation shows
-    /// the consequences.
+    /// Makes the replica halt as soon as a message from a leader proves that this server has [lost
+    /// entries](Adapter::has_lost_entries), for example because its disk was replaced with an older
+    /// copy. By default, the replica refuses the message and keeps running, so that a simulation
+    /// can show the consequences.
     #[must_use]
     pub fn halting_on_loss(self) -> Self {
         Self { halts_on_loss: true, ..self }
     }
 
-    /// The state machine. `None` until the replica has recovered.
+    /// Returns the state machine, or `None` if the replica has not recovered yet.
     pub fn machine(&self) -> Option<&S> {
         Some(&self.running()?.machine)
     }
@@ -313,9 +314,9 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
     }
 }
 
-/// Reading what replicas send each other, for traces and checks.
+/// Message decoding for traces and checks.
 impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
-    /// What a message is, or `None` if these bytes are not a message.
+    /// Describes a message, or returns `None` if the bytes are not a valid message.
     pub fn describe(bytes: &[u8]) -> Option<Description> {
         match Frame::decode(bytes).ok()? {
             Frame::Message(message) => A::describe(message),
@@ -331,8 +332,8 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
         }
     }
 
-    /// The format of a message, from 1 on. The entries that a message adds to the log have
-    /// this format or an older one.
+    /// Returns the format number of a message, starting at 1. Any entries that the message adds to
+    /// the log use this format or an older one.
     pub fn format_of(bytes: &[u8]) -> u8 {
         frame::format_of(bytes)
     }
@@ -548,9 +549,9 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         let reason = match taken {
             Ok(()) => return,
             Err(Refusal::NotLeader { leader: Some(leader) }) => format!("not the leader; {leader} is"),
-            Err(Refusal::NotLeader { leader: None }) => "not the leader, and none is known".to_owned(),
+            Err(Refusal::NotLeader { leader: None }) => "not the leader, and no leader is known".to_owned(),
             Err(Refusal::ChangePending) => "another change of members may be under way".to_owned(),
-            Err(Refusal::ThroughLog) => "it cannot be done but by a command".to_owned(),
+            Err(Refusal::ThroughLog) => "this can only be done through the log".to_owned(),
             Err(Refusal::Other(reason)) => reason,
         };
         io.context.emit(Output::ControlRefused { reason });
@@ -641,7 +642,8 @@ fn last_applied(index: LogIndex, log: &LogSlice) -> Result<EntryId, String> {
     let entry = log.after(index).map(|rest| rest.prev());
     entry.ok_or_else(|| {
         format!(
-            "its database contains the entries up to {index}, and its log only those up to {}: either the Raft hands out entries before they are durable, or the database names a wrong index",
+            "its database has applied entries up to {index}, but its log ends at {}: either the Raft returns \
+             committed entries before they are durable, or the database reports the wrong index",
             log.last().index
         )
     })
@@ -660,7 +662,7 @@ fn election_timeout(boot: &Boot, context: &mut Context<'_>) -> u64 {
     base + (choice + (boot.id.number() - 1) % base) % base
 }
 
-/// Encodes a command for the log: the id of its request, then the client's bytes.
+/// Encodes a command for the log as the request id followed by the client's bytes.
 pub fn frame_command(id: RequestId, command: &[u8]) -> Bytes {
     let mut framed = BytesMut::with_capacity(16 + command.len());
     framed.put_u64_le(id.client.0);
@@ -669,8 +671,8 @@ pub fn frame_command(id: RequestId, command: &[u8]) -> Bytes {
     framed.freeze()
 }
 
-/// Splits a command of the log into the id of its request and the client's bytes. `None` for bytes
-/// that no [`Replica`] has proposed.
+/// Splits a command from the log into the request id and the client's bytes. Returns `None` if the
+/// bytes cannot have been proposed by a [`Replica`].
 pub fn unframe_command(framed: &[u8]) -> Option<(RequestId, &[u8])> {
     let (client, rest) = framed.split_first_chunk()?;
     let (sequence, command) = rest.split_first_chunk()?;

@@ -1,19 +1,19 @@
-//! How correct implementations of Raft differ.
+//! Describes the ways in which correct Raft implementations can differ.
 //!
-//! The checks apply the rules of an implementation's own design. The default is the design of
-//! etcd's library, and an adapter declares where its implementation differs. The checks also test
-//! the declaration. For example, they report an implementation that declares one configuration for
-//! counting votes, and uses another.
+//! The checks hold each implementation to the rules of its own design. They assume the design of
+//! etcd's library unless the adapter declares a difference. The declaration itself is also checked.
+//! For example, it is a violation to declare that votes are counted with one configuration but use
+//! a different one.
 //!
-//! These designs need no declaration:
+//! The following design choices do not need to be declared:
 //!
-//! - The commit index is not written to the disk. Hand out `LogIndex(0)` with each write.
-//! - A server replaces its vote by the leader of the term, once it knows the leader.
-//! - A leader sends entries before they are durable on its own disk, and counts itself only when
-//!   they are durable there.
-//! - A candidate writes its term first, and its vote afterwards. A lone voter records no vote.
-//! - A server on an empty disk begins in term 1.
-//! - A new leader appends no entry of its own, and waits for the next command.
+//! - The commit index is not persisted. In this case, pass `LogIndex(0)` with each write.
+//! - Once a server knows the leader of the term, it overwrites its vote with that leader.
+//! - A leader sends entries before they are durable on its own disk, but does not count itself
+//!   towards the quorum until they are.
+//! - A candidate persists its term before its vote. A sole voter does not record a vote.
+//! - A server with an empty disk starts in term 1.
+//! - A new leader does not append a no-op entry, and waits for the next command instead.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,116 +22,121 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-/// Where the design of an implementation differs from etcd's. The default is etcd's.
+/// The ways in which an implementation's design differs from etcd's. The default value describes
+/// etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Semantics {
-    /// When a membership change takes effect on a server.
+    /// Specifies when a membership change takes effect on a server.
     pub configuration: InForce,
-    /// When writes have to be durable.
+    /// Specifies when writes must be durable.
     pub writes: Writes,
-    /// What the acknowledgement of entries tells the leader.
+    /// Specifies what a follower reports to the leader when it acknowledges entries.
     pub acknowledgement: Acknowledgement,
-    /// What the connections between servers guarantee.
+    /// The delivery guarantees of the connections between servers.
     pub links: Links,
-    /// What happens to a server that was removed.
+    /// Specifies what happens to a server after it is removed from the cluster.
     pub removed_server: RemovedServer,
-    /// Whether a removed leader keeps leading until its operator restarts it. Random runs
-    /// restart it.
+    /// Whether a leader that has been removed from the cluster remains leader until an operator
+    /// restarts it. If so, random runs perform this restart.
     pub removed_leader_stays: bool,
-    /// Whether all of the following holds, as in etcd. If this is declared, the simulator verifies
-    /// it:
+    /// Whether the implementation follows all of these rules, as etcd does. If declared, the
+    /// simulator verifies them:
     ///
-    /// - A leader checks once in every election timeout whether a quorum has replied since the last
-    ///   check. If not, it steps down. Within its own term, it steps down for no other reason, except
-    ///   that its own disk lags behind those of a quorum.
-    /// - A follower campaigns only if it has not heard from its leader for an election timeout.
-    /// - A leader ignores replies to its messages of earlier terms.
-    /// - A new leader begins with an entry of its own.
+    /// - Once per election timeout, a leader checks whether a quorum has replied since the previous
+    ///   check, and steps down if not. The only other reason for it to step down within its own
+    ///   term is that its disk lags behind the disks of a quorum.
+    /// - A follower starts an election only if it has not heard from its leader for an election
+    ///   timeout.
+    /// - A leader ignores replies to messages that it sent in earlier terms.
+    /// - A new leader starts its term by appending an entry.
     pub steps_down_as_etcd: bool,
-    /// Whether a server answers a client only when two things hold: it has applied everything that
-    /// was committed before the request, and it has heard from a majority since the request. With
-    /// [`lease_margin_ticks`](crate::Tuning::lease_margin_ticks), a lease of at most an election
-    /// timeout is enough. If this is declared, the simulator verifies it. So the simulator finds a
-    /// read that relies on old replies even if the client got the right value.
+    /// Whether a server replies to a client only after it has applied every entry committed before
+    /// the request, and has heard from a majority since the request arrived. With
+    /// [`lease_margin_ticks`](crate::Tuning::lease_margin_ticks), a lease of at most one election
+    /// timeout is sufficient. If declared, the simulator verifies this, so it can detect a read
+    /// that relies on stale replies even when the client received the correct value.
     pub confirms_answers: bool,
-    /// Whether the server answers or refuses every request as long as nothing fails. Some servers
-    /// drop requests, and rely on retries. If this is declared, random runs end with clients that
-    /// do not retry.
+    /// Whether the server answers or refuses every request when there are no faults. Some servers
+    /// instead drop requests and rely on the client to retry. If declared, random runs end with a
+    /// phase in which clients do not retry.
     pub answers_every_request: bool,
-    // Of the second release. It makes no difference.
+    // Left over from the second release. It has no effect.
     #[doc(hidden)]
     pub ids_are_names: bool,
-    /// The rules that the implementation breaks on purpose, each with the reason why this does no
-    /// harm. `docs/checks.md` lists the rules.
+    /// The rules that the implementation deliberately breaks, each with an explanation of why this
+    /// is safe. The rules are listed in `docs/checks.md`.
     pub deviations: BTreeMap<String, String>,
-    /// The operator errors that a server notices when it starts. It then refuses to serve, and random
-    /// runs inject these errors. After any other one, a Raft guarantees nothing, so only scenarios
-    /// inject those.
+    /// The operator errors that a server detects at startup, causing it to refuse to serve. Random
+    /// runs inject these errors. Raft makes no guarantees after an undetected operator error, so
+    /// those are only injected by scenarios.
     pub notices: BTreeSet<OperatorMistake>,
 }
 
 impl Semantics {
-    /// The deviations of an implementation that declares `steps_down_as_etcd` only by
-    /// [`Adapter::GIVES_UP_AS_ETCD`](crate::Adapter::GIVES_UP_AS_ETCD). This constant is older than
-    /// the rules for deviations.
+    /// Returns the deviations of an implementation that declares `steps_down_as_etcd` only through
+    /// [`Adapter::GIVES_UP_AS_ETCD`](crate::Adapter::GIVES_UP_AS_ETCD). That constant predates the
+    /// rules concerned.
     #[doc(hidden)]
     pub fn of_constants(steps_down_as_etcd: bool) -> BTreeMap<String, String> {
         let rules = ["deaf-leader-steps-down", "heard-leader-followed", "old-reply-ignored"].map(|rule| {
-            let why = "`GIVES_UP_AS_ETCD` does not include this rule, `Semantics::steps_down_as_etcd` does";
+            let why = "this rule is part of `Semantics::steps_down_as_etcd`, but not of `GIVES_UP_AS_ETCD`";
             (rule.to_owned(), why.to_owned())
         });
         rules.into_iter().filter(|_| steps_down_as_etcd).collect()
     }
 }
 
-/// A mistake that an operator can make when a server starts.
+/// An error that an operator can make when starting a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OperatorMistake {
-    /// The disk is empty, although the cluster already knows the server.
+    /// The server starts with an empty disk even though it is already known to the cluster.
     EmptyDisk,
-    /// The disk is an older copy of the server's own disk.
+    /// The server starts with an older copy of its own disk.
     OldDisk,
-    /// The disk belongs to another server.
+    /// The server starts with a different server's disk.
     OtherDisk,
-    /// The server is given wrong founding members.
+    /// The server starts with the wrong list of initial members.
     OtherFounders,
 }
 
-/// A fault of a minority of the servers that stays while the others have to go on: elect a leader, serve
-/// clients and change members. An adapter declares which of these faults its implementation
-/// [endures](crate::Adapter::endures). Nothing is demanded of the faulty servers, except under `Load`.
+/// A fault that persists on a minority of servers while the rest must still elect a leader, serve
+/// clients and process membership changes. An adapter declares which of these faults its
+/// implementation [tolerates](crate::Adapter::endures). The faulty servers are not required to make
+/// progress, except with `Load`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum LastingFault {
-    /// The disk answers no request any more. The process and its links work. A follower on such a disk
-    /// delays no other server (paper, §2). Declare this only if a leader on such a disk goes on without it,
-    /// or is replaced: Raft itself does not promise that.
+    /// The disk stops responding to requests, while the process and its network links keep working.
+    /// A follower with such a disk does not delay other servers (paper, §2). Declare this only if a
+    /// leader with a hanging disk either continues without it or is replaced, since Raft itself
+    /// does not guarantee that.
     HangingDisk,
-    /// Each request to the disk takes longer than an election timeout.
+    /// Every disk request takes longer than an election timeout.
     SlowDisk,
-    /// The server gets no message of another server. A leader steps down (dissertation, §6.2), and later
-    /// its elections are ignored (§4.2.3).
+    /// The server receives no messages from other servers. If it is the leader, it steps down
+    /// (dissertation, §6.2), and the other servers ignore its later election attempts (§4.2.3).
     Deaf,
-    /// No other server gets a message of the server.
+    /// None of the server's messages reach the other servers.
     Mute,
-    /// The links of the server are cut and mended again and again. With PreVote, this does not disturb the
-    /// leader of the others (dissertation, §9.6).
+    /// The server's links are repeatedly cut and restored. With PreVote, this does not disrupt the
+    /// leader of the remaining servers (dissertation, §9.6).
     BadLink,
-    /// The process is paused again and again.
+    /// The process is paused repeatedly.
     Pauses,
-    /// The state machine applies entries late, each time by as much as
+    /// The state machine always delays applying entries for as long as
     /// [`max_busy_ticks`](crate::Tuning::max_busy_ticks) allows.
     BusyStateMachine,
-    /// The server was off for a while and is well again, but clients write all the time. It must catch up
-    /// nevertheless (paper, §5.3 and §7).
+    /// The server comes back after some downtime while clients write continuously. It must catch up
+    /// despite the load (paper, §5.3 and §7).
     Load,
 }
 
 impl LastingFault {
-    /// All of them. Seeds choose one by its place, so new ones come last.
+    /// All lasting faults. Seeds select a fault by its position, so new ones must be added at the
+    /// end.
     pub const ALL: &[Self] = &[
         Self::HangingDisk,
         Self::SlowDisk,
@@ -146,93 +151,95 @@ impl LastingFault {
     /// The name in reports, and what is wrong with a server that has this fault.
     const fn words(self) -> (&'static str, &'static str) {
         match self {
-            Self::HangingDisk => ("lasting_hanging_disk", "has a disk that hangs"),
+            Self::HangingDisk => ("lasting_hanging_disk", "has an unresponsive disk"),
             Self::SlowDisk => ("lasting_slow_disk", "has a slow disk"),
-            Self::Deaf => ("lasting_deaf", "hears no other server"),
-            Self::Mute => ("lasting_mute", "is heard by no other server"),
-            Self::BadLink => ("lasting_bad_link", "is cut off again and again"),
-            Self::Pauses => ("lasting_pauses", "is paused again and again"),
+            Self::Deaf => ("lasting_deaf", "cannot receive from other servers"),
+            Self::Mute => ("lasting_mute", "cannot send to other servers"),
+            Self::BadLink => ("lasting_bad_link", "is repeatedly disconnected"),
+            Self::Pauses => ("lasting_pauses", "is repeatedly paused"),
             Self::BusyStateMachine => ("lasting_busy_state_machine", "has a busy state machine"),
-            Self::Load => ("lasting_load", "was off while clients wrote"),
+            Self::Load => ("lasting_load", "was down while clients were writing"),
         }
     }
 
-    /// The name in reports.
+    /// Returns the name used in reports.
     pub const fn name(self) -> &'static str {
         self.words().0
     }
 }
 
 impl fmt::Display for LastingFault {
-    /// What is wrong with a server that has this fault.
+    /// Describes the condition of a server that has this fault.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.words().1)
     }
 }
 
-/// When a membership change takes effect on a server.
+/// Specifies when a membership change takes effect on a server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum InForce {
-    /// When the server applies the change, as in etcd.
+    /// The change takes effect when the server applies it, as in etcd.
     #[default]
     WhenApplied,
-    /// As soon as the change is in the server's log, committed or not, as in the Raft paper (§6).
-    /// If the change is removed from the log, the configuration before it is in force again.
+    /// The change takes effect as soon as it is in the server's log, whether or not it is
+    /// committed, as in the Raft paper (§6). If the entry is later removed from the log, the server
+    /// reverts to the previous configuration.
     ///
-    /// A leader may count by the old configuration until the change is durable on its own disk, and
-    /// send the change only then. Declare the deviation `committed-by-new-members` as well in this
-    /// case.
+    /// A leader may keep using the old configuration for quorums until the change is durable on its
+    /// own disk, and only replicate the change after that. In this case, also declare the
+    /// `committed-by-new-members` deviation.
     WhenAppended,
 }
 
-/// When writes have to be durable.
+/// Specifies when writes must be durable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Writes {
-    /// At any later time. The implementation is told when a write is durable. It decides itself
-    /// what has to wait for the write.
+    /// A write may become durable at any later time. The implementation is notified when it does,
+    /// and decides for itself which actions must wait for the write.
     #[default]
     Asynchronous,
-    /// Before the next input. Everything that the implementation hands out together with a write
-    /// waits for it as well: messages, committed entries and answers to reads.
-    /// [`Adapter::persisted`](crate::Adapter::persisted) may then be empty.
+    /// A write must be durable before the next input is handled. Any messages, committed entries
+    /// and read results returned together with the write are also delayed until then. In this mode,
+    /// [`Adapter::persisted`](crate::Adapter::persisted) can be left empty.
     BeforeNextInput,
 }
 
-/// What the acknowledgement of entries tells the leader: [`Promise::Holds`](crate::Promise::Holds).
+/// Specifies what a follower reports to the leader when it acknowledges entries. See
+/// [`Promise::Holds`](crate::Promise::Holds).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Acknowledgement {
-    /// Up to which index the sender's log equals the leader's.
+    /// The acknowledgement contains the index up to which the sender's log matches the leader's.
     #[default]
     LeadersLog,
-    /// The index and term of the last entry in the sender's own log. The leader checks whether its
-    /// own log holds that entry.
+    /// The acknowledgement contains the index and term of the last entry in the sender's own log.
+    /// The leader checks whether its log contains that entry.
     OwnLog,
 }
 
-/// What the connections between servers guarantee.
+/// The delivery guarantees of the connections between servers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Links {
-    /// Nothing: a message may be lost or late, arrive twice, or overtake another one.
+    /// There are no guarantees. Messages may be lost, delayed, duplicated or reordered.
     #[default]
     Unordered,
-    /// Messages arrive in the order of sending, and each at most once, as over TCP. They may still
-    /// be lost. When a server ends, everything is lost that is in flight from or to it.
+    /// Messages arrive in the order they were sent and at most once, as with TCP. They may still be
+    /// lost. When a server goes down, all in-flight messages to and from it are lost.
     Ordered,
 }
 
-/// What happens to a server that was removed from the cluster.
+/// Specifies what happens to a server after it is removed from the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RemovedServer {
-    /// The server keeps running. PreVote or CheckQuorum protects the other servers from its
-    /// elections. In a cluster with neither, random runs do not change members.
+    /// The server keeps running, and PreVote or CheckQuorum prevents its elections from disrupting
+    /// the others. If both are disabled, random runs make no membership changes.
     #[default]
     KeepsRunning,
-    /// The operator switches the server off as soon as it is removed. For implementations with
-    /// neither PreVote nor CheckQuorum.
+    /// The operator shuts the server down as soon as it is removed. Use this for implementations
+    /// that have neither PreVote nor CheckQuorum.
     SwitchedOff,
 }

@@ -1,5 +1,5 @@
-//! Servers with storage and a protocol of their own: how the simulator starts them and reads their
-//! messages.
+//! The interface for servers that have their own storage and protocol. The simulator uses it to
+//! start them and to decode their messages.
 
 use std::collections::BTreeSet;
 
@@ -12,46 +12,49 @@ use crate::{
     semantics::{LastingFault, Semantics},
 };
 
-/// A [`Process`] with storage and a protocol of its own, in place of a [`Replica`](crate::Replica).
+/// A [`Process`] that has its own storage and protocol, used instead of a
+/// [`Replica`](crate::Replica).
 pub trait Server: Process + Sized + 'static {
     /// The server's name on the command line and in traces.
     const NAME: &'static str;
 
-    /// Whether the members of its cluster can change. If not, random runs ask for no changes of
-    /// members.
+    /// Whether membership changes are supported. If not, random runs do not request any.
     const MEMBERS_CHANGE: bool = true;
 
-    /// Where the server's design differs from etcd's. The checks take this into account.
+    /// Returns the ways in which the server's design differs from etcd's, so that the checks can
+    /// take them into account.
     fn semantics() -> Semantics {
         Semantics::default()
     }
 
-    /// The faults of a minority that do not keep the other servers from serving clients. Some random runs
-    /// end with one of these faults.
+    /// Returns the lasting faults that the implementation tolerates: while a minority of servers
+    /// has such a fault, the rest must keep serving clients. Some random runs end with one of these
+    /// faults.
     fn endures() -> BTreeSet<LastingFault> {
         BTreeSet::new()
     }
 
-    /// What the server demands of its clusters. A [founding entry](Setup::founding_entry) is up to the
-    /// server itself.
+    /// Returns the server's requirements for the cluster setup. If it declares a [founding
+    /// entry](Setup::founding_entry), the server must create that entry itself.
     fn setup() -> Setup {
         Setup::default()
     }
 
-    /// Declares anything else, such as coverage points. The declaration comes filled with what the
-    /// items above say.
+    /// Declares any additional properties, such as coverage points. The declaration is pre-filled
+    /// from the constants and methods above.
     fn declare(_declaration: &mut Declaration) {}
 
-    /// Creates a server that is about to start. A tick of its clock takes `tick` nanoseconds.
+    /// Creates a server that has not been started yet. `tick` is the length of a tick in
+    /// nanoseconds.
     fn boot(boot: Boot, tick: u64) -> Self;
 
-    /// Describes a message. `None` if these bytes are not a message. This function is called for
-    /// every message, so it must be cheap.
+    /// Describes a message, or returns `None` if the bytes are not a valid message. This function
+    /// is called for every message, so it must be cheap.
     fn describe(bytes: &[u8]) -> Option<Description>;
 
-    /// Renders a message as one line, which begins with the message's kind.
+    /// Renders a message as a single line that starts with its kind.
     fn render(bytes: &[u8]) -> String;
 
-    /// Renders a command of the log as text.
+    /// Renders a command from the log as a string.
     fn render_command(command: &[u8]) -> String;
 }

@@ -1,10 +1,10 @@
-//! Hashes whole states, so that an exhaustive search recognises a state that it has seen before.
+//! State hashing, which lets the model checker recognize states that it has already visited.
 
 use std::hash::{Hash, Hasher};
 
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
-/// Collects everything that makes two states different, and hashes it to 128 bits.
+/// Collects the values that distinguish one state from another and computes a 128-bit hash of them.
 ///
 /// ```
 /// use std::hash::Hash;
@@ -20,28 +20,29 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 pub struct StateHasher(Vec<u8>);
 
 impl Default for StateHasher {
-    /// Most states fit into it, so it need not grow.
+    /// Creates a hasher with enough capacity for most states.
     fn default() -> Self {
         Self(Vec::with_capacity(1 << 13))
     }
 }
 
 impl StateHasher {
-    /// The hash of everything that was added since the last call.
+    /// Returns the hash of all values added since the previous call.
     pub fn digest(&mut self) -> u128 {
         let digest = xxh3_128(&self.0);
         self.0.clear();
         digest
     }
 
-    /// Adds a value. Returns `true`, as functions do that could add everything.
+    /// Adds a value. Always returns `true`, so that it can be used as the result of a `hash_state`
+    /// method.
     pub fn add(&mut self, value: &impl Hash) -> bool {
         value.hash(self);
         true
     }
 }
 
-/// Most values are numbers. They give the same bytes on every machine.
+/// Integers, which make up most of the input, are encoded identically on every platform.
 impl Hasher for StateHasher {
     #[inline]
     fn write(&mut self, bytes: &[u8]) {

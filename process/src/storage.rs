@@ -1,4 +1,4 @@
-//! Log stores that block: their calls return when the work is done.
+//! Log stores that perform blocking I/O.
 
 use std::{collections::VecDeque, io};
 
@@ -10,15 +10,15 @@ use crate::{
     log_store::{DiskQueue, LogStore, StoreError, StoreEvent},
 };
 
-/// A log store whose calls block: they write, sync and return. It uses the files of
-/// [`fs`](crate::fs).
+/// A blocking log store, whose methods write and sync their data before returning. It accesses
+/// files through [`fs`](crate::fs).
 ///
-/// The simulator tests it together with a Raft implementation that is known to be correct, and
-/// without snapshots.
+/// The simulator tests the store with a known-correct Raft implementation and with snapshots
+/// disabled.
 ///
 /// # Example
 ///
-/// `Harness::storage::<OneFile>()` tests this one.
+/// The following store can be tested with `Harness::storage::<OneFile>()`.
 ///
 /// ```
 #[doc = include_str!("../doc/storage.rs")]
@@ -27,21 +27,22 @@ pub trait Storage: Sized + 'static {
     /// The store's name on the command line and in traces.
     const NAME: &'static str;
 
-    /// Opens the store. It holds what earlier incarnations have written, and is empty at first.
+    /// Opens the store and recovers the data written by earlier incarnations. The store is empty on
+    /// the first start.
     ///
     /// # Errors
-    /// When the store cannot be opened. The process then halts. If the disk is sound, this counts
-    /// as a violation.
+    /// Returns an error if the store cannot be opened. The process then halts, which counts as a
+    /// violation if the disk is healthy.
     fn open() -> io::Result<(Self, Recovered)>;
 
-    /// Makes a write durable, and then returns.
+    /// Persists a write, returning once it is durable.
     ///
     /// # Errors
-    /// When the write fails. The process then halts.
+    /// Returns an error if the write fails. The process then halts.
     fn append(&mut self, write: &Persist) -> io::Result<()>;
 }
 
-/// Stores nothing. For an implementation that keeps its log in its own files.
+/// A store that persists nothing, for implementations that keep their log in their own files.
 #[derive(Debug)]
 pub struct NoStorage;
 
@@ -59,11 +60,11 @@ impl Storage for NoStorage {
     }
 
     fn append(&mut self, _write: &Persist) -> io::Result<()> {
-        Err(io::Error::other("an implementation that keeps its log itself has asked for a write"))
+        Err(io::Error::other("the implementation requested a write, although it persists its own log"))
     }
 }
 
-/// Makes a [`LogStore`] from a store that blocks.
+/// Adapts a blocking store to the [`LogStore`] trait.
 #[derive(Debug)]
 pub struct Blocking<S> {
     /// `None` until the store is open.
@@ -109,7 +110,7 @@ impl<S: Storage> LogStore for Blocking<S> {
     }
 
     fn save_snapshot(&mut self, last: EntryId, _bytes: &[u8], _disk: &mut DiskQueue) {
-        self.finished.push_back(Err(StoreError(format!("it keeps no snapshots, and got one of {last}"))));
+        self.finished.push_back(Err(StoreError(format!("snapshots are not supported (got one at {last})"))));
     }
 
     fn name_snapshot(&mut self, _snapshot: &SnapshotMeta, _disk: &mut DiskQueue) {}
@@ -126,6 +127,6 @@ impl<S: Storage> LogStore for Blocking<S> {
         _: DiskResult,
         _: &mut DiskQueue,
     ) -> Result<StoreEvent, StoreError> {
-        Err(StoreError(format!("request {} was answered, and nothing was asked", id.0)))
+        Err(StoreError(format!("received a response to request {}, which was never sent", id.0)))
     }
 }

@@ -1,14 +1,15 @@
-//! Sends snapshots from one replica to another, in chunks. A chunk is sent when the previous one
-//! has arrived.
+//! Transfers snapshots between replicas in chunks. Each chunk is sent once the previous one has
+//! arrived.
 //!
-//! The code for both ends does no IO. It gets the messages that have arrived and the time, and
-//! returns what to send. The network may lose, repeat and reorder messages, and either end may
-//! restart:
+//! Neither side performs any I/O. Each takes the incoming messages and the current time, and
+//! returns the messages to send. The protocol tolerates lost, duplicated and reordered messages, as
+//! well as restarts of either side:
 //!
-//! - The sender repeats a chunk that is not answered for a while.
-//! - The receiver takes only the bytes that continue what it has, and replies how much it has.
-//! - If a reply shows no progress, the sender does not react at once, but at the next repetition.
-//!   Otherwise duplicated replies would cause more and more messages.
+//! - The sender retransmits a chunk if it receives no reply in time.
+//! - The receiver only accepts bytes that directly follow the ones it already has, and replies with
+//!   the number of bytes received so far.
+//! - If a reply shows no progress, the sender waits until the next retransmission before acting on
+//!   it. Otherwise duplicated replies would cause an ever-growing number of messages.
 
 use std::{collections::BTreeMap, mem};
 

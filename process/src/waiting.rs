@@ -1,4 +1,4 @@
-//! Tells the watchdog that a run waits for another run, and so is not the one that hangs.
+//! Lets the watchdog distinguish a run that is waiting for another run from one that hangs.
 
 use std::sync::{
     Arc,
@@ -9,7 +9,7 @@ thread_local! {
     static OF_THIS_THREAD: Waiting = Waiting::default();
 }
 
-/// Whether a thread waits for another run. Any thread may ask.
+/// A flag that is set while a thread is waiting for another run. It can be read from any thread.
 #[derive(Clone, Debug, Default)]
 pub struct Waiting(Arc<AtomicBool>);
 
@@ -23,7 +23,7 @@ impl Waiting {
     }
 }
 
-/// This thread waits for another run until `wait` returns.
+/// Marks this thread as waiting for another run until `wait` returns.
 pub fn for_another_run<T>(wait: impl FnOnce() -> T) -> T {
     // A thread that is ending has no run any more.
     let set = |is_waiting| _ = OF_THIS_THREAD.try_with(|flag| flag.0.store(is_waiting, Ordering::Relaxed));

@@ -1,4 +1,4 @@
-//! The write-ahead log as a log store.
+//! A log store backed by the write-ahead log.
 
 use std::{collections::VecDeque, mem};
 
@@ -15,7 +15,8 @@ use crate::{
     options::Tuning,
 };
 
-/// The log store over `raft-wal`. Each [`Persist`] becomes one record, and so one frame of a file.
+/// A log store backed by `raft-wal`. Each [`Persist`] is written as one record, and therefore as
+/// one frame in the file.
 #[derive(Clone, Debug, Default)]
 pub struct WalStore {
     state: State,
@@ -64,11 +65,11 @@ impl LogStore for WalStore {
     }
 
     /// # Panics
-    /// When the log is not open, or when the write does not fit the log, for example because its
-    /// entries would leave a gap.
+    /// Panics if the log is not open, or if the write is inconsistent with the log, for example
+    /// because its entries would leave a gap.
     fn append(&mut self, write_number: u64, write: &Persist, disk: &mut DiskQueue) {
         let State::Open { wal, pending } = &mut self.state else {
-            panic!("write {write_number} came before the log was open");
+            panic!("write {write_number} was issued before the log was opened");
         };
         while self.value_changes.front().is_some_and(|(write, ..)| *write <= write_number)
             && let Some((_, name, content)) = self.value_changes.pop_front()
@@ -108,13 +109,13 @@ impl LogStore for WalStore {
     }
 
     /// # Panics
-    /// When the log is not open.
+    /// Panics if the log is not open.
     fn save_snapshot(&mut self, last: EntryId, bytes: &[u8], disk: &mut DiskQueue) {
         self.save_shared_snapshot(last, Bytes::copy_from_slice(bytes), crc32fast::hash(bytes), disk);
     }
 
     /// # Panics
-    /// When the log is not open.
+    /// Panics if the log is not open.
     fn save_shared_snapshot(&mut self, last: EntryId, bytes: Bytes, checksum: u32, disk: &mut DiskQueue) {
         // If the log has failed, the caller of `complete` learns that, and the snapshot is never
         // saved.
@@ -123,26 +124,26 @@ impl LogStore for WalStore {
     }
 
     /// # Panics
-    /// When the log is not open or does not hold the snapshot's last entry, or the snapshot is not
-    /// saved.
+    /// Panics if the log is not open, if it does not contain the snapshot's last entry, or if the
+    /// snapshot has not been saved.
     fn name_snapshot(&mut self, snapshot: &SnapshotMeta, disk: &mut DiskQueue) {
         let wal = self.open_wal();
         let saved = wal.saved_snapshot(snapshot);
         let named = saved.unwrap_or_else(|| panic!("the snapshot of {} is not saved", snapshot.last));
         match wal.name_snapshot(named, |request| disk.submit(request)) {
             Ok(_) | Err(AppendError::Failed(_)) => (),
-            Err(AppendError::Record(error)) => panic!("a snapshot cannot be named: {error}"),
+            Err(AppendError::Record(error)) => panic!("failed to record the snapshot in the log: {error}"),
         }
     }
 
     /// # Panics
-    /// When the log is not open.
+    /// Panics if the log is not open.
     fn discard_snapshot(&mut self, last: EntryId) {
         self.open_wal().discard_snapshot(last);
     }
 
     /// # Panics
-    /// When the log is not open, or the entries are not covered by a snapshot.
+    /// Panics if the log is not open, or if the entries are not covered by a snapshot.
     fn compact(&mut self, to: LogIndex, disk: &mut DiskQueue) -> bool {
         match self.open_wal().compact(to, |request| disk.submit(request)) {
             Ok(moved) => moved.is_some(),

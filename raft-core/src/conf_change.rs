@@ -1,13 +1,13 @@
-//! Changes of the membership (§4): from one configuration to the next, with the same kinds of
-//! change as etcd.
+//! Membership changes (§4). This module computes the next configuration from the current one, and
+//! supports the same kinds of change as etcd.
 //!
-//! A change of at most one voter may take effect at once, because any majority before it and any
-//! majority after it share a server (§4.1). Any other change first leads to a joint configuration,
-//! in which every decision needs a majority of the old voters and one of the new. A second change
-//! ends the joint configuration (§4.3).
+//! A change that affects at most one voter can take effect directly, because any majority of the
+//! old configuration overlaps with any majority of the new one (§4.1). Every other change first
+//! enters a joint configuration, in which decisions require majorities of both the old and the new
+//! voters. A second change then leaves the joint configuration (§4.3).
 //!
-//! This module knows nothing of logs and leaders. A change applied to a configuration yields
-//! another configuration, or an error.
+//! This module is independent of logs and leaders. Applying a change to a configuration returns
+//! either a new configuration or an error.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 use core::fmt;
@@ -20,52 +20,53 @@ use crate::{
     quorum::{Majority, Voters},
 };
 
-/// One step of a change. Applying it twice has the same effect as applying it once.
+/// A single step of a membership change. Each step is idempotent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum MemberChange {
-    /// The server becomes a voter, whatever it was before.
+    /// Makes the server a voter, regardless of its previous role.
     AddVoter(NodeId),
-    /// The server becomes a learner, whatever it was before: it receives the log but has no vote.
+    /// Makes the server a learner, regardless of its previous role. A learner receives the log but
+    /// does not vote.
     AddLearner(NodeId),
-    /// The server is no longer a member.
+    /// Removes the server from the cluster.
     Remove(NodeId),
-    /// Something that the core does not know, such as the server's address, has changed. The
-    /// server's membership stays as it is.
+    /// Updates information that the core does not track, such as the server's address. The server's
+    /// membership is unchanged.
     Update(NodeId),
 }
 
-/// How a change takes effect.
+/// Specifies how a membership change takes effect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Transition {
-    /// At once if there is only one step. Otherwise through a joint configuration that ends by
-    /// itself.
+    /// Applies the change directly if it has only one step. Otherwise, uses a joint configuration
+    /// and leaves it automatically.
     #[default]
     Automatic,
-    /// Through a joint configuration that ends by itself.
+    /// Uses a joint configuration and leaves it automatically.
     JointImplicit,
-    /// Through a joint configuration that stays until a further change ends it.
+    /// Uses a joint configuration, which stays in effect until a later change leaves it.
     JointExplicit,
 }
 
-/// A change of the membership, as it is proposed and stored in the log.
+/// A membership change, as it is proposed and stored in the log.
 ///
-/// The default value is [automatic](Transition::Automatic) and has no steps: it ends a joint
-/// configuration.
+/// The default value is an [automatic](Transition::Automatic) change with no steps, which leaves a
+/// joint configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct ConfChange {
-    /// How the change takes effect.
+    /// Specifies how the change takes effect.
     pub transition: Transition,
-    /// The steps, in order.
+    /// The steps to apply, in order.
     pub changes: Vec<MemberChange>,
-    /// Data for the application, which reads it from the log. The core ignores it.
+    /// Application data that is stored in the log with the change. The core ignores it.
     pub context: Bytes,
 }
 
 impl fmt::Display for ConfChange {
-    /// `add n4 and remove n1, jointly`.
+    /// Formats the change, for example as `add n4 and remove n1, jointly`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.changes.is_empty() && self.transition == Transition::Automatic {
             return f.write_str("leave the joint configuration");
@@ -87,46 +88,47 @@ impl fmt::Display for ConfChange {
     }
 }
 
-/// How a change affects the configuration in force.
+/// The effect of a change on the current configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChangeStep {
-    /// The change replaces one configuration by another at once.
+    /// The change directly replaces the configuration with a new one.
     Simple,
-    /// The change makes the configuration joint.
+    /// The change enters a joint configuration.
     EnterJoint(Leave),
-    /// The change ends a joint configuration.
+    /// The change leaves a joint configuration.
     LeaveJoint,
 }
 
-/// The result of a change.
+/// The result of applying a membership change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reconfiguration {
     /// The new configuration.
     pub configuration: Configuration,
-    /// The members whose progress the leader does not know yet: new members, and members that this
-    /// change has removed and added again.
+    /// The members whose progress the leader does not know yet. These are the new members, and any
+    /// that this change removed and then added again.
     pub joined: BTreeSet<NodeId>,
 }
 
-/// Why a change cannot be applied to the configuration in force.
+/// The error returned when a change cannot be applied to the current configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Rejection {
-    /// The configuration is already joint. It must be left before another joint one is entered.
+    /// The configuration is already joint. The cluster must leave it before entering a new joint
+    /// configuration.
     #[error("the configuration is joint already: leave it first")]
     AlreadyJoint,
     /// There is no joint configuration to leave.
     #[error("the configuration is not joint")]
     NotJoint,
-    /// In a joint configuration, the only possible change is to leave it.
+    /// The configuration is joint, so the only allowed change is to leave it.
     #[error("the configuration is joint: leave it before anything else is changed")]
     SimpleWhileJoint,
-    /// A cluster without voters cannot agree on anything.
+    /// The current configuration has no voters, so it cannot agree on a change.
     #[error("a configuration without voters cannot become joint")]
     NoVotersBefore,
-    /// No voter would be left.
+    /// The change would remove all voters.
     #[error("the change removes all voters")]
     NoVotersAfter,
-    /// A majority before the change and a majority after it might not share a server.
+    /// The change affects more than one voter, so the old and new majorities might not overlap.
     #[error("{count} voters change at once, which takes a joint configuration")]
     TooManyVotersChanged {
         /// The number of voters that are added or removed.
@@ -135,12 +137,12 @@ pub enum Rejection {
 }
 
 impl ConfChange {
-    /// The change that ends a joint configuration.
+    /// Creates a change that leaves a joint configuration.
     pub fn leave_joint() -> Self {
         Self::default()
     }
 
-    /// What the change does to the configuration in force.
+    /// Returns the effect that this change has on the current configuration.
     pub fn step(&self) -> ChangeStep {
         match (self.transition, self.changes.len()) {
             (Transition::Automatic, 0) => ChangeStep::LeaveJoint,
@@ -152,8 +154,8 @@ impl ConfChange {
         }
     }
 
-    /// The size that quotas and limits count: about the number of bytes that etcd's encoding takes.
-    /// The size is 0 for the change that ends a joint configuration.
+    /// Returns the size that counts towards quotas and limits, which approximates the size in
+    /// etcd's encoding. A change that leaves a joint configuration has size 0.
     pub fn size(&self) -> ByteCount {
         let Self { transition, changes, context } = self;
         let transition = if *transition == Transition::Automatic { 0 } else { 2 };
@@ -179,10 +181,10 @@ impl ConfChange {
         bytes
     }
 
-    /// The configuration that results when this change is applied to `before`.
+    /// Applies this change to `before` and returns the resulting configuration.
     ///
     /// # Errors
-    /// When `before` does not allow the change.
+    /// Returns an error if the change is not valid for `before`.
     pub fn apply_to(&self, before: &Configuration) -> Result<Reconfiguration, Rejection> {
         match self.step() {
             ChangeStep::Simple => simple(before, &self.changes),
@@ -192,11 +194,11 @@ impl ConfChange {
     }
 }
 
-/// Applies all steps at once, if together they add or remove at most one voter (§4.1).
+/// Applies all steps directly, provided that together they add or remove at most one voter (§4.1).
 ///
 /// # Errors
-/// When the configuration is joint, would lose all its voters, or more than one voter would be
-/// added or removed.
+/// Returns an error if the configuration is joint, if it would have no voters left, or if more than
+/// one voter would be added or removed.
 pub fn simple(before: &Configuration, changes: &[MemberChange]) -> Result<Reconfiguration, Rejection> {
     if before.is_joint() {
         return Err(Rejection::SimpleWhileJoint);
@@ -211,11 +213,13 @@ pub fn simple(before: &Configuration, changes: &[MemberChange]) -> Result<Reconf
     Ok(draft.finish(None))
 }
 
-/// Makes the configuration joint (§4.3). Its current voters become the outgoing half, and the steps
-/// are applied to the incoming half. `leave` says how the joint configuration ends.
+/// Enters a joint configuration (§4.3). The current voters become the outgoing half, and the steps
+/// are applied to the incoming half. `leave` specifies how the cluster leaves the joint
+/// configuration.
 ///
 /// # Errors
-/// When the configuration is joint already, or has no voters before or after.
+/// Returns an error if the configuration is already joint, or if it has no voters before or after
+/// the change.
 pub fn enter_joint(
     before: &Configuration,
     leave: Leave,
@@ -233,11 +237,11 @@ pub fn enter_joint(
     Ok(draft.finish(Some(leave)))
 }
 
-/// Ends a joint configuration (§4.3). The outgoing half is dropped. Voters in `learners_next` now
-/// become learners.
+/// Leaves a joint configuration (§4.3). The outgoing half is dropped, and the voters in
+/// `learners_next` become learners.
 ///
 /// # Errors
-/// When the configuration is not joint.
+/// Returns an error if the configuration is not joint.
 pub fn leave_joint(before: &Configuration) -> Result<Reconfiguration, Rejection> {
     if !before.is_joint() {
         return Err(Rejection::NotJoint);

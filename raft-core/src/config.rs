@@ -1,126 +1,134 @@
-//! The settings of a replica.
+//! Replica settings.
 //!
 //! # Two presets
 //!
-//! [`Config::new`] has the recommended settings for a new cluster. [`Config::etcd`] behaves like
-//! etcd's library with only its required settings, and has no limits. The two differ in this:
+//! [`Config::new`] returns the recommended settings for a new cluster. [`Config::etcd`] sets no
+//! limits, and behaves like etcd's Raft library with only the required options set. The presets
+//! differ as follows:
 //!
 //! | setting | [`new`](Config::new) | [`etcd`](Config::etcd) | why |
 //! |---|---|---|---|
-//! | `pre_vote` | on | off | a server that returns from a partition should not depose a healthy leader |
-//! | `check_quorum` | on | off | a leader that reaches no quorum should step down; voters should not help to depose a leader that they hear |
-//! | `refuse_stale_candidates` | on | off | a candidate in an earlier term learns the current one (Figure 2); otherwise a removed server that campaigns for ever may always be in a later term than this candidate |
-//! | `tell_commit_in_elections` | on | off | otherwise no server can win an election if only removed servers, or servers with shorter logs, know that a change of members is committed (etcd's issue 12359) |
-//! | `heartbeat_interval` | 2 ticks | 1 tick | five heartbeats in an election timeout are enough, and ticks can be finer |
-//! | `max_message_bytes` | 1 MiB | unlimited | one message should not block a connection for all others |
-//! | `max_applying_bytes` | 64 MiB | unlimited | a replica that catches up should not be handed the whole log at once |
-//! | `max_uncommitted_bytes` | 256 MiB | unlimited | without a quorum a leader's memory would fill up |
-//! | `forward_proposals` | off | on | a client should learn whether its proposal was appended; a forwarded proposal may be lost or appended twice |
-//! | `forward_requests` | off | on | as with proposals: an error names the leader at once |
-//! | `apply_before_durable` | off | on | a state machine that survives a crash must not be ahead of its own log |
-//! | `persist_commit_of_changes` | on | off | a server must not forget in a restart that a change of members was committed: all other servers that know it may have been removed |
-//! | `retry_automatic_leave` | on | off | a joint configuration must end even if the first attempt to leave it failed because the leadership was being transferred |
-//! | `conf_change_validation` | [`Refuse`](ConfChangeValidation::Refuse) | [`Replace`](ConfChangeValidation::Replace) | a client that proposes a change should learn that it had no effect |
-//! | `step_down_on_removal` | on | off | otherwise the other servers would have to depose a leader without a vote |
-//! | `hand_over_slow_disk` | on | off | a leader whose disk hangs replicates and commits, but answers no client |
+//! | `pre_vote` | on | off | a server that rejoins after a partition should not depose a healthy leader |
+//! | `check_quorum` | on | off | a leader that cannot reach a quorum should step down, and voters should not help depose a leader they are still hearing from |
+//! | `refuse_stale_candidates` | on | off | a candidate with a stale term learns the current term (Figure 2); otherwise a removed server that keeps campaigning may always stay ahead of that candidate's term |
+//! | `tell_commit_in_elections` | on | off | otherwise no server can win an election when the only servers that know a membership change is committed have been removed or have shorter logs (etcd issue 12359) |
+//! | `heartbeat_interval` | 2 ticks | 1 tick | five heartbeats per election timeout are enough, which allows finer-grained ticks |
+//! | `max_message_bytes` | 1 MiB | unlimited | one large message should not block all others on the same connection |
+//! | `max_applying_bytes` | 64 MiB | unlimited | a replica that is catching up should not have to apply the whole log in one batch |
+//! | `max_uncommitted_bytes` | 256 MiB | unlimited | a leader without a quorum would otherwise run out of memory |
+//! | `forward_proposals` | off | on | a client should learn whether its proposal was appended, but a forwarded proposal may be lost or appended twice |
+//! | `forward_requests` | off | on | as with proposals, the caller immediately gets an error that identifies the leader |
+//! | `apply_before_durable` | off | on | a persistent state machine must not get ahead of its own log |
+//! | `persist_commit_of_changes` | on | off | a restarted server must remember that a membership change was committed, because every other server that knows this may have been removed |
+//! | `retry_automatic_leave` | on | off | the cluster must leave a joint configuration even if the first attempt failed during a leadership transfer |
+//! | `conf_change_validation` | [`Refuse`](ConfChangeValidation::Refuse) | [`Replace`](ConfChangeValidation::Replace) | a client should be told when its proposed change had no effect |
+//! | `step_down_on_removal` | on | off | otherwise the remaining servers would have to depose a leader that is no longer a voter |
+//! | `hand_over_slow_disk` | on | off | a leader with a stalled disk keeps replicating and committing entries, but never replies to clients |
 //!
-//! If you use etcd's leases ([`ReadMode::EtcdLease`]), read what [`ReadMode::Lease`] adds.
+//! If you use etcd-style leases ([`ReadMode::EtcdLease`]), see [`ReadMode::Lease`] for the
+//! additional guarantees that it provides.
 //!
-//! Both presets differ from etcd in this:
+//! Both presets differ from etcd in the following ways:
 //!
-//! - No input from outside causes a panic.
-//! - A lost read is reported.
-//! - Even a leader that is the only voter must commit the first entry of its term before it answers
-//!   a read. Before a restart, it may have committed more than its recovered commit index says.
-//! - A replica that has restored a snapshot sends that snapshot to its followers.
-//! - A message waits for storage only if it depends on something that is not durable yet. The
-//!   request of a candidate may have to wait too.
+//! - External input never causes a panic.
+//! - Lost read requests are reported to the driver.
+//! - A leader must commit the first entry of its term before it serves a read, even if it is the
+//!   only voter. This is because it may have committed entries beyond its recovered commit index
+//!   before it restarted.
+//! - A replica that was restored from a snapshot sends that same snapshot to its followers.
+//! - A message waits for storage only if it depends on state that is not durable yet. This can also
+//!   apply to a candidate's vote request.
 
 use crate::id::{ByteCount, NodeId, Ticks};
 
-/// The settings of a replica. All replicas of a cluster should agree on the times.
+/// The settings of a replica. All replicas in a cluster should use the same timing settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// The id of this replica.
     pub id: NodeId,
-    /// The base T of the election timeout: a follower waits between T and 2T - 1 ticks for a
-    /// leader. It should be long enough to survive a few lost heartbeats.
+    /// The base election timeout, T. A follower waits between T and 2T - 1 ticks to hear from a
+    /// leader. T should be long enough to tolerate a few lost heartbeats.
     pub election_timeout: Ticks,
-    /// The time between two heartbeats of a leader. At least one tick.
+    /// The interval between the leader's heartbeats. Must be at least one tick.
     pub heartbeat_interval: Ticks,
-    /// Whether a server asks whether it could win before it starts an election. With this, a server
-    /// that was cut off does not depose a healthy leader when it returns (§9.6).
+    /// Enables pre-vote: a server checks that it could win an election before starting one. This
+    /// prevents a partitioned server from deposing a healthy leader when it rejoins (§9.6).
     pub pre_vote: bool,
-    /// Whether a leader steps down if it does not hear from a quorum for an election timeout, and
-    /// whether voters that hear from a leader refuse to elect another one (§6.2, §4.2.3).
+    /// When true, a leader steps down if it has not heard from a quorum for an election timeout.
+    /// Voters also refuse to elect a new leader while they are hearing from the current one (§6.2,
+    /// §4.2.3).
     pub check_quorum: bool,
-    /// Whether a request for a vote in an earlier term is refused, as in Figure 2. If not, it gets
-    /// no answer. (A pre-vote request of an earlier term is always refused.)
+    /// When true, a vote request with a stale term is rejected, as in Figure 2. Otherwise it is
+    /// ignored. A pre-vote request with a stale term is always rejected.
     pub refuse_stale_candidates: bool,
-    /// Whether candidates and voters tell each other the last entry that they know to be committed.
-    /// The receiver accepts this if its own log holds the same entry. This helps a server that does
-    /// not know the latest configuration. Such a server may need the votes of servers that refuse
-    /// because their logs are longer, or that no longer exist.
+    /// When true, election messages carry the last entry that the sender knows to be committed. The
+    /// receiver treats that entry as committed if its own log contains it. This helps a server with
+    /// an outdated configuration, which might otherwise need votes from servers that no longer
+    /// exist, or that reject it because their logs are longer.
     pub tell_commit_in_elections: bool,
-    /// The most payload bytes in one `AppendEntries`. A single entry always fits.
+    /// The maximum payload size of one `AppendEntries` message, in bytes. A single entry is always
+    /// allowed, regardless of its size.
     pub max_message_bytes: ByteCount,
-    /// The most unacknowledged `AppendEntries` with entries to one follower. At least 1.
+    /// The maximum number of unacknowledged, non-empty `AppendEntries` messages per follower. Must
+    /// be at least 1.
     pub max_inflight_messages: usize,
-    /// The most unacknowledged payload bytes to one follower. The last message may exceed the
-    /// limit. At least 1.
+    /// The maximum number of unacknowledged payload bytes per follower. The last message sent may
+    /// exceed this limit. Must be at least 1.
     pub max_inflight_bytes: ByteCount,
-    /// The most bytes of committed entries, [as encoded](crate::Entry::encoded_size), that are
-    /// handed out to be applied and not yet reported as applied. One entry is always handed out,
-    /// whatever its size. At least 1.
+    /// The maximum [encoded size](crate::Entry::encoded_size) of the committed entries that the
+    /// driver has received but not yet reported as applied. A single entry is always allowed,
+    /// regardless of its size. Must be at least 1.
     pub max_applying_bytes: ByteCount,
-    /// The most payload bytes that a leader has appended but not yet applied. A proposal that
-    /// exceeds this limit is refused. If nothing is waiting, one proposal of any size is accepted.
-    /// Empty proposals are always accepted.
+    /// The maximum number of payload bytes that a leader may have appended but not yet applied.
+    /// Proposals that would exceed this limit are rejected. If no entries are pending, one proposal
+    /// of any size is accepted. Empty proposals are always accepted.
     pub max_uncommitted_bytes: ByteCount,
-    /// Whether a follower forwards proposals to its leader instead of refusing them. The proposer
-    /// never learns whether a forwarded proposal was appended, and the network may duplicate it.
+    /// When true, a follower forwards proposals to the leader instead of rejecting them. The
+    /// proposer is never told whether a forwarded proposal was appended, and the network may
+    /// duplicate it.
     pub forward_proposals: bool,
-    /// Whether a follower forwards reads, and requests to transfer the leadership, to its leader
-    /// instead of refusing them.
+    /// When true, a follower forwards reads and leadership transfer requests to the leader instead
+    /// of rejecting them.
     pub forward_requests: bool,
-    /// How a leader makes sure that it still leads before it answers a read.
+    /// Specifies how a leader confirms its leadership before serving a read.
     pub read_mode: ReadMode,
-    /// Whether committed entries may be applied before this replica's own copy of them is durable.
-    /// A quorum holds them in any case. But after a crash, the replica may recover a log that is
-    /// shorter than what it has applied. A state machine that survives crashes would then be ahead
-    /// of its log.
+    /// When true, committed entries may be applied before they are durable on this replica. The
+    /// entries are already stored on a quorum, but after a crash this replica's log may be missing
+    /// entries that it had applied. A persistent state machine would then be ahead of its log.
     pub apply_before_durable: bool,
-    /// Whether a commit index that covers a new change of members is written even if there is
-    /// nothing else to write. The change is then applied only when this write is durable (or at
-    /// once, with [`apply_before_durable`](Self::apply_before_durable)). Without this, a server
-    /// that restarts may count votes by a configuration whose voters are gone.
+    /// When true, the commit index is persisted whenever it advances past a membership change, even
+    /// if there is nothing else to write. The change is applied only once that write is durable (or
+    /// immediately, with [`apply_before_durable`](Self::apply_before_durable)). Without this
+    /// setting, a restarted server may count votes using a configuration whose voters no longer
+    /// exist.
     pub persist_commit_of_changes: bool,
-    /// Whether a leader tries again after each election timeout to leave a joint configuration that
-    /// ends by itself. Without this, the leader tries only when it applies an entry. An attempt
-    /// fails while the leadership is being transferred.
+    /// When true, the leader retries the automatic exit from a joint configuration after every
+    /// election timeout. Otherwise it only tries when it applies an entry. An attempt fails if a
+    /// leadership transfer is in progress.
     pub retry_automatic_leave: bool,
-    /// What a leader does with a proposed change of members that does not fit.
+    /// Specifies how a leader handles a proposed membership change that is invalid.
     pub conf_change_validation: ConfChangeValidation,
-    /// Whether a leader steps down as soon as it has applied a change that takes its vote.
-    /// Otherwise the other servers would have to depose it (§4.2.2).
+    /// When true, a leader steps down as soon as it applies a change that removes it from the
+    /// voters. Otherwise the remaining servers have to depose it (§4.2.2).
     pub step_down_on_removal: bool,
-    /// Whether a leader gives up the leadership if its own disk hangs, or lags behind the disks of a
-    /// quorum by an election timeout. The leader hands over to another voter, or steps down if that
-    /// fails. Otherwise it would replicate and commit entries, but its clients would wait until the
-    /// entries are durable on its own disk too. With
-    /// [`apply_before_durable`](Self::apply_before_durable), clients do not wait for that, so the
-    /// leader keeps leading.
+    /// When true, a leader gives up leadership if its disk stalls, or falls an election timeout
+    /// behind the disks of a quorum. It transfers leadership to another voter, or steps down if the
+    /// transfer fails. Without this setting, the leader would keep replicating and committing
+    /// entries, but its clients would have to wait for those entries to reach its own disk. With
+    /// [`apply_before_durable`](Self::apply_before_durable), clients do not wait for the leader's
+    /// disk, so the leader keeps its role.
     pub hand_over_slow_disk: bool,
     /// Whether to record events for [`Raft::take_events`](crate::Raft::take_events).
     pub record_events: bool,
-    /// Whether the log keeps a running hash. [`Raft::state_digest`](crate::Raft::state_digest) then
-    /// need not read the whole log, and includes compacted entries.
+    /// When true, the log maintains a running hash.
+    /// [`Raft::state_digest`](crate::Raft::state_digest) then covers compacted entries as well, and
+    /// does not need to read the whole log.
     pub keep_digests: bool,
 }
 
 impl Config {
-    /// The default settings: an election timeout of 10 to 19 ticks, a heartbeat every 2 ticks, and
-    /// everything switched on that makes a cluster safer or avoids unnecessary elections.
+    /// Returns the default settings: an election timeout of 10 to 19 ticks and a heartbeat every 2
+    /// ticks. Every option that improves safety or avoids unnecessary elections is enabled.
     pub const fn new(id: NodeId) -> Self {
         Self {
             id,
@@ -149,8 +157,8 @@ impl Config {
         }
     }
 
-    /// The settings of etcd's library when only the required ones are given: see [the
-    /// table](self#two-presets).
+    /// Returns settings that match etcd's Raft library with only the required options set. See [the
+    /// table](self#two-presets) for details.
     pub const fn etcd(id: NodeId) -> Self {
         Self {
             heartbeat_interval: Ticks(1),
@@ -218,64 +226,65 @@ impl Config {
     }
 }
 
-/// How a leader makes sure that it still leads before it answers a read (§6.4).
+/// Specifies how a leader confirms its leadership before serving a read (§6.4).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ReadMode {
-    /// The leader asks a quorum. This relies on no clock.
+    /// The leader confirms its leadership with a quorum. This does not depend on clocks.
     #[default]
     Quorum,
-    /// The leader answers at once while it holds a lease: a quorum has promised to elect no other
-    /// server. Otherwise it asks a quorum.
+    /// The leader serves reads immediately while it holds a lease, which is a promise from a quorum
+    /// not to elect a different server. Without a lease, it confirms its leadership with a quorum.
     ///
-    /// How a lease works:
+    /// Leases work as follows:
     ///
-    /// - A voter that has heard from its leader grants no vote for an election timeout, even if it
-    ///   learns of a later term.
-    /// - A voter that has just started grants no vote for an election timeout either, because it
-    ///   may have heard from a leader just before its restart.
-    /// - The lease begins when the leader *sent* the heartbeats that a quorum has answered.
-    /// - When the leader tells another server to take over, it has no lease for the rest of its
+    /// - After hearing from its leader, a voter grants no votes for one election timeout, even if
+    ///   it learns of a higher term.
+    /// - A voter also grants no votes for one election timeout after it starts, because it may have
+    ///   heard from a leader just before restarting.
+    /// - The lease starts at the time the leader *sent* the heartbeats that a quorum acknowledged.
+    /// - Once the leader tells another server to take over, it holds no lease for the rest of its
     ///   term.
     ///
-    /// A lease assumes that ticks are equally long on all servers: over an election timeout, two
-    /// clocks may differ by `margin`. Ticks must also be [passed on in time](crate::Raft::advance).
+    /// Leases assume that ticks have the same length on all servers: two clocks may drift apart by
+    /// at most `margin` over one election timeout. The driver must also [deliver ticks
+    /// promptly](crate::Raft::advance).
     ///
-    /// Leases can be switched on for one server at a time: the answers of servers without leases do
-    /// not count for a lease. Before a server starts *without* leases again, it must have been down
-    /// for an election timeout, because the server does not remember what it has promised.
+    /// Leases can be enabled one server at a time, because replies from servers without leases do
+    /// not count towards a lease. Before you restart a server with leases *disabled*, keep it down
+    /// for one election timeout, because it will not remember the promises it made.
     Lease {
-        /// By how many ticks the lease is shorter than the election timeout. It must be at least 2
-        /// less than the election timeout.
+        /// The number of ticks by which the lease is shorter than the election timeout. Must be at
+        /// most the election timeout minus 2.
         margin: Ticks,
     },
-    /// The leader answers at once as long as it leads, as etcd does. A deposed leader may answer
-    /// too: it checks its quorum only once in an election timeout, and voters withhold their votes
-    /// only while they know a leader.
+    /// The leader serves reads immediately for as long as it considers itself the leader, as in
+    /// etcd. A deposed leader may therefore still serve reads: it only checks its quorum once per
+    /// election timeout, and voters only withhold their votes while they know of a leader.
     EtcdLease,
 }
 
-/// What a leader does with a proposed change of members that does not fit the configuration in
-/// force, or that comes while another change may be under way.
+/// Specifies how a leader handles a proposed membership change that is invalid for the current
+/// configuration, or that arrives while another change may be in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConfChangeValidation {
     /// The leader returns an error.
     Refuse,
     /// The leader appends an empty entry in place of the change, as etcd does.
     Replace,
-    /// The leader appends the change as it is. If the change does not fit when it is applied, it
-    /// has no effect. This is unsafe unless a layer above allows only one change at a time: after
-    /// two changes, a majority of the first configuration and a majority of the last need not share
-    /// a server.
+    /// The leader appends the change without checking it. If the change is invalid when it is
+    /// applied, it has no effect. This is unsafe unless a higher layer allows only one change at a
+    /// time: after two changes, majorities of the first and last configurations may not overlap.
     Off,
 }
 
-/// Why settings are invalid.
+/// The error returned when a [`Config`] is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
     /// The heartbeat interval is zero.
     #[error("heartbeat_interval must be at least 1 tick")]
     NoHeartbeat,
-    /// Followers would time out between two heartbeats, or the timeout is absurdly long.
+    /// The election timeout is so short that followers would time out between heartbeats, or it is
+    /// unreasonably long.
     #[error(
         "election_timeout ({election_timeout}) must be longer than heartbeat_interval ({heartbeat_interval})"
     )]
@@ -285,15 +294,17 @@ pub enum ConfigError {
         /// The configured value.
         heartbeat_interval: Ticks,
     },
-    /// No entry could ever be sent.
+    /// An in-flight limit is zero, so entries could never be sent.
     #[error("max_inflight_messages and max_inflight_bytes must be at least 1")]
     NothingInflight,
-    /// Without `check_quorum`, voters could elect another leader while a lease holds.
-    #[error("a lease needs check_quorum, which makes voters protect their leader")]
+    /// Leases are enabled without `check_quorum`, so voters could elect a new leader while a lease
+    /// is still valid.
+    #[error("leases require check_quorum, which stops voters from deposing an active leader")]
     LeaseWithoutCheckQuorum,
-    /// No lease would ever hold.
+    /// The lease margin is so large that a lease would never be valid.
     #[error(
-        "a lease never holds with a margin of {margin}: the election timeout of {election_timeout} must be at least 2 ticks longer"
+        "a lease margin of {margin} is too large: the election timeout ({election_timeout}) must be at least \
+         2 ticks longer than the margin"
     )]
     LeaseMargin {
         /// The configured value.
@@ -301,7 +312,7 @@ pub enum ConfigError {
         /// The configured value.
         election_timeout: Ticks,
     },
-    /// No entry could ever be applied.
+    /// `max_applying_bytes` is zero, so entries could never be applied.
     #[error("max_applying_bytes must be at least 1")]
     NothingApplying,
 }

@@ -1,11 +1,11 @@
-//! The members of the cluster: voters and learners (§4).
+//! Cluster membership: voters and learners (§4).
 //!
-//! Invariants, checked whenever a configuration is created:
-//! - A server is a voter or a learner, not both: learners are in neither half of the voters.
-//! - Only a joint configuration has servers that will become learners when it is left. They still
-//!   vote in the outgoing half, but no longer in the incoming one.
-//! - Without voters there are no other members either: learners alone could never decide anything.
-//!   A server that does not know its cluster yet starts with this empty configuration.
+//! These invariants are checked whenever a configuration is created:
+//! - A server cannot be both a voter and a learner, so learners are in neither half of the voters.
+//! - Only a joint configuration can have servers that will become learners when it ends. These
+//!   servers still vote in the outgoing half, but not in the incoming half.
+//! - A configuration without voters has no members at all, since learners alone could never make a
+//!   decision. A server that does not know its cluster yet starts with this empty configuration.
 //! - Each half of a joint configuration has at least one voter.
 
 use alloc::collections::BTreeSet;
@@ -15,7 +15,8 @@ use crate::{
     quorum::{Majority, Voters},
 };
 
-/// The members of a cluster. The default has no members, as on a server that waits to be added.
+/// The members of a cluster. The default value has no members, and is used by a server that is
+/// waiting to be added.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(try_from = "RawConfiguration"))]
@@ -28,22 +29,22 @@ pub struct Configuration {
     leave: Option<Leave>,
 }
 
-/// How a joint configuration ends.
+/// Specifies how the cluster leaves a joint configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Leave {
-    /// The leader proposes to leave the joint configuration as soon as it is in force.
+    /// The leader proposes leaving the joint configuration as soon as it takes effect.
     Automatic,
-    /// The joint configuration stays until a client proposes to leave it.
+    /// The joint configuration stays in effect until a client proposes leaving it.
     Explicit,
 }
 
 impl Configuration {
-    /// Creates a configuration with these members. `leave` says how a joint configuration ends. It
-    /// is `None` if the configuration is not joint.
+    /// Creates a configuration with the given members. `leave` specifies how the cluster leaves a
+    /// joint configuration, and must be `None` if the configuration is not joint.
     ///
     /// # Errors
-    /// When the members break an invariant of [this module](self).
+    /// Returns an error if the members violate one of [this module's invariants](self).
     pub fn new(
         voters: Voters,
         learners: BTreeSet<NodeId>,
@@ -55,54 +56,56 @@ impl Configuration {
         Ok(configuration)
     }
 
-    /// The configuration with these voters and no other members.
+    /// Creates a configuration with the given voters and no other members.
     pub fn of_voters(voters: impl IntoIterator<Item = NodeId>) -> Self {
         let voters = voters.into_iter().collect::<Majority>().into();
         Self { voters, ..Self::default() }
     }
 
-    /// The voters.
+    /// Returns the voters.
     pub fn voters(&self) -> &Voters {
         &self.voters
     }
 
-    /// The members that receive the log but have no vote.
+    /// Returns the learners, which receive the log but do not vote.
     pub fn learners(&self) -> &BTreeSet<NodeId> {
         &self.learners
     }
 
-    /// The voters that become learners when the joint configuration is left. Until then their votes
-    /// are needed in the outgoing half (§4.3).
+    /// Returns the voters that will become learners when the joint configuration ends. Until then,
+    /// their votes are needed in the outgoing half (§4.3).
     pub fn learners_next(&self) -> &BTreeSet<NodeId> {
         &self.learners_next
     }
 
-    /// How this joint configuration ends; `None` if it is not joint.
+    /// Returns how the cluster will leave this joint configuration, or `None` if it is not joint.
     pub fn leave(&self) -> Option<Leave> {
         self.leave
     }
 
-    /// Whether every decision needs two majorities (§4.3).
+    /// Returns `true` if the configuration is joint, so that every decision requires two majorities
+    /// (§4.3).
     pub fn is_joint(&self) -> bool {
         self.leave.is_some()
     }
 
-    /// Whether `node` votes, in either half.
+    /// Returns `true` if `node` is a voter in either half.
     pub fn is_voter(&self, node: NodeId) -> bool {
         self.voters.contains(node)
     }
 
-    /// Whether `node` is a learner now. A voter that will become a learner is not one yet.
+    /// Returns `true` if `node` is currently a learner. This does not include voters that will
+    /// become learners later.
     pub fn is_learner(&self, node: NodeId) -> bool {
         self.learners.contains(&node)
     }
 
-    /// Whether `node` is a voter or a learner.
+    /// Returns `true` if `node` is a voter or a learner.
     pub fn contains(&self, node: NodeId) -> bool {
         self.is_voter(node) || self.is_learner(node)
     }
 
-    /// Every member once, by ascending id.
+    /// Returns the set of all members, in ascending id order.
     pub fn members(&self) -> BTreeSet<NodeId> {
         self.voters.iter().chain(self.learners.iter().copied()).collect()
     }
@@ -134,16 +137,16 @@ impl Configuration {
     }
 }
 
-/// Why members cannot form a configuration.
+/// The error returned when a set of members does not form a valid configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigurationError {
     /// One half of a joint configuration has no voters.
     #[error("a half of a joint configuration has no voters")]
     EmptyHalf,
-    /// There are two halves, but `leave` does not say how the joint configuration ends.
+    /// The configuration has two halves, but `leave` is `None`.
     #[error("a joint configuration must say how it is left")]
     NoWayOut,
-    /// `leave` says how a joint configuration ends, but there is no second half.
+    /// `leave` is set, but the configuration has no outgoing half.
     #[error("only a joint configuration can be left")]
     NothingToLeave,
     /// A server is both a voter and a learner.
@@ -152,14 +155,14 @@ pub enum ConfigurationError {
         /// The server.
         node: NodeId,
     },
-    /// A server cannot become a learner when the joint configuration is left: it must be a voter in
-    /// the outgoing half, and must not be one in the incoming half.
+    /// A server in `learners_next` is either missing from the outgoing half or still in the
+    /// incoming half.
     #[error("{node} is to become a learner but is no voter of the outgoing half alone")]
     NotOutgoing {
         /// The server.
         node: NodeId,
     },
-    /// There are learners and no voters.
+    /// The configuration has learners but no voters.
     #[error("there are learners but no voters")]
     LearnersOnly,
 }

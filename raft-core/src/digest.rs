@@ -1,7 +1,7 @@
-//! A digest of a replica's state: 128 bits of xxh3, the same on every computer.
+//! Computes a 128-bit xxh3 digest of a replica's state. The digest is the same on every platform.
 //!
-//! Each part of the state is fed field by field and destructured without `..`, so that the compiler
-//! reports a new field that is not in the digest.
+//! Each part of the state is destructured without `..` and hashed field by field, so the compiler
+//! reports any new field that is missing from the digest.
 
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
 

@@ -1,4 +1,4 @@
-//! Log entries, and slices of a log without gaps.
+//! Log entries and contiguous log slices.
 
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use core::ops::Range;
@@ -10,16 +10,17 @@ use crate::{
     id::{ByteCount, EntryId, LogIndex, Term},
 };
 
-/// What an entry carries.
+/// The contents of a log entry.
 #[derive(Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Payload {
-    /// Nothing. A leader appends such an entry when its term begins, so that it can commit (§6.4).
+    /// An empty entry. A leader appends one at the start of its term so that it has an entry to
+    /// commit (§6.4).
     Noop,
-    /// A command of the application. The core does not look into it.
+    /// An application command, which is opaque to the core.
     Command(Bytes),
-    /// A change of members, for the core and for the application (§4). (It is boxed to keep other
-    /// entries small.)
+    /// A membership change, used by both the core and the application (§4). It is boxed to keep
+    /// other entries small.
     ConfChange(Box<ConfChange>),
 }
 
@@ -36,14 +37,14 @@ impl Clone for Payload {
 }
 
 impl From<Option<Bytes>> for Payload {
-    /// A command, or an empty payload.
+    /// Converts `Some` into a command and `None` into a no-op.
     fn from(command: Option<Bytes>) -> Self {
         command.map_or(Self::Noop, Self::Command)
     }
 }
 
 impl Payload {
-    /// The command, if the payload is one.
+    /// Returns the command, or `None` if the payload is not a command.
     pub fn command(&self) -> Option<&Bytes> {
         match self {
             Self::Command(command) => Some(command),
@@ -51,7 +52,7 @@ impl Payload {
         }
     }
 
-    /// The size that quotas and limits count.
+    /// Returns the size that counts towards quotas and limits.
     pub fn size(&self) -> ByteCount {
         match self {
             Self::Noop => ByteCount(0),
@@ -66,19 +67,19 @@ fn varint_size(number: u64) -> u64 {
     u64::from(number.max(1).ilog2() / 7 + 1)
 }
 
-/// One entry of the log. Its index follows from its place in a [`LogSlice`] or in the log.
+/// A log entry. Its index is determined by its position in a [`LogSlice`] or in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Entry {
     /// The term of the leader that created the entry.
     pub term: Term,
-    /// What the entry carries.
+    /// The contents of the entry.
     pub payload: Payload,
 }
 
 impl Entry {
-    /// The size of the entry when it is encoded as etcd does: term, index and payload, each after a
-    /// tag. It is never 0, so a quota on it also limits the number of entries.
+    /// Returns the size of the entry in etcd's encoding: the term, index and payload, each preceded
+    /// by a tag. The size is never 0, so a limit on it also limits the number of entries.
     pub fn encoded_size(&self, index: LogIndex) -> ByteCount {
         let payload = match &self.payload {
             Payload::Noop => 0,
@@ -97,9 +98,10 @@ impl Entry {
     }
 }
 
-/// Consecutive log entries after the entry `prev`. There is no gap, and terms never decrease.
+/// A contiguous run of log entries that follows the entry `prev`. Terms never decrease within a
+/// slice.
 ///
-/// The entries are shared: cloning a slice, or narrowing it, copies no entry.
+/// The entries are reference counted, so cloning or narrowing a slice does not copy them.
 #[derive(Clone)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(try_from = "RawLogSlice<Vec<Entry>>"))]
@@ -114,8 +116,8 @@ impl LogSlice {
     /// Creates a slice of the entries that directly follow `prev`.
     ///
     /// # Errors
-    /// When a term is lower than the one before it, is zero or above [`Term::MAX`], or the last
-    /// index would pass [`LogIndex::MAX`].
+    /// Returns an error if a term is zero, above [`Term::MAX`], or lower than the previous term, or
+    /// if the last index would exceed [`LogIndex::MAX`].
     pub fn new(prev: EntryId, entries: Vec<Entry>) -> Result<Self, LogSliceError> {
         let last_index = (entries.len() as u64).saturating_add(prev.index.0);
         if LogIndex::MAX < LogIndex(last_index) {
@@ -140,44 +142,45 @@ impl LogSlice {
         Self { prev, entries, range }
     }
 
-    /// A slice without entries, after `prev`.
+    /// Creates an empty slice that follows `prev`.
     pub fn empty(prev: EntryId) -> Self {
         Self { prev, entries: None, range: 0..0 }
     }
 
-    /// The entry before the first one.
+    /// Returns the id of the entry that precedes the slice.
     pub fn prev(&self) -> EntryId {
         self.prev
     }
 
-    /// The id of the last entry, or `prev` if there are no entries.
+    /// Returns the id of the last entry, or `prev` if the slice is empty.
     pub fn last(&self) -> EntryId {
         let index = LogIndex(self.prev.index.0 + self.len() as u64);
         let term = self.entries().last().map_or(self.prev.term, |entry| entry.term);
         EntryId { term, index }
     }
 
-    /// The index of the first entry, or the index that it would have.
+    /// Returns the index of the first entry. For an empty slice, this is the index that the first
+    /// entry would have.
     pub fn first_index(&self) -> LogIndex {
         self.prev.index.next()
     }
 
-    /// How many entries there are.
+    /// Returns the number of entries in the slice.
     pub fn len(&self) -> usize {
         self.range.len()
     }
 
-    /// Whether there are no entries.
+    /// Returns `true` if the slice contains no entries.
     pub fn is_empty(&self) -> bool {
         self.range.is_empty()
     }
 
-    /// The entries in order.
+    /// Returns the entries in log order.
     pub fn entries(&self) -> &[Entry] {
         self.entries.as_ref().map_or(&[], |entries| &entries[self.range.clone()])
     }
 
-    /// The entries with their ids.
+    /// Returns an iterator over the entries and their ids.
     pub fn iter(&self) -> impl Iterator<Item = (EntryId, &Entry)> {
         // Counting starts with the offset 1, not with the first index: if `prev` has the largest
         // index, an empty slice after it is still valid.
@@ -187,7 +190,8 @@ impl LogSlice {
         })
     }
 
-    /// The part after `index`, which must lie within the slice or be the index of `prev`.
+    /// Returns the part of the slice after `index`, or `None` if `index` is neither within the
+    /// slice nor the index of `prev`.
     pub fn after(&self, index: LogIndex) -> Option<Self> {
         let skip = usize::try_from(index.0.checked_sub(self.prev.index.0)?).ok()?;
         if skip == 0 {
@@ -222,23 +226,23 @@ impl core::fmt::Debug for LogSlice {
     }
 }
 
-/// Why entries cannot form a [`LogSlice`].
+/// The error returned when entries do not form a valid [`LogSlice`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LogSliceError {
-    /// A term is lower than the one before it, zero, or too large.
+    /// A term is zero, too large, or lower than the previous term.
     #[error("the entry at {index} has term {}, after an entry of term {}", term.0, previous.0)]
     TermOutOfOrder {
         /// The index of the invalid entry.
         index: LogIndex,
         /// The term of the invalid entry.
         term: Term,
-        /// The term of the entry before it.
+        /// The term of the previous entry.
         previous: Term,
     },
     /// The last index would be too large.
     #[error("{len} entries after {prev} pass the largest index")]
     IndexTooLarge {
-        /// The entry before the slice.
+        /// The entry that precedes the slice.
         prev: EntryId,
         /// The number of entries.
         len: usize,

@@ -1,4 +1,5 @@
-//! Why a call was refused. A refused call has changed nothing. The comments say what to do instead.
+//! Error types. A call that returns an error leaves the replica unchanged. Where there is a way to
+//! recover, the error's documentation describes it.
 
 use crate::{
     conf_change::Rejection,
@@ -7,13 +8,13 @@ use crate::{
     message::ReadPosition,
 };
 
-/// Why a replica cannot start from the recovered state.
+/// The error returned when a replica cannot start from the recovered state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StartError {
     /// A setting is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The commit index lies beyond the end of the log. Storage has lost entries, or kept a hard
+    /// The commit index is past the end of the log. The storage either lost entries or kept a hard
     /// state that is newer than its log.
     #[error("the recovered commit index {commit} lies beyond the recovered log, which ends at {last}")]
     CommitBeyondLog {
@@ -22,15 +23,15 @@ pub enum StartError {
         /// The last recovered entry.
         last: EntryId,
     },
-    /// The snapshot and the log do not fit together: the snapshot's last entry is neither in the
-    /// log nor directly before it.
+    /// The snapshot is inconsistent with the log: its last entry is neither in the log nor
+    /// immediately before it.
     #[error(
         "the recovered snapshot ends with {snapshot}, which is not in the recovered log ({base} to {last})"
     )]
     SnapshotOutsideLog {
         /// The last entry in the snapshot.
         snapshot: EntryId,
-        /// The entry before the recovered log.
+        /// The entry that precedes the recovered log.
         base: EntryId,
         /// The last recovered entry.
         last: EntryId,
@@ -43,8 +44,8 @@ pub enum StartError {
         /// The last recovered entry.
         last: EntryId,
     },
-    /// A term or an index is larger than any that a replica can reach, or only one of term and
-    /// index is zero in the last entry.
+    /// A term or index is larger than any that a replica can reach, or exactly one of the last
+    /// entry's term and index is zero.
     #[error("no replica can have reached the recovered term {} and the last entry {last}", term.0)]
     OutOfRange {
         /// The recovered term.
@@ -52,8 +53,8 @@ pub enum StartError {
         /// The last recovered entry.
         last: EntryId,
     },
-    /// The last entry has a later term than the hard state. Storage has lost a term, and perhaps a
-    /// vote.
+    /// The last entry has a higher term than the hard state. The storage lost a term update, and
+    /// possibly a vote.
     #[error("the recovered term {} is older than the last entry {last}", term.0)]
     TermBehindLog {
         /// The recovered term.
@@ -63,13 +64,14 @@ pub enum StartError {
     },
 }
 
-/// Why a message was refused. Nothing has changed. Drop the message.
+/// The error returned when a message is rejected. The replica is unchanged, and the driver should
+/// drop the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StepError {
-    /// The message is for another server.
+    /// The message is addressed to a different server.
     #[error("the message is for {to}, this is {this}")]
     WrongAddress {
-        /// The receiver that the message names.
+        /// The server that the message is addressed to.
         to: NodeId,
         /// This server.
         this: NodeId,
@@ -87,13 +89,13 @@ pub enum StepError {
         /// The sender.
         from: NodeId,
     },
-    /// No server can be in this term.
+    /// The message has a term that its sender cannot be in.
     #[error("a server in {term} has no reason to send this")]
     ImpossibleTerm {
         /// The message's term.
         term: Term,
     },
-    /// The entries are of a later term than the leader that sends them.
+    /// The entries have a higher term than the leader that sent them.
     #[error("entries up to {last} cannot come from a leader of {term}")]
     EntriesFromTheFuture {
         /// The last entry sent.
@@ -101,8 +103,8 @@ pub enum StepError {
         /// The sender's term.
         term: Term,
     },
-    /// The message says that a certain entry is committed, but no server of the message's term can
-    /// know such an entry.
+    /// The message claims that an entry is committed, but no server in the message's term could
+    /// know of such an entry.
     #[error("{committed} cannot be known to be committed in {term}")]
     ImpossibleCommit {
         /// The entry that is claimed to be committed.
@@ -110,14 +112,14 @@ pub enum StepError {
         /// The message's term.
         term: Term,
     },
-    /// The snapshot claims to end with an impossible entry.
+    /// The snapshot's last entry cannot exist.
     #[error("a snapshot cannot end with {last}")]
     ImpossibleSnapshot {
-        /// The last entry in the snapshot, as claimed.
+        /// The last entry that the snapshot claims to cover.
         last: EntryId,
     },
-    /// The sender claims to lead a term. But another server is known to lead it, perhaps the
-    /// receiver.
+    /// The sender claims to be the leader of a term that is already known to have a different
+    /// leader, possibly this server.
     #[error(
         "{from} claims to lead {term}, of which this server knows another leader: two leaders in one term"
     )]
@@ -131,7 +133,7 @@ pub enum StepError {
     /// at the same index.
     #[error("the entry {entry} conflicts with the log at or below the commit index {commit}")]
     ConflictsWithCommitted {
-        /// The entry sent.
+        /// The conflicting entry from the message.
         entry: EntryId,
         /// The commit index of this server.
         commit: LogIndex,
@@ -144,99 +146,101 @@ pub enum StepError {
         /// The last entry of this server's log.
         last: EntryId,
     },
-    /// A follower acknowledges an entry that was never sent.
+    /// A follower acknowledged an entry that was never sent.
     #[error("{from} acknowledges index {index}, but the log ends at {last}")]
     AcknowledgesUnsent {
         /// The follower.
         from: NodeId,
-        /// The index that the follower acknowledges.
+        /// The index that the follower acknowledged.
         index: LogIndex,
         /// The last entry of this server's log.
         last: EntryId,
     },
-    /// A follower answers a heartbeat that the leader has not sent yet.
+    /// A follower replied to a heartbeat that the leader has not sent yet.
     #[error("{from} answers a heartbeat of {sent_at:?}, and it is {now:?}")]
     AnswersUnsentHeartbeat {
         /// The follower.
         from: NodeId,
-        /// When the heartbeat was sent, according to the follower.
+        /// The time at which the heartbeat was sent, according to the follower.
         sent_at: Ticks,
-        /// The leader's count of ticks.
+        /// The leader's current tick count.
         now: Ticks,
     },
-    /// A forwarded proposal was refused. It has had no effect.
+    /// A forwarded proposal was rejected and had no effect.
     #[error("a proposal of {from} was refused: {reason}")]
     ProposalRefused {
-        /// The server that forwarded it.
+        /// The server that forwarded the proposal.
         from: NodeId,
-        /// The reason.
+        /// The reason for the rejection.
         reason: ProposeError,
     },
-    /// A follower confirms a read that was never sent.
+    /// A follower confirmed a read position that the leader never sent.
     #[error("{from} confirms read position {position:?}, which was never sent")]
     ConfirmsUnsentRead {
         /// The follower.
         from: NodeId,
-        /// The position that the follower confirms.
+        /// The position that the follower confirmed.
         position: ReadPosition,
     },
 }
 
-/// Why a command was not appended. It has had no effect and never will.
+/// The error returned when a proposal is rejected. The proposal will never take effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// Only the leader appends commands. Ask the leader, or wait until one is elected.
+    /// This server is not the leader. Send the proposal to the leader, or wait until one is
+    /// elected.
     #[error("not the leader{}", Hint(*leader))]
     NotLeader {
         /// The leader, if known.
         leader: Option<NodeId>,
     },
-    /// The leadership is being transferred. Ask the new leader in a moment.
+    /// A leadership transfer is in progress. Retry shortly on the new leader.
     #[error("the leadership is being transferred to {to}")]
     Transferring {
-        /// The server that is to lead.
+        /// The target of the transfer.
         to: NodeId,
     },
-    /// The change of members is not possible now.
+    /// The membership change cannot be accepted right now.
     #[error(transparent)]
     ConfChange(#[from] ConfChangeError),
-    /// This leader was removed from the cluster. Ask the next leader, once it is elected.
+    /// This leader was removed from the cluster. Retry on the next leader once it is elected.
     #[error("{id} leads a cluster that it is no member of any more")]
     NotMember {
         /// This server.
         id: NodeId,
     },
-    /// Too many bytes are waiting to be committed and applied. Try again when some of them are
-    /// applied.
+    /// Too many bytes are waiting to be committed and applied. Retry after some of the pending
+    /// entries have been applied.
     #[error("{used} wait to be committed, and {quota} may")]
     QuotaExceeded {
-        /// How many bytes are waiting.
+        /// The number of pending bytes.
         used: ByteCount,
-        /// How many bytes may wait.
+        /// The maximum number of pending bytes.
         quota: ByteCount,
     },
 }
 
-/// Why a change of members was not proposed. It has had no effect and never will.
+/// The error returned when a proposed membership change is rejected. The change will never take
+/// effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfChangeError {
-    /// Another change may be under way. Propose yours again when the other change is applied.
+    /// Another membership change may be in progress. Retry once that change has been applied.
     #[error("up to {index} there may be a membership change, and only {applied} is applied")]
     Pending {
-        /// The last index at which that change may be.
+        /// The highest index that may contain the pending change.
         index: LogIndex,
         /// The last applied index.
         applied: LogIndex,
     },
-    /// The configuration in force does not allow the change.
+    /// The change is not valid for the current configuration.
     #[error(transparent)]
     Rejected(#[from] Rejection),
 }
 
-/// Why the leader was not forgotten.
+/// The error returned when a replica cannot forget its leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ForgetLeaderError {
-    /// This server leads itself.
+    /// This server is the leader.
     #[error("{id} is the leader itself")]
     IsLeader {
         /// This server.
@@ -245,7 +249,7 @@ pub enum ForgetLeaderError {
     /// No leader is known.
     #[error("no leader is known")]
     NoLeader,
-    /// The leader may hold a lease, which relies on this server granting no vote to another server.
+    /// The leader may hold a lease, which relies on this server not voting for any other server.
     #[error("{leader} may hold a lease that this server has promised to respect")]
     LeaseMayHold {
         /// The leader.
@@ -253,10 +257,11 @@ pub enum ForgetLeaderError {
     },
 }
 
-/// Why a read was not accepted.
+/// The error returned when a read request is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// Only the leader knows what is committed. Ask the leader.
+    /// This server is not the leader. Send the request to the leader, since only it knows what is
+    /// committed.
     #[error("not the leader{}", Hint(*leader))]
     NotLeader {
         /// The leader, if known.
@@ -264,40 +269,41 @@ pub enum ReadError {
     },
 }
 
-/// Why an election was not started.
+/// The error returned when a replica cannot start an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CampaignError {
-    /// This server leads already.
+    /// This server is already the leader.
     #[error("already the leader of {term}")]
     AlreadyLeader {
-        /// The term in which this server leads.
+        /// The term in which this server is the leader.
         term: Term,
     },
-    /// This server has no vote in this cluster.
+    /// This server is not a voter.
     #[error("{id} is not a voter")]
     NotVoter {
         /// This server.
         id: NodeId,
     },
-    /// A snapshot has replaced this server's log, and is not durable yet.
+    /// This server's log was replaced by a snapshot that is not durable yet.
     #[error("the snapshot up to {snapshot} is not durable yet")]
     Restoring {
         /// The last entry in the snapshot.
         snapshot: EntryId,
     },
-    /// A committed membership change is not applied yet. It might take this server's vote.
+    /// A committed membership change has not been applied yet, and it might remove this server from
+    /// the voters.
     #[error("the membership change at {index} is not applied yet")]
     ConfChangeUnapplied {
         /// The index of the change.
         index: LogIndex,
     },
-    /// This server has promised to grant no vote for a while, because a leader may hold a lease.
+    /// This server is temporarily withholding its vote because a leader may hold a lease.
     #[error("it has heard from a leader that may hold a lease, for {left} more")]
     LeaseMayHold {
-        /// For how long it still withholds its vote.
+        /// The time remaining until this server can vote again.
         left: Ticks,
     },
-    /// The last possible term has been reached.
+    /// The current term is the maximum possible term.
     #[error("there is no term after {term}")]
     TermsExhausted {
         /// The current term.
@@ -305,113 +311,113 @@ pub enum CampaignError {
     },
 }
 
-/// Why a transfer of the leadership was not started.
+/// The error returned when a leadership transfer cannot be started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TransferError {
-    /// This server does not lead. Ask the leader.
+    /// This server is not the leader. Send the request to the leader.
     #[error("not the leader{}", Hint(*leader))]
     NotLeader {
         /// The leader, if known.
         leader: Option<NodeId>,
     },
-    /// The other server has no vote, so it cannot lead.
+    /// The target is not a voter, so it cannot become the leader.
     #[error("{to} is not a voter")]
     NotVoter {
-        /// The server that was to lead.
+        /// The target of the transfer.
         to: NodeId,
     },
-    /// The other server leads already.
+    /// The target is already the leader.
     #[error("{to} leads already")]
     AlreadyLeader {
-        /// The server that was to lead.
+        /// The target of the transfer.
         to: NodeId,
     },
 }
 
-/// Why an election timeout was not accepted.
+/// The error returned when an election timeout is out of range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("an election timeout of {given} is outside {} to {} ticks", base.0, 2 * base.0 - 1)]
 pub struct TimeoutError {
-    /// The value that was given.
+    /// The timeout that was passed in.
     pub given: Ticks,
-    /// The configured base T.
+    /// The configured base election timeout, T.
     pub base: Ticks,
 }
 
-/// Why an applied index was not accepted.
+/// The error returned when the driver reports an invalid applied index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "applied up to {given}, but only {applied} to {handed_out} can be: entries are applied in order, as handed out"
 )]
 pub struct AppliedError {
-    /// The value that was given.
+    /// The index that was passed in.
     pub given: LogIndex,
     /// The last applied index.
     pub applied: LogIndex,
-    /// The last index handed out to be applied.
+    /// The last index that was given to the driver to apply.
     pub handed_out: LogIndex,
 }
 
-/// Why a change of members was not put in force.
+/// The error returned when a membership change cannot be applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ApplyConfChangeError {
-    /// The entry is not among those that are being applied.
+    /// The entry is not one of those currently being applied.
     #[error("index {index} is not being applied: {applied} is applied and {handed_out} handed out")]
     NotHandedOut {
-        /// The value that was given.
+        /// The index that was passed in.
         index: LogIndex,
         /// The last applied index.
         applied: LogIndex,
-        /// The last index handed out to be applied.
+        /// The last index that was given to the driver to apply.
         handed_out: LogIndex,
     },
-    /// This change, or a later one, is in force already.
+    /// This change or a later one has already been applied.
     #[error("the change at {last} is in force already, and {index} comes too late")]
     InForce {
-        /// The value that was given.
+        /// The index that was passed in.
         index: LogIndex,
-        /// The last change in force.
+        /// The index of the last applied change.
         last: LogIndex,
     },
     /// The entry is not a membership change.
     #[error("the entry at {index} is not a membership change")]
     NoConfChange {
-        /// The value that was given.
+        /// The index that was passed in.
         index: LogIndex,
     },
-    /// This server does not know the configuration with which its log began. Start it with that
-    /// configuration, or send it a snapshot first.
+    /// This server does not know the configuration that was in effect at the start of its log.
+    /// Start it with that configuration, or send it a snapshot first.
     #[error("the change at {index} follows on a configuration that this server does not know")]
     Unfounded {
-        /// The value that was given.
+        /// The index that was passed in.
         index: LogIndex,
     },
-    /// The change does not fit the configuration in force. All replicas refuse it.
+    /// The change is not valid for the current configuration. Every replica rejects it.
     #[error(transparent)]
     Rejected(#[from] Rejection),
 }
 
-/// Why a snapshot was not accepted.
+/// The error returned when a replica rejects a snapshot from its driver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
-    /// The known snapshot covers the same entries or more.
+    /// The current snapshot already covers at least the same entries.
     #[error("a snapshot up to {given} is of no use, as there is one up to {known}")]
     Outdated {
         /// The last entry in the snapshot.
         given: EntryId,
-        /// The last entry in the known snapshot.
+        /// The last entry in the current snapshot.
         known: EntryId,
     },
-    /// The snapshot covers entries that were not handed out to be applied.
+    /// The snapshot covers entries that have not been given to the driver to apply.
     #[error("a snapshot up to {given}, but only {handed_out} was handed out to be applied")]
     NotHandedOut {
         /// The last entry in the snapshot.
         given: EntryId,
-        /// The last index that was handed out.
+        /// The last index that was given to the driver to apply.
         handed_out: LogIndex,
     },
-    /// The snapshot covers entries that are applied but not durable here yet. After a restart, the
-    /// log would end before the snapshot does.
+    /// The snapshot covers entries that are applied but not yet durable on this server. After a
+    /// restart, the log would end before the snapshot does.
     #[error("a snapshot up to {given}, but only {durable} is durable")]
     NotDurable {
         /// The last entry in the snapshot.
@@ -419,8 +425,8 @@ pub enum SnapshotError {
         /// The last durable index.
         durable: LogIndex,
     },
-    /// The snapshot ends with an entry that this log does not hold. Either no entry has this index
-    /// and term, or the entry is compacted.
+    /// The snapshot's last entry is not in this log. Either no entry has that index and term, or
+    /// the entry was compacted.
     #[error("a snapshot up to {given}, which is no entry of this log")]
     NotInLog {
         /// The last entry in the snapshot.
@@ -428,32 +434,32 @@ pub enum SnapshotError {
     },
 }
 
-/// Why the log was not compacted.
+/// The error returned when the log cannot be compacted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CompactError {
     /// The latest snapshot does not cover these entries, so followers that need them could not
     /// catch up. Report a newer snapshot first.
     #[error("entries up to {given} cannot be removed, as the latest snapshot ends with {covered}")]
     NotCovered {
-        /// The last index that was to be removed.
+        /// The index up to which compaction was requested.
         given: LogIndex,
-        /// The last index in the latest snapshot, 0 if there is none.
+        /// The last index in the latest snapshot, or 0 if there is no snapshot.
         covered: LogIndex,
     },
-    /// The entries are removed already.
+    /// The entries have already been compacted.
     #[error("entries up to {given} are removed already: the log begins behind {base}")]
     Compacted {
-        /// The last index that was to be removed.
+        /// The index up to which compaction was requested.
         given: LogIndex,
-        /// The entry before the log.
+        /// The entry that precedes the log.
         base: EntryId,
     },
 }
 
-/// Why a report about a follower had no effect.
+/// The error returned when a report about a follower is ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReportError {
-    /// Only a leader sends anything to followers.
+    /// This server is not the leader, so it has no followers.
     #[error("not the leader{}", Hint(*leader))]
     NotLeader {
         /// The leader, if known.
@@ -465,7 +471,7 @@ pub enum ReportError {
         /// The server that the report is about.
         peer: NodeId,
     },
-    /// The follower is not being sent a snapshot.
+    /// No snapshot is being sent to this follower.
     #[error("{peer} is not being sent a snapshot")]
     NoSnapshot {
         /// The server that the report is about.

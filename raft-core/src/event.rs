@@ -1,12 +1,12 @@
-//! Events: what happened in a replica, as data for traces, metrics and tests. They are recorded
-//! only with [`Config::record_events`](crate::Config::record_events).
+//! Structured events that describe what a replica did, for use in traces, metrics and tests. Events
+//! are only recorded if [`Config::record_events`](crate::Config::record_events) is set.
 
 use crate::{
     id::{EntryId, LogIndex, NodeId, Term},
     role::RoleKind,
 };
 
-/// Something that happened inside a replica.
+/// An event that occurred inside a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
     /// The server's role changed.
@@ -18,12 +18,12 @@ pub enum Event {
         /// The term after the change.
         term: Term,
     },
-    /// The server entered a later term.
+    /// The server moved to a higher term.
     TermEntered {
-        /// The term.
+        /// The new term.
         term: Term,
     },
-    /// The server learned who leads its term.
+    /// The server learned which server is the leader of its current term.
     LeaderKnown {
         /// The leader.
         leader: NodeId,
@@ -32,29 +32,29 @@ pub enum Event {
     },
     /// The server granted its vote.
     VoteGranted {
-        /// The candidate that got the vote.
+        /// The candidate that received the vote.
         candidate: NodeId,
         /// The term of the election.
         term: Term,
     },
-    /// The server refused a vote or a pre-vote.
+    /// The server rejected a vote or pre-vote request.
     VoteRefused {
         /// The candidate.
         candidate: NodeId,
         /// The term of the election.
         term: Term,
-        /// The last entry of the candidate's log, as the candidate says.
+        /// The last entry in the candidate's log, as reported by the candidate.
         last: EntryId,
     },
-    /// The server did not answer a candidate, because it hears from a leader, or a leader may hold
-    /// a lease (§4.2.3).
+    /// The server ignored a candidate's request, because it recently heard from a leader or because
+    /// a leader may hold a lease (§4.2.3).
     CandidateIgnored {
         /// The candidate.
         candidate: NodeId,
         /// The term of the election.
         term: Term,
     },
-    /// The server removed entries that conflict with the leader's.
+    /// The server removed entries that conflicted with the leader's log.
     LogTruncated {
         /// The last index that was kept.
         kept: LogIndex,
@@ -63,15 +63,15 @@ pub enum Event {
     AppendRejected {
         /// The follower.
         follower: NodeId,
-        /// The index at which the leader had probed.
+        /// The index that the leader probed.
         probed: LogIndex,
     },
-    /// The beginning of the log was removed. A snapshot covers it.
+    /// A prefix of the log was removed because a snapshot covers it.
     LogCompacted {
         /// The last entry that was removed.
         base: EntryId,
     },
-    /// The leader sent a snapshot, because it has compacted entries that the follower lacks.
+    /// The leader sent a snapshot because the entries that the follower needs have been compacted.
     SnapshotSent {
         /// The follower.
         follower: NodeId,
@@ -83,33 +83,33 @@ pub enum Event {
         /// The last entry in the snapshot.
         last: EntryId,
     },
-    /// The commit index moved.
+    /// The commit index advanced.
     Committed {
         /// The new commit index.
         index: LogIndex,
     },
-    /// A change of members is in force.
+    /// A membership change took effect.
     ConfigurationChanged,
     /// A leader did not hear from a quorum and stepped down (§6.2).
     QuorumLost {
-        /// The term in which the server led.
+        /// The term in which the server was the leader.
         term: Term,
     },
-    /// A leader's own disk lacks entries that were committed an election timeout ago, so the leader
-    /// hands over or steps down.
+    /// Entries that were committed an election timeout ago are still not on the leader's own disk,
+    /// so the leader transfers leadership or steps down.
     DiskHangs {
         /// The leader's log is durable up to this index.
         durable: LogIndex,
     },
-    /// A transfer of the leadership began (§3.10).
+    /// A leadership transfer started (§3.10).
     TransferStarted {
-        /// The server that is to lead.
+        /// The target of the transfer.
         to: NodeId,
     },
-    /// A transfer was aborted: its time was over, another transfer replaced it, or the target lost
-    /// its vote.
+    /// A leadership transfer was aborted because it timed out, another transfer replaced it, or the
+    /// target is no longer a voter.
     TransferAborted {
-        /// The server that was to lead.
+        /// The target of the transfer.
         to: NodeId,
     },
 }

@@ -1,12 +1,12 @@
-//! What a server must remember across a crash: the latest term that it has entered, and its vote in
-//! that term (Figure 2).
+//! The state that must survive a crash: the server's current term and its vote in that term (Figure
+//! 2).
 //!
-//! Election Safety depends on two rules (§3.4): terms only grow, and a server votes at most once in
-//! a term. The fields are private, and only two functions change them, one for each rule.
+//! Election Safety depends on two rules (§3.4): terms only increase, and a server votes at most
+//! once per term. The fields are private and are modified by only two functions, one for each rule.
 
 use crate::id::{NodeId, Term};
 
-/// A server's term and vote. They must be durable before another server is told of them.
+/// A server's term and vote. They must be durable before they are sent to another server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct HardState {
@@ -16,18 +16,18 @@ pub struct HardState {
 }
 
 impl HardState {
-    /// Creates the state that was read back from storage, for a server that restarts. A running
-    /// server changes its state only through the functions below.
+    /// Creates a hard state from the values that a restarting server read from storage. A running
+    /// server only changes its state through the methods below.
     pub const fn recovered(term: Term, vote: Option<NodeId>) -> Self {
         Self { term, vote }
     }
 
-    /// The latest term this server has entered.
+    /// Returns the latest term that this server has entered.
     pub const fn term(&self) -> Term {
         self.term
     }
 
-    /// The candidate that got the vote in that term.
+    /// Returns the candidate that this server voted for in the current term, if any.
     pub const fn vote(&self) -> Option<NodeId> {
         self.vote
     }

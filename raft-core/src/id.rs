@@ -1,16 +1,15 @@
-//! Types for servers, terms, log positions and the like, so that the compiler notices if they are
-//! confused.
+//! Newtypes for server ids, terms, log positions and similar values, so that mixing them up is a
+//! compile error.
 
 use core::{fmt, num::NonZeroU64};
 
-/// The id of a server. It is never zero, so the absence of a server is an [`Option`] and not a
-/// number.
+/// The id of a server. Ids are never zero; use an [`Option`] to represent the absence of a server.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct NodeId(NonZeroU64);
 
 impl NodeId {
-    /// The identifier with this number, or `None` for zero.
+    /// Creates an id from a number. Returns `None` if the number is zero.
     pub const fn new(number: u64) -> Option<Self> {
         match NonZeroU64::new(number) {
             Some(number) => Some(Self(number)),
@@ -18,7 +17,7 @@ impl NodeId {
         }
     }
 
-    /// The identifier as a number.
+    /// Returns the id as a number.
     pub const fn number(self) -> u64 {
         self.0.get()
     }
@@ -36,15 +35,15 @@ impl fmt::Debug for NodeId {
     }
 }
 
-/// A term: the protocol's logical clock (§3.3). It begins with an election and has at most one
-/// leader. Term 0 is the time before the first election.
+/// A term, which acts as Raft's logical clock (§3.3). Each term begins with an election and has at
+/// most one leader. Term 0 is the time before the first election.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Term(pub u64);
 
 impl Term {
-    /// The largest term that a message may carry. Without this limit, a peer could send the largest
-    /// number as its term, and the next election would overflow.
+    /// The largest term that a message may carry. Without this limit, a peer could send `u64::MAX`
+    /// as its term, and the next election would overflow.
     pub const MAX: Self = Self(u64::MAX >> 1);
 
     /// The term after this one.
@@ -71,19 +70,20 @@ impl fmt::Debug for Term {
 pub struct LogIndex(pub u64);
 
 impl LogIndex {
-    /// The largest index that a log slice may reach, for the same reason as [`Term::MAX`].
+    /// The largest index that a log slice may contain. The limit exists for the same reason as
+    /// [`Term::MAX`].
     pub const MAX: Self = Self(u64::MAX >> 1);
 
-    /// The largest index with which a peer's snapshot may end. It leaves room for more entries than
-    /// a cluster will ever append.
+    /// The largest last index allowed in a snapshot from a peer. This leaves room for more entries
+    /// than a cluster will ever append.
     pub const MAX_SNAPSHOT: Self = Self(Self::MAX.0 >> 1);
 
-    /// The position after this one.
+    /// Returns the next index.
     pub const fn next(self) -> Self {
         Self(self.0 + 1)
     }
 
-    /// The position before this one, or `None` before the first entry.
+    /// Returns the previous index, or `None` if this index is 0.
     pub const fn previous(self) -> Option<Self> {
         match self.0.checked_sub(1) {
             Some(index) => Some(Self(index)),
@@ -104,17 +104,18 @@ impl fmt::Debug for LogIndex {
     }
 }
 
-/// Identifies a log entry, written `term@index`. By Log Matching (Figure 3), two entries with equal
-/// ids are equal, and so are all entries before them.
+/// Identifies a log entry, and is displayed as `term@index`. By the Log Matching property (Figure
+/// 3), two entries with the same id are identical, and so are all entries before them.
 ///
-/// Voters compare logs by the derived order (§3.6.1): the later term wins and, within a term, the
-/// longer log. This order depends on the order of the fields.
+/// Voters use the derived ordering to compare logs (§3.6.1): the higher term wins, and if the terms
+/// are equal, the longer log wins. The ordering depends on the order in which the fields are
+/// declared.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct EntryId {
     /// The term of the leader that created the entry.
     pub term: Term,
-    /// The entry's position.
+    /// The index of the entry.
     pub index: LogIndex,
 }
 
@@ -122,7 +123,7 @@ impl EntryId {
     /// The position before the first entry of every log.
     pub const ORIGIN: Self = Self { term: Term(0), index: LogIndex(0) };
 
-    /// The entry of `term` at `index`.
+    /// Creates an entry id from a term and an index.
     pub const fn new(term: u64, index: u64) -> Self {
         Self { term: Term(term), index: LogIndex(index) }
     }
@@ -151,14 +152,14 @@ impl fmt::Display for Ticks {
     }
 }
 
-/// The number of a process: it changes with each restart of a replica. The driver assigns it, and
-/// never uses a number again while receipts or messages of that process may still arrive.
+/// Distinguishes the restarts of a replica. The driver assigns a new number on each restart, and
+/// must not reuse a number while receipts or messages from that incarnation may still arrive.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Incarnation(pub u64);
 
-/// A read request of a replica, from [`Raft::read_index`](crate::Raft::read_index). It is unique
-/// within an incarnation.
+/// Identifies a read request made with [`Raft::read_index`](crate::Raft::read_index). Ids are
+/// unique within an incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct ReadId(pub u64);

@@ -1,45 +1,47 @@
-//! A sans-IO Raft consensus core: it replicates a log on a quorum of servers, and uses no disk,
+//! A sans-IO Raft consensus core. It replicates a log to a quorum of servers without using a disk,
 //! network, clock or thread.
 //!
-//! One [`Raft`] is one replica. Time, messages, requests and acknowledgements go in as method
-//! calls. Everything that the driver has to do comes out of [`Raft::ready`]. The core reads no
-//! storage, so it has no I/O errors to handle.
+//! Each [`Raft`] value is one replica. The driver (the code that embeds the replica) passes in
+//! ticks, messages, requests and acknowledgements through method calls, and calls [`Raft::ready`]
+//! to get the work it has to do. The core never reads from storage, so it has no I/O errors to
+//! handle.
 //!
 //! # The protocol
 //!
-//! Time is divided into terms. A term has at most one leader, which a majority of the voters
-//! elects. The leader appends commands to its log and sends them to its followers. It commits an
-//! entry once a majority holds it. Every replica applies the committed entries in the same order.
+//! Time is divided into terms. Each term has at most one leader, which is elected by a majority of
+//! the voters. The leader appends commands to its log and sends them to its followers. It commits
+//! an entry once a majority has stored it. Every replica applies the committed entries in the same
+//! order.
 //!
-//! The modules, in the order in which they build on each other:
+//! Each module in this list builds on the ones before it:
 //!
-//! - [`id`]: servers, terms and log positions.
-//! - [`quorum`]: majorities, also those of two configurations at once.
-//! - [`configuration`]: the members of the cluster. [`conf_change`] changes one voter at a time, or
-//!   any number through a joint configuration.
+//! - [`id`]: server IDs, terms and log positions.
+//! - [`quorum`]: majority quorums, including those of joint configurations.
+//! - [`configuration`]: cluster membership. [`conf_change`] changes one voter at a time, or any
+//!   number of voters through joint consensus.
 //! - [`entry`]: the log entries that replicas agree on.
-//! - [`hard_state`]: the term and the vote, which every server remembers across a crash.
-//! - [`snapshot`]: what replaces the beginning of a log that has grown long.
-//! - [`message`]: the requests and replies between servers.
-//! - [`config`]: the settings.
-//! - [`progress`]: what a leader knows about one follower. [`progress_table`] has the progress of
-//!   all members.
-//! - [`read`]: reads, which a leader serves once a majority has confirmed that it still leads.
+//! - [`hard_state`]: the term and vote, which must survive a crash.
+//! - [`snapshot`]: snapshots, which replace a prefix of the log once it has grown long.
+//! - [`message`]: the requests and replies that servers exchange.
+//! - [`config`]: replica settings.
+//! - [`progress`]: the leader's view of one follower. [`progress_table`] tracks the progress of all
+//!   members.
+//! - [`read`]: read requests, which the leader serves once a majority has confirmed its leadership.
 //! - [`role`]: follower, pre-candidate, candidate and leader.
-//! - [writes](mod@write): state to make durable, with the messages that wait for it.
+//! - [writes](mod@write): state to persist, and the messages that must wait until it is durable.
 //! - [`raft`]: the replica, which uses all of the above.
-//! - [`storage`]: what a simple driver needs.
+//! - [`storage`]: helpers for writing a simple driver.
 //!
-//! Some messages promise something to other servers: a vote, or that an entry is stored. Raft is
-//! safe only if a server keeps such promises after a crash. So what a message promises must be on
-//! disk before the message leaves. Types enforce this rule here: a message that makes a promise is
-//! inside the [write](mod@write) that makes the promise durable.
+//! Some messages make a promise to other servers: they grant a vote, or confirm that an entry is
+//! stored. Raft is only safe if a server keeps these promises after a crash, so the promised state
+//! must be on disk before the message is sent. This crate enforces that rule through the type
+//! system: such a message is held inside the [write](mod@write) that persists the promised state.
 //!
 //! # Driving it
 //!
-//! The example runs a cluster of three in one process. A real driver has a disk in place of
-//! [`MemoryStorage`], sockets in place of the queue, a timer that calls [`Raft::tick`], and a
-//! random number for the election timeout.
+//! This example runs a three-server cluster in a single process. A real driver would use a disk
+//! instead of [`MemoryStorage`] and sockets instead of the queue. It would also call [`Raft::tick`]
+//! from a timer and choose the election timeout at random.
 //!
 //! ```
 //! use std::collections::VecDeque;
@@ -89,12 +91,12 @@
 //! assert_eq!(commands.count(), 3, "every replica has applied it");
 //! ```
 //!
-//! # What is left out
+//! # What is not included
 //!
-//! - Storage engines, transports and codecs: the driver brings them.
+//! - Storage engines, transports and codecs: these are provided by the driver.
 //! - Randomness: the driver supplies each election timeout.
-//! - Logging: the core reports what happened as [data](event).
-//! - The bytes of snapshots: the core knows only what a snapshot covers, and a handle to it.
+//! - Logging: the core reports what happened as structured [events](event).
+//! - Snapshot data: the core only tracks which entries a snapshot covers, and a handle to its data.
 #![no_std]
 #![forbid(unsafe_code)]
 

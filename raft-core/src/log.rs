@@ -1,17 +1,19 @@
-//! The log in memory (Figure 2, "log[]"): the entries after the last compacted one, and how far
-//! each of them has come on its way to the disk and to the state machine.
+//! The in-memory log (Figure 2, "log[]"). It holds the entries that have not been compacted, and
+//! tracks which of them have been persisted and applied.
 //!
-//! Invariants: `applied <= handed out to be applied <= commit <= last`, and `durable <= written <=
-//! last`. `durable`, `written` and `last` decrease when a suffix is replaced, but never below
-//! `commit`. The others only grow.
+//! Invariants: `applied <= handed_out <= commit <= last`, and `durable <= written <= last`.
+//! `durable`, `written` and `last` decrease when a suffix is replaced, but never below `commit`.
+//! The other indexes only increase.
 //!
-//! The log begins after the entry `base`, which is the last one that was compacted. When a snapshot
-//! has just replaced the log, `durable` is lower than `base`. Until that snapshot is durable,
-//! nothing is applied, and nothing in the log counts as stored.
+//! The log starts after `base`, the last compacted entry. Right after a snapshot replaces the log,
+//! `durable` is lower than `base`. Until that snapshot is durable, no entries are applied or
+//! considered stored.
 //!
-//! With `persist_commit_of_changes`, a commit index that covers a change of members is written at
-//! once, and the change is applied only when that write is durable (unless entries are applied
-//! early). The reason: a server could forget in a restart that the change is committed. The only
+//! With `persist_commit_of_changes`, a commit index that covers a membership change is written
+//! immediately. The change is applied only once that write is durable, unless
+//! `apply_before_durable` is set. Otherwise a server could restart and forget that the change is
+//! committed. The only other servers that know this may be the ones that the change removes, and
+//! they may no longer exist.
 //! other servers that know it may be those that the change removes, and they may no longer exist.
 
 use alloc::vec::Vec;

@@ -1,4 +1,5 @@
-//! The messages between servers: the RPCs of Figure 2, and further messages from the dissertation.
+//! The messages that servers exchange: the RPCs from Figure 2, plus additional messages from the
+//! dissertation.
 
 use alloc::boxed::Box;
 
@@ -8,7 +9,7 @@ use crate::{
     snapshot::SnapshotMeta,
 };
 
-/// A message with its sender, its receiver and its term.
+/// A message together with its sender, receiver and term.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Envelope {
@@ -16,54 +17,55 @@ pub struct Envelope {
     pub from: NodeId,
     /// The receiver.
     pub to: NodeId,
-    /// The sender's term. There is one exception: a pre-vote request, and a reply that grants it,
-    /// carry the next term, which no server has entered yet (§9.6).
+    /// The sender's term. As an exception, pre-vote requests and replies that grant them carry the
+    /// next term, which no server has entered yet (§9.6).
     pub term: Term,
-    /// The content.
+    /// The message body.
     pub message: Message,
 }
 
-/// A position in the sequence of a leader's read requests. A round of heartbeats confirms the reads
-/// up to a position (§6.4). Every leader starts again from the beginning, so a reply to an earlier
-/// leader does not count.
+/// A position in a leader's sequence of read requests. A round of heartbeats confirms all reads up
+/// to a given position (§6.4). Positions restart with each new leader, so replies to an earlier
+/// leader do not count.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct ReadPosition(pub u64);
 
-/// The content of a message.
+/// The body of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Message {
-    /// Would you vote for me? A server asks this before it starts an election, so that a server
-    /// that cannot win does not disturb the others with a new term (§9.6).
+    /// Asks whether the receiver would vote for the sender. A server sends this before starting an
+    /// election, so that it does not disrupt the cluster with a new term if it cannot win (§9.6).
     RequestPreVote {
         /// The last entry of the candidate's log.
         last: EntryId,
-        /// The last entry that the candidate knows to be committed. `None` if no entry is
-        /// committed, or if [this setting](crate::Config::tell_commit_in_elections) is off.
+        /// The last entry that the candidate knows to be committed. This is `None` if no entry is
+        /// committed, or if [`tell_commit_in_elections`](crate::Config::tell_commit_in_elections)
+        /// is disabled.
         committed: Option<EntryId>,
     },
-    /// The answer to [`RequestPreVote`](Self::RequestPreVote). It is no promise: the sender may
-    /// still vote for another server.
+    /// The reply to [`RequestPreVote`](Self::RequestPreVote). It is not binding: the sender may
+    /// still vote for a different server.
     RequestPreVoteReply {
         /// Whether the sender would grant its vote.
         granted: bool,
         /// The last entry that the voter knows to be committed, as in the request.
         committed: Option<EntryId>,
     },
-    /// Vote for me (§3.4).
+    /// Requests the receiver's vote (§3.4).
     RequestVote {
         /// The last entry of the candidate's log.
         last: EntryId,
-        /// Whether the leader asked for this election. Voters then do not protect the leader from
-        /// the election (§3.10).
+        /// Whether the election is part of a leadership transfer. If so, voters take part even if
+        /// they recently heard from the leader (§3.10).
         transfer: bool,
         /// The last entry that the candidate knows to be committed, as in
         /// [`RequestPreVote`](Self::RequestPreVote).
         committed: Option<EntryId>,
     },
-    /// The answer to [`RequestVote`](Self::RequestVote). A granted vote is a promise: the reply is
-    /// sent once the vote is durable.
+    /// The reply to [`RequestVote`](Self::RequestVote). A granted vote is binding, so the reply is
+    /// only sent once the vote is durable.
     RequestVoteReply {
         /// Whether the vote was granted.
         granted: bool,
@@ -71,79 +73,82 @@ pub enum Message {
         /// [`RequestPreVote`](Self::RequestPreVote).
         committed: Option<EntryId>,
     },
-    /// Append these entries to your log (§3.5).
+    /// Asks the receiver to append entries to its log (§3.5).
     AppendEntries {
-        /// The entries, and the entry before them in the leader's log. There may be no entries, if
-        /// the leader only probes or sends its commit index.
+        /// The entries to append, and the id of the preceding entry in the leader's log. The slice
+        /// may be empty if the leader is only probing or sending its commit index.
         entries: LogSlice,
         /// The leader's commit index.
         commit: LogIndex,
     },
-    /// The answer to [`AppendEntries`](Self::AppendEntries).
+    /// The reply to [`AppendEntries`](Self::AppendEntries).
     AppendEntriesReply(AppendOutcome),
-    /// I still lead (§3.4). Unlike in the paper, this is not an empty `AppendEntries`: it does not
-    /// check the receiver's log.
+    /// Announces that the sender is still the leader (§3.4). Unlike in the paper, a heartbeat is
+    /// not an empty `AppendEntries` and does not check the receiver's log.
     Heartbeat {
-        /// The leader's commit index, limited to the part of the receiver's log that is known to
-        /// match.
+        /// The leader's commit index, capped at the index up to which the receiver's log is known
+        /// to match.
         commit: LogIndex,
-        /// The position of the latest read that waits to be confirmed by a quorum.
+        /// The position of the latest read that is waiting for confirmation from a quorum.
         read: Option<ReadPosition>,
-        /// When the heartbeat was sent, in ticks since the sender became leader. Only leases need
-        /// this time (§6.4.1).
+        /// The time at which the heartbeat was sent, in ticks since the sender became leader. This
+        /// is only needed for leases (§6.4.1).
         sent_at: Option<Ticks>,
     },
-    /// The answer to [`Heartbeat`](Self::Heartbeat).
+    /// The reply to [`Heartbeat`](Self::Heartbeat).
     HeartbeatReply {
-        /// The read position in the heartbeat that is answered.
+        /// The read position copied from the heartbeat.
         read: Option<ReadPosition>,
-        /// The `sent_at` of the heartbeat that is answered. With it, the follower promises to grant
-        /// no vote for an election timeout. `None` if the follower does not use leases.
+        /// The `sent_at` value copied from the heartbeat. By returning it, the follower promises
+        /// not to grant any vote for one election timeout. This is `None` if the follower does not
+        /// use leases.
         sent_at: Option<Ticks>,
     },
-    /// Start an election now, to take over the leadership (§3.10).
+    /// Tells the receiver to start an election immediately, as part of a leadership transfer
+    /// (§3.10).
     TimeoutNow,
-    /// Replace your state by this snapshot: the entries that you lack are compacted (§5). The
-    /// receiver answers as if it had appended all entries up to the snapshot's last one. The
-    /// receiver's driver passes this message to its replica only when it has the snapshot's bytes.
+    /// Tells the receiver to replace its state with a snapshot, because the entries it is missing
+    /// have been compacted (§5). The receiver replies as if it had appended every entry that the
+    /// snapshot covers. The receiving driver must pass this message to its replica only after it
+    /// has received the snapshot data.
     InstallSnapshot {
-        /// What the snapshot covers. (It is boxed to keep other messages small.)
+        /// The snapshot's metadata, boxed to keep other messages small.
         snapshot: Box<SnapshotMeta>,
     },
-    /// A proposal, forwarded to the leader (§6.2). It does not belong to the sender's term: the
+    /// A proposal forwarded to the leader (§6.2). It is not tied to the sender's term, so the
     /// receiver handles it in any term.
     Propose {
         /// The payload of the proposed entry.
         payload: Payload,
     },
-    /// A read request, forwarded to the leader: which index must be applied before the read? Like
-    /// [`Propose`](Self::Propose), it does not belong to the sender's term.
+    /// A read request forwarded to the leader, asking which index must be applied before the read
+    /// can be served. Like [`Propose`](Self::Propose), it is not tied to the sender's term.
     ReadIndex {
         /// The read request.
         read: ReadContext,
     },
-    /// The answer to [`ReadIndex`](Self::ReadIndex), once a quorum has confirmed the leader.
+    /// The reply to [`ReadIndex`](Self::ReadIndex), sent once a quorum has confirmed the leader.
     ReadIndexReply {
         /// The read request.
         read: ReadContext,
         /// The index that must be applied before the read.
         index: LogIndex,
     },
-    /// A request to transfer the leadership, forwarded to the leader (§3.10).
+    /// A leadership transfer request forwarded to the leader (§3.10).
     TransferLeader {
-        /// The server that is to lead.
+        /// The target of the transfer.
         to: NodeId,
     },
 }
 
-/// Identifies a read of another server. A server numbers its reads from the beginning after each
-/// restart, so the number alone could also mean a read before the restart.
+/// Identifies a read request from another server. Read ids start over after each restart, so the id
+/// alone could also refer to a read from before the restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct ReadContext {
-    /// The incarnation of the server that asks.
+    /// The incarnation of the requesting server.
     pub incarnation: Incarnation,
-    /// The number of that server's read.
+    /// The id that the requesting server assigned to the read.
     pub id: ReadId,
 }
 
@@ -151,30 +156,31 @@ pub struct ReadContext {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum AppendOutcome {
-    /// The sender's log matches the leader's up to this index. This is a promise: the reply is sent
-    /// once the entries are durable.
+    /// The sender's log matches the leader's up to this index. This is binding, so the reply is
+    /// only sent once the entries are durable.
     ///
-    /// If a message begins before the follower's commit index, the follower appends none of its
-    /// entries and acknowledges its commit index, as in etcd. The leader sends later entries again.
+    /// If an `AppendEntries` starts before the follower's commit index, the follower appends none
+    /// of the entries and acknowledges its commit index instead, as in etcd. The leader then
+    /// resends the later entries.
     Matched {
         /// The last index known to match.
         index: LogIndex,
     },
-    /// The sender's log does not hold the entry before the new ones.
+    /// The sender's log does not contain the entry that precedes the new ones.
     Mismatched {
-        /// The index at which the leader probed.
+        /// The index that the leader probed.
         probed: LogIndex,
-        /// The last entry of the sender's log that could still match. It lets the leader skip whole
-        /// terms (§3.5, the optimisation at its end).
+        /// The last entry in the sender's log that could still match. This lets the leader skip
+        /// whole terms (see the optimisation at the end of §3.5).
         hint: EntryId,
     },
-    /// The sender is in a later term, which the envelope carries. The `AppendEntries` came from a
-    /// deposed leader.
+    /// The `AppendEntries` came from a deposed leader. The envelope carries the sender's newer
+    /// term.
     StaleTerm,
 }
 
 impl Message {
-    /// The message's name in the literature, for traces and statistics.
+    /// Returns the name that the Raft literature uses for this message, for traces and statistics.
     pub const fn kind(&self) -> &'static str {
         match self {
             Self::RequestPreVote { .. } => "RequestPreVote",

@@ -1,7 +1,7 @@
-//! What a leader knows about one follower, and how much it may send (Figure 2, "nextIndex[]" and
-//! "matchIndex[]").
+//! Tracks the leader's view of one follower and limits how much the leader may send to it (Figure
+//! 2, "nextIndex[]" and "matchIndex[]").
 //!
-//! Invariant: `matched < next`. Everything up to `matched` is on the follower's disk. The entries
+//! Invariant: `matched < next`. All entries up to `matched` are on the follower's disk. Entries
 //! after `matched` and before `next` have been sent, but may have been lost.
 
 use alloc::collections::VecDeque;
@@ -31,26 +31,26 @@ pub struct Progress {
     answered_heartbeat: Option<Ticks>,
 }
 
-/// How the transmission of a snapshot ended.
+/// The outcome of sending a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SnapshotOutcome {
-    /// The follower's driver has received the snapshot and passed it to its replica.
+    /// The follower's driver received the snapshot and passed it to its replica.
     Sent,
     /// The snapshot did not arrive.
     Failed,
 }
 
-/// How the leader sends entries to a follower.
+/// Determines how the leader sends entries to a follower.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProgressState {
-    /// The leader does not know up to where the follower's log matches its own. It sends one
-    /// message at a time until the follower's log matches.
+    /// The leader does not know how much of the follower's log matches its own. It sends one
+    /// message at a time until it finds a match.
     Probe,
     /// The follower's log matches. The leader sends entries without waiting for acknowledgements.
     Replicate(Inflights),
-    /// The follower lacks compacted entries, and was sent a snapshot. The leader sends nothing more
-    /// until the follower acknowledges an index from which the leader's log continues, or the
-    /// driver reports how the transmission ended.
+    /// The follower needs compacted entries, so the leader sent it a snapshot. Replication is
+    /// paused until the follower acknowledges an index from which the leader's log can continue, or
+    /// until the driver reports the outcome of the transfer.
     Snapshot {
         /// The last index in the snapshot.
         pending: LogIndex,
@@ -79,22 +79,22 @@ impl Progress {
         self.recently_active = true;
     }
 
-    /// The follower's log is known to match the leader's up to this index.
+    /// Returns the index up to which the follower's log is known to match the leader's.
     pub fn matched(&self) -> LogIndex {
         self.matched
     }
 
-    /// The index of the next entry to send.
+    /// Returns the index of the next entry to send.
     pub fn next(&self) -> LogIndex {
         self.next
     }
 
-    /// How the leader sends entries to this follower.
+    /// Returns the replication state of this follower.
     pub fn state(&self) -> &ProgressState {
         &self.state
     }
 
-    /// Whether the leader sends no `AppendEntries` for now.
+    /// Returns `true` if the leader has paused sending `AppendEntries` to this follower.
     pub fn is_paused(&self) -> bool {
         match self.state {
             ProgressState::Probe | ProgressState::Replicate(_) => self.paused,
@@ -102,7 +102,7 @@ impl Progress {
         }
     }
 
-    /// Whether the leader has heard from the follower since its last quorum check (§6.2).
+    /// Returns `true` if the leader has heard from the follower since the last quorum check (§6.2).
     pub fn is_recently_active(&self) -> bool {
         self.recently_active
     }
@@ -292,7 +292,7 @@ pub(crate) struct InflightLimits {
     pub(crate) bytes: ByteCount,
 }
 
-/// The messages with entries that a follower has not acknowledged yet: a sliding window.
+/// A sliding window of the non-empty append messages that a follower has not acknowledged yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Inflights {
     /// The last index and the size of each message, oldest first.
@@ -301,12 +301,12 @@ pub struct Inflights {
 }
 
 impl Inflights {
-    /// The number of unacknowledged messages.
+    /// Returns the number of unacknowledged messages.
     pub fn len(&self) -> usize {
         self.messages.len()
     }
 
-    /// Whether everything is acknowledged.
+    /// Returns `true` if all messages have been acknowledged.
     pub fn is_empty(&self) -> bool {
         self.messages.is_empty()
     }

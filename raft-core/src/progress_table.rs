@@ -1,6 +1,6 @@
-//! What a leader knows about all members, and how this table follows changes of members.
+//! Tracks the leader's view of all members, and updates it when the membership changes.
 //!
-//! Invariant: after a change of members there is exactly one row for each member.
+//! Invariant: after a membership change, there is exactly one row for each member.
 
 use alloc::vec::Vec;
 
@@ -11,7 +11,7 @@ use crate::{
     progress::Progress,
 };
 
-/// One row for each member, by ascending id.
+/// A table with one row per member, in ascending id order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProgressTable {
     /// There are few members, so a linear search is fastest.
@@ -19,7 +19,7 @@ pub struct ProgressTable {
 }
 
 impl ProgressTable {
-    /// All members with their progress, by ascending id.
+    /// Returns an iterator over all members and their progress, in ascending id order.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (NodeId, &Progress)> {
         self.rows.iter().map(|(id, progress)| (*id, progress))
     }
@@ -54,14 +54,15 @@ impl ProgressTable {
         });
     }
 
-    /// The progress of one member.
+    /// Returns the progress of the given member.
     pub fn row(&self, id: NodeId) -> Option<&Progress> {
         self.rows.iter().find(|(member, _)| *member == id).map(|(_, progress)| progress)
     }
 
-    /// Applies a change of members. The log ended at `last` when the change was made. Members that
-    /// stay keep their progress. New members are probed from the end of the log. They count as
-    /// recently active, so that the leader does not step down before they can answer (§6.2).
+    /// Applies a membership change. `last` is the last log index at the time of the change.
+    /// Existing members keep their progress, and new members are probed from the end of the log.
+    /// New members count as recently active, so that the leader does not step down before they can
+    /// reply (§6.2).
     pub fn reconfigure(&mut self, next: &Reconfiguration, last: LogIndex) {
         let Reconfiguration { configuration, joined } = next;
         self.rows.retain(|(id, _)| configuration.contains(*id) && !joined.contains(id));

@@ -1,25 +1,26 @@
-//! Majorities: the voters, and what a quorum of them has agreed on (§3.4, §4.3).
+//! Majority quorums: sets of voters, and the decisions that a quorum of them has reached (§3.4,
+//! §4.3).
 //!
-//! A joint configuration has two sets of voters, the incoming and the outgoing half. It is in force
-//! while the cluster moves from one set to the other. Every decision then needs a majority of both
-//! halves.
+//! A joint configuration has two sets of voters, called the incoming and outgoing halves. It is in
+//! effect while the cluster moves from one set to the other. During that time, every decision
+//! requires a majority in each half.
 
 use alloc::vec::Vec;
 
 use crate::id::{LogIndex, NodeId};
 
-/// The result of an election or a pre-vote so far. The worst one comes first.
+/// The current result of an election or pre-vote. The variants are ordered from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum VoteResult {
     /// A quorum can no longer be reached.
     Lost,
-    /// Not decided yet.
+    /// The result is not decided yet.
     Pending,
     /// A quorum has granted its votes.
     Won,
 }
 
-/// A set of voters that decides by majority. Sorted, without duplicates.
+/// A set of voters that decides by majority. The ids are sorted and contain no duplicates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(from = "Vec<NodeId>"))]
@@ -40,17 +41,17 @@ impl FromIterator<NodeId> for Majority {
 }
 
 impl Majority {
-    /// The voters by ascending id.
+    /// Returns the voters in ascending id order.
     pub fn voters(&self) -> &[NodeId] {
         &self.0
     }
 
-    /// Whether `node` is one of the voters.
+    /// Returns `true` if `node` is one of the voters.
     pub fn contains(&self, node: NodeId) -> bool {
         self.0.binary_search(&node).is_ok()
     }
 
-    /// Whether there are no voters.
+    /// Returns `true` if there are no voters.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -99,7 +100,7 @@ impl Majority {
     }
 }
 
-/// The voters that decide: one majority, or two of them in a joint configuration.
+/// The voters of a configuration: a single set, or two sets in a joint configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Voters {
@@ -120,12 +121,12 @@ impl Voters {
         Self { incoming, outgoing: Some(outgoing) }
     }
 
-    /// The half that stays.
+    /// Returns the incoming half, which remains after a joint configuration ends.
     pub fn incoming(&self) -> &Majority {
         &self.incoming
     }
 
-    /// The half that is being replaced, in a joint configuration.
+    /// Returns the half that is being replaced, or `None` if the configuration is not joint.
     pub fn outgoing(&self) -> Option<&Majority> {
         self.outgoing.as_ref()
     }
@@ -134,12 +135,12 @@ impl Voters {
         core::iter::once(&self.incoming).chain(&self.outgoing)
     }
 
-    /// Whether `node` is a voter in either half.
+    /// Returns `true` if `node` is a voter in either half.
     pub fn contains(&self, node: NodeId) -> bool {
         self.halves().any(|half| half.contains(node))
     }
 
-    /// Every voter once, by ascending id.
+    /// Returns an iterator over the voters in ascending id order, without duplicates.
     pub fn iter(&self) -> impl Iterator<Item = NodeId> + '_ {
         let (mut left, mut right) = (
             self.incoming.0.as_slice(),
@@ -157,15 +158,15 @@ impl Voters {
         })
     }
 
-    /// The result of an election, given each voter's answer so far. The election is won only if it
-    /// is won in every half.
+    /// Returns the result of an election, given each voter's response so far. The election is only
+    /// won if it is won in every half.
     pub fn vote_result(&self, answer: impl Fn(NodeId) -> Option<bool>) -> VoteResult {
         self.halves().map(|half| half.vote_result(&answer)).min().unwrap_or(VoteResult::Won)
     }
 
-    /// The largest position that a majority of every half has reached, or `None` when there are no
-    /// voters. For matched log indexes, this is the index that is safe to commit if its entry is of
-    /// the current term (Figure 2, leaders).
+    /// Returns the highest position that a majority of every half has reached, or `None` if there
+    /// are no voters. When called with match indexes, it returns the index that is safe to commit,
+    /// provided that the entry is from the current term (Figure 2, leaders).
     pub fn agreed<P: Ord + Copy>(&self, position: impl Fn(NodeId) -> P) -> Option<P> {
         self.halves().filter_map(|half| half.agreed(&position)).min()
     }

@@ -1,5 +1,4 @@
-//! One replica: its state, and what a driver may ask of it. Each submodule has one part of the
-//! protocol.
+//! The replica's state and public API. Each submodule implements one part of the protocol.
 
 mod outputs;
 mod election;
@@ -37,10 +36,10 @@ use crate::{
     write::Writes,
 };
 
-/// One replica of a Raft cluster. See the [crate's page](crate) for how it is driven.
+/// A single replica in a Raft cluster. See the [crate documentation](crate) for how to drive it.
 ///
-/// A replica is a plain value: it can be cloned, compared and printed, and does nothing unless it
-/// is called.
+/// A replica is a plain value that can be cloned, compared and printed. It does nothing unless one
+/// of its methods is called.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Raft {
     config: Config,
@@ -75,33 +74,34 @@ pub struct Raft {
     events: Vec<Event>,
 }
 
-/// What a replica starts from: the content of its storage or, in a new cluster, what the founders
-/// agreed on.
+/// The initial state of a replica. This is either recovered from storage or, in a new cluster,
+/// agreed on by the founding members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovered {
-    /// Term and vote.
+    /// The persisted term and vote.
     pub hard_state: HardState,
-    /// The last commit index that was written. It may be lower than the commit index that the
-    /// replica had reached, and even lower than what it has compacted since.
+    /// The last commit index that was persisted. It may be lower than the commit index that the
+    /// replica had reached, and even lower than the index up to which the log was later compacted.
     pub commit: LogIndex,
-    /// The members of the cluster when everything up to `applied` had been applied. If the snapshot
-    /// covers `applied`, the snapshot's configuration is used instead.
+    /// The cluster configuration as of index `applied`. If the snapshot covers `applied`, the
+    /// snapshot's configuration is used instead.
     pub configuration: Configuration,
-    /// The latest snapshot. It must cover everything that was compacted, because followers that
-    /// need the compacted entries could not catch up otherwise.
+    /// The latest snapshot. It must cover all compacted entries, or followers that need those
+    /// entries would be unable to catch up.
     pub snapshot: Option<SnapshotMeta>,
-    /// The last index that the state machine has applied. Everything that the snapshot covers also
-    /// counts as applied. Committed entries after this index are handed out to be applied.
+    /// The last index that the state machine has applied. Entries covered by the snapshot also
+    /// count as applied. Committed entries after this index will be returned to the driver to
+    /// apply.
     pub applied: LogIndex,
-    /// The log, all of it durable. Its `prev` is the last entry that was compacted away.
+    /// The log, which must be entirely durable. Its `prev` is the last compacted entry.
     pub log: LogSlice,
 }
 
 impl Recovered {
-    /// The start of a new cluster: no term, no vote, no entry. Every founder starts with the same
-    /// voters. A server that joins later starts with them too, and finds the changes since then in
-    /// the log. A server may start without voters only if it will certainly receive a snapshot
-    /// first.
+    /// Returns the initial state for a new cluster, with no term, vote or entries. All founding
+    /// members must start with the same voters. A server that joins later also starts with those
+    /// voters, and learns about subsequent changes from the log. A server may start with no voters
+    /// only if it is guaranteed to receive a snapshot first.
     pub fn founding(voters: impl IntoIterator<Item = NodeId>) -> Self {
         Self {
             hard_state: HardState::default(),
@@ -151,10 +151,11 @@ impl Recovered {
 }
 
 impl Raft {
-    /// Creates a replica that starts, or restarts, as a follower.
+    /// Creates a replica. A replica always starts or restarts as a follower.
     ///
     /// # Errors
-    /// When the settings are invalid, or no replica can have written what was recovered.
+    /// Returns an error if the settings are invalid, or if the recovered state could not have been
+    /// written by a replica.
     pub fn new(config: Config, recovered: Recovered, incarnation: Incarnation) -> Result<Self, StartError> {
         config.validate()?;
         recovered.validate()?;
@@ -190,44 +191,44 @@ impl Raft {
     }
 }
 
-/// The status of a replica, and a leader's view of its peers. It has the same information as etcd's
-/// `Status`.
+/// Accessors for the replica's status and the leader's view of its peers. They provide the same
+/// information as etcd's `Status`.
 impl Raft {
-    /// The id of this replica.
+    /// Returns the id of this replica.
     #[inline]
     pub fn id(&self) -> NodeId {
         self.config.id
     }
 
-    /// The settings of this replica.
+    /// Returns the settings of this replica.
     pub fn config(&self) -> &Config {
         &self.config
     }
 
-    /// The members of the cluster.
+    /// Returns the current cluster configuration.
     pub fn configuration(&self) -> &Configuration {
         &self.configuration
     }
 
-    /// Term and vote in memory. They may not be durable yet.
+    /// Returns the in-memory term and vote, which may not be durable yet.
     #[inline]
     pub fn hard_state(&self) -> HardState {
         self.hard_state
     }
 
-    /// The current term in memory. It may not be durable yet.
+    /// Returns the current term, which may not be durable yet.
     #[inline]
     pub fn term(&self) -> Term {
         self.hard_state.term()
     }
 
-    /// The role.
+    /// Returns the current role of this replica.
     #[inline]
     pub fn role(&self) -> RoleKind {
         self.role.kind()
     }
 
-    /// The leader of the current term, if one is known.
+    /// Returns the leader of the current term, if known.
     #[inline]
     pub fn leader(&self) -> Option<NodeId> {
         match &self.role {
@@ -237,53 +238,53 @@ impl Raft {
         }
     }
 
-    /// The entry before the first one of the log in memory: the last one that was compacted.
+    /// Returns the id of the last compacted entry, which immediately precedes the in-memory log.
     pub fn base(&self) -> EntryId {
         self.log.base()
     }
 
-    /// The last entry of the log in memory.
+    /// Returns the id of the last entry in the in-memory log.
     #[inline]
     pub fn last(&self) -> EntryId {
         self.log.last()
     }
 
-    /// The whole log in memory: everything after the last compacted entry.
+    /// Returns the whole in-memory log, which contains every entry that has not been compacted.
     pub fn log(&self) -> LogSlice {
         self.log.whole()
     }
 
-    /// The part of the log in memory after `index`, and the entry before the log's first one. If
-    /// the log begins after `index`, the part is the whole log.
+    /// Returns the id of the entry that precedes the in-memory log, and the entries after `index`.
+    /// If the log starts after `index`, all of its entries are returned.
     pub fn log_behind(&self, index: LogIndex) -> (EntryId, LogSlice) {
         self.log.behind(index)
     }
 
-    /// The term of the entry at `index`, if the log in memory reaches that far.
+    /// Returns the term of the entry at `index`, or `None` if `index` is outside the in-memory log.
     pub fn entry_term(&self, index: LogIndex) -> Option<Term> {
         self.log.term(index)
     }
 
-    /// The log is known to be durable up to this index.
+    /// Returns the index up to which the log is known to be durable.
     #[inline]
     pub fn durable(&self) -> LogIndex {
         self.log.durable().max(self.log.base().index)
     }
 
-    /// The commit index that this replica knows.
+    /// Returns the highest index that this replica knows to be committed.
     #[inline]
     pub fn commit(&self) -> LogIndex {
         self.log.commit()
     }
 
-    /// The last index that the state machine has applied.
+    /// Returns the last index that the state machine has applied.
     #[inline]
     pub fn applied(&self) -> LogIndex {
         self.log.applied()
     }
 
-    /// A leader's view of the members by ascending id, including itself if it is a member. Empty on
-    /// a server that does not lead.
+    /// Returns the progress of each member in ascending id order, including the leader itself if it
+    /// is a member. The iterator is empty if this replica is not the leader.
     pub fn members(&self) -> impl Iterator<Item = (NodeId, &Progress)> {
         let members = match &self.role {
             Role::Leader(leader) => Some(&leader.members),
@@ -292,18 +293,20 @@ impl Raft {
         members.into_iter().flat_map(ProgressTable::iter)
     }
 
-    /// A leader's view of the other members, by ascending id. Empty on a server that does not lead.
+    /// Returns the progress of every other member in ascending id order. The iterator is empty if
+    /// this replica is not the leader.
     pub fn peers(&self) -> impl Iterator<Item = (NodeId, &Progress)> {
         self.members().filter(|(id, _)| *id != self.config.id)
     }
 
-    /// Whether a leader has sent a member as many unacknowledged entries as its settings allow.
+    /// Returns `true` if this replica is the leader and has reached its in-flight limit for
+    /// `member`.
     pub fn is_window_full(&self, member: NodeId) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         leader.member(member).is_some_and(|progress| progress.is_window_full(self.inflight_limits()))
     }
 
-    /// The server that the leadership is being transferred to.
+    /// Returns the target of the leadership transfer in progress, if any.
     pub fn transferee(&self) -> Option<NodeId> {
         match &self.role {
             Role::Leader(leader) => leader.transferee,
@@ -323,9 +326,10 @@ impl Raft {
         }
     }
 
-    /// A digest of everything that decides what this replica does next, timers included. The digest
-    /// is equal on every computer. The cost grows with the messages and writes under way, and with
-    /// the log too unless [`keep_digests`](Config::keep_digests) is set.
+    /// Returns a digest of all state that affects this replica's future behaviour, including
+    /// timers. The digest is the same on every platform. Its cost grows with the number of pending
+    /// messages and writes. It also grows with the length of the log, unless
+    /// [`keep_digests`](Config::keep_digests) is set.
     pub fn state_digest(&self) -> u128 {
         let Self {
             config: _,

@@ -1,10 +1,10 @@
-//! Reads that a leader answers without an entry in the log (§6.4).
+//! Reads that the leader serves without appending to the log (§6.4).
 //!
-//! A read needs the commit index of a server that is certainly still the leader. The leader notes
-//! its commit index and sends a round of heartbeats. If a quorum answers, the leader was not
-//! deposed before the round, and it answers the read with the noted index. A round is identified by
-//! a position that counts the reads of this leader's term. The caller's id of a read is not used
-//! for this.
+//! A read needs the commit index of a server that is known to still be the leader. The leader
+//! records its commit index and sends a round of heartbeats. If a quorum replies, the leader had
+//! not been deposed when the round started, so it confirms the read at the recorded index. Rounds
+//! are identified by a counter of the reads in the leader's term, rather than by the caller's read
+//! id.
 
 use alloc::collections::VecDeque;
 
@@ -19,30 +19,30 @@ use crate::{
 pub enum ReadState {
     /// The read may be served as soon as the state machine has applied this index.
     Confirmed {
-        /// The request.
+        /// The id of the request.
         id: ReadId,
         /// The index that must be applied first.
         index: LogIndex,
     },
-    /// The request will not be answered. Ask again.
+    /// The request was lost and should be retried.
     Lost {
-        /// The request.
+        /// The id of the request.
         id: ReadId,
-        /// The reason.
+        /// The reason why the request was lost.
         reason: ReadLoss,
     },
 }
 
-/// Why a read request was lost.
+/// The reason why a read request was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadLoss {
-    /// This replica no longer leads.
+    /// This replica is no longer the leader.
     SteppedDown,
-    /// The leader that the request was forwarded to no longer leads, or this replica no longer
-    /// knows it as the leader.
+    /// The request was forwarded to a server that is no longer the leader, or that this replica no
+    /// longer recognises as the leader.
     LeaderChanged,
-    /// The leader that the request was forwarded to has not answered within an election timeout.
-    /// The request or the answer was lost.
+    /// The request was forwarded to the leader, which did not reply within an election timeout.
+    /// Either the request or the reply was lost.
     Unanswered,
 }
 

@@ -1,10 +1,11 @@
-//! What a replica hands to its driver after a step.
+//! The output that a replica returns to its driver after handling input.
 
 use alloc::vec::Vec;
 
 use crate::{entry::LogSlice, id::NodeId, message::Envelope, read::ReadState, role::RoleKind, write::Write};
 
-/// The role and the leader. They need not survive a crash, but drivers may use them.
+/// The current role and leader. This state does not need to be persisted, but drivers may find it
+/// useful.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SoftState {
     /// The role.
@@ -13,19 +14,19 @@ pub struct SoftState {
     pub leader: Option<NodeId>,
 }
 
-/// Everything that a driver has to do. The parts are independent and may be done in any order,
-/// except that the messages inside the write have to wait for it.
+/// The work that the driver has to do. The parts are independent and may be handled in any order,
+/// except that the messages inside the write must wait until it is durable.
 #[derive(Debug, PartialEq, Eq)]
-#[must_use = "a replica whose outputs are dropped falls silent"]
+#[must_use = "a replica cannot make progress if its outputs are dropped"]
 pub struct Ready {
-    /// Messages that may be sent at once. Everything that they promise is already durable.
+    /// Messages that can be sent immediately. Any state they depend on is already durable.
     pub messages: Vec<Envelope>,
-    /// State to make durable, with the messages that wait for it.
+    /// State to persist, along with the messages that must wait until it is durable.
     pub write: Option<Write>,
-    /// Committed entries for the state machine. When they are applied, call
-    /// [`Raft::on_applied`](crate::Raft::on_applied).
+    /// Committed entries to apply to the state machine. Call
+    /// [`Raft::on_applied`](crate::Raft::on_applied) after applying them.
     pub committed: Option<LogSlice>,
-    /// Reads that were answered or lost.
+    /// Read requests that were confirmed or lost.
     pub reads: Vec<ReadState>,
     /// The role and the leader, if either changed.
     pub soft_state: Option<SoftState>,

@@ -1,4 +1,5 @@
-//! The roles of a server (§3.3), each with the state that the server drops when the role ends.
+//! Server roles (§3.3). Each role owns the state that is discarded when the server leaves that
+//! role.
 
 use alloc::vec::Vec;
 
@@ -24,16 +25,16 @@ pub(crate) enum Role {
     Leader(Leader),
 }
 
-/// The name of a role.
+/// A server's role, without the associated state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RoleKind {
-    /// Answers requests, and waits for a leader.
+    /// Responds to requests and waits to hear from a leader.
     Follower,
-    /// Asks whether it could win an election.
+    /// Checks whether it could win an election before starting one.
     PreCandidate,
-    /// Asks for votes.
+    /// Requests votes from the other servers.
     Candidate,
-    /// Appends to its log and replicates it.
+    /// Appends entries to its log and replicates them.
     Leader,
 }
 

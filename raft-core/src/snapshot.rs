@@ -1,35 +1,36 @@
-//! Snapshots as the core sees them (§5): what a snapshot covers, but not its content.
+//! Snapshot metadata (§5). The core tracks which entries a snapshot covers, but never sees its
+//! data.
 //!
-//! The driver keeps the bytes of snapshots. These are the steps from a new snapshot to its
-//! installation on a follower:
+//! The driver stores the snapshot data. A snapshot is created and installed on a follower in these
+//! steps:
 //!
-//! 1. The driver creates a snapshot, and gives it a [handle](SnapshotHandle) by which it finds the
-//!    bytes again. The driver reports the snapshot to the replica with
+//! 1. The driver creates a snapshot and assigns it a [handle](SnapshotHandle) for looking up the
+//!    data later. It then reports the snapshot to the replica with
 //!    [`Raft::snapshot_available`](crate::Raft::snapshot_available).
-//! 2. When a follower needs compacted entries, the leader sends a message with this description.
-//!    The driver also sends the bytes, in any way.
-//! 3. The follower's driver passes the message to its replica when it has received all the bytes.
-//! 4. The replica returns a [`Write`](crate::Write) with the snapshot. The driver makes the bytes
-//!    durable, and restores the state machine from them. The receipt of the write reports that both
-//!    are done. Until then, the replica applies and acknowledges nothing, and does not start an
-//!    election.
+//! 2. When a follower needs compacted entries, the leader sends it a message with the snapshot's
+//!    metadata. The driver sends the data separately, using any transport.
+//! 3. Once the follower's driver has received all of the data, it passes the message to its
+//!    replica.
+//! 4. The replica returns a [`Write`](crate::Write) that contains the snapshot. The driver persists
+//!    the data and restores the state machine from it, then returns the write's receipt to confirm
+//!    both. Until then, the replica does not apply entries, acknowledge them or start an election.
 
 use crate::{configuration::Configuration, id::EntryId};
 
-/// Identifies the bytes of a snapshot for the driver. The core passes it on and never interprets
-/// it.
+/// An opaque handle that the driver uses to locate a snapshot's data. The core passes it along
+/// without interpreting it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct SnapshotHandle(pub u64);
 
-/// The description of a snapshot of the state machine.
+/// The metadata of a state machine snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct SnapshotMeta {
     /// The last entry that the snapshot includes.
     pub last: EntryId,
-    /// The configuration that was in force when that entry had been applied (§5.1).
+    /// The configuration in effect after that entry was applied (§5.1).
     pub configuration: Configuration,
-    /// Where the driver finds the bytes.
+    /// The handle that the driver uses to locate the snapshot data.
     pub handle: SnapshotHandle,
 }

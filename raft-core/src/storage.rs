@@ -1,4 +1,4 @@
-//! Storage for drivers that block on writes, and the loop that such a driver runs.
+//! A storage trait and a processing loop for drivers that block on writes.
 
 use alloc::vec::Vec;
 
@@ -16,43 +16,43 @@ use crate::{
     write::Write,
 };
 
-/// Stores what must survive a crash.
+/// Storage for the state that must survive a crash.
 pub trait Storage {
-    /// The error of a failed operation. After an error the driver must stop, because it is unknown
-    /// what is durable.
+    /// The error returned by a failed operation. The driver must stop after an error, because it
+    /// can no longer tell which writes are durable.
     type Error;
 
-    /// Makes a write durable, and returns once it is.
+    /// Persists a write, blocking until it is durable.
     ///
     /// # Errors
-    /// When the storage failed.
+    /// Returns an error if the storage fails.
     fn persist(&mut self, write: &Write) -> Result<(), Self::Error>;
 
-    /// Returns what a replica needs to start again.
+    /// Returns the state that a replica needs in order to restart.
     ///
     /// # Errors
-    /// When the storage failed, or its content is damaged.
+    /// Returns an error if the storage fails or its contents are corrupted.
     fn recover(&self) -> Result<Recovered, Self::Error>;
 }
 
-/// What the state machine has to do next.
+/// An update to apply to the state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Apply<'a> {
-    /// Replace the state by this snapshot.
+    /// Replace the state with this snapshot.
     Snapshot(&'a SnapshotMeta),
-    /// Apply these entries, which follow those that are already applied.
+    /// Apply these entries, which directly follow the ones already applied.
     Entries(&'a LogSlice),
 }
 
-/// Does everything that a replica asks for, with a storage that blocks: persists, then sends, then
-/// applies. Changes of members take effect after `apply` has seen them. Returns the reads that were
-/// answered.
+/// Handles all of a replica's pending output using blocking storage: persists state, sends
+/// messages, and then applies entries. Membership changes take effect after they are passed to
+/// `apply`. Returns the results of any completed read requests.
 ///
-/// Messages leave before the write if everything that they promise is already durable. All others
-/// leave after it.
+/// Messages that depend only on durable state are sent before the write. All others are sent after
+/// it.
 ///
 /// # Errors
-/// When the storage fails. The replica must not be used any more.
+/// Returns an error if the storage fails. The replica must not be used after that.
 pub fn handle_ready<S: Storage>(
     raft: &mut Raft,
     storage: &mut S,
@@ -96,8 +96,8 @@ fn apply_conf_changes(raft: &mut Raft, committed: &LogSlice) {
     }
 }
 
-/// Storage in memory, for tests, examples and first steps. The content is lost when the program
-/// ends.
+/// In-memory storage for tests, examples and getting started. Its contents are lost when the
+/// process exits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemoryStorage {
     hard_state: HardState,
@@ -110,23 +110,23 @@ pub struct MemoryStorage {
 }
 
 impl MemoryStorage {
-    /// Creates storage with this content.
+    /// Creates storage with the given initial contents.
     pub fn new(recovered: Recovered) -> Self {
         let Recovered { hard_state, commit, configuration, snapshot, applied, log } = recovered;
         let (prev, entries) = (log.prev(), log.entries().to_vec());
         Self { hard_state, commit, configuration, snapshot, applied, prev, entries }
     }
 
-    /// Replaces the current snapshot. The driver keeps the bytes. Report the snapshot to the
-    /// replica afterwards with [`Raft::snapshot_available`].
+    /// Replaces the current snapshot metadata. The driver remains responsible for storing the data.
+    /// After calling this, report the snapshot to the replica with [`Raft::snapshot_available`].
     pub fn keep_snapshot(&mut self, snapshot: SnapshotMeta) {
         self.configuration = snapshot.configuration.clone();
         self.applied = snapshot.last.index;
         self.snapshot = Some(snapshot);
     }
 
-    /// Removes the entries up to `base` from the log, as the replica has done ([`Raft::compact`],
-    /// [`Raft::base`]).
+    /// Removes the entries up to `base`, to match a compaction on the replica. See
+    /// [`Raft::compact`] and [`Raft::base`].
     pub fn compact(&mut self, base: EntryId) {
         let count = self.count_up_to(base.index);
         self.entries.drain(..count.min(self.entries.len()));

@@ -1,13 +1,14 @@
-//! Persist before send, enforced by types (§3.8, and Figure 2 on persistent state).
+//! Uses the type system to ensure that state is persisted before messages are sent (§3.8, and
+//! "Persistent state" in Figure 2).
 //!
-//! Some messages promise something that is not durable yet, such as a vote or an acknowledgement.
-//! Such a message is *inside* the [`Write`] that makes its promise durable. A driver can look at
-//! the message there, but gets it out only with [`Write::durable`]. With this call, the driver
-//! confirms that the write is durable. So a driver that forgets a write cannot send the message,
-//! and its server cannot vote twice.
+//! Some messages, such as votes and acknowledgements, depend on state that is not durable yet. Such
+//! a message is held *inside* the [`Write`] that persists that state. The driver can inspect the
+//! message, but can only take it out by calling [`Write::durable`], which confirms that the write
+//! is durable. A driver that forgets a write therefore cannot send the message, so its server
+//! cannot vote twice.
 //!
-//! Messages inside a write cannot be sent early. (Each example that must not compile is followed by
-//! one that does, without the mistake.)
+//! Messages inside a write cannot be sent early. (Each example that fails to compile is followed by
+//! a corrected version.)
 //!
 //! ```compile_fail,E0308
 //! fn send(envelope: raft_core::Envelope) {}
@@ -64,18 +65,19 @@ use crate::{
     snapshot::SnapshotMeta,
 };
 
-/// The number of a write within an incarnation, counted from 1.
+/// The sequence number of a write within an incarnation, starting at 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WriteNumber(pub u64);
 
-/// State to make durable, with the messages that must wait for it.
+/// State to persist, along with the messages that must wait until it is durable.
 ///
-/// Writes are numbered without gaps and acknowledged in order. After a crash, the storage must hold
-/// all writes up to some number, and no later ones. For example, it must not hold entries without
-/// the term that was written before them. The last of these writes may be incomplete, but only if
-/// its term and vote are there, and its commit index, snapshot and entries are not.
+/// Writes are numbered consecutively and must be acknowledged in order. After a crash, the storage
+/// must contain all writes up to some number and none after it. For example, it must not contain
+/// entries without the term that was written before them. The last surviving write may be partial
+/// in only one way: its term and vote are stored, but its commit index, snapshot and entries are
+/// not.
 ///
-/// A write is not `Clone`, because it can be reported as durable only once.
+/// `Write` does not implement `Clone`, because a write can only be reported as durable once.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Write {
     receipt: Receipt,
@@ -90,8 +92,8 @@ pub struct Write {
 }
 
 impl Write {
-    /// The same write for a copy of its replica, in a simulator. Each of the two replicas must get
-    /// the receipt of its own write.
+    /// Duplicates this write for a clone of its replica, for use in a simulator. Each of the two
+    /// replicas must be given the receipt of its own write.
     #[doc(hidden)]
     #[must_use]
     pub fn for_copy(&self) -> Self {
@@ -107,110 +109,111 @@ impl Write {
         }
     }
 
-    /// The number of this write in the order of writes.
+    /// Returns the sequence number of this write.
     pub fn number(&self) -> WriteNumber {
         self.receipt.number
     }
 
-    /// Term and vote, if they have changed.
+    /// Returns the term and vote, if they have changed.
     pub fn hard_state(&self) -> Option<HardState> {
         self.hard_state
     }
 
-    /// The commit index at the time of this write. If nothing but the commit index has changed,
-    /// there is a write only if the index now covers a change of members.
+    /// Returns the commit index at the time of this write. A change to the commit index alone only
+    /// produces a write if it commits a membership change.
     ///
-    /// The commit index must be as durable as the rest of the write. A server applies a change of
-    /// members only when it cannot forget in a restart that the change is committed: all other
-    /// servers that know it may have been removed.
+    /// The commit index must be persisted as durably as the rest of the write. A server applies a
+    /// membership change only once it is sure to remember, after a restart, that the change is
+    /// committed. This matters because every other server that knows this may have been removed.
     ///
-    /// A change is proposed only when the previous one is in force. So every server that holds a
-    /// change knows that the previous change is committed, and uses one of the last two
-    /// configurations. This is necessary, because a quorum of an older configuration might not
-    /// overlap with a quorum of the latest.
+    /// A change is only proposed once the previous one has taken effect. Every server that has a
+    /// change in its log therefore knows that the previous change is committed, and uses one of the
+    /// last two configurations. This is required because a quorum of an older configuration might
+    /// not overlap with a quorum of the latest one.
     pub fn commit(&self) -> LogIndex {
         self.commit
     }
 
-    /// A snapshot that replaces everything in storage, including the log. The write is durable once
-    /// the storage holds the snapshot and an empty log after its last entry, and the state machine
-    /// has been restored from it. Entries that are handed out to be applied after this write follow
-    /// the snapshot.
+    /// Returns the snapshot to install, if any. It replaces everything in storage, including the
+    /// log. The write is durable once the storage contains the snapshot followed by an empty log,
+    /// and the state machine has been restored from the snapshot. Committed entries returned after
+    /// this write continue from the end of the snapshot.
     pub fn snapshot(&self) -> Option<&SnapshotMeta> {
         self.snapshot.as_deref()
     }
 
-    /// Entries to append, after the snapshot if there is one. They replace all stored entries from
-    /// the first new index on.
+    /// Returns the entries to append, which follow the snapshot if there is one. They replace any
+    /// stored entries at or after the first new index.
     pub fn entries(&self) -> Option<&LogSlice> {
         self.entries.as_ref()
     }
 
-    /// Whether nothing has to reach the disk. Such a write only holds its messages back until
+    /// Returns `true` if there is nothing to persist. An empty write only delays its messages until
     /// earlier writes are durable.
     pub fn is_empty(&self) -> bool {
         self.hard_state.is_none() && self.snapshot.is_none() && self.entries.is_none() && !self.commits_change
     }
 
-    /// The messages that wait for this write. They can be read but not sent.
+    /// Returns the messages that are waiting for this write. They can be inspected but not sent.
     pub fn gated(&self) -> impl ExactSizeIterator<Item = Gated<'_>> {
         self.gated.iter().map(|envelope| Gated { envelope })
     }
 
-    /// Reports that this write, and every write before it, is durable. Returns the messages that
-    /// waited for it, and the receipt for [`Raft::on_persisted`](crate::Raft::on_persisted).
+    /// Confirms that this write and all earlier writes are durable. Returns the messages that were
+    /// waiting for it, and the receipt to pass to
+    /// [`Raft::on_persisted`](crate::Raft::on_persisted).
     ///
-    /// The safety of the driver depends on this call, so check the line that makes it carefully.
+    /// The driver's safety depends on this call, so review its call site carefully.
     #[inline]
     pub fn durable(self) -> Durable {
         Durable { messages: self.gated, receipt: self.receipt }
     }
 }
 
-/// A message that waits for a write. It can be read, but it is not an [`Envelope`] that could be
-/// sent.
+/// A message that is waiting for a write. It can be inspected, but it is not an [`Envelope`] and so
+/// cannot be sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Gated<'a> {
     envelope: &'a Envelope,
 }
 
 impl<'a> Gated<'a> {
-    /// The receiver.
+    /// Returns the receiver of the message.
     pub fn to(self) -> NodeId {
         self.envelope.to
     }
 
-    /// The term that the message will carry.
+    /// Returns the term that the message will carry.
     pub fn term(self) -> Term {
         self.envelope.term
     }
 
-    /// The content.
+    /// Returns the message body.
     pub fn message(self) -> &'a Message {
         &self.envelope.message
     }
 }
 
-/// What a durable write releases.
+/// The messages and receipt that are released when a write becomes durable.
 #[derive(Debug, PartialEq, Eq)]
-#[must_use = "the messages are to be sent and the receipt is to be handed back"]
+#[must_use = "send the messages and pass the receipt back to the replica"]
 pub struct Durable {
-    /// The messages that waited for the write. They may leave in any order, late, or never.
+    /// The messages that were waiting for the write. It is safe to reorder, delay or drop them.
     pub messages: Vec<Envelope>,
-    /// The receipt for [`Raft::on_persisted`](crate::Raft::on_persisted).
+    /// The receipt to pass to [`Raft::on_persisted`](crate::Raft::on_persisted).
     pub receipt: Receipt,
 }
 
-/// Proof that a write is durable. Only [`Write::durable`] creates one.
+/// Proof that a write is durable. It can only be created by [`Write::durable`].
 #[derive(Debug, PartialEq, Eq)]
-#[must_use = "hand it to `Raft::on_persisted`"]
+#[must_use = "pass the receipt to `Raft::on_persisted`"]
 pub struct Receipt {
     node: NodeId,
     incarnation: Incarnation,
     number: WriteNumber,
 }
 
-/// Why a receipt was not accepted. Its write still counts as not durable.
+/// The error returned when a receipt is rejected. The write is still not considered durable.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReceiptError {
     /// The receipt was issued by another replica, or by this replica before a restart.
@@ -221,12 +224,12 @@ pub enum ReceiptError {
         /// The incarnation that issued the receipt.
         incarnation: Incarnation,
     },
-    /// An earlier write has not been acknowledged yet. Acknowledge writes in their order.
+    /// An earlier write has not been acknowledged yet. Writes must be acknowledged in order.
     #[error("the receipt is for write {}, but write {} is due first", receipt.number.0, due.0)]
     OutOfOrder {
-        /// The receipt. Pass it again when its write is the oldest.
+        /// The rejected receipt. Pass it in again once all earlier writes are acknowledged.
         receipt: Receipt,
-        /// The oldest write that is not acknowledged.
+        /// The oldest unacknowledged write.
         due: WriteNumber,
     },
 }

@@ -1,5 +1,5 @@
-//! Backups: `wavetank-kv dump` writes all keys and values to a file, and `wavetank-kv restore`
-//! founds a new cluster with them.
+//! Backup and restore. `wavetank-kv dump` writes all keys and values to a file, and
+//! `wavetank-kv restore` bootstraps a new cluster from that file.
 
 use std::{
     fs::{self, File, Metadata, Permissions},
@@ -38,49 +38,52 @@ use crate::{
 
 /// Write all keys and values to a file
 ///
-/// The dump shows the keys and values of one moment. The cluster continues to serve clients
-/// meanwhile.
+/// The dump is a consistent point-in-time copy. The cluster continues to serve clients while it is
+/// taken.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Examples:
   wavetank-kv dump http://127.0.0.1:7101 > backup.jsonl
   wavetank-kv dump https://10.0.0.1:7100 --output backup.jsonl \\
       --tls-authority ca.pem --tls-certificate n1.pem --tls-key n1.key
-  wavetank-kv dump /var/lib/kv > rescued.jsonl   the data of a stopped member
+  wavetank-kv dump /var/lib/kv > rescued.jsonl   dump the data of a stopped member
 
-Exit codes: 0, 1 when the dump is incomplete or would replace other data, 2 bad usage")]
+Exit codes: 0 on success, 1 if the dump is incomplete or would overwrite other data,
+2 on invalid usage")]
 pub(crate) struct Dump {
-    /// The address of a running member, or the data folder of a stopped one
+    /// The URL of a running member, or the data folder of a stopped member
     #[arg(value_name = "URL|DIR")]
     from: String,
-    /// The file to write. Only an earlier dump or an empty file is replaced [default: standard output]
+    /// The output file. An existing file is overwritten only if it is a dump or is empty [default:
+    /// standard output]
     #[arg(long, short, value_name = "FILE")]
     output: Option<PathBuf>,
     #[command(flatten)]
     certificates: Certificates,
 }
 
-/// Found a new cluster with the keys and values of a dump
+/// Bootstrap a new cluster from a dump
 ///
-/// Makes the data folder of one of the first members. Do this for each of them, then start them
-/// all.
+/// Creates the data folder for one of the initial members. Run this once per member, then start all
+/// of them.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Example:
   wavetank-kv restore backup.jsonl --id 1 --peers 1=10.0.0.1:7200,2=10.0.0.2:7200,3=10.0.0.3:7200 --data /var/lib/kv
 
-Exit codes: 0, 1 when the dump is incomplete or the folder is not empty, 2 bad usage")]
+Exit codes: 0 on success, 1 if the dump is incomplete or the folder is not empty,
+2 on invalid usage")]
 pub(crate) struct Restore {
-    /// The dump, or - for standard input
+    /// The dump file, or - to read from standard input
     #[arg(value_name = "FILE")]
     dump: PathBuf,
     /// The id of this member
     #[arg(long, value_name = "ID", value_parser = node_id)]
     id: NodeId,
-    /// The first members of the new cluster, as for `serve`
+    /// The initial members of the new cluster, in the same format as for `serve`
     #[arg(long, value_name = "ID=HOST:PORT,..", value_parser = peers)]
     peers: Peers,
-    /// The data folder to make
+    /// The data folder to create
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
 }
@@ -118,16 +121,16 @@ const AS_ANY_NEW_FILE: u32 = 0o666;
 
 /// Fails if a dump at this path would destroy other data. `before` is what is there now.
 fn assert_replaceable(file: &Path, before: Option<&Metadata>) -> io::Result<()> {
-    let refusal = |reason: &str| Err(io::Error::other(format!("{reason}: name another file")));
+    let refusal = |reason: &str| Err(io::Error::other(format!("{reason}: choose a different output file")));
     if ["lock", "boots"].iter().all(|name| folder_of(file).join(name).exists()) {
-        return refusal("this is inside a member's data folder");
+        return refusal("the path is inside a member's data folder");
     }
     let Some(before) = before else { return Ok(()) };
     if before.permissions().readonly() {
-        return refusal("this is read-only");
+        return refusal("the file is read-only");
     }
     if !before.is_file() || !is_dump_or_empty(File::open(file)?)? {
-        return refusal("this is no dump, so it is not replaced");
+        return refusal("refusing to overwrite a file that is not a dump");
     }
     Ok(())
 }
@@ -151,7 +154,7 @@ async fn download(arguments: &Dump, output: &mut impl Write) -> io::Result<()> {
     let wrong = |what: &str| io::Error::other(format!("{}: {what}", arguments.from));
     let uri = arguments.from.parse::<Uri>().map_err(|error| wrong(&error.to_string()))?;
     let (Some(host), Some(port)) = (uri.host(), uri.port_u16()) else {
-        return Err(wrong("name a member like this: http://HOST:PORT"));
+        return Err(wrong("expected a URL of the form http://HOST:PORT"));
     };
     let host = host.trim_matches(['[', ']']);
     let stream = TcpStream::connect((host, port)).await.map_err(|error| wrong(&error.to_string()))?;
@@ -160,7 +163,7 @@ async fn download(arguments: &Dump, output: &mut impl Write) -> io::Result<()> {
             let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
             Box::new(TlsConnector::from(tls.client).connect(name, stream).await?)
         }
-        (Some("https"), None) => return Err(wrong("give --tls-authority, --tls-certificate and --tls-key")),
+        (Some("https"), None) => return Err(wrong("pass --tls-authority, --tls-certificate and --tls-key")),
         _ => Box::new(stream),
     };
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
@@ -174,7 +177,7 @@ async fn download(arguments: &Dump, output: &mut impl Write) -> io::Result<()> {
         return Err(wrong(&format!("{status}: {}", String::from_utf8_lossy(&answer))));
     }
     while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| wrong(&format!("the dump was cut off: {error}")))?;
+        let frame = frame.map_err(|error| wrong(&format!("the download was interrupted: {error}")))?;
         output.write_all(frame.data_ref().map_or(&[], |piece| piece))?;
     }
     Ok(())
@@ -199,7 +202,7 @@ impl Log {
         log.store.open(&mut log.queue);
         match log.settle()? {
             StoreEvent::Recovered(recovered) => Ok((log, *recovered)),
-            event => Err(io::Error::other(format!("the log did not open: {event:?}"))),
+            event => Err(io::Error::other(format!("failed to open the log: {event:?}"))),
         }
     }
 
@@ -223,8 +226,8 @@ impl Log {
 /// writes.
 fn stored(folder: &Path) -> io::Result<Kv> {
     let lock =
-        File::open(folder.join("lock")).map_err(|_| named(folder, &"this is no data folder of a member"))?;
-    let running = |_| named(folder, &"a member uses it: stop it, or dump it by its URL");
+        File::open(folder.join("lock")).map_err(|_| named(folder, &"this is not a member's data folder"))?;
+    let running = |_| named(folder, &"the folder is in use: stop the member, or pass its URL instead");
     rustix::fs::flock(&lock, rustix::fs::FlockOperation::NonBlockingLockExclusive).map_err(running)?;
     let (_log, recovered) = Log::open(folder).map_err(|error| named(folder, &error))?;
     let mut store = Kv::default();
@@ -249,7 +252,7 @@ fn stored(folder: &Path) -> io::Result<Kv> {
 pub(crate) fn restore(arguments: &Restore) -> io::Result<()> {
     let Restore { dump, id, peers, data, .. } = arguments;
     if !peers.contains_key(id) {
-        return Err(io::Error::other(format!("{id} is not in --peers, which names the first members")));
+        return Err(io::Error::other(format!("{id} must be one of the initial members listed in --peers")));
     }
     let name = dump.display().to_string();
     let values = if name == "-" {
@@ -259,7 +262,7 @@ pub(crate) fn restore(arguments: &Restore) -> io::Result<()> {
     }?;
     let is_free = fs::read_dir(data).map_or(!data.exists(), |mut files| files.next().is_none());
     if !is_free {
-        return Err(named(data, &"the folder is not empty: a new cluster needs new ones"));
+        return Err(named(data, &"the folder is not empty: a new cluster requires empty data folders"));
     }
     let keys = if values.len() == 1 { "1 key is".to_owned() } else { format!("{} keys are", values.len()) };
     let make = || {
@@ -272,7 +275,7 @@ pub(crate) fn restore(arguments: &Restore) -> io::Result<()> {
     };
     make().map_err(|error| named(data, &error))?;
     println!(
-        "{keys} in {}. When all members in --peers have such a folder, start them with the same --peers",
+        "{keys} now in {}. Restore the other members too, then start them all with the same --peers",
         data.display()
     );
     Ok(())
@@ -297,6 +300,6 @@ fn found(
     log.store.append(1, &write, &mut log.queue);
     match log.settle()? {
         StoreEvent::Durable(1) => Ok(()),
-        event => Err(io::Error::other(format!("the log was not written: {event:?}"))),
+        event => Err(io::Error::other(format!("failed to write the log: {event:?}"))),
     }
 }

@@ -1,4 +1,4 @@
-//! `wavetank-kv bench`: compares this server with etcd, on the same disk and in one run.
+//! `wavetank-kv bench`: benchmarks this server against etcd, in a single run on the same disk.
 
 use std::{
     collections::BTreeMap,
@@ -19,36 +19,36 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::cluster::{Client, Etcd, Machine, Ours, Place, Server, free_address, serves};
 
-/// Compare the speed of this server with that of etcd
+/// Benchmark this server against etcd
 ///
-/// Each runs with three members on this machine, and syncs to the same disk. The measurements
-/// alternate, so that other load on the machine affects both.
+/// Each server runs as a three-member cluster on this machine and syncs to the same disk.
+/// Measurements alternate between the two, so that background load affects both.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Examples:
-  wavetank-kv bench                            takes some minutes
+  wavetank-kv bench                            takes a few minutes
   wavetank-kv bench --clients 1,64 --for 2
 
-Exit codes: 0, or 1 when a server does not start (etcd has to be installed)")]
+Exit codes: 0 on success, 1 if a server fails to start (etcd must be installed)")]
 pub(crate) struct Bench {
-    /// The numbers of concurrent clients to measure with
+    /// Comma-separated list of concurrent client counts to benchmark
     #[arg(long, value_name = "N,..", value_delimiter = ',', default_values_t = [1, 16, 64, 256])]
     clients: Vec<usize>,
-    /// The length of each measurement, in seconds
+    /// The duration of each measurement, in seconds
     #[arg(long = "for", value_name = "SECONDS", default_value_t = 5)]
     seconds: u64,
-    /// How often to repeat each measurement. The median is shown
+    /// Number of times to repeat each measurement. The median is reported
     #[arg(long, value_name = "N", default_value_t = 3)]
     times: usize,
-    /// A folder on the disk to measure
+    /// A folder on the disk to use for the benchmark
     #[arg(long, value_name = "DIR", default_value = ".")]
     data: PathBuf,
-    /// Write this many MiB before the restart of a member is measured. 0 leaves this measurement
-    /// out
+    /// Amount of data to write before measuring a member's restart time, in MiB. Use 0 to skip this
+    /// measurement
     #[arg(long, value_name = "MIB", default_value_t = 1024)]
     log: u64,
-    /// Store this many MiB before a member is added while clients write. 0 leaves this measurement
-    /// out
+    /// Amount of data to store before adding a member under write load, in MiB. Use 0 to skip this
+    /// measurement
     #[arg(long, value_name = "MIB", default_value_t = 200)]
     store: u64,
 }
@@ -90,7 +90,7 @@ pub(crate) fn bench(arguments: &Bench) -> io::Result<()> {
     let data = arguments.data.join(format!("wavetank-kv-bench-{}", std::process::id()));
     fs::create_dir_all(&arguments.data)?;
     fs::create_dir(&data)?;
-    println!("one sync of this disk takes {} µs\n", sync_time(&data)?.as_micros());
+    println!("a sync on this disk takes {} µs\n", sync_time(&data)?.as_micros());
     tokio::runtime::Runtime::new()?.block_on(measure(arguments, &data))?;
     fs::remove_dir_all(data)
 }
@@ -116,9 +116,9 @@ async fn measure(arguments: &Bench, data: &Path) -> io::Result<()> {
         println!(
             "{:24}{:>14}{:>12}{:>12}",
             if reads { "linearizable reads" } else { "writes of 256 bytes" },
-            "a second",
+            "ops/s",
             "median",
-            "99 of 100"
+            "p99"
         );
         for &clients in &arguments.clients {
             let (mut own, mut other) = (Vec::new(), Vec::new());
@@ -135,10 +135,10 @@ async fn measure(arguments: &Bench, data: &Path) -> io::Result<()> {
         }
         println!();
     }
-    println!("{:24}{:>14}", "memory of one member", "");
+    println!("{:24}{:>14}", "memory per member", "");
     println!("{:24}{:>10} MiB\n{:24}{:>10} MiB\n", Ours::NAME, ours.memory(), Etcd::NAME, etcd.memory());
     if 0 < arguments.log {
-        println!("restart of one member, with {} MiB written since it was made", arguments.log);
+        println!("time to restart a member after {} MiB of writes", arguments.log);
         for (name, time) in [
             (Ours::NAME, ours.restart(arguments.log).await?),
             (Etcd::NAME, etcd.restart(arguments.log).await?),
@@ -148,7 +148,7 @@ async fn measure(arguments: &Bench, data: &Path) -> io::Result<()> {
         println!();
     }
     if 0 < arguments.store {
-        println!("{:24}{:>14}{:>12}{:>12}", "a member is added", "longest pause", "before", "took");
+        println!("{:24}{:>14}{:>12}{:>12}", "adding a member", "longest pause", "baseline", "duration");
         for (name, [longest, before, took]) in [
             (Ours::NAME, ours.grow(arguments.store, data).await?),
             (Etcd::NAME, etcd.grow(arguments.store, data).await?),
@@ -173,7 +173,7 @@ impl<S: Server> Cluster<S> {
         for machine in &cluster.machines {
             let mut client = cluster.server.client(machine.place.clients);
             if !serves(&mut client, "there", Duration::from_secs(20)).await {
-                return Err(io::Error::other(format!("{} does not serve: see {}", S::NAME, data.display())));
+                return Err(io::Error::other(format!("{} is not serving: see {}", S::NAME, data.display())));
             }
         }
         Ok(cluster)
@@ -300,7 +300,7 @@ impl<S: Server> Cluster<S> {
             let (_is_added, started) = tokio::join!(client.change(member, Some(listen)), start);
             started?;
             let serves = serves(&mut newcomer, "there", Duration::from_secs(120)).await;
-            if serves { Ok(begin.elapsed()) } else { Err(io::Error::other("the new member does not serve")) }
+            if serves { Ok(begin.elapsed()) } else { Err(io::Error::other("the new member is not serving")) }
         };
         let (meanwhile, took) = self.times(clients, false, join).await;
         self.machines.push(machine);

@@ -1,5 +1,5 @@
-//! Runs whole clusters of servers as processes on this machine, for `torture` and `bench`: of this
-//! server, and of any other that implements [`Server`].
+//! Runs a cluster as local subprocesses, for `torture` and `bench`. Supports this server and any
+//! other that implements [`Server`].
 
 mod ours;
 mod etcd;
@@ -185,7 +185,7 @@ impl Machine {
             let running = program.process_group(GUARD.id().cast_signed()).spawn();
             self.running = Some(running.map_err(|error| {
                 let name = program.get_program().display();
-                io::Error::new(error.kind(), format!("{name} cannot be started: {error}"))
+                io::Error::new(error.kind(), format!("failed to start {name}: {error}"))
             })?);
         }
         Ok(())

@@ -1,8 +1,8 @@
-//! Conditions of requests: `If-Match` and `If-None-Match` (RFC 9110, section 13.1), and the entity
-//! tags in them.
+//! Conditional requests: the `If-Match` and `If-None-Match` headers (RFC 9110, section 13.1) and
+//! their entity tags.
 //!
-//! Clients may send tags of other servers, which have other forms. Such a tag is valid, and matches
-//! no value.
+//! Clients may send tags that were issued by other servers and have a different format. Such a tag
+//! is valid but never matches a value.
 
 use axum::http::{HeaderMap, HeaderName, header};
 
@@ -51,7 +51,7 @@ impl Conditions {
             }
             let lines = values.map(axum::http::HeaderValue::as_bytes).collect::<Vec<_>>();
             let listed = parse(&lines.join(&b','), weak);
-            listed.map(Some).ok_or_else(|| format!("the header {name} lists no entity tags"))
+            listed.map(Some).ok_or_else(|| format!("the {name} header is not a valid list of entity tags"))
         };
         // Weak tags count in `If-None-Match` and not in `If-Match`, as RFC 9110 demands.
         Ok(Self { matches: listed(header::IF_MATCH, false)?, differs: listed(header::IF_NONE_MATCH, true)? })

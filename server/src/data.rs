@@ -1,9 +1,11 @@
-//! The data folder of a member. A lock keeps a second process out. One file counts the member's
-//! starts, and another one holds the folder's [identity](Identity).
+//! Manages a member's data folder. A lock prevents a second process from using the folder. One file
+//! counts how many times the member has started, and another stores the folder's
+//! [identity](Identity).
 //!
-//! The file `boots` holds the count. Before the log gets anything of a newer format, that format is
-//! written behind the count: `7 format 2`. The first release expects a number alone, so it refuses
-//! this folder. Otherwise it would start, and skip the entries that it cannot read.
+//! The start count is stored in the `boots` file. Before data in a newer format is written to the
+//! log, the format version is appended to the count: `7 format 2`. The first release expects a bare
+//! number, so it rejects such a folder. Without this marker, it would start and skip the entries it
+//! cannot read.
 
 use std::{
     fs::{self, File},
@@ -57,15 +59,15 @@ impl Data {
         }
         let lock = File::options().create(true).truncate(false).write(true).open(folder.join("lock"))?;
         flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|_| {
-            io::Error::other("another process uses it: stop that one, or give --data another folder")
+            io::Error::other("the folder is in use by another process: stop it, or choose a different --data")
         })?;
-        let damaged = |name: &str| io::Error::other(format!("its file `{name}` is damaged"));
+        let damaged = |name: &str| io::Error::other(format!("the `{name}` file is damaged"));
         let (before, format) = match read(folder, "boots")? {
             Some(text) => parse(&text).ok_or_else(|| damaged("boots"))?,
             None => (0, 1),
         };
         if Kv::FORMAT < format {
-            return Err(io::Error::other("it was written by a newer version: start that one"));
+            return Err(io::Error::other("the folder was written by a newer version: run that version"));
         }
         let known = read(folder, "identity")?;
         let known =
@@ -180,12 +182,12 @@ fn check(known: &Identity, folder: &Path, member: NodeId) -> Result<(), String> 
     let Identity { member: owner, has_log: expects_log, has_lost_entries, .. } = known;
     if *owner != member {
         return Err(format!(
-            "it belongs to {owner}: start that one with it, or give {member} another folder"
+            "the folder belongs to {owner}: use it for that member, or give {member} a different folder"
         ));
     }
     if *expects_log && lengths(folder, "log.").is_empty() || *has_lost_entries {
         return Err(format!(
-            "entries are missing that {member} had acknowledged. {}",
+            "the folder is missing entries that {member} had acknowledged. {}",
             how_to_replace(member)
         ));
     }

@@ -1,7 +1,7 @@
-//! Dumps: all keys and values as text, with a JSON object on each line.
+//! The dump format: all keys and values as text, one JSON object per line.
 //!
-//! A dump begins with the number of keys and ends with a checksum. So an incomplete or damaged dump
-//! is never restored by mistake.
+//! A dump starts with the number of keys and ends with a checksum, so an incomplete or corrupted
+//! dump cannot be restored by accident.
 
 use std::{
     io::{self, BufRead, Read},
@@ -97,11 +97,11 @@ pub(crate) fn read(name: &str, dump: impl BufRead) -> io::Result<Vec<(String, St
             (Ok(Line::Head { wavetank_kv_dump: VERSION, keys }), None) => expected = Some(keys),
             (Ok(Line::Head { wavetank_kv_dump, .. }), None) => {
                 let what =
-                    format!("a dump of version {wavetank_kv_dump}, and this program reads version {VERSION}");
+                    format!("unsupported dump version {wavetank_kv_dump} (expected version {VERSION})");
                 return Err(wrong(&what));
             }
             (_, None) => {
-                return Err(wrong("this is no dump of wavetank-kv: it does not say how many keys it has"));
+                return Err(wrong("not a wavetank-kv dump: the header with the key count is missing"));
             }
             (Ok(Line::Value { key, value }), Some(_)) => {
                 checksum = checksum.wrapping_add(tag(&key, &value));
@@ -112,12 +112,12 @@ pub(crate) fn read(name: &str, dump: impl BufRead) -> io::Result<Vec<(String, St
                 return if is_whole {
                     Ok(values)
                 } else {
-                    Err(wrong("the dump is damaged: take another one"))
+                    Err(wrong("the dump is damaged: use a different one"))
                 };
             }
-            (Ok(Line::Head { .. }), Some(_)) => return Err(wrong("a second dump begins here")),
+            (Ok(Line::Head { .. }), Some(_)) => return Err(wrong("unexpected start of a second dump")),
             (Err(_), Some(_)) => return Err(wrong("this line is damaged")),
         }
     }
-    Err(io::Error::other(format!("{name}: the dump is cut off: take another one")))
+    Err(io::Error::other(format!("{name}: the dump is truncated: use a different one")))
 }

@@ -1,18 +1,18 @@
-//! How a member with an empty data folder finds its cluster. It founds a new cluster together with
-//! other new members, or it joins an existing one.
+//! Cluster discovery for a member with an empty data folder. The member either bootstraps a new
+//! cluster together with other new members, or joins an existing one.
 //!
-//! The folder may be empty because the member has lost its disk, and with it its votes. So the
-//! member takes part in nothing until it is certain that its id was never used before:
+//! The folder may be empty because the member lost its disk, including the record of its votes. The
+//! member therefore does not participate until it is certain that its id has never been used:
 //!
-//! - A cluster is founded when all members that `--peers` names have an empty folder. The first of
-//!   them chooses the cluster's random number and records the numbers of their folders.
-//! - Otherwise [a member of the cluster](crate::gateway::Answer) compares the number of the folder
-//!   with the number that is registered for this id.
+//! - A new cluster is bootstrapped when all members listed in `--peers` have an empty folder. The
+//!   first of them chooses a random cluster id and records each member's folder id.
+//! - Otherwise, [an existing member](crate::gateway::Answer) compares the folder id with the one
+//!   registered for that member.
 //!
-//! A new member asks all others again and again until it knows. It also asks members that `--peers`
-//! does not name, if they have connected to it. A member that would found a cluster alone first
-//! waits for such connections: other members may count on it although its `--peers` does not name
-//! them.
+//! A new member polls all the others until it has a definite answer. This includes members that
+//! have connected to it but are not listed in `--peers`. Before bootstrapping a single-member
+//! cluster, it waits for such connections, because it may belong to an existing cluster whose
+//! members are missing from its `--peers`.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -119,7 +119,7 @@ impl<'a> Newcomer<'a> {
             Ok(Mail::Join { restored, .. }) if restored != self.restored => {
                 self.new.remove(&from);
                 let reason =
-                    "its folder begins with other data: restore the same backup for every founder, or none";
+                    "its data differs: restore the same backup on all initial members, or on none of them";
                 self.later.insert(from, reason.to_owned());
             }
             Ok(Mail::Join { folder, founders: same, .. }) if same == founders => {
@@ -129,7 +129,8 @@ impl<'a> Newcomer<'a> {
             Ok(Mail::Join { founders: other, .. }) => {
                 self.new.remove(&from);
                 let reason = format!(
-                    "its --peers name {other:?}, and those of this member name {founders:?}: give all of them the same"
+                    "its --peers lists {other:?}, but this member's lists {founders:?}: use the same --peers \
+                     on all members"
                 );
                 self.later.insert(from, reason);
             }
@@ -137,7 +138,7 @@ impl<'a> Newcomer<'a> {
             Ok(Mail::Answer { folder, .. }) if folder != self.folder => (),
             Ok(Mail::Answer { answer: Answer::Welcome(origin), .. }) => return Ok(Some(origin)),
             Ok(Mail::Answer { answer: Answer::Known, .. }) => {
-                return Err(format!("{from} knows {id} with another data folder. {}", how_to_replace(id)));
+                return Err(format!("{from} expects a different folder for {id}. {}", how_to_replace(id)));
             }
             Ok(Mail::Answer { answer: Answer::Later(reason), .. }) => _ = self.later.insert(from, reason),
             _ => (),
@@ -152,7 +153,8 @@ impl<'a> Newcomer<'a> {
             None => {
                 let address = self.peers.get(&id).map_or("it", String::as_str);
                 format!(
-                    "{address} does not answer: start it, or upgrade it if it runs an earlier version. If it is lost for good, leave it out of --peers"
+                    "{address} is not responding: start it, or upgrade it if it runs an older version. If it \
+                     is permanently lost, remove it from --peers"
                 )
             }
         };
@@ -160,9 +162,10 @@ impl<'a> Newcomer<'a> {
             self.others().filter(|id| !self.new.contains_key(id)).map(|id| format!("{id} ({})", reason(id)));
         let waits = waits.collect::<Vec<_>>();
         let waits =
-            if waits.is_empty() { String::new() } else { format!(". It waits for {}", waits.join(", ")) };
+            if waits.is_empty() { String::new() } else { format!(". Waiting for {}", waits.join(", ")) };
         format!(
-            "its data folder is empty, so it does not take part until the other members confirm that {} is a new id{waits}",
+            "the data folder is empty, so this member cannot participate until the others confirm that {} \
+             is a new id{waits}",
             self.id
         )
     }

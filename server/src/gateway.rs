@@ -1,8 +1,8 @@
-//! Brings the requests of clients to the leader. If there is no answer, the gateway tries again,
-//! perhaps at another member, until the time of the request is up.
+//! Forwards client requests to the leader. If there is no response, the gateway retries, possibly
+//! on a different member, until the request times out.
 //!
-//! Each attempt has the same id, so a request takes effect once. A client of the
-//! [store](wavetank_store::client_of) has only one request open at a time. So each server acts as
+//! All attempts use the same request id, so a request is never applied twice. A [store
+//! client](wavetank_store::client_of) can have only one request in flight, so each server acts as
 //! many clients.
 
 mod members;
@@ -53,7 +53,7 @@ const REST: Duration = Duration::from_millis(20);
 /// How long a leader tries to make a change of members that another member has asked for.
 const CHANGE: Duration = Duration::from_secs(4);
 
-const TOO_MANY: &str = "this member has too many requests open";
+const TOO_MANY: &str = "this member has too many requests in flight";
 
 /// Why a request has no answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -217,7 +217,7 @@ impl Gateway {
         let deadline = Instant::now() + within;
         if self.has_met_only_other_clusters.load(Ordering::Relaxed) {
             return Err(Failure::NoEffect(
-                "this member's data folder belongs to another cluster: see its log",
+                "this member's data folder belongs to another cluster: see the member's log output",
             ));
         }
         let Some(busy) = self.client() else {
@@ -271,7 +271,7 @@ impl Gateway {
             }
             sleep(REST).await;
         }
-        Err(Failure::NoEffect("this member lags behind the others"))
+        Err(Failure::NoEffect("this member is lagging behind the others"))
     }
 
     async fn ask_as(&self, id: RequestId, request: &Request, deadline: Instant) -> Result<Reply, Failure> {
@@ -293,7 +293,7 @@ impl Gateway {
             match timeout(left.min(ATTEMPT), answer).await {
                 Ok(Ok(Outcome::Done(reply))) => {
                     self.leader.store(to.number(), Ordering::Relaxed);
-                    return decode(&reply).map_err(|_| Failure::Unknown("the answer cannot be read"));
+                    return decode(&reply).map_err(|_| Failure::Unknown("failed to decode the reply"));
                 }
                 Ok(Ok(Outcome::Refused { leader: Some(leader) })) if leader != to => to = leader,
                 Ok(_) => {
@@ -362,7 +362,8 @@ impl Gateway {
         let kept = self.data.require_format(format.min(Kv::FORMAT));
         if let Err(error) = &kept {
             log::warn!(
-                "ignores a message of format {format}, because this format cannot be recorded in the data folder: {error}"
+                "ignoring a message in format {format}: failed to record the format in the data folder: \
+                 {error}"
             );
         }
         kept.is_ok()
@@ -414,9 +415,9 @@ impl Gateway {
             Ok(Mail::Answer { .. }) => (),
             Ok(Mail::Crash) if self.is_for_trying => std::process::abort(),
             Ok(Mail::Crash) => log::warn!(
-                "ignores that {from} asks this member to crash: only members of `serve --local` do so"
+                "ignoring a crash request from {from}: only members started by `serve --local` accept it"
             ),
-            Err(error) => log::warn!("{from} sent mail that cannot be read: {error}"),
+            Err(error) => log::warn!("failed to decode a gateway message from {from}: {error}"),
         }
     }
 
@@ -534,13 +535,13 @@ impl Service for Gateway {
     fn reached(&self, branch: &'static str) {
         *locked(&self.events).entry(branch).or_default() += 1;
         let what = match branch {
-            branches::TAKEN => "has taken a snapshot of its store",
+            branches::TAKEN => "took a snapshot of the store",
             branches::SENDING => {
-                "sends a snapshot to a member that lacks entries which are no longer in the log"
+                "sending a snapshot to a member that needs entries that have already been compacted"
             }
-            branches::SENT => "has sent the snapshot",
-            branches::FAILED => "has stopped sending the snapshot: the other member does not answer",
-            branches::INSTALLED => "has received a snapshot and replaced its store with it",
+            branches::SENT => "finished sending the snapshot",
+            branches::FAILED => "stopped sending the snapshot: the receiver is not responding",
+            branches::INSTALLED => "received a snapshot and restored the store from it",
             _ => return,
         };
         log::info!("{what}");
@@ -552,7 +553,7 @@ impl Service for Gateway {
 
     fn ended(&self, reason: String) {
         let reason = if reason == LOST_ENTRIES { self.lost_entries() } else { reason };
-        eprintln!("n{} stops: {reason}", self.id.number());
+        eprintln!("n{} is stopping: {reason}", self.id.number());
         std::process::exit(1);
     }
 }

@@ -1,7 +1,7 @@
-//! The HTTP interface: keys and values, members, and the state of a member.
+//! The HTTP API for keys and values, cluster membership and member status.
 //!
-//! Every error is JSON. It says whether the request had an effect, and what to do next. Caches must
-//! not store any answer, because it may be outdated a moment later.
+//! Errors are returned as JSON, and state whether the request took effect and what to do next.
+//! Responses must not be cached, because they can become stale at any time.
 
 mod status;
 mod keys;
@@ -55,7 +55,7 @@ impl From<Failure> for Problem {
     fn from(failure: Failure) -> Self {
         let status = StatusCode::SERVICE_UNAVAILABLE;
         match failure {
-            Failure::NoEffect(error) => Self::new(status, error, "try again, here or at another member"),
+            Failure::NoEffect(error) => Self::new(status, error, "retry on this member or another one"),
             Failure::Unknown(error) => Self {
                 status,
                 error: error.to_owned(),
@@ -69,10 +69,10 @@ impl From<Failure> for Problem {
 impl From<NoData> for Problem {
     fn from(reason: NoData) -> Self {
         let (error, next) = match reason {
-            NoData::Recovering => ("this member is still recovering", "try again, here or at another member"),
+            NoData::Recovering => ("this member is still recovering", "retry on this member or another one"),
             NoData::NothingApplied => (
                 "this member has no data yet",
-                "ask another member; if this one is new, POST /members adds it",
+                "try another member; if this member is new, add it with POST /members",
             ),
         };
         Self::new(StatusCode::SERVICE_UNAVAILABLE, error, next)
@@ -101,7 +101,7 @@ pub(crate) fn router(gateway: Arc<Gateway>) -> Router {
         .fallback(async || {
             Problem::new(
                 StatusCode::NOT_FOUND,
-                "there is nothing here",
+                "no such endpoint",
                 "see /kv/KEY, /kv?prefix=, /members, /status, /health, /metrics and /dump",
             )
         })
@@ -120,16 +120,17 @@ async fn other_method(method: Method) -> Problem {
     let status = if is_known { StatusCode::METHOD_NOT_ALLOWED } else { StatusCode::NOT_IMPLEMENTED };
     Problem::new(
         status,
-        "this path does not take this method",
-        "the header Allow lists those that it takes. GET /kv/KEY reads a key, and GET /status lists the members",
+        "this method is not supported for this path",
+        "the Allow header lists the supported methods. Use GET /kv/KEY to read a key, and GET /status to \
+         list the members",
     )
 }
 
 /// Reads the content of a request, which has to arrive completely and in time.
 async fn content(headers: &HeaderMap, body: Body, most: usize) -> Result<Bytes, Problem> {
     let too_long = || {
-        let error = format!("the content is too long: more than {most} bytes");
-        Problem::new(StatusCode::PAYLOAD_TOO_LARGE, error, "send less: a value has at most 1 MiB")
+        let error = format!("the request body is too long: the limit is {most} bytes");
+        Problem::new(StatusCode::PAYLOAD_TOO_LARGE, error, "send a smaller body: values are limited to 1 MiB")
     };
     // A client that sends `Expect: 100-continue` gets this answer before it sends the content.
     let announced = headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
@@ -141,9 +142,9 @@ async fn content(headers: &HeaderMap, body: Body, most: usize) -> Result<Bytes, 
         return Err(too_long());
     }
     let slow =
-        |_| Problem::new(StatusCode::REQUEST_TIMEOUT, "the content did not arrive in time", "send it again");
+        |_| Problem::new(StatusCode::REQUEST_TIMEOUT, "timed out reading the request body", "try again");
     timeout(TIMEOUT, to_bytes(body, most)).await.map_err(slow)?.map_err(|error| {
         let is_long = error.source().is_some_and(|source| source.is::<LengthLimitError>());
-        if is_long { too_long() } else { Problem::bad("the content was cut off", "send it again, whole") }
+        if is_long { too_long() } else { Problem::bad("the request body was cut off", "resend it in full") }
     })
 }

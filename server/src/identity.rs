@@ -1,8 +1,9 @@
-//! The identity of a data folder: the member and the cluster that it belongs to. A cluster is
-//! identified by a random number.
+//! The identity of a data folder, which records the member and cluster that the folder belongs to.
+//! A cluster is identified by a random number.
 //!
-//! The file `identity` holds it, as JSON. Fields are only added. The first release neither writes
-//! nor reads this file. A folder from that release gets one once all members run a later version.
+//! The identity is stored as JSON in the `identity` file. Fields may be added but never removed.
+//! The first release does not read or write this file; a folder created by that release gets one
+//! once all members run a later version.
 
 use std::collections::BTreeMap;
 
@@ -76,7 +77,8 @@ pub(crate) struct Identity {
 pub(crate) fn how_to_replace(id: NodeId) -> String {
     let number = id.number();
     format!(
-        "If the data folder that {id} had is still there, start {id} with it. If it is lost, replace the member: send DELETE /members/{number} to \
-         another member, then start one with a new id and an empty folder, and add it with POST /members"
+        "If the original data folder of {id} still exists, start {id} with it. If it is lost, \
+         replace the member: send DELETE /members/{number} to another member, then start a member with \
+         a new id and an empty folder, and add it with POST /members"
     )
 }

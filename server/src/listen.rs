@@ -1,5 +1,5 @@
-//! Accepts HTTP connections. Limits on time, size and number keep clients from blocking the member
-//! or using up its memory and files.
+//! Accepts HTTP connections. Timeouts, size limits and a connection limit prevent clients from
+//! blocking the member or exhausting its memory and file descriptors.
 
 use std::{sync::Arc, time::Duration};
 
@@ -45,7 +45,7 @@ fn places() -> usize {
     let places = files.saturating_sub(RESERVED_FILES).max(files / 4).min(MAX_CONNECTIONS as u64);
     if places < MAX_CONNECTIONS as u64 {
         log::warn!(
-            "serves at most {places} clients at once, because the system allows {files} open files: see ulimit -n"
+            "limiting concurrent clients to {places} because the open file limit is {files}: see ulimit -n"
         );
     }
     places as usize

@@ -1,9 +1,9 @@
-//! `wavetank-kv`: a replicated key-value server. Its members run the process that the simulator
-//! tests.
+//! `wavetank-kv`: a replicated key-value server. Its members run the same process that is tested in
+//! the simulator.
 //!
-//! [`listen`] accepts the connection of a client, and [`http`] reads its request. [`gateway`] sends
-//! the request to the leader. The leader's process, which `wavetank-driver` runs, acknowledges a
-//! write when a majority of the members has it on disk. [`serve`] puts these parts together.
+//! [`listen`] accepts client connections, [`http`] parses the requests, and [`gateway`] forwards
+//! them to the leader. The leader's process, run by `wavetank-driver`, acknowledges a write once a
+//! majority of members have it on disk. [`serve`] wires these components together.
 
 mod messages;
 mod identity;

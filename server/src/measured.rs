@@ -1,4 +1,4 @@
-//! Measures what a member writes to its disk and how long syncs take, for the metrics.
+//! Collects disk metrics: the number of bytes written and the duration of syncs.
 
 use std::{
     sync::{Arc, Mutex},

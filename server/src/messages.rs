@@ -1,4 +1,4 @@
-//! Writes the log messages of a member to standard error, for its operator.
+//! A logger that writes a member's log messages to standard error.
 
 use log::{Level, LevelFilter, Log, Metadata, Record};
 use wavetank_process::raft_core::NodeId;

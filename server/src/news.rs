@@ -1,5 +1,5 @@
-//! Logs changes that an operator should know of: a new leader, new members, and a new format that
-//! all members read.
+//! Logs changes that are relevant to operators: a new leader, a membership change, or a new data
+//! format supported by all members.
 
 use std::mem;
 
@@ -16,12 +16,12 @@ impl News {
     pub(crate) fn changes(&mut self, view: &View) -> Vec<String> {
         let term = view.observed.term.0;
         let leader = match view.observed.leader {
-            Some(leader) => format!("{leader} leads in term {term}"),
-            None => format!("no leader is known in term {term}"),
+            Some(leader) => format!("{leader} is the leader in term {term}"),
+            None => format!("no known leader in term {term}"),
         };
         let name = |id: NodeId| format!("{id}{}", if view.members.is_voter(id) { "" } else { " (learner)" });
         let members = view.members.members().into_iter().map(name).collect::<Vec<_>>().join(", ");
-        let format = format!("all members read format {}", view.format);
+        let format = format!("all members support format {}", view.format);
         let news = [leader, format!("the members are {members}"), format];
         let before = mem::replace(&mut self.0, news.clone());
         let changed = news.into_iter().zip(before).filter(|(news, before)| news != before);

@@ -1,9 +1,9 @@
-//! Limits how long a connection may be silent. The limit is long between two requests, and short
-//! while the head of a request arrives.
+//! Connection timeouts: a long idle timeout between requests, and a short timeout for reading the
+//! request headers.
 //!
-//! `hyper` has one time limit for both. It starts a timer when it begins to wait for a request. The
-//! [timer](RequestTimer) that we give it checks whether any byte has arrived since then, and
-//! uses the limit that applies.
+//! `hyper` uses a single timeout for both cases, and starts a timer when it begins waiting for a
+//! request. Our [timer](RequestTimer) checks whether any bytes have arrived since then and applies
+//! the appropriate timeout.
 
 use std::{
     pin::Pin,

@@ -1,5 +1,4 @@
-//! `wavetank-kv serve`: one member of a cluster, or a whole cluster on this machine for a first
-//! try.
+//! `wavetank-kv serve`: runs one member of a cluster, or a whole local cluster for experimentation.
 
 use std::{
     collections::BTreeMap,
@@ -38,54 +37,54 @@ use crate::{
     waiting,
 };
 
-/// Serve keys and values
+/// Run the key-value server
 ///
-/// A write is acknowledged when a majority of the members has it on disk. So a minority of them can
-/// fail at any time, and nothing is lost.
+/// A write is acknowledged once a majority of members have it on disk, so a minority can fail at
+/// any time without data loss.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Examples:
-  wavetank-kv serve --local 3                    a cluster on this machine, for a first try
+  wavetank-kv serve --local 3                    start a local cluster to try it out
   wavetank-kv serve --id 1 --peers 1=10.0.0.1:7200,2=10.0.0.2:7200,3=10.0.0.3:7200 \\
       --data /var/lib/kv --http 10.0.0.1:7100 \\
       --tls-authority ca.pem --tls-certificate n1.pem --tls-key n1.key
 
-Exit codes: 0 after SIGTERM or Ctrl-C, 1 when the member cannot continue, 2 bad usage")]
+Exit codes: 0 after SIGTERM or Ctrl-C, 1 if the member cannot continue, 2 on invalid usage")]
 pub(crate) struct Serve {
-    /// Start this many members on this machine, with HTTP on port 7101 and the next ones
+    /// Start a local cluster of N members, serving HTTP on consecutive ports from 7101
     #[arg(long, value_name = "N", conflicts_with_all = ["id", "peers", "http"], value_parser = clap::value_parser!(u16).range(1..=9))]
     local: Option<u16>,
-    /// The id of this member, a number from 1
+    /// The id of this member (a positive integer)
     #[arg(long, value_name = "ID", value_parser = node_id, required_unless_present = "local", requires_all = ["peers", "data", "http"])]
     id: Option<NodeId>,
-    /// The members, and the addresses where they reach each other. A new cluster is founded by all
-    /// members that are named here. Later any member of the cluster is enough
+    /// The cluster members and their peer addresses. For a new cluster, list all initial members.
+    /// For an existing cluster, listing any one member is enough
     #[arg(long, value_name = "ID=HOST:PORT,..", value_parser = peers)]
     peers: Option<Peers>,
-    /// Where to accept connections of other members [default: its address in --peers]
+    /// The address to listen on for peer connections [default: this member's address in --peers]
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<SocketAddr>,
-    /// The folder for the log and snapshots. Each member needs its own
+    /// The data folder for the log and snapshots. Each member needs a separate folder
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Where to accept connections of clients
+    /// The address to listen on for client connections
     #[arg(long, value_name = "ADDRESS")]
     http: Option<SocketAddr>,
-    /// The name of the cluster. Members of clusters with other names are refused
+    /// The cluster name. Connections from members with a different cluster name are rejected
     #[arg(long, value_name = "NAME", default_value = "wavetank")]
     cluster: String,
     #[command(flatten)]
     certificates: Certificates,
-    /// With --local, the members use the ports after this one
+    /// The base port for --local. Members use the ports that follow it
     #[arg(long, hide = true, default_value_t = 7100)]
     port: u16,
-    /// Standard input is the socket that accepts clients, and any client may crash the leader
+    /// Use standard input as the client listening socket, and allow any client to crash the leader
     #[arg(long, hide = true)]
     for_trying: bool,
 }
 
 pub(crate) fn node_id(text: &str) -> Result<NodeId, String> {
-    text.parse().ok().and_then(NodeId::new).ok_or_else(|| "the id of a member is a number from 1".to_owned())
+    text.parse().ok().and_then(NodeId::new).ok_or_else(|| "a member id must be a positive integer".to_owned())
 }
 
 pub(crate) fn peers(text: &str) -> Result<Peers, String> {
@@ -127,25 +126,26 @@ async fn serve_member(arguments: Serve) -> io::Result<()> {
     let (Some(id), Some(peers), Some(folder), Some(http)) =
         (arguments.id, arguments.peers.clone(), arguments.data.clone(), arguments.http)
     else {
-        return Err(io::Error::other("it needs --id, --peers, --data and --http"));
+        return Err(io::Error::other("--id, --peers, --data and --http are required"));
     };
     let tls = arguments.certificates.load()?;
     let listen = match (arguments.listen, peers.get(&id)) {
         (Some(listen), _) => listen,
         (None, Some(own)) => own.parse().map_err(|_| {
             io::Error::other(format!(
-                "{own} in --peers is not of the form IP:PORT: say with --listen where to accept connections"
+                "{own} in --peers is not of the form IP:PORT: use --listen to set the address to listen on"
             ))
         })?,
         (None, None) => {
             return Err(io::Error::other(format!(
-                "n{} is not in --peers: say with --listen where to accept connections",
+                "n{} is not listed in --peers: use --listen to set the address to listen on",
                 id.number()
             )));
         }
     };
     if tls.is_none() && !(listen.ip().is_loopback() && http.ip().is_loopback()) {
-        let error = "connections from other machines need certificates: give --tls-authority, --tls-certificate and --tls-key";
+        let error = "listening on a non-loopback address requires certificates: pass --tls-authority, \
+                     --tls-certificate and --tls-key";
         return Err(io::Error::other(error));
     }
     messages::show(id);
@@ -179,7 +179,7 @@ async fn serve_member(arguments: Serve) -> io::Result<()> {
     let mut stop = std::pin::pin!(stop_signal());
 
     let (serves, when_it_serves) = watch::channel(None);
-    let (waits_for, missing) = watch::channel("it is looking for its cluster".to_owned());
+    let (waits_for, missing) = watch::channel("it is still looking for its cluster".to_owned());
     let (stops, has_stopped) = oneshot::channel::<()>();
     let clients = tokio::net::TcpListener::from_std(clients)?;
     let waiting = waiting::router(when_it_serves.clone(), missing);
@@ -338,7 +338,7 @@ async fn serve_locally(members: u16, port: u16, data: &Path) -> io::Result<()> {
         println!("n{member}: http://{address}");
         cluster.push((command, running));
     }
-    println!("\nThe data is in {}. Ctrl-C stops the cluster. Try this in another terminal:", data.display());
+    println!("\nData is stored in {}. Press Ctrl-C to stop. Try this in another terminal:", data.display());
     println!(
         "  curl -X PUT {}/kv/hello -d world\n  curl {}/kv/hello",
         address(port, 1),
@@ -352,7 +352,7 @@ async fn serve_locally(members: u16, port: u16, data: &Path) -> io::Result<()> {
         }
         for ((command, running), member) in cluster.iter_mut().zip(1..) {
             if let Some(status) = running.try_wait()? {
-                println!("n{member} has ended ({status}) and is started again");
+                println!("n{member} exited ({status}); restarting it");
                 *running = command.spawn()?;
             }
         }

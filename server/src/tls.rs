@@ -1,5 +1,5 @@
-//! Loads certificates, and loads them again when their files change. Both ends of a connection show
-//! a certificate of the same authority.
+//! Loads TLS certificates and reloads them when the files change. Both ends of a connection must
+//! present a certificate signed by the same certificate authority.
 
 use std::{fs, io, path::Path, sync::Arc, time::Duration};
 
@@ -19,13 +19,13 @@ const LOOK: Duration = Duration::from_secs(1);
 /// The files with the certificates.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Certificates {
-    /// The authority that has signed the certificates of members and clients, as PEM
+    /// The certificate authority that signed the member and client certificates, in PEM format
     #[arg(long, value_name = "FILE", requires_all = ["tls_certificate", "tls_key"])]
     pub(crate) tls_authority: Option<std::path::PathBuf>,
-    /// This member's certificate, as PEM
+    /// This member's certificate, in PEM format
     #[arg(long, value_name = "FILE", requires = "tls_authority")]
     pub(crate) tls_certificate: Option<std::path::PathBuf>,
-    /// The private key of this certificate, as PEM
+    /// The private key for this member's certificate, in PEM format
     #[arg(long, value_name = "FILE", requires = "tls_authority")]
     pub(crate) tls_key: Option<std::path::PathBuf>,
 }
@@ -76,10 +76,10 @@ impl Certificates {
                     Ok(Some(tls)) => {
                         sender.send_replace(Arc::clone(&tls.server));
                         network.set_tls(tls);
-                        log::info!("new connections use the new certificates");
+                        log::info!("reloaded the certificates; new connections will use them");
                     }
                     Ok(None) => (),
-                    Err(error) => log::warn!("the new certificates are not used: {error}"),
+                    Err(error) => log::warn!("failed to reload the certificates: {error}"),
                 }
                 known = contents;
             }

@@ -1,9 +1,9 @@
-//! `wavetank-kv torture`: tests a cluster of real processes under real faults. The linearizability
-//! checker that the simulator uses also checks the history of these clients.
+//! `wavetank-kv torture`: tests a cluster of real processes under real faults. The client history
+//! is verified with the same linearizability checker that the simulator uses.
 //!
-//! All members run on this machine. Each is reached through a [proxy](links), and has its data on a
-//! [file system that can lose unsynced data](power_loss::Disks). In each round, [faults] are injected and
-//! then healed. When all members serve again, the round's history is checked.
+//! All members run on this machine. Each one sits behind a [proxy](links) and stores its data on a
+//! [file system that can lose unsynced data](power_loss::Disks). Each round injects [faults] and
+//! then heals them. Once all members are serving again, the round's history is checked.
 
 mod links;
 mod clients;
@@ -37,27 +37,27 @@ use clients::{KvHistory, Recorder};
 use faults::{Counts, Fault};
 use links::Links;
 
-/// Test a cluster under real faults, and check the answers that its clients get
+/// Test a cluster under real faults and check the responses its clients receive
 ///
-/// Members are killed, paused or isolated, and lose power. Their disks fill up, and servers join
-/// and leave. Then all faults are healed. Every member has to serve again, and one order of all
-/// operations has to explain every answer.
+/// The test kills, pauses and isolates members, simulates power loss, fills up disks, and adds and
+/// removes servers. It then heals all faults. To pass, every member must resume serving and the
+/// client history must be linearizable.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Examples:
   wavetank-kv torture                          takes a minute
   wavetank-kv torture --until 30m --seed 7
-  wavetank-kv torture --server etcd            tests another server
+  wavetank-kv torture --server etcd            tests etcd instead
 
-Exit codes: 0 passed, 1 not passed, 2 bad usage")]
+Exit codes: 0 if the test passed, 1 if it did not, 2 on invalid usage")]
 pub(crate) struct Torture {
     /// The server to test
     #[arg(long, value_enum, default_value_t)]
     server: Which,
-    /// How long to test: 90s, 30m, 8h
+    /// How long to run the test, e.g. 90s, 30m or 8h
     #[arg(long, value_name = "TIME", default_value = "60s", value_parser = span)]
     until: Duration,
-    /// Decides which faults are injected. Their exact timing still differs between runs
+    /// The seed that selects the faults to inject. Their exact timing still varies between runs
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
     /// The number of members
@@ -66,10 +66,10 @@ pub(crate) struct Torture {
     /// The number of concurrent clients
     #[arg(long, value_name = "N", default_value_t = 8)]
     clients: usize,
-    /// The folder for logs, and for the history of a failure
+    /// The output folder for logs and, if the test fails, the client history
     #[arg(long, value_name = "DIR", default_value = "torture")]
     output: PathBuf,
-    /// Further arguments for each member
+    /// Extra arguments to pass to each member
     #[arg(last = true, value_name = "ARGUMENT", hide = true)]
     arguments: Vec<String>,
 }
@@ -84,7 +84,7 @@ enum Which {
 
 fn span(text: &str) -> Result<Duration, String> {
     // For `humantime`, `M` would be a month.
-    humantime::parse_duration(&text.to_lowercase()).map_err(|_| "a time looks like 90s, 30m or 8h".to_owned())
+    humantime::parse_duration(&text.to_lowercase()).map_err(|_| "expected e.g. 90s, 30m or 8h".to_owned())
 }
 
 /// How long a member may take to serve again after all faults are healed.
@@ -135,12 +135,12 @@ async fn run<S: Server>(arguments: &Torture, server: S) -> io::Result<bool> {
     let disks = match Disks::mount(&arguments.output.join("disks"), arguments.seed) {
         Ok(disks) => Some(Arc::new(disks)),
         Err(error) if error.kind() == io::ErrorKind::ResourceBusy => {
-            let reason = format!("{error}. If another test runs there, choose another folder with --output");
+            let reason = format!("{error}. If another test is using this folder, pass a different --output");
             return Err(io::Error::new(error.kind(), reason));
         }
         Err(error) => {
             println!(
-                "loss of power: NOT TESTED, because this machine does not allow a file system to be mounted: {error}"
+                "power loss: NOT TESTED, because this machine does not allow mounting a file system: {error}"
             );
             None
         }
@@ -178,9 +178,9 @@ async fn run<S: Server>(arguments: &Torture, server: S) -> io::Result<bool> {
     println!("{}", cluster.counts);
     let (is_passed, verdict) = match (is_right, cluster.disks.is_some(), cluster.undecided) {
         (false, ..) => (false, format!("FAILED: see {}", arguments.output.display())),
-        (true, false, _) => (false, "not passed: the loss of power was not tested".to_owned()),
+        (true, false, _) => (false, "not passed: power loss was not tested".to_owned()),
         (true, true, undecided @ 1..) => {
-            (false, format!("not passed: the check of {undecided} histories was inconclusive"))
+            (false, format!("not passed: the check was inconclusive for {undecided} histories"))
         }
         (true, true, 0) => {
             let passed =
@@ -282,7 +282,7 @@ impl<S: Server> Cluster<S> {
         let words = S::PANIC?;
         let machines = locked(&self.machines);
         let panicked = machines.iter().find(|machine| 0 < machine.count_written(words));
-        panicked.map(|machine| format!("n{} has panicked", machine.place.member))
+        panicked.map(|machine| format!("n{} panicked", machine.place.member))
     }
 
     /// Returns whether a history is linearizable. `wrong` is a violation that was found in another
@@ -353,7 +353,8 @@ impl<S: Server> Cluster<S> {
             while !serves(&mut client, &format!("back-{round}-{member}"), Duration::from_secs(5)).await {
                 if deadline < Instant::now() {
                     println!(
-                        "round {round}: VIOLATION: n{member} does not serve again, {} s after all faults were healed",
+                        "round {round}: VIOLATION: n{member} is still not serving {} s after all faults were \
+                         healed",
                         COMES_BACK.as_secs()
                     );
                     return false;

@@ -1,5 +1,5 @@
-//! Lets HTTP requests wait while a member does not know its cluster yet. If that takes too long, the
-//! answer is an error that says what is missing.
+//! Holds HTTP requests until the member has found its cluster. If that takes too long, the request
+//! fails with an error that explains what the member is waiting for.
 
 use axum::{
     Router,
@@ -32,7 +32,7 @@ async fn answer(
         let Ok(response) = TowerToHyperService::new(router).call(request).await;
         return response;
     }
-    let error = format!("this member does not serve yet: {}", *waits_for.borrow());
-    let next = "ask another member, or do what the error says";
+    let error = format!("this member is not ready yet: {}", *waits_for.borrow());
+    let next = "try another member, or follow the instructions in the error message";
     Problem::new(StatusCode::SERVICE_UNAVAILABLE, error, next).into_response()
 }

@@ -1,7 +1,7 @@
-//! Makes a failing run easy to understand.
+//! Tools for understanding a failing run.
 //!
-//! - [`story`]: chooses the events that led to a violation.
-//! - [`shrink`]: reduces a failing run to what the failure needs.
+//! - [`story`]: selects the events that led to a violation.
+//! - [`shrink`]: reduces a failing run to the steps required to reproduce the failure.
 //! - [`explain`]: finds the event that made a failure likely.
 
 pub mod story;

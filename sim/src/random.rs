@@ -1,8 +1,9 @@
-//! Random runs.
+//! Randomized simulation runs.
 //!
-//! - [`model`], [`swarm`], [`fault_injector`] and [`run`]: one run, from its seed to its verdict.
+//! - [`model`], [`swarm`], [`fault_injector`] and [`run`]: execute a single run, from seed to
+//!   verdict.
 //! - [`explore`]: runs many seeds.
-//! - [`trial`]: finds out which features an implementation has.
+//! - [`trial`]: detects which features an implementation supports.
 
 pub mod explore;
 pub mod trial;

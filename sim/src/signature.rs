@@ -1,9 +1,9 @@
-//! Says whether two violations are the same failure. Shrinking, the groups of an exploration, tests and
-//! the exam all ask here.
+//! Decides whether two violations are the same failure. Used by the shrinker, by tests, by the
+//! exam, and to group the failures found in an exploration.
 
 use wavetank_engine::checking::{checks::Violation, names};
 
-/// What a violation is, without the servers, terms and indexes in which it happened to show.
+/// Identifies a violation independently of the servers, terms and indexes involved.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Signature {
     check: String,
@@ -14,7 +14,7 @@ pub struct Signature {
 }
 
 impl Signature {
-    /// The signature of this violation.
+    /// Returns the signature of a violation.
     pub fn of(Violation { check, message, about, .. }: &Violation) -> Self {
         // For a cluster that is stuck, it is chance which demand it misses first.
         let clause = about.clause.clone().filter(|_| check != names::LIVENESS);
@@ -30,7 +30,7 @@ impl Signature {
         Self { check: check.clone(), rule: about.rule.clone(), clause, place }
     }
 
-    /// The check that finds the violation.
+    /// Returns the name of the check that found the violation.
     pub fn check(&self) -> &str {
         &self.check
     }

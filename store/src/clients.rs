@@ -1,14 +1,13 @@
-//! Clients that are servers: a server makes requests on behalf of the clients that are connected to
-//! it.
+//! Client ids for servers, which make requests on behalf of the clients connected to them.
 //!
-//! A client has one request open at a time, and a server has several. So a server acts as several
-//! clients. Their ids contain the id of the server and how often it has started before. This has
-//! two effects:
+//! A client has one request in flight at a time, but a server may have several, so a server acts as
+//! several clients. Each of these client ids contains the server's id and the number of times it
+//! has started before. This has two consequences:
 //!
-//! - An id is never used again.
-//! - When the first command of a server's next incarnation is applied, the sessions of the earlier
-//!   incarnations end. This is an event in the log, so it happens at the same place on all
-//!   replicas, without a clock.
+//! - An id is never reused.
+//! - The sessions of a server's earlier incarnations end when the first command from its next
+//!   incarnation is applied. Because this is driven by the log, it happens at the same index on
+//!   every replica and does not need a clock.
 
 use std::ops::RangeInclusive;
 
@@ -19,8 +18,8 @@ const SLOT_BITS: u32 = 16;
 /// The number of bits for how often the server has started before.
 const INCARNATION_BITS: u32 = 24;
 
-/// One of the clients as which a server acts in this incarnation. `None` if a number is too large
-/// for the id.
+/// Returns the client id that a server uses for the given incarnation and slot. Returns `None` if
+/// any of the numbers is too large to fit in the id.
 pub fn client_of(server: NodeId, incarnation: u64, slot: u16) -> Option<ClientId> {
     let fits =
         server.number() < 1 << (64 - INCARNATION_BITS - SLOT_BITS) && incarnation < 1 << INCARNATION_BITS;
@@ -29,7 +28,7 @@ pub fn client_of(server: NodeId, incarnation: u64, slot: u16) -> Option<ClientId
     fits.then(id).map(ClientId)
 }
 
-/// The server that acts as this client. `None` for a client that is no server.
+/// Returns the server that uses this client id, or `None` if the client is not a server.
 pub fn server_of(client: ClientId) -> Option<NodeId> {
     NodeId::new(client.0 >> (INCARNATION_BITS + SLOT_BITS))
 }

@@ -1,20 +1,21 @@
-//! The formats of commands and snapshots, and how members announce which ones they read.
+//! The formats of commands and snapshots, and the mechanism that members use to announce which
+//! formats they support.
 //!
 //! | format | commands | snapshots |
 //! |---|---|---|
-//! | 1 | a [request](crate::Request) | the state, in postcard |
-//! | 2 | `fe 02`, the number of the server's start (8 bytes, little endian), a request | ten times `ff`, `02`, the numbers of starts, the state |
+//! | 1 | a [request](crate::Request) | the state, encoded with postcard |
+//! | 2 | `fe 02`, the server's start number (8 bytes, little endian), a request | ten `ff` bytes, `02`, the start numbers, the state |
 //!
-//! A later format begins with the same bytes and its own number. To add one, raise [`FORMAT`], add
-//! a line here, and write it only where
-//! [`Replica::common_format`](wavetank_process::Replica::common_format) allows that.
+//! Later formats start with the same marker bytes, followed by their own format number. To add a
+//! format, increment [`FORMAT`], add a row to this table, and write the new format only when
+//! [`Replica::common_format`](wavetank_process::Replica::common_format) allows it.
 //!
-//! A member announces the newest format that it reads by a command that does nothing. The sequence
-//! number of the request is the format. The member sends it as one of its own
-//! [clients](crate::client_of), which makes no other requests. So all versions of the store keep
-//! announcements, as sessions. An announcement also ends as sessions do: with the first request of
-//! the member's next incarnation. So a member that restarts with an older version soon no longer
-//! counts as a reader of the new format.
+//! A member announces the newest format it can read by sending a no-op command whose sequence
+//! number is the format number. It sends the command from one of its own
+//! [clients](crate::client_of), which makes no other requests. Every version of the store therefore
+//! records announcements as ordinary sessions. Like any session, an announcement expires with the
+//! first request from the member's next incarnation. A member that restarts with an older version
+//! thus soon stops being counted as supporting the new format.
 
 use std::collections::BTreeMap;
 

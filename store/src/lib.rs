@@ -1,23 +1,24 @@
-//! A replicated key-value store: the state machine that `wavetank-kv` serves. Simulated clusters
-//! also use it, unless a test brings a state machine of its own. It answers the commands of its
-//! clients as a [map](linearizability::specifications::key_value) does.
+//! The state machine of a replicated key-value store, as served by `wavetank-kv`. Simulated
+//! clusters also use it, unless a test provides its own state machine. Client commands have the
+//! semantics of a [map](linearizability::specifications::key_value).
 //!
-//! Every client has a session (§6.3): the store remembers the client's last request and the reply.
-//! A retry is the same request once more in the log. It has no effect, and gets the same reply. A
-//! client has only one request open at a time and numbers its requests upwards, so it is enough to
-//! remember one. An older request has no effect either, and its reply is that it is [`stale`]. The
-//! sessions of a [server's clients](client_of) end when the first request of that server's next
-//! incarnation is applied.
+//! Every client has a session (§6.3), in which the store remembers the client's last request and
+//! its reply. A retry puts the same request in the log a second time. The duplicate has no effect
+//! and receives the same reply. Remembering one request is enough, because a client has only one
+//! request in flight at a time and uses increasing sequence numbers. An older request also has no
+//! effect, and receives a [`stale`] reply. The sessions of a [server's clients](client_of) end when
+//! the first request from that server's next incarnation is applied.
 //!
 //! # Formats
 //!
-//! Commands and snapshots each have a format, since members with different versions share one log.
-//! In format 2, a request also contains a number for the start of its server. A server that has
-//! lost its data counts its starts from 1 again. So its new request can look like the retry of an
-//! old one. With the number, the new request does not get the old reply: it is [`stale`].
+//! Commands and snapshots have versioned formats, because members running different versions share
+//! one log. In format 2, a request also carries a *start number* that identifies one start of the
+//! sending server. A server that loses its data counts its incarnations from 1 again, so a new
+//! request could look like a retry of an old one. The start number ensures that the new request
+//! receives a [`stale`] reply instead of the old reply.
 //!
-//! Invariant: `digest` is the sum of the digests of everything in the store. Each change updates
-//! the digest, because it is read after every event.
+//! Invariant: `digest` is the sum of the digests of everything in the store. It is updated
+//! incrementally on each change, because it is read after every event.
 
 mod clients;
 mod format;
@@ -44,25 +45,25 @@ pub use request::{Condition, Request, ServerRequest};
 use saving::{SavedSession, SavedState, Saving};
 use values::{Held, Values};
 
-/// The reply to a request that is older than the last one applied for its client. The request has
-/// no effect now. Whether it had an effect when it was new is no longer known.
+/// Returns the reply for a request that is older than the client's last applied request. The
+/// request is not applied now, and the store no longer knows whether it was applied earlier.
 pub fn stale() -> Reply {
     Reply::Other("stale".to_owned())
 }
 
-/// The reply to a request that cannot be served. The request had no effect.
+/// Returns the reply for a request that cannot be served. The request had no effect.
 pub fn malformed() -> Reply {
     Reply::Other("malformed".to_owned())
 }
 
-/// The reply to a request under a key that belongs to another request. The new request had no
-/// effect.
+/// Returns the reply for a request whose idempotency key was already used by a different request.
+/// The new request had no effect.
 pub fn other_request() -> Reply {
     Reply::Other("another request".to_owned())
 }
 
-/// Encodes the addresses that go with a change of members, so that all members learn the address of
-/// a new one: see [`StateMachine::members_changed`].
+/// Encodes the addresses to attach to a membership change, so that every member learns the address
+/// of a new member. See [`StateMachine::members_changed`].
 pub fn addresses(members: &BTreeMap<NodeId, String>) -> Bytes {
     encode(members)
 }
@@ -70,7 +71,7 @@ pub fn addresses(members: &BTreeMap<NodeId, String>) -> Bytes {
 /// Encodes a command or a reply.
 ///
 /// # Panics
-/// Never for commands and replies.
+/// Panics if `message` cannot be serialized, which never happens for commands and replies.
 pub fn encode(message: &impl Serialize) -> Bytes {
     let encoded = postcard::to_allocvec(message);
     Bytes::from(encoded.expect("texts, options and flags have no value that cannot be encoded"))
@@ -79,7 +80,7 @@ pub fn encode(message: &impl Serialize) -> Bytes {
 /// Decodes a command or a reply.
 ///
 /// # Errors
-/// When the bytes are not exactly one command or reply. The error says why.
+/// Returns an error if the bytes are not exactly one command or reply.
 pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, String> {
     match postcard::take_from_bytes(bytes) {
         Ok((message, [])) => Ok(message),
@@ -88,11 +89,11 @@ pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, String> {
     }
 }
 
-/// The reply to a [list request](ServerRequest::List) ends with the value that brings it to this
-/// length, in bytes.
+/// The size limit for the reply to a [list request](ServerRequest::List), in bytes. The value that
+/// reaches this limit is the last one included.
 pub const LIST_BYTES: usize = 1 << 20;
 
-/// The store. See the [module's page](self).
+/// The key-value store. See the [module documentation](self) for details.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Kv {
     values: Values,
@@ -123,33 +124,34 @@ impl Session {
 }
 
 impl Kv {
-    /// The value of a key. `None` if the key is missing.
+    /// Returns the value of a key, or `None` if the key does not exist.
     pub fn value(&self, key: &str) -> Option<&str> {
         self.values.get(key).map(|held| &*held.value)
     }
 
-    /// The keys after this one, or all keys, in order and with their values.
+    /// Returns an ordered iterator over the key-value pairs after `key`, or over all pairs if `key`
+    /// is `None`.
     pub fn values_after<'a>(&'a self, key: Option<&'a str>) -> impl Iterator<Item = (&'a str, &'a str)> {
         let held = self.values.range_from(key.map_or(Bound::Unbounded, Bound::Excluded));
         held.map(|(key, held)| (&**key, &*held.value))
     }
 
-    /// Whether this request of a client, or a later one, was applied.
+    /// Returns `true` if this request, or a later one from the same client, has been applied.
     pub fn has_applied(&self, request: RequestId) -> bool {
         self.sessions.get(&request.client).is_some_and(|session| request.sequence <= session.sequence)
     }
 
-    /// The number of keys.
+    /// Returns the number of keys.
     pub fn keys(&self) -> usize {
         self.values.keys()
     }
 
-    /// The length of all keys and values, in bytes.
+    /// Returns the total size of all keys and values, in bytes.
     pub fn bytes(&self) -> usize {
         self.values.bytes()
     }
 
-    /// The addresses that changes of members [contained](addresses).
+    /// Returns the addresses that were [attached](addresses) to membership changes.
     pub fn addresses(&self) -> &BTreeMap<NodeId, String> {
         &self.addresses
     }
@@ -464,7 +466,8 @@ fn tagged_digest(tag: u8, held: &impl Serialize) -> u128 {
 /// Values of at least this length are digested without a copy.
 const LONG: usize = 1 << 10;
 
-/// A digest that distinguishes a value of a key from its other values. A [`Condition`] contains it.
+/// Returns a digest that distinguishes this value from other values of the same key, for use in a
+/// [`Condition`].
 pub fn tag(key: &str, value: &str) -> u128 {
     // The length distinguishes `ab` = `c` from `a` = `bc`.
     let parts = [&[VALUE_TAG][..], &(key.len() as u64).to_le_bytes(), key.as_bytes(), value.as_bytes()];

@@ -1,13 +1,13 @@
-//! Requests that take effect once, however often they are made. The store remembers the latest keys
-//! under which requests were made, with the replies.
+//! Idempotent requests, which take effect only once no matter how often they are sent. The store
+//! remembers the most recent idempotency keys and their replies.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use linearizability::specifications::key_value::Reply;
 use serde::{Deserialize, Serialize};
 
-/// How many keys the store remembers. It forgets the oldest ones in the order of the log, so all
-/// replicas forget the same ones.
+/// The number of idempotency keys that the store remembers. The oldest keys are evicted in log
+/// order, so all replicas evict the same ones.
 pub const KEYS_REMEMBERED: usize = 1 << 16;
 
 /// A request that was made under a key, and its reply.

@@ -1,12 +1,13 @@
-//! Numbers that are registered once and never change: one for the cluster, and one for the data
-//! folder of each member.
+//! Identifiers that are registered once and never change: one for the cluster, and one for each
+//! member's data directory.
 //!
-//! Servers compare them with the numbers in their folders. So a server notices the folder of
-//! another cluster, and an empty folder under an id that was used before.
+//! Servers compare these with the identifiers stored in their data directories. This lets a server
+//! detect a directory that belongs to a different cluster, or an empty directory for a member id
+//! that was used before.
 //!
-//! A registration is a [session](crate) like any other, and needs no format of its own. Its client
-//! makes a single request, which does nothing, and whose start is the registered number. So the
-//! first registration counts, and each later one is [`stale`](crate::stale).
+//! A registration is an ordinary [session](crate), so it does not need its own format. Its client
+//! makes a single no-op request whose start number is the identifier to register. The first
+//! registration therefore wins, and later ones are [`stale`](crate::stale).
 
 use std::collections::BTreeMap;
 
@@ -16,12 +17,12 @@ use wavetank_process::{ClientId, RequestId, raft_core::NodeId};
 
 use crate::{Kv, clients, request::Request};
 
-/// What a registered number belongs to.
+/// The object that a registered identifier belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Registered {
     /// The cluster.
     Cluster,
-    /// The data folder of this member.
+    /// The data directory of the given member.
     Folder(NodeId),
 }
 
@@ -34,28 +35,28 @@ fn client(of: Registered) -> ClientId {
     }
 }
 
-/// The request that registers a number, which must not be 0. It is in format 2, so all members have
-/// to read that.
+/// Creates a request that registers `number`, which must not be 0. The request uses format 2, so
+/// all members must support that format.
 pub fn registration(of: Registered, number: u64) -> (RequestId, Bytes) {
     let nothing = Request::Command(Command::PutAll { values: BTreeMap::new() });
     (RequestId { client: client(of), sequence: 1 }, nothing.encode_of_start(number))
 }
 
 impl Kv {
-    /// The number that was registered.
+    /// Returns the registered identifier, if any.
     pub fn registered(&self, of: Registered) -> Option<u64> {
         self.sessions.get(&client(of)).map(|session| session.start)
     }
 
-    /// Whether this member has registered its folder, or has made a request in any of its starts,
-    /// which are counted from 1.
+    /// Returns `true` if this member has registered its data directory, or has made a request in
+    /// any incarnation. Incarnations are counted from 1.
     pub fn knows(&self, member: NodeId) -> bool {
         self.registered(Registered::Folder(member)).is_some() || self.knows_later_start(member, 0, 0)
     }
 
-    /// Whether this member has made a request in a later start than the given one. `incarnation` is
-    /// the count of that start, and `start` its number. If so, the member's data folder is an older
-    /// copy.
+    /// Returns `true` if this member has made a request after a later start than the one identified
+    /// by `incarnation` and the start number `start`. If so, the member's data directory is an
+    /// outdated copy.
     pub fn knows_later_start(&self, member: NodeId, incarnation: u64, start: u64) -> bool {
         let Some(first) = clients::client_of(member, incarnation, 0) else { return false };
         let mut later = self.sessions.range(first..=*clients::all_of(member).end());

@@ -1,4 +1,4 @@
-//! The store's requests, including those that a plain map does not have.
+//! The store's request types, including those that go beyond a plain map.
 
 use bytes::Bytes;
 use linearizability::specifications::key_value::Command;
@@ -6,46 +6,47 @@ use serde::{Deserialize, Serialize};
 
 use crate::{decode, encode, format};
 
-/// A request. A [`Command`] is encoded as it is. The others begin with a byte with which no command
-/// begins. In the log there may be more around a request: see the [formats](crate#formats).
+/// A request to the store. A [`Command`] is encoded as is. Other requests start with a byte that
+/// never starts a command. In the log, a request may be wrapped in additional data; see the
+/// [formats](crate#formats).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// A command that clients of any map use.
+    /// A standard map command.
     Command(Command),
     /// A request that only servers make.
     Server(ServerRequest),
 }
 
-/// What servers request on behalf of their clients.
+/// A request that a server makes on behalf of its clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ServerRequest {
-    /// A command that takes effect only under a condition, or only once.
+    /// A command that is conditional, idempotent, or both.
     Execute {
         /// The command.
         command: Command,
-        /// The command takes effect only if this holds.
+        /// If set, the command takes effect only if this condition holds.
         condition: Option<Condition>,
-        /// A key of the client's choice. The command takes effect once, however often it is
-        /// requested under this key, and through whichever server.
+        /// An idempotency key chosen by the client. The command takes effect only once, no matter
+        /// how often it is sent with this key or which server receives it.
         once: Option<String>,
     },
-    /// Lists the keys with a common prefix, and their values.
+    /// Lists the keys that start with a prefix, along with their values.
     List {
         /// The prefix.
         prefix: String,
         /// Only keys after this one are listed.
         after: Option<String>,
-        /// The most keys that are listed.
+        /// The maximum number of keys to list.
         most: u64,
     },
 }
 
-/// The condition that a key has a value.
+/// A condition that holds if a key has the expected value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Condition {
     /// The key.
     pub key: String,
-    /// The [tag](crate::tag) of its value. `None` if any value will do.
+    /// The [tag](crate::tag) of the expected value, or `None` to accept any value.
     pub tag: Option<u128>,
 }
 
@@ -57,7 +58,7 @@ impl Request {
     /// Decodes a request in any format.
     ///
     /// # Errors
-    /// When the bytes are no request. The error says why.
+    /// Returns an error if the bytes are not a valid request.
     pub fn decode(bytes: &[u8]) -> Result<Self, String> {
         let (_start, request) = format::request_in(bytes)?;
         match request {
@@ -74,14 +75,14 @@ impl Request {
         }
     }
 
-    /// Encodes the request in format 2, which says in which start of a server it was made. `start`
-    /// can be any number but 0 that no other start has. All members of the cluster must
-    /// [read](wavetank_process::Replica::common_format) format 2.
+    /// Encodes the request in format 2, which records the server's start number. `start` can be any
+    /// nonzero number that is unique to this start of the server. All members of the cluster must
+    /// [support](wavetank_process::Replica::common_format) format 2.
     pub fn encode_of_start(&self, start: u64) -> Bytes {
         format::command(start, &self.encode())
     }
 
-    /// Whether the request changes nothing.
+    /// Returns `true` if the request is read-only.
     pub fn is_query(&self) -> bool {
         match self {
             Self::Command(command) => matches!(command, Command::Get { .. } | Command::GetAll { .. }),

@@ -1,4 +1,4 @@
-//! Snapshots of the store: what is in them, and how one is made in steps.
+//! Defines the contents of a store snapshot and builds one incrementally.
 
 use std::{
     collections::BTreeMap,

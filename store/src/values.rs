@@ -1,7 +1,8 @@
-//! Keys and their values, in parts that copies share.
+//! A key-value map that is split into copy-on-write parts.
 //!
-//! Copying the whole map takes almost no time, whatever its size. The copy shares every part until
-//! one of the two changes it. So a snapshot can be made from a copy while commands are applied.
+//! Cloning the map is cheap regardless of its size, because the clone shares each part with the
+//! original until one of them modifies it. This allows a snapshot to be built from a clone while
+//! commands continue to be applied.
 
 use std::{
     collections::BTreeMap,

@@ -1,4 +1,4 @@
-//! The log for a server that waits for its disk.
+//! A wrapper around the log for servers that block on disk I/O.
 
 use std::thread;
 
@@ -10,7 +10,7 @@ use crate::{
     wal::{AppendError, Completed, Wal, WalError},
 };
 
-/// A [`Wal`] together with its disk. Every call waits until the disk has finished.
+/// A [`Wal`] combined with its disk. Every call blocks until the disk I/O is complete.
 ///
 /// ```
 /// use raft_core::{Entry, EntryId, HardState, LogIndex, LogSlice, NodeId, Payload, Term};
@@ -43,10 +43,11 @@ pub struct BlockingWal<D> {
 }
 
 impl<D: Disk> BlockingWal<D> {
-    /// Opens the log on `disk`, which must have no open requests. Returns the log and its contents.
+    /// Opens the log on `disk`, which must have no pending requests. Returns the log and its
+    /// contents.
     ///
     /// # Errors
-    /// When the disk fails or the file is damaged.
+    /// Returns an error if the disk fails or the log is corrupted.
     pub fn open(disk: D) -> Result<(Self, Contents), WalError> {
         let mut disk = NumberedDisk { disk, last_id: 0 };
         let mut opening = Opening::start(|request| disk.submit(request));
@@ -62,8 +63,9 @@ impl<D: Disk> BlockingWal<D> {
     /// Appends a record and waits until it is durable.
     ///
     /// # Errors
-    /// When the record does not fit the log, which is unchanged then. Also when the disk fails or
-    /// has failed before. Then it is not known what is durable, and the server has to stop.
+    /// Returns an error if the record is inconsistent with the log, in which case the log is
+    /// unchanged. Also returns an error if the disk fails or has failed earlier. In that case there
+    /// is no way to tell which writes are durable, and the server must stop.
     pub fn append(&mut self, record: &Record) -> Result<(), AppendError> {
         let Self { disk, wal } = self;
         let number = wal.append(record, |request| disk.submit(request))?;

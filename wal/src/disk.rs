@@ -1,22 +1,22 @@
-//! The interface to a disk: named files that are written, synced and read. Each request is answered
-//! later.
+//! An asynchronous interface for writing, syncing and reading named files. Each request receives
+//! its response later.
 //!
-//! Every implementation must guarantee this:
+//! Every implementation must provide these guarantees:
 //!
-//! - A successful [`Request::Sync`] makes every write to that file durable that had completed when
-//!   the sync was submitted. Nothing else is certain to survive a power loss.
-//! - There is one exception, after a failed sync of the file: a later sync may succeed without the
-//!   writes that the failed one should have covered, while reads still return them. So these writes
-//!   have to be repeated.
-//! - A sector that is written again with the same bytes keeps them, even if the power fails in the
-//!   middle. Operating systems rely on this as well: they write pages of 4 KiB, and so repeat the
-//!   durable sectors beside each new one.
+//! - A successful [`Request::Sync`] makes durable every write to that file that completed before
+//!   the sync was submitted. No other data is guaranteed to survive a power loss.
+//! - The one exception is after a failed sync of the file. A later sync may then succeed without
+//!   persisting the writes that the failed sync should have covered, even though reads still return
+//!   them. Those writes must be repeated.
+//! - Rewriting a sector with identical bytes preserves its contents, even if the power fails during
+//!   the write. Operating systems rely on this too: they write 4 KiB pages, and so rewrite the
+//!   durable sectors next to each new one.
 
 use std::{fmt, sync::Arc};
 
 use bytes::Bytes;
 
-/// The smallest unit that a disk writes, in bytes. A write does not damage the sectors next to it.
+/// The smallest unit that a disk writes, in bytes. A write never corrupts neighbouring sectors.
 pub const SECTOR: u64 = 512;
 
 /// The name of a file. There are no directories.
@@ -30,7 +30,7 @@ impl From<&str> for FileName {
 }
 
 impl FileName {
-    /// The name as text.
+    /// Returns the name as a string slice.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -42,25 +42,25 @@ impl fmt::Display for FileName {
     }
 }
 
-/// Identifies a request until it is answered. The caller chooses it. It must differ from the ids of
-/// all other open requests of the disk.
+/// Identifies a request until its response arrives. The caller chooses the id, which must be unique
+/// among the disk's pending requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(pub u64);
 
 /// A request to a disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// Read a part of a file. A file that does not exist reads as empty.
+    /// Reads part of a file. A file that does not exist is treated as empty.
     Read {
         /// The file.
         file: FileName,
         /// The offset in bytes.
         offset: u64,
-        /// The largest number of bytes to read.
+        /// The maximum number of bytes to read.
         most: u64,
     },
-    /// Write `bytes` at `offset`. A gap before it is filled with zeros. The write is durable only
-    /// once it is synced.
+    /// Writes `bytes` at `offset`, filling any gap before it with zeros. The write is not durable
+    /// until it is synced.
     Write {
         /// The file. It is created if it does not exist.
         file: FileName,
@@ -69,7 +69,7 @@ pub enum Request {
         /// The bytes to write.
         bytes: Bytes,
     },
-    /// Make every completed write to the file durable, and also the existence of the file.
+    /// Makes all completed writes to the file durable, along with the file's directory entry.
     Sync {
         /// The file.
         file: FileName,
@@ -77,44 +77,46 @@ pub enum Request {
 }
 
 impl Request {
-    /// Reads a whole file.
+    /// Creates a request that reads a whole file.
     pub fn read(file: FileName) -> Self {
         Self::Read { file, offset: 0, most: u64::MAX }
     }
 }
 
-/// The answer to a successful request.
+/// The response to a successful request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
-    /// The bytes that were read. They are fewer than requested only if the file ends.
+    /// The bytes that were read. Fewer bytes than requested are returned only at the end of the
+    /// file.
     Read(Bytes),
-    /// The bytes are written, but not yet durable.
+    /// The bytes were written, but are not durable yet.
     Written,
     /// The completed writes are durable.
     Synced,
 }
 
-/// A request failed. The caller must not continue as if nothing had happened: after a failed sync,
-/// it is not known what is durable.
+/// The error returned when a disk request fails. The caller must not ignore it: after a failed
+/// sync, there is no way to tell which writes are durable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{operation} of {file} failed: {reason}")]
 pub struct DiskError {
     /// `read`, `write` or `sync`.
     pub operation: &'static str,
-    /// The file concerned.
+    /// The file that the request was for.
     pub file: FileName,
-    /// The reason, as the operating system gives it.
+    /// The error message from the operating system.
     pub reason: String,
 }
 
-/// The answer to a request, or the error.
+/// The result of a disk request.
 pub type DiskResult = Result<Response, DiskError>;
 
-/// Carries out requests. Answers may come late and, for different files, out of order.
+/// Executes disk requests. Responses may be delayed, and responses for different files may arrive
+/// out of order.
 pub trait Disk {
     /// Submits a request.
     fn submit(&mut self, id: RequestId, request: Request);
 
-    /// The next answer, if one is ready.
+    /// Returns the next response, if one is ready.
     fn poll(&mut self) -> Option<(RequestId, DiskResult)>;
 }

@@ -1,4 +1,4 @@
-//! Encodes records as frames: the counterpart of [`recover`](crate::recover).
+//! Encodes records as frames. This is the inverse of [`recover`](crate::recover).
 
 use bytes::Bytes;
 use raft_core::{EntryId, HardState, LogIndex};
@@ -11,9 +11,9 @@ use crate::{
     values::{self, ValueChange, Values},
 };
 
-/// Encodes a log frame by frame, and keeps track of the file in which the log continues.
+/// Encodes a log one frame at a time, and tracks where the next frame belongs.
 ///
-/// Invariant: [`recover`](crate::recover) accepts a file that ends after any of its frames.
+/// Invariant: [`recover`](crate::recover) accepts the file if it ends after any complete frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Encoder {
     /// The offset of the next frame, a multiple of the sector size.
@@ -40,23 +40,23 @@ impl Default for Encoder {
 /// An encoded frame and its position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EncodedFrame {
-    /// The frame's number in the log, from 1.
+    /// The frame's sequence number in the log, starting at 1.
     pub number: u64,
-    /// The offset in its file, in bytes: a multiple of [`SECTOR`](crate::SECTOR).
+    /// The frame's byte offset in its file. This is a multiple of [`SECTOR`](crate::SECTOR).
     pub offset: u64,
     /// The frame, padded to a multiple of [`SECTOR`](crate::SECTOR).
     pub bytes: Bytes,
 }
 
 impl EncodedFrame {
-    /// The offset of the next frame.
+    /// Returns the offset of the next frame.
     pub fn end(&self) -> u64 {
         self.offset + self.bytes.len() as u64
     }
 }
 
 impl Encoder {
-    /// Continues a log that holds `contents`.
+    /// Creates an encoder that appends to a log with the given contents.
     pub fn continuing(contents: &Contents) -> Self {
         let Contents { state, values, end, next_number, next_first_number, chain, .. } = contents;
         Self {
@@ -90,14 +90,14 @@ impl Encoder {
         self.changes.push((name, content));
     }
 
-    /// Encodes the next frame. Everything in the file below the offset `durable_before` is known to
-    /// be durable.
+    /// Encodes the next frame. `durable_before` is the offset below which the file is known to be
+    /// durable.
     ///
     /// # Errors
-    /// When recovery would refuse the record. Nothing has changed then.
+    /// Returns an error if recovery would reject the record. The encoder is left unchanged.
     ///
     /// # Panics
-    /// When `durable_before` lies beyond the end of the file.
+    /// Panics if `durable_before` is past the end of the file.
     pub fn encode(&mut self, record: &Record, durable_before: u64) -> Result<EncodedFrame, EncodeError> {
         assert!(durable_before <= self.end, "durable to {durable_before} of {}", self.end);
         let last = self.state.last_after(record)?;
@@ -113,12 +113,12 @@ impl Encoder {
         Ok(frame)
     }
 
-    /// Continues the log in the other file, without the entries up to `to`. Returns the first frame
-    /// of that file, which contains everything that is left. The frames after it belong to that
-    /// file too.
+    /// Moves the log to the other file, dropping the entries up to `to`. Returns the first frame of
+    /// that file, which contains the entire remaining log. All later frames also belong in that
+    /// file.
     ///
     /// # Errors
-    /// When no snapshot covers the entries. Nothing has changed then.
+    /// Returns an error if no snapshot covers the entries. The encoder is left unchanged.
     pub fn compact(&mut self, to: LogIndex) -> Result<EncodedFrame, CompactError> {
         let record = self.state.compacted(to)?;
         let number = self.next_number.max(self.next_first_number);
@@ -138,13 +138,13 @@ impl Encoder {
     }
 }
 
-/// Why a record cannot be encoded.
+/// The error returned when a record cannot be encoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EncodeError {
-    /// The record's entries or its snapshot do not fit the log.
+    /// The record's entries or snapshot are inconsistent with the log.
     #[error(transparent)]
     Misfit(#[from] Misfit),
-    /// The record's commit index lies beyond the end of the log.
+    /// The record's commit index is past the end of the log.
     #[error("index {commit} cannot be committed in a log that ends with {last}")]
     CommitBeyondLog {
         /// The commit index.
@@ -160,13 +160,13 @@ pub enum EncodeError {
     },
 }
 
-/// Why a log cannot be compacted.
+/// The error returned when a log cannot be compacted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CompactError {
-    /// No snapshot covers the entries, or they were left out before.
+    /// No snapshot covers the entries, or they were already removed.
     #[error(transparent)]
     Uncovered(#[from] Uncovered),
-    /// What would be left is too large for a frame. Leave out more entries.
+    /// The remaining log is too large for one frame. Compact more entries.
     #[error("what is left of the log takes {len} bytes, which do not fit a frame")]
     TooLarge {
         /// The length of the encoded record, in bytes.

@@ -11,12 +11,11 @@ use bytes::Bytes;
 
 use crate::disk::{Disk, DiskError, DiskResult, FileName, Request, RequestId, Response};
 
-/// A disk that stores its files in one directory. It carries out each request when it is submitted,
-/// so every answer is ready at once.
+/// A disk that stores its files in a single directory. Requests are executed synchronously when
+/// they are submitted, so responses are available immediately.
 ///
-/// A sync also makes the file's entry in the directory durable. For this, the operating system must
-/// be able to open and sync a directory, as Unix does. On other systems, the first sync of each
-/// file fails.
+/// A sync also makes the file's directory entry durable. This requires an operating system that can
+/// open and sync a directory, such as Unix. On other systems, the first sync of each file fails.
 #[derive(Debug)]
 pub struct FileDisk {
     directory: PathBuf,
@@ -33,10 +32,11 @@ struct OpenFile {
 }
 
 impl FileDisk {
-    /// Creates a disk on `directory`, which must exist durably.
+    /// Creates a disk backed by `directory`. The directory must already exist, and its creation
+    /// must be durable.
     ///
     /// # Errors
-    /// When this is not a directory, or the directory's metadata cannot be read.
+    /// Returns an error if the path is not a directory, or if its metadata cannot be read.
     pub fn open(directory: impl Into<PathBuf>) -> io::Result<Self> {
         let directory = directory.into();
         if !fs::metadata(&directory)?.is_dir() {
@@ -99,7 +99,7 @@ impl FileDisk {
         if !is_flat || name.contains(['/', '\\']) {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidInput,
-                "not the name of a file in one directory",
+                "expected a plain file name without a directory",
             ));
         }
         Ok(self.directory.join(name))

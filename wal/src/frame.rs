@@ -1,6 +1,8 @@
-//! Frames: the form of a record in a log file. The [crate's page](crate#format) has the layout.
+//! Frames, the on-disk format of log records. See the [crate documentation](crate#format) for the
+//! layout.
 //!
-//! Invariant: one checksum covers the whole frame, so a torn write never leaves a valid frame.
+//! Invariant: a single checksum covers the whole frame, so a torn write never produces a valid
+//! frame.
 
 use bytes::Bytes;
 use raft_core::{HardState, LogIndex, LogSlice};
@@ -15,21 +17,20 @@ const HEADER_LEN: usize = 32;
 /// The offset where the checksum's range begins: after the magic and the checksum itself.
 const COVERED_FROM: usize = 8;
 
-/// The content of one write: the whole hard state, the commit index, and what is new, which is a
-/// snapshot, entries, or both.
+/// The contents of one write: the full hard state, the commit index, and any new snapshot or
+/// entries.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Record {
     /// The new term and vote.
     pub hard_state: HardState,
-    /// The new commit index. It is never beyond the end of the log, but may lie before the log's
-    /// beginning.
+    /// The new commit index. It is never past the end of the log, but may be before its start.
     pub commit: LogIndex,
-    /// The new latest snapshot. Without entries in the same record, the log stays as it is, and
-    /// must hold the snapshot's last entry. With entries, the snapshot replaces the log, and the
+    /// A new snapshot. If the record has no entries, the log is unchanged and must contain the
+    /// snapshot's last entry. If the record has entries, the snapshot replaces the log and the
     /// entries follow its last entry.
     pub snapshot: Option<NamedSnapshot>,
-    /// Entries that replace everything in the log from their first index on. The log must hold the
-    /// entry before them. If the slice is empty, the log ends with that entry from now on.
+    /// Entries that replace the log from their first index onwards. The log must contain the entry
+    /// that precedes them. An empty slice truncates the log after that entry.
     pub entries: Option<LogSlice>,
 }
 

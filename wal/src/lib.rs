@@ -1,29 +1,30 @@
-//! A write-ahead log for [`raft_core`]. It keeps what a server has promised across a power loss.
+//! A write-ahead log for [`raft_core`] that preserves a server's persistent state across a power
+//! loss.
 //!
-//! Raft asks little of a disk. Term, vote and log entries must be durable before the server sends
-//! anything that rests on them (Figure 2), and they must become durable in the order in which they
-//! were made. For this, one file is enough that only grows at its end, with one kind of [`Record`]:
-//! the whole hard state, the commit index, and what is new, which is a snapshot, entries, or both.
-//! Each record is one write. It survives as a whole or not at all.
+//! Raft's storage requirements are simple. The term, vote and log entries must be durable before
+//! the server sends any message that depends on them (Figure 2), and writes must become durable in
+//! the order they were made. A single append-only file with one kind of [`Record`] is enough for
+//! this. A record contains the full hard state, the commit index, and any new snapshot or entries.
+//! Each record is written atomically: it survives either completely or not at all.
 //!
-//! When a snapshot of the state machine covers the beginning of the log, the log moves to a second
-//! file, without that beginning, and later back to the first. The bytes of snapshots are in files
-//! of their own.
+//! Once a state machine snapshot covers a prefix of the log, the rest of the log *moves* to a
+//! second file. The next compaction moves it back to the first file. Snapshot data is stored in
+//! separate files.
 //!
-//! The parts, in the order in which to read them:
+//! The main components, in suggested reading order:
 //!
-//! - [`disk`]: the few things that the log asks of a disk, as requests and answers. [`FileDisk`]
-//!   does them with real files.
-//! - [`Encoder`] and [`recover`]: from records to bytes and back. They are pure functions, and the
-//!   only code that knows the format of the log files.
-//! - [`Opening`] and [`Wal`]: the order of reads, writes and syncs. They do no IO, so a simulator
-//!   can give them its own disk and crash it between any two requests.
-//! - [`BlockingWal`]: the same for a server that waits for its disk.
+//! - [`disk`]: the disk operations that the log needs, modelled as requests and responses.
+//!   [`FileDisk`] implements them with real files.
+//! - [`Encoder`] and [`recover`]: convert records to bytes and back. They do no I/O, and are the
+//!   only code that depends on the log file format.
+//! - [`Opening`] and [`Wal`]: decide the order of reads, writes and syncs. They do no I/O
+//!   themselves, so a simulator can supply its own disk and crash it between any two requests.
+//! - [`BlockingWal`]: a wrapper for servers that block on disk I/O.
 //!
 //! # Example
 //!
-//! The disk of this [`Wal`] answers late. The log does not wait for one record before it writes the
-//! next, and records share syncs:
+//! In this example, the disk responds asynchronously. The [`Wal`] writes each record without
+//! waiting for the previous one, and several records can share one sync:
 //!
 //! ```
 //! use raft_core::{HardState, LogIndex, Term};
@@ -64,76 +65,80 @@
 //!
 //! # Format
 //!
-//! This is version 2. A log has two files, `log.0` and `log.1`, and starts in the first. At any
-//! time it is in one of them, and the content of the other is outdated. A file is a sequence of
-//! *frames*, one for each record, from offset 0 on and without gaps. A frame is a header and a
-//! body, padded with zeros to a multiple of 512 bytes ([`SECTOR`]). So frames begin at multiples of
-//! 512, and no two of them share a sector. The padding of the last frame may be missing. All
-//! integers of the header are little endian.
+//! This section describes version 2 of the format. A log has two files, `log.0` and `log.1`, and
+//! starts in the first. Only one file is active at a time, and the contents of the other are
+//! obsolete. A file is a contiguous sequence of *frames* starting at offset 0, with one frame per
+//! record. A frame consists of a header and a body, padded with zeros to a multiple of 512 bytes
+//! ([`SECTOR`]). Frames therefore start at multiples of 512 and never share a sector. The padding
+//! of the last frame may be missing. All integers in the header are little endian.
 //!
-//! | bytes of the frame | name | what |
+//! | byte range | name | description |
 //! |---|---|---|
 //! | 0..4 | magic | the ASCII characters `WTL2` |
-//! | 4..8 | checksum | CRC-32 (the one of IEEE 802.3, zlib and PNG) of the bytes 8..32 + length |
-//! | 8..12 | length | of the body in bytes, an unsigned 32-bit integer |
-//! | 12..16 | chain | the checksum field of the frame before this one; 0 in the first frame of a file |
-//! | 16..24 | number | 1 in the very first frame and one more in each later one, unsigned 64-bit; the first frame of a file may skip some numbers |
-//! | 24..32 | durable before | the offset below which all of this file was known to be durable when this frame was written, unsigned 64-bit |
+//! | 4..8 | checksum | CRC-32 (as used by IEEE 802.3, zlib and PNG) of the bytes 8..32 + length |
+//! | 8..12 | length | the length of the body in bytes, as an unsigned 32-bit integer |
+//! | 12..16 | chain | the checksum field of the previous frame, or 0 in the first frame of a file |
+//! | 16..24 | number | an unsigned 64-bit sequence number that starts at 1 and increases by one per frame; the first frame of a file may skip some numbers |
+//! | 24..32 | durable before | the offset below which this file was known to be durable when this frame was written, as an unsigned 64-bit integer |
 //! | 32..32 + length | body | the record |
 //!
-//! The body is the record in [postcard](https://postcard.jamesmunns.com/wire-format). In it, a
-//! *varint* is an unsigned 64-bit integer in LEB128: seven bits to a byte, the lowest first, with
-//! the high bit set in all bytes but the last. An *option* is a byte 0, or a byte 1 and the value.
-//! The body has these fields in this order, with nothing between them:
+//! The body is the record encoded with [postcard](https://postcard.jamesmunns.com/wire-format). A
+//! *varint* is an unsigned 64-bit integer in LEB128: seven bits per byte, least significant first,
+//! with the high bit set in every byte except the last. An *option* is either a 0 byte, or a 1 byte
+//! followed by the value. The body contains the following fields in order, with no padding:
 //!
 //! | field | encoding |
 //! |---|---|
 //! | term | varint |
 //! | vote | option of varint: a node id, not 0 |
 //! | commit index | varint |
-//! | snapshot | option of a name |
+//! | snapshot | option of a snapshot reference |
 //! | entries | option of a slice |
-//! | values | nothing, unless the record [changes values](Wal::set_value) |
+//! | values | absent unless the record [changes values](Wal::set_value) |
 //!
-//! Changes of values are a byte 1, their number (varint), and for each a name and an option of its
-//! new content. Name and content are each a length (varint) and as many bytes. A move repeats all
-//! values. Only the simulator writes values, so the files of a server have none.
+//! Value changes are encoded as a 1 byte and the number of changes (varint), followed by a name and
+//! an option of the new content for each change. Names and contents are encoded as a length
+//! (varint) followed by that many bytes. A move rewrites all values. Only the simulator writes
+//! values, so they never appear in a real server's files.
 //!
-//! The name of a snapshot has these fields:
+//! A snapshot reference has these fields:
 //!
-//! - the term and the index of the last entry that it covers (varints);
-//! - the configuration that was in force then: the voters, an option of the outgoing voters, the
-//!   learners, the voters that will become learners, and an option of how a joint configuration is
-//!   left (a byte 0 for automatically, 1 for explicitly). Each list of servers is the number of
-//!   their ids (varint) and the ids (varints);
+//! - the term and index of the last entry that the snapshot covers (varints);
+//! - the configuration in effect at that entry: the voters, an option of the outgoing voters, the
+//!   learners, the voters that will become learners, and an option of how to leave a joint
+//!   configuration (a 0 byte for automatically, 1 for explicitly). Each list of servers is a count
+//!   (varint) followed by the ids (varints);
 //! - the handle (varint);
-//! - the number of its file (varint);
-//! - the checksum in that file's header (varint).
+//! - the number of the snapshot file (varint);
+//! - the checksum from that file's header (varint).
 //!
-//! A slice has the term (varint) and the index (varint) of the entry before it, the number of its
-//! entries (varint), and the entries. An entry has its term (varint) and its payload:
+//! A slice consists of the term (varint) and index (varint) of the preceding entry, the number of
+//! entries (varint), and the entries. An entry consists of its term (varint) and one of these
+//! payloads:
 //!
-//! - a byte 0 for an empty payload;
-//! - a byte 1, a length (varint) and as many bytes for a command;
-//! - a byte 2 and a change of members. The change has a byte for how it takes effect (0
-//!   automatically, 1 through a joint configuration, 2 the same, but left explicitly), the number
-//!   of steps (varint), the steps, a length (varint) and as many bytes of context. A step is a byte
-//!   (0 adds a voter, 1 adds a learner, 2 removes a server, 3 changes something else) and a node id
-//!   (varint).
+//! - an empty payload: a 0 byte;
+//! - a command: a 1 byte, a length (varint) and that many bytes;
+//! - a membership change: a 2 byte, a transition byte, the number of steps (varint), the steps, and
+//!   the context as a length (varint) and that many bytes. The transition is 0 for automatic, 1 for
+//!   a joint configuration, and 2 for a joint configuration that is left explicitly. A step is a
+//!   type byte (0 adds a voter, 1 adds a learner, 2 removes a server, 3 updates a server) followed
+//!   by a node id (varint).
 //!
-//! Terms of entries are at least 1 and never decrease, starting with the term of the entry before
-//! the slice. No term or index of an entry exceeds 2⁶³ − 1.
+//! Entry terms are at least 1 and never decrease, starting from the term of the entry that precedes
+//! the slice. An entry's term and index never exceed 2⁶³ − 1.
 //!
-//! As an example, take the ninth frame of a log. The frame before it has the checksum `0xaabbccdd`,
-//! and the first 1024 bytes of the file were durable when it was written. Its record
+//! As an example, consider the ninth frame of a log. The previous frame has the checksum
+//! `0xaabbccdd`, and the first 1024 bytes of the file were durable when this frame was written. Its
+//! record:
 //!
 //! - votes for node 2 in term 300;
 //! - commits index 4;
-//! - names the snapshot of everything up to the entry at index 4 (of term 7), with the voters 1, 2
-//!   and 3, in the file `snapshot.1` with the checksum `0x01020304`;
-//! - appends an empty entry of term 7 and the command `x=1` of term 300 after that entry.
+//! - references a snapshot that ends at index 4 (term 7), has the voters 1, 2 and 3, and is stored
+//!   in the file `snapshot.1` with the checksum `0x01020304`;
+//! - appends two entries after that index: an empty entry in term 7, and the command `x=1` in term
+//!   300.
 //!
-//! The frame has these bytes, followed by 445 zeros:
+//! The frame consists of these bytes, followed by 445 zeros:
 //!
 //! ```text
 //! 57 54 4c 32 c4 d7 21 55 23 00 00 00 dd cc bb aa
@@ -145,139 +150,142 @@
 //!
 //! # Snapshots
 //!
-//! The file of slot 3 is named `snapshot.3`. It holds one snapshot. The integers are unsigned and
-//! little endian. Bytes after the end of the snapshot mean nothing.
+//! Each snapshot file holds one snapshot and is named after its slot, for example `snapshot.3` for
+//! slot 3. All integers are unsigned and little endian. Any bytes after the end of the snapshot are
+//! ignored.
 //!
-//! | bytes of the file | name | what |
+//! | byte range | name | description |
 //! |---|---|---|
 //! | 0..4 | magic | the ASCII characters `WTS1` |
 //! | 4..8 | checksum | CRC-32 of the bytes 8..32 + length |
-//! | 8..16 | length | of the snapshot in bytes |
-//! | 16..24 | term | of the last entry that it covers |
-//! | 24..32 | index | of the last entry that it covers |
-//! | 32..32 + length | bytes | the bytes of the state machine |
+//! | 8..16 | length | the length of the snapshot in bytes |
+//! | 16..24 | term | the term of the last entry that the snapshot covers |
+//! | 24..32 | index | the index of the last entry that the snapshot covers |
+//! | 32..32 + length | bytes | the serialized state machine |
 //!
-//! A snapshot is written and synced before a record names it. Its file is not changed until a
-//! record that names a later snapshot is durable. So the snapshot that the log names is always
-//! there as a whole. If it is not, the disk has lost it, and the log is refused.
+//! A snapshot is written and synced before any record references it. Its file is not modified until
+//! a record that references a later snapshot is durable. The snapshot that the log references
+//! should therefore always be intact. If it is not, the disk has lost data and the log is rejected.
 //!
 //! # Reading
 //!
-//! The log is in the file that begins with a valid frame with the chain 0. If both files do, it is
-//! in the one whose first frame has the higher number.
+//! The active file is the one that starts with a valid frame whose chain is 0. If both files do,
+//! the active file is the one whose first frame has the higher number.
 //!
-//! The state starts with term 0, no vote, commit index 0, no snapshot and an empty log. Before
-//! index 1 there is only the *origin*: term 0 at index 0. Then each frame in turn changes the
-//! state:
+//! Recovery starts with term 0, no vote, commit index 0, no snapshot and an empty log. The position
+//! before index 1 is called the *origin*, and has term 0 and index 0. Each frame is then applied in
+//! order:
 //!
-//! - The frame replaces term, vote and commit index.
-//! - If it has entries and no snapshot, the entries must *attach*: the entry before them is in the
-//!   log, with the same term and index, or is the one after which the log begins. Everything after
-//!   that entry is removed from the log, and the new entries are appended. (A slice without entries
-//!   only removes.)
-//! - If it has a snapshot and no entries, the log must hold the snapshot's last entry. The snapshot
-//!   is replaced, and the log stays.
-//! - If it has both, the entries must follow the snapshot's last entry. They replace the whole log,
-//!   which from now on begins after that entry. The snapshot is replaced too.
+//! - The frame replaces the term, vote and commit index.
+//! - If the frame has entries but no snapshot, the entries must *attach* to the log: their
+//!   preceding entry must either be in the log with the same term and index, or immediately precede
+//!   the log. All later entries are removed from the log, and the new entries are appended. (An
+//!   empty slice only truncates the log.)
+//! - If the frame has a snapshot but no entries, the log must contain the snapshot's last entry.
+//!   The snapshot is replaced and the log is unchanged.
+//! - If the frame has both, the entries must follow the snapshot's last entry. They replace the
+//!   whole log, which now starts after that entry. The snapshot is also replaced.
 //!
-//! There is one exception: if the first frame of a file has both, it contains all that is left of
-//! the log. The log is then the slice. It may begin before the snapshot's last entry, but must hold
-//! that entry or begin directly after it.
+//! There is one exception. If the first frame of a file has both a snapshot and entries, its slice
+//! is the entire remaining log. The slice may start before the snapshot's last entry, but it must
+//! either contain that entry or start directly after it.
 //!
-//! A frame is *valid* when magic and checksum are right, and header and body lie within the file.
-//! (The padding may be missing.) Let X be the first offset, going from frame to frame, at which
-//! there is no valid frame that also has the right chain and the right number. The log ends there,
-//! for one of two reasons:
+//! A frame is *valid* if its magic and checksum are correct, and its header and body lie within the
+//! file. (The padding may be missing.) Reading proceeds frame by frame. Let X be the first offset
+//! that does not hold a valid frame with the expected chain and number. The log ends at X, for one
+//! of two reasons:
 //!
-//! - *The rest was never durable*: there is nothing, or the tail was torn by a power loss. Then the
-//!   tail is cut off, and the next frame goes to X.
-//! - *Something durable was lost*, by a failing disk or an operator's mistake. Then the file must
-//!   be refused, because votes and acknowledgements rested on it.
+//! - *The remaining data was never durable.* Either there is no more data, or a power loss tore the
+//!   tail. The tail is truncated, and the next frame is written at X.
+//! - *Durable data was lost* through a disk failure or operator error. The file must be rejected,
+//!   because votes and acknowledgements depended on that data.
 //!
-//! To tell the two cases apart, look at all valid frames from X on, at multiples of 512 and with
-//! any chain. Ignore those whose number is lower than that of the file's first frame: they are
-//! remnants of an earlier log. If *durable before* is larger than X in any of the remaining frames,
-//! the bytes that are missing at X had been durable, and the file is refused. The other file is
-//! tested in the same way, with X = 0. If a frame there has a higher number than the log's first
-//! frame, and a *durable before* above 0, the log had moved there, and its beginning is lost.
+//! To distinguish the two cases, recovery examines every valid frame at a multiple of 512 from X
+//! onwards, regardless of its chain. It ignores frames numbered lower than the file's first frame,
+//! since they are left over from an earlier log. If any remaining frame has a *durable before*
+//! greater than X, the missing bytes at X had been durable, and the file is rejected. The other
+//! file is checked in the same way, with X = 0. If it contains a frame that is numbered higher than
+//! the log's first frame and has a nonzero *durable before*, then the log had moved to that file
+//! and its beginning has been lost.
 //!
-//! The file is also refused when a body that is reached is not a record, when entries do not
-//! attach, when the final commit index lies beyond the last entry, or when the snapshot is not
-//! there. ([`Damage`] lists all reasons.) None of this happens to files that an [`Encoder`] has
-//! written.
+//! The file is also rejected if a frame's body cannot be decoded as a record, if entries do not
+//! attach, if the final commit index is past the last entry, or if the snapshot is missing.
+//! ([`Damage`] lists all of the reasons.) None of these can occur in intact files written by an
+//! [`Encoder`].
 //!
 //! # Why this is enough
 //!
-//! *A write is atomic.* When the power fails, a disk may have written only some sectors of a write,
-//! or leave garbage where the new bytes differ from the old ones. The frame then has the wrong
-//! checksum. Frames never share a sector, so the frames before it are safe. So is a frame that is
-//! written again with the same bytes, as happens when a log is opened.
+//! *Writes are atomic.* During a power loss, a disk may write only some of a write's sectors, or
+//! leave garbage where the new bytes differ from the old ones. The frame then fails its checksum.
+//! Earlier frames are unaffected, because frames never share a sector. It is also safe to rewrite a
+//! frame with identical bytes, which happens when a log is opened.
 //!
-//! *Writes survive in order.* A frame may be written while earlier ones are not yet durable, and a
-//! power loss may keep the later frame and lose the earlier one. Reading stops at the lost frame.
-//! No promise rested on the frames after it, because records become durable in order.
+//! *Writes survive in order.* A frame may be written before earlier frames are durable, so a power
+//! loss may keep a later frame and lose an earlier one. Reading stops at the lost frame. No message
+//! depended on the frames after it, because records are reported as durable in order.
 //!
-//! *A torn tail is never refused.* Everything after X was written by processes that had not synced
-//! what is at X. Take any frame there. The process that wrote it knew that everything below
-//! *durable before* was durable. None of that was written again since, because new frames only go
-//! to the end. So those bytes are still readable, and X is not below *durable before*. The number
-//! of crashes since then makes no difference: before a restarted process continues, it makes
-//! durable what it has read, so X only grows.
+//! *A torn tail is never rejected.* Everything after X was written by processes that had not synced
+//! the data at X. Consider any frame in that region. The process that wrote it knew that everything
+//! below its *durable before* offset was durable. None of that data has been overwritten since,
+//! because new frames are only appended. Those bytes are therefore still readable, so X is at least
+//! *durable before*. This holds for any number of crashes: a restarted process syncs the data it
+//! read before it continues, so X never decreases.
 //!
-//! *A torn tail never comes back.* A restart that cuts off the tail overwrites it with the byte
-//! 0xff, syncs, and then writes zeros, all before it writes a frame at X. If that is interrupted,
-//! the next restart finds less of the same tail. If the tail were left there, chain and number
-//! would keep its frames from following a new frame, unless the new frame equals the one that was
-//! lost at X. This does happen: a leader sends the same entries again. With zeros alone a failed
-//! sync could leave the tail on the disk and zeros in the cache, and the next restart would see
-//! nothing to clear.
+//! *A torn tail never reappears.* To truncate the tail, recovery overwrites it with 0xff bytes,
+//! syncs, and then writes zeros, all before writing a new frame at X. If this is interrupted, the
+//! next restart finds what is left of the same tail. The chain and number alone are not enough,
+//! because the old frames would be valid successors of a new frame identical to the one lost at X.
+//! This happens in practice, when a leader resends the same entries. Writing only zeros is not
+//! enough either: a failed sync could leave the tail on disk and the zeros in the cache, so the
+//! next restart would see nothing to clear.
 //!
-//! *A move is safe at every moment.* The log's first frame in the other file contains all that is
-//! left of the log, including what was not yet durable in the old file. Until this frame is whole
-//! on the disk, its number does not count, and the old file is complete up to what was reported as
-//! durable. From then on it counts, and the old file is never read again. The old file is not
-//! overwritten early either: the next move waits until this one is durable, and until no earlier
-//! write to the old file is under way. Nothing is deleted or renamed, so nothing depends on when a
-//! directory becomes durable.
+//! *A move is crash-safe at every point.* The first frame in the new file contains the entire
+//! remaining log, including records that were not yet durable in the old file. Until that frame is
+//! completely on disk, it is ignored, and the old file still holds everything that was reported as
+//! durable. After that, the new file is active and the old one is never read again. The old file is
+//! not overwritten too early, because the next move waits until this one is durable and all writes
+//! to the old file have completed. No files are deleted or renamed, so correctness does not depend
+//! on when the directory becomes durable.
 //!
-//! *A move that a crash undid never comes back.* Such a move may leave frames after its torn first
-//! frame, and the same first frame may be written again. Two rules prevent these frames from
-//! forming a log:
+//! *An interrupted move never reappears.* Such a move may leave valid frames after its torn first
+//! frame, and the same first frame may be written again later. Two rules prevent the leftover
+//! frames from forming a log:
 //!
-//! - The first frame of a file gets a higher number than every frame in either file. The remnants
-//!   have lower numbers and cannot follow it.
-//! - When the log is opened, the torn first frame is overwritten with zeros, which are synced.
-//!   Otherwise another move could write the same entries into the same sectors. If that move were
-//!   torn too, the sectors of both moves could form a whole frame. Zeros that are there already are
-//!   written again, because they may be only in a cache.
+//! - The first frame of a file is numbered higher than every frame in either file. Leftover frames
+//!   have lower numbers, so they cannot follow it.
+//! - When the log is opened, the torn first frame is overwritten with zeros and synced. Otherwise a
+//!   second move could write the same entries to the same sectors. If that move were also torn, the
+//!   sectors from the two moves could combine into a complete frame. Existing zeros are rewritten
+//!   too, because they may only be in the cache.
 //!
-//! *Damage is found* if a frame is still there that was written after the damaged bytes were
-//! synced. One flipped bit in a header or a body makes a frame invalid, and the file is refused.
-//! (Bits of the padding have no meaning.) Damage to what was synced last, with nothing written
-//! since, looks like a torn tail, and is cut off. No log that keeps its evidence in one file can
-//! tell the two apart. If that risk matters more to you than the speed of writes, keep a second
-//! copy elsewhere.
+//! *Corruption is detected* as long as a frame survives that was written after the corrupted bytes
+//! were synced. A single flipped bit in a header or body invalidates the frame, and the file is
+//! rejected. (Padding is ignored.) If the most recently synced data is corrupted and nothing was
+//! written after it, the corruption looks like a torn tail and is truncated. No log that relies on
+//! a single file can distinguish these two cases. If this risk matters more to you than write
+//! speed, keep a second copy elsewhere.
 //!
-//! *What is read is durable.* The bytes might come from a cache, filled by a process that died
-//! before its sync. Or its sync has failed: after that, Linux treats the data as written, still
-//! shows it to readers, and lets the next sync succeed without writing it. So a sync alone proves
-//! nothing. The last frame proves that everything before its *durable before* is durable. Opening a
-//! log writes the rest once more, syncs, and returns nothing before that.
+//! *Recovered data is durable.* The bytes that were read might come from the cache, written by a
+//! process that died before syncing or whose sync failed. After a failed sync, Linux marks the data
+//! as written, still returns it to readers, and lets the next sync succeed without writing it. A
+//! sync alone therefore proves nothing. The last frame proves that everything below its *durable
+//! before* offset is durable. Opening a log rewrites and syncs the remaining data before it returns
+//! anything.
 //!
-//! # Left out
+//! # Limitations
 //!
-//! - Giving space back. Files are overwritten and never get shorter. They take the space of two
-//!   logs and three snapshots at their largest.
-//! - Snapshots that do not fit in memory. A snapshot is saved and read as a whole.
-//! - Retries. When a disk fails, the log has failed, and its server should stop. The server may be
-//!   started again at once: opening the log writes again what the disk may lack, or fails too.
-//! - Locking. Two servers that use one file destroy it.
-//! - Protection against attackers. An attacker can compute the checksums too. In particular, a
-//!   client that guesses offsets could hide the bytes of a frame in a command. They are never read
-//!   as a record, because frames are read one after the other, and torn tails are cleared. But if
-//!   that command is in a torn tail, or in the file that the log has left, the hidden frame may
-//!   cause the log to be refused although nothing was lost. So accept commands only from clients
-//!   that you trust.
+//! - Disk space is never reclaimed. Files are overwritten but never shrink, so they take up the
+//!   space of two logs and three snapshots at their largest sizes.
+//! - Snapshots must fit in memory, because they are saved and read in one piece.
+//! - Failed operations are not retried. After a disk error the log is unusable, and the server
+//!   should stop. The server can be restarted immediately: opening the log either rewrites any data
+//!   that may be missing from the disk, or fails as well.
+//! - Files are not locked. Two servers that use the same file will corrupt it.
+//! - There is no protection against attackers, who can compute valid checksums. In particular, a
+//!   client that guesses offsets could embed the bytes of a frame in a command. These bytes are
+//!   never read as a record, because frames are read sequentially and torn tails are cleared.
+//!   However, if the command ends up in a torn tail or in the inactive file, the embedded frame may
+//!   cause an intact log to be rejected. Only accept commands from clients that you trust.
 
 pub mod disk;
 mod file_disk;
@@ -299,7 +307,7 @@ pub use file_disk::FileDisk;
 pub use frame::Record;
 pub use log_state::{Misfit, Uncovered};
 pub use opening::{Opening, Progress};
-/// [`Damage::Malformed`] contains one of its errors.
+/// Re-exported because [`Damage::Malformed`] contains a `postcard` error.
 #[doc(no_inline)]
 pub use postcard;
 pub use recovery::{Beginning, Contents, Damage, LogFile, recover};

@@ -1,4 +1,4 @@
-//! The state that results from the records of a log.
+//! The state that results from applying a log's records in order.
 
 use raft_core::{Entry, EntryId, HardState, LogIndex, LogSlice, Term};
 
@@ -126,18 +126,18 @@ impl LogState {
     }
 }
 
-/// Why a record does not fit the log.
+/// The error returned when a record is inconsistent with the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Misfit {
-    /// The log does not hold the entry before the record's entries.
+    /// The log does not contain the entry that precedes the record's entries.
     #[error("the entries follow {prev}, which a log that ends with {last} does not hold")]
     Detached {
-        /// The entry before the record's entries.
+        /// The entry that precedes the record's entries.
         prev: EntryId,
         /// The last entry of the log.
         last: EntryId,
     },
-    /// The log does not hold the snapshot's last entry.
+    /// The log does not contain the snapshot's last entry.
     #[error("the snapshot ends with {snapshot}, which a log that ends with {last} does not hold")]
     SnapshotOutsideLog {
         /// The last entry that the snapshot covers.
@@ -147,17 +147,18 @@ pub enum Misfit {
     },
 }
 
-/// Why entries cannot be left out: no snapshot covers them, or they were left out before.
+/// The error returned when entries cannot be removed, because no snapshot covers them or they were
+/// already removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "entries up to {to} cannot be left out of a log that begins behind {base} and whose snapshot ends at {covered}"
 )]
 pub struct Uncovered {
-    /// The last entry that was to be left out.
+    /// The index up to which compaction was requested.
     pub to: LogIndex,
-    /// The entry after which the log begins.
+    /// The index of the entry that precedes the log.
     pub base: LogIndex,
-    /// The last entry that a snapshot covers, or 0 if there is none.
+    /// The last index that the snapshot covers, or 0 if there is no snapshot.
     pub covered: LogIndex,
 }
 

@@ -1,12 +1,12 @@
-//! Opens a log: reads its files and its snapshot, clears a torn tail, writes again what may not be
-//! durable, and syncs. Also clears a torn move to the other file.
+//! Opens a log. This reads the log files and the snapshot, clears any torn tail or torn move,
+//! rewrites data that may not be durable, and syncs.
 //!
-//! The bytes that were read may be only in a cache. A process may have died before its sync. Or its
-//! sync has failed: then many systems treat the data as written, show it to readers, and let the
-//! next sync succeed without writing it. A server that relied on such bytes would lose them in the
-//! next power loss. So whatever the log itself does not prove to be durable is written once more,
-//! and nothing is returned before a sync of that has succeeded. The snapshot needs neither: it was
-//! synced before the log named it.
+//! The bytes that were read may exist only in the cache, because the previous process died before
+//! syncing or its sync failed. After a failed sync, many systems mark the data as written, return
+//! it to readers, and let the next sync succeed without writing it. A server that relied on that
+//! data would lose it in the next power loss. Any data that the log cannot prove to be durable is
+//! therefore rewritten and synced before anything is returned. The snapshot does not need this,
+//! because it was synced before the log referenced it.
 
 use bytes::{Bytes, BytesMut};
 
@@ -17,8 +17,8 @@ use crate::{
     wal::{Wal, WalError},
 };
 
-/// A log that is being opened. Like [`Wal`], it does no IO, and gets the ids of its requests from
-/// `submit`.
+/// A log that is being opened. Like [`Wal`], it does no I/O itself, and issues requests through a
+/// `submit` callback that returns their ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Opening {
     /// The open request.
@@ -70,14 +70,14 @@ struct Found {
     unproven: Bytes,
 }
 
-/// The progress of an opening.
+/// The state of a log that is being opened.
 #[derive(Debug)]
 #[expect(
     clippy::large_enum_variant,
     reason = "it is matched at once, a few times for each log that is opened"
 )]
 pub enum Progress {
-    /// The disk has to answer more requests.
+    /// More disk requests must complete before the log is open.
     Pending(Opening),
     /// The log is open, and all of its contents are durable.
     Open {
@@ -85,7 +85,7 @@ pub enum Progress {
         wal: Wal,
         /// The contents of the log.
         contents: Contents,
-        /// The bytes of the snapshot that the log names.
+        /// The data of the snapshot that the log references.
         snapshot: Option<Bytes>,
     },
 }
@@ -102,24 +102,25 @@ fn read_on(found: Found, file: FileName, read: BytesMut) -> (Request, Step) {
 }
 
 impl Opening {
-    /// Starts to open a log, with a request to read the first file.
+    /// Starts opening a log by submitting a request to read the first file.
     pub fn start(submit: impl FnOnce(Request) -> RequestId) -> Self {
         let id = submit(read(LogFile::First.name()));
         Self { id, step: Step::ReadingFirst, trusts_second_sync: false }
     }
 
-    /// Makes the opening only sync what it has read, as earlier versions did. After a failed sync
-    /// this loses data. Use it only for simulated runs that were recorded with such a version.
+    /// Syncs the recovered data without rewriting it first, as earlier versions did. This can lose
+    /// data after a failed sync. Only use it to replay simulated runs that were recorded with those
+    /// versions.
     #[must_use]
     pub fn trusting_second_sync(self) -> Self {
         Self { trusts_second_sync: true, ..self }
     }
 
-    /// Handles an answer of the disk.
+    /// Handles a response from the disk.
     ///
     /// # Errors
-    /// When the disk failed, gave an answer that does not belong to the open request, or holds
-    /// damaged files.
+    /// Returns an error if the disk failed, if the response does not match the pending request, or
+    /// if the files are corrupted.
     pub fn complete(
         self,
         id: RequestId,

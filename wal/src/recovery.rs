@@ -1,4 +1,5 @@
-//! Reads a log back: returns its contents, or the reason why the server must not start.
+//! Recovers a log from its files. Returns either the contents or the reason why the server must not
+//! start.
 
 use raft_core::{EntryId, HardState, LogIndex, LogSlice};
 
@@ -10,11 +11,11 @@ use crate::{
     values::{self, Values},
 };
 
-/// One of the two files of a log. The log is in one of them, and moves to the other when it is
-/// compacted.
+/// One of a log's two files. Only one is active at a time, and the log moves to the other when it
+/// is compacted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LogFile {
-    /// The file in which a new log begins.
+    /// The file in which a new log starts.
     #[default]
     First,
     /// The other file.
@@ -25,7 +26,7 @@ impl LogFile {
     /// Both files.
     pub const ALL: [Self; 2] = [Self::First, Self::Second];
 
-    /// The file's name.
+    /// Returns the name of the file.
     pub const fn name(self) -> &'static str {
         match self {
             Self::First => "log.0",
@@ -33,7 +34,7 @@ impl LogFile {
         }
     }
 
-    /// The other file.
+    /// Returns the other file.
     pub const fn other(self) -> Self {
         match self {
             Self::First => Self::Second,
@@ -47,35 +48,37 @@ impl LogFile {
 pub struct Contents {
     pub(crate) state: LogState,
     pub(crate) values: Values,
-    /// The file in which the log is.
+    /// The active file.
     pub file: LogFile,
-    /// Everything in the file before this offset is durable: the last frame says so. What follows
-    /// may be only in a cache.
+    /// The offset below which the file is durable, according to the last frame. Later data may
+    /// exist only in the cache.
     pub proven: u64,
-    /// The offset of the next frame, in bytes: a multiple of [`SECTOR`].
+    /// The byte offset of the next frame. This is a multiple of [`SECTOR`].
     pub end: u64,
     /// The next frame's number.
     pub next_number: u64,
-    /// The lowest number that the first frame of the other file may get. It is higher than the
-    /// number of every frame in either file.
+    /// The lowest number that can be assigned to the first frame of the other file. It is higher
+    /// than the number of every frame in either file.
     pub next_first_number: u64,
-    /// The checksum of the last frame, which the next one has as its chain. 0 without frames.
+    /// The checksum of the last frame, which becomes the next frame's chain field. This is 0 if
+    /// there are no frames.
     pub chain: u32,
-    /// How many bytes from `end` on are remains of other writes. They were never synced, or belong
-    /// to a log that was in this file before. 0 if only zeros follow.
+    /// The number of leftover bytes starting at `end`. They were either never synced, or belong to
+    /// an earlier log in this file. This is 0 if only zeros follow.
     pub torn_len: u64,
-    /// How the other file begins.
+    /// The state of the start of the inactive file.
     pub other: Beginning,
 }
 
-/// How the unused one of the two files begins.
+/// The state of the start of the inactive log file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Beginning {
-    /// With a valid frame of an earlier log, or the file is empty.
+    /// The file is empty, or starts with a valid frame from an earlier log.
     Sound,
-    /// With bytes that are not a valid frame: a torn move.
+    /// The file starts with an invalid frame, left by a torn move.
     Torn,
-    /// With zeros. They may be only in a cache, with a torn move under them on the disk.
+    /// The file starts with zeros. They may exist only in the cache, hiding a torn move on the
+    /// disk.
     Cleared,
 }
 
@@ -98,40 +101,40 @@ impl Default for Contents {
 }
 
 impl Contents {
-    /// Term and vote.
+    /// Returns the term and vote.
     pub fn hard_state(&self) -> HardState {
         self.state.hard_state
     }
 
-    /// The last commit index that was written. It may lie before the log's beginning.
+    /// Returns the last commit index that was written. It may be before the start of the log.
     pub fn commit(&self) -> LogIndex {
         self.state.commit
     }
 
-    /// The latest snapshot. It covers everything before the log's beginning.
+    /// Returns the latest snapshot, which covers all entries before the start of the log.
     pub fn snapshot(&self) -> Option<&NamedSnapshot> {
         self.state.snapshot.as_ref()
     }
 
-    /// The [values](crate::Wal::set_value) beside the log.
+    /// Returns the [values](crate::Wal::set_value) stored with the log.
     pub fn values(&self) -> &Values {
         &self.values
     }
 
-    /// The whole log since its last compaction.
+    /// Returns all entries that have not been compacted.
     pub fn log(&self) -> LogSlice {
         self.state.log()
     }
 }
 
-/// Reads the two files of a log, the [first](LogFile::First) and the second. Returns everything
-/// that was durable, and possibly some later writes, in order and without a gap.
+/// Recovers a log from the contents of its [first](LogFile::First) and second files. The result
+/// includes every durable write and possibly some later ones, in order and without gaps.
 ///
-/// The bytes may come from a cache. Do not rely on the result before the file is synced.
+/// The bytes may come from the cache, so do not rely on the result until the file has been synced.
 ///
 /// # Errors
-/// When something durable is missing, or the files contain something that no
-/// [`Encoder`](crate::Encoder) has written.
+/// Returns an error if durable data is missing, or if the files contain data that was not written
+/// by an [`Encoder`](crate::Encoder).
 pub fn recover(images: [&[u8]; 2]) -> Result<Contents, Damage> {
     let frames = images.map(all_frames);
     let first_number = |image| first_frame(image).map(|frame| frame.number);
@@ -240,7 +243,8 @@ fn tail(bytes: &[u8], offset: u64) -> &[u8] {
     usize::try_from(offset).ok().and_then(|offset| bytes.get(offset..)).unwrap_or_default()
 }
 
-/// Why a file must not be used: promises that rest on it would be broken.
+/// Corruption that makes a log unsafe to use, because the server could break promises that depend
+/// on it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Damage {
     /// A frame that was durable cannot be read.
@@ -253,7 +257,7 @@ pub enum Damage {
         offset: u64,
         /// The offset of a later frame that proves the loss.
         witness: u64,
-        /// The offset below which everything was durable, according to that frame.
+        /// The offset below which the file was durable, according to that frame.
         durable_before: u64,
     },
     /// A frame is valid, but its body is not a record.
@@ -261,20 +265,20 @@ pub enum Damage {
     Malformed {
         /// The offset of the frame, in bytes.
         offset: u64,
-        /// What is wrong with the body.
+        /// The decoding error.
         #[source]
         reason: postcard::Error,
     },
-    /// A frame's entries or its snapshot do not fit the log.
+    /// A frame's entries or snapshot are inconsistent with the log.
     #[error("the frame at offset {offset} does not fit its log")]
     Misfit {
         /// The offset of the frame, in bytes.
         offset: u64,
-        /// Why they do not fit.
+        /// The inconsistency that was found.
         #[source]
         misfit: Misfit,
     },
-    /// The commit index lies beyond the end of the log.
+    /// The commit index is past the end of the log.
     #[error("index {commit} is committed, and the log ends with {last}")]
     CommitBeyondLog {
         /// The commit index.
@@ -282,8 +286,8 @@ pub enum Damage {
         /// The last entry of the log.
         last: EntryId,
     },
-    /// The snapshot that the log names is damaged or missing, although it was durable before it was
-    /// named.
+    /// The snapshot that the log references is corrupted or missing, even though it was durable
+    /// before it was referenced.
     #[error("the snapshot of everything up to {last} is damaged or lost: {file} does not hold it")]
     LostSnapshot {
         /// The last entry that the snapshot covers.

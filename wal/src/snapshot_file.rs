@@ -1,9 +1,8 @@
-//! Snapshot files: the form of a snapshot on the disk. The [crate's page](crate#snapshots) has the
-//! layout.
+//! The on-disk format of snapshots. See the [crate documentation](crate#snapshots) for the layout.
 //!
-//! Invariant: one checksum covers the whole file, and the log identifies the file by this checksum.
-//! So a torn file, or one that another snapshot has overwritten, is never taken for the named
-//! snapshot.
+//! Invariant: a single checksum covers the whole file, and the log identifies the file by that
+//! checksum. A file that is torn, or was overwritten by a different snapshot, is therefore never
+//! mistaken for the referenced snapshot.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use raft_core::{EntryId, SnapshotMeta};
@@ -18,25 +17,25 @@ const HEADER_LEN: usize = 32;
 /// The offset where the checksum's range begins: after the magic and the checksum itself.
 const COVERED_FROM: usize = 8;
 
-/// A snapshot as a log names it: what it covers, and where its bytes are.
+/// A log's reference to a snapshot, consisting of its metadata and the location of its data.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct NamedSnapshot {
-    /// What the snapshot covers.
+    /// The snapshot's metadata.
     pub meta: SnapshotMeta,
-    /// Where its bytes are.
+    /// The location of the snapshot's data.
     pub place: SnapshotPlace,
 }
 
-/// The file that holds a snapshot's bytes, and the checksum that identifies them.
+/// The file that holds a snapshot's data, and the checksum that identifies that data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct SnapshotPlace {
-    /// The number of the file, from 0.
+    /// The slot number of the file, starting at 0.
     pub slot: u64,
     /// The checksum in the file's header.
     pub checksum: u32,
 }
 
-/// The name of the file with this slot number.
+/// Returns the name of the snapshot file for the given slot.
 pub fn snapshot_file(slot: u64) -> FileName {
     FileName::from(format!("snapshot.{slot}").as_str())
 }

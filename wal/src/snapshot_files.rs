@@ -1,8 +1,8 @@
-//! Keeps track of the snapshot files: which ones are in use, and which may be overwritten.
+//! Tracks which snapshot files are in use and which can be overwritten.
 //!
-//! Invariants: a snapshot is synced before a record names it. Its file is not overwritten until a
-//! record that names a later snapshot is durable. So the snapshot that the log on the disk names is
-//! always there as a whole.
+//! Invariants: a snapshot is synced before any record references it, and its file is not
+//! overwritten until a record that references a later snapshot is durable. The snapshot referenced
+//! by the on-disk log is therefore always intact.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -1,10 +1,11 @@
-//! Named values that a log keeps beside term, vote and entries, and changes in the same writes.
+//! Named values that the log stores in addition to the term, vote and entries, and updates in the
+//! same writes.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-/// The values of a log, by name.
+/// The values stored in a log, keyed by name.
 pub type Values = BTreeMap<String, Bytes>;
 
 /// The name of a value, and its new content. `None` removes it.

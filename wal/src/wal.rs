@@ -1,14 +1,15 @@
-//! The open log. It turns records into disk requests, and reports when the records are durable.
+//! An open log, which turns records into disk requests and reports when the records are durable.
 //!
 //! Invariants:
 //!
-//! - A sync is submitted only when all writes that it has to cover have completed, because a sync
+//! - A sync is submitted only after all the writes it must cover have completed, because a sync
 //!   guarantees nothing about other writes.
-//! - At most one sync is open. Writes that complete meanwhile share the next one (group commit).
+//! - At most one sync is in flight. Writes that complete in the meantime share the next sync (group
+//!   commit).
 //! - Records become durable in order.
-//! - The file that a log has left is not overwritten until the log's first frame in the other file
-//!   is durable, and no earlier write to the old file is under way.
-//! - After a failure, nothing becomes durable any more.
+//! - After a move, the old file is not overwritten until the first frame in the new file is durable
+//!   and all earlier writes to the old file have completed.
+//! - After a failure, no further records are reported as durable.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -24,12 +25,12 @@ use crate::{
     snapshot_files::SnapshotFiles,
 };
 
-/// An open log. It does no IO: its driver passes its requests to a [`Disk`](crate::disk::Disk), and
-/// the answers back. [`Opening`](crate::Opening) creates it.
+/// An open write-ahead log, created by [`Opening`](crate::Opening). It does no I/O itself: the
+/// driver passes its requests to a [`Disk`](crate::disk::Disk) and passes the responses back.
 ///
-/// A method with a parameter `submit` calls it for each request that it makes. `submit` returns the
-/// id with which the driver will pass on the answer. An id must not be used again before its
-/// request is answered.
+/// Methods that take a `submit` callback call it once for each disk request. The callback returns
+/// the id that the driver will later pass back with the response. An id must not be reused until
+/// its request has completed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wal {
     file: LogFile,
@@ -59,14 +60,14 @@ struct PendingWrite {
     written: bool,
 }
 
-/// What an answer of the disk has completed.
+/// Describes what became durable as a result of a disk response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Completed {
-    /// Nothing that a record or a snapshot waits for.
+    /// No record or snapshot became durable.
     Nothing,
-    /// The records up to this number are durable now.
+    /// All records up to this number are now durable.
     Records(u64),
-    /// The snapshot of everything up to this entry is durable now. No record names it yet.
+    /// The snapshot that ends with this entry is now durable. No record references it yet.
     Snapshot(EntryId),
 }
 
@@ -86,37 +87,39 @@ impl Wal {
         }
     }
 
-    /// Term and vote as of the last record.
+    /// Returns the term and vote from the last record.
     pub fn hard_state(&self) -> HardState {
         self.encoder.hard_state()
     }
 
-    /// The snapshot that the last record names.
+    /// Returns the snapshot that the log currently references.
     pub fn snapshot(&self) -> Option<&SnapshotMeta> {
         self.encoder.snapshot().map(|named| &named.meta)
     }
 
-    /// The name by which a record can refer to the snapshot of `meta.last`, if that is durable and
-    /// no record names it yet.
+    /// Returns a reference to the snapshot that ends at `meta.last`, for use in a record. Returns
+    /// `None` unless that snapshot is durable and not yet referenced by any record.
     pub fn saved_snapshot(&self, meta: &SnapshotMeta) -> Option<NamedSnapshot> {
         let place = self.snapshots.saved(meta.last)?;
         Some(NamedSnapshot { meta: meta.clone(), place })
     }
 
-    /// Makes the next record also set a named value, or with `None` remove it. Both survive together or
-    /// not at all. This is for what a Raft keeps beside term, vote and entries.
+    /// Sets a named value as part of the next record, or removes it if `content` is `None`. The
+    /// change is atomic with that record. Use this for any state that a Raft implementation
+    /// persists in addition to its term, vote and entries.
     pub fn set_value(&mut self, name: String, content: Option<Bytes>) {
         self.encoder.set_value(name, content);
     }
 
-    /// Writes a record, and returns its number. The next record may follow at once, without waiting
-    /// for the disk.
+    /// Writes a record and returns its number. The next record can be appended immediately, without
+    /// waiting for the disk.
     ///
     /// # Errors
-    /// When the record does not fit the log, or the log has failed before. Nothing was written.
+    /// Returns an error if the record is inconsistent with the log, or if the log has already
+    /// failed. Nothing is written in either case.
     ///
     /// # Panics
-    /// When the record names a snapshot that is not [saved](Self::saved_snapshot).
+    /// Panics if the record references a snapshot that has not been [saved](Self::saved_snapshot).
     pub fn append(
         &mut self,
         record: &Record,
@@ -148,12 +151,12 @@ impl Wal {
         FileName::from(self.file.name())
     }
 
-    /// Starts to write the bytes of a snapshot of everything up to `last`. When they are durable,
-    /// the log reports [`Completed::Snapshot`]. Then name the snapshot in a record, or
-    /// [discard](Self::discard_snapshot) it.
+    /// Starts writing the data of a snapshot that ends with `last`. Once the data is durable, the
+    /// log reports [`Completed::Snapshot`]. The caller should then either reference the snapshot in
+    /// a record or [discard](Self::discard_snapshot) it.
     ///
     /// # Errors
-    /// When the log has failed before.
+    /// Returns an error if the log has already failed.
     pub fn save_snapshot(
         &mut self,
         last: EntryId,
@@ -163,11 +166,11 @@ impl Wal {
         self.save_shared_snapshot(last, Bytes::copy_from_slice(snapshot), crc32fast::hash(snapshot), submit)
     }
 
-    /// As [`save_snapshot`](Self::save_snapshot), but without reading the bytes: `checksum` is their
-    /// CRC-32.
+    /// Like [`save_snapshot`](Self::save_snapshot), but takes the data's CRC-32 as `checksum`
+    /// instead of reading the data to compute it.
     ///
     /// # Errors
-    /// As [`save_snapshot`](Self::save_snapshot).
+    /// Returns an error if the log has already failed.
     pub fn save_shared_snapshot(
         &mut self,
         last: EntryId,
@@ -184,19 +187,20 @@ impl Wal {
         }
     }
 
-    /// Frees a durable snapshot that no record names.
+    /// Releases a durable snapshot that is not referenced by any record.
     pub fn discard_snapshot(&mut self, last: EntryId) {
         self.snapshots.discard(last);
     }
 
-    /// Writes a record that names a durable snapshot, and changes nothing else. Returns the
+    /// Writes a record that references a durable snapshot and changes nothing else. Returns the
     /// record's number.
     ///
     /// # Errors
-    /// When the snapshot's last entry is not in the log, or the log has failed before.
+    /// Returns an error if the snapshot's last entry is not in the log, or if the log has already
+    /// failed.
     ///
     /// # Panics
-    /// As [`append`](Self::append).
+    /// Panics under the same conditions as [`append`](Self::append).
     pub fn name_snapshot(
         &mut self,
         snapshot: NamedSnapshot,
@@ -207,15 +211,15 @@ impl Wal {
         self.append(&record, submit)
     }
 
-    /// Removes the entries up to `to`. The log moves to its other file, and its first record there
-    /// contains everything that is left. Returns the number of that record.
+    /// Removes the entries up to `to`. The log moves to its other file, where the first record
+    /// contains everything that remains. Returns the number of that record.
     ///
-    /// Returns `None`, and does nothing, while an earlier move is not durable yet, or a write to
-    /// the file that it left is still under way: that write could overwrite the new log. Try again
-    /// later. It also returns `None` after the log has failed.
+    /// Does nothing and returns `None` if the previous move is not durable yet, or if a write to
+    /// the old file is still in flight and could overwrite the new log. In that case, try again
+    /// later. Also returns `None` if the log has failed.
     ///
     /// # Errors
-    /// When no snapshot covers the entries. The log is unchanged then.
+    /// Returns an error if no snapshot covers the entries. The log is left unchanged.
     pub fn compact(
         &mut self,
         to: LogIndex,
@@ -234,12 +238,12 @@ impl Wal {
         Ok(Some(self.write(frame, submit)))
     }
 
-    /// Handles an answer of the disk.
+    /// Handles a response from the disk.
     ///
     /// # Errors
-    /// When the disk failed, or the answer belongs to no open request. The log has failed then, for
-    /// good: after a failed sync it is not known what is durable, and a second sync may report a
-    /// success that means nothing.
+    /// Returns an error if the disk failed, or if the response does not match a pending request.
+    /// The log is then permanently unusable: after a failed sync there is no way to tell which
+    /// writes are durable, and a second sync may falsely report success.
     pub fn complete(
         &mut self,
         id: RequestId,
@@ -300,28 +304,28 @@ impl Wal {
     }
 }
 
-/// Why the log cannot continue.
+/// A fatal error that makes the log unusable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WalError {
     /// The disk failed.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// The files are damaged.
+    /// The files are corrupted.
     #[error(transparent)]
     Damage(#[from] Damage),
-    /// The answer belongs to no open request, or is of the wrong kind. This is a bug of the disk or
-    /// of the driver.
-    #[error("request {} was answered out of place", id.0)]
+    /// The response does not match a pending request, or has the wrong type. This indicates a bug
+    /// in the disk or the driver.
+    #[error("unexpected response to disk request {}", id.0)]
     UnexpectedAnswer {
-        /// The id that came with the answer.
+        /// The request id of the response.
         id: RequestId,
     },
 }
 
-/// Why a record was not written.
+/// The error returned when a record cannot be written.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AppendError {
-    /// The record does not fit the log, which is unchanged.
+    /// The record is inconsistent with the log. The log is unchanged.
     #[error(transparent)]
     Record(#[from] EncodeError),
     /// The log has failed.

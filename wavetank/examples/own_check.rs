@@ -1,8 +1,7 @@
-//! A check of one's own: without faults a cluster keeps its leader.
+//! Defines a custom check: a cluster keeps its leader as long as there are no faults.
 //!
-//! Raft promises only safety, so this is no rule of Raft: it is what an operator of a cluster relies
-//! on. The second test shows that the check fires. There, a server that is cut off from the others
-//! campaigns again and again.
+//! Raft only guarantees safety, so this is not a Raft invariant, but operators rely on it. The
+//! second test shows that the check can fire: a partitioned server keeps starting new elections.
 
 use wavetank::{
     checks::{Check, Fact, Finding, ObservedServer},
@@ -12,10 +11,10 @@ use wavetank::{
 };
 use wavetank_raft_core::RaftCore;
 
-/// Without faults, a leader is found within this number of terms, and stays.
+/// Without faults, a stable leader is elected within this many terms.
 const MAX_TERMS: Term = Term(20);
 
-/// No server gets beyond [`MAX_TERMS`].
+/// Checks that no server's term exceeds [`MAX_TERMS`].
 struct KeepsItsLeader;
 
 impl Check for KeepsItsLeader {
@@ -31,7 +30,7 @@ impl Check for KeepsItsLeader {
                 }
                 let id = cluster[position].id;
                 Finding::violated(format!(
-                    "{id} has come to {}, which takes many elections: expected at most {MAX_TERMS}",
+                    "{id} reached {}, so there were too many elections: expected at most {MAX_TERMS}",
                     now.term
                 ))
             }
@@ -40,7 +39,8 @@ impl Check for KeepsItsLeader {
     }
 }
 
-/// Without faults, no server fails or recovers, and there is hardly an election after the first one.
+/// Builds the harness. Without faults, no server crashes or recovers and elections are rare after
+/// the first one, so the related checks are allowed to be idle.
 fn harness(partitions: Amount) -> Harness {
     let model = FaultModel {
         voters: Amount::OneOf(vec![3, 5]),

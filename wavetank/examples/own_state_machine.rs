@@ -1,8 +1,9 @@
-//! A state machine of one's own, with the workload of its clients: one counter, to which clients add.
+//! Tests a custom state machine with its own client workload: a single counter that clients add to.
 //!
-//! [`Counter`] is what is replicated. [`CounterWorkload`] says what clients ask for, and [`CounterSpecification`] what the
-//! answers must be; neither looks at how the counter does it. The second test shows that the judgement can fail: a counter
-//! that forgets who has asked before adds a retry twice.
+//! [`Counter`] is the replicated state machine. [`CounterWorkload`] generates client requests, and
+//! [`CounterSpecification`] defines the correct responses. Neither depends on how the counter is
+//! implemented. The second test shows that the check can fail: a counter that does not deduplicate
+//! requests applies a retried request twice.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -17,12 +18,12 @@ use wavetank::{
 };
 use wavetank_raft_core::RaftCore;
 
-/// What a client asks of the counter.
+/// A client request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) enum Ask {
-    /// How much is it?
+    /// Returns the current total.
     Read,
-    /// Add this, and say how much it is then.
+    /// Adds this amount and returns the new total.
     Add(u64),
 }
 
@@ -35,11 +36,12 @@ impl fmt::Display for Ask {
     }
 }
 
-/// The counter. With `REMEMBERS` it knows a retry, as it must (§6.3).
+/// The counter. If `REMEMBERS` is `true`, it deduplicates retried requests, as Raft requires
+/// (§6.3).
 #[derive(Clone, Debug, Default, Hash, Serialize, Deserialize)]
 pub(crate) struct Counter<const REMEMBERS: bool> {
     total: u64,
-    /// Each client's last request, and what it was answered.
+    /// Each client's last request and the response to it.
     pub(crate) sessions: BTreeMap<ClientId, (u64, u64)>,
 }
 
@@ -49,7 +51,7 @@ impl<const REMEMBERS: bool> StateMachine for Counter<REMEMBERS> {
     }
 
     fn apply(&mut self, id: RequestId, command: &[u8]) -> Bytes {
-        // Whatever stands in the log, every replica meets it: it must not stop them.
+        // Every replica applies every log entry, so a malformed command must not crash them.
         let Ok(Ask::Add(amount)) = CounterWorkload::decode_input(command) else { return Bytes::new() };
         match self.sessions.get(&id.client) {
             Some((last, _)) if REMEMBERS && id.sequence < *last => return Bytes::new(),
@@ -86,7 +88,7 @@ impl<const REMEMBERS: bool> StateMachine for Counter<REMEMBERS> {
     }
 }
 
-/// What clients do with the counter.
+/// Generates client requests for the counter.
 #[derive(Clone, Debug)]
 pub(crate) struct CounterWorkload;
 
@@ -123,12 +125,12 @@ impl Workload for CounterWorkload {
     }
 }
 
-/// What the counter's answers must be.
+/// Defines the correct responses of the counter.
 #[derive(Debug)]
 pub(crate) struct CounterSpecification;
 
 impl Specification for CounterSpecification {
-    /// There is one counter, so a history is not divided.
+    /// There is only one counter, so histories are not partitioned by key.
     type Key = ();
     type Input = Ask;
     type Output = String;
@@ -168,7 +170,7 @@ fn harness<const REMEMBERS: bool>() -> Harness {
 fn main() {
     harness::<true>().run();
     match harness::<false>().try_run() {
-        Ok(_) => println!("the forgetful counter passed"),
+        Ok(_) => println!("the counter without deduplication passed"),
         Err(failure) => println!("{failure}"),
     }
 }

@@ -1,9 +1,10 @@
-//! A cluster that is upgraded while it works: its servers start with the old version, and now and then one comes back with the new
-//! one, or the other way round.
+//! Tests a rolling upgrade. All servers start on the old version. From time to time, a server
+//! restarts on the new version or rolls back to the old one.
 //!
-//! [`Audited`] is the next version of the counter next door: it also knows how often was added. Its snapshots have that as one more
-//! session, of a client that does not exist. The old version reads it as just that, and so differs from the others as soon as one
-//! of them has sent it a snapshot.
+//! [`Audited`] is the next version of the counter in `own_state_machine.rs`. It also counts
+//! additions, and stores that count in its snapshots as an extra session for a nonexistent client.
+//! The old version treats this as a real session, so its state diverges as soon as it receives a
+//! snapshot from an upgraded server.
 
 use bytes::Bytes;
 use wavetank::{
@@ -13,16 +14,16 @@ use wavetank::{
 };
 use wavetank_raft_core::RaftCore;
 
-#[expect(dead_code, reason = "it is an example of its own")]
+#[expect(dead_code, reason = "this module is also a standalone example")]
 #[path = "own_state_machine.rs"]
 mod counter;
 
 use counter::{Counter, CounterWorkload};
 
-/// Whose session tells how often was added.
+/// The fake client whose session stores the number of additions.
 const NOBODY: ClientId = ClientId(0);
 
-/// The counter, and how often was added.
+/// A counter that also tracks the number of additions.
 #[derive(Debug, Default)]
 struct Audited {
     counter: Counter<true>,
@@ -47,7 +48,7 @@ impl StateMachine for Audited {
         Counter::<true>::render(command)
     }
 
-    /// What both versions have in common.
+    /// Hashes only the state that both versions share.
     fn digest(&self) -> u128 {
         self.counter.digest()
     }
@@ -60,7 +61,7 @@ impl StateMachine for Audited {
 
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), RestoreError> {
         self.counter.restore(snapshot)?;
-        // The old version does not tell.
+        // Snapshots from the old version do not include the count.
         self.additions = self.counter.sessions.remove(&NOBODY).map_or(0, |(additions, _)| additions);
         Ok(())
     }
@@ -72,7 +73,7 @@ fn harness<S: StateMachine>() -> Harness {
 
 fn main() {
     match harness::<Counter<true>>().upgraded_to(&harness::<Audited>(), Upgrade::ThereAndBack).try_run() {
-        Ok(_) => println!("the old version gets along with the new one"),
+        Ok(_) => println!("the old version is compatible with the new one"),
         Err(failure) => println!("{failure}"),
     }
 }

@@ -1,20 +1,20 @@
-//! The command line. Each subcommand has its own file, with its arguments and what it does.
+//! The command-line interface. Each subcommand lives in its own file, together with its arguments.
 //!
-//! A subcommand returns an outcome, or the mistake that prevented one. `main` turns either into an
-//! exit code.
+//! A subcommand returns either an outcome or an error. `main` converts both to an exit code.
 //!
-//! Invariant: the command touches its surroundings in five places only.
+//! Invariant: the command interacts with its environment in only five places.
 //!
-//! - `files/io.rs` reads and writes files, with a limit, and whole or not at all. `files.rs`
-//!   decides which files may be replaced.
-//! - `programs.rs` decides which programs a file may start. `go_module.rs` starts builds in Go.
-//! - `output.rs` writes to terminals, and escapes what a terminal would obey. Results go to
-//!   standard output, everything else to standard error.
-//! - `interrupt.rs` receives signals.
-//! - `exit.rs` has the exit codes; the greatest outcome counts.
+//! - `files/io.rs` does file I/O. Reads have a size limit and writes are atomic. `files.rs` decides
+//!   which files may be overwritten.
+//! - `programs.rs` decides which executables an input file may launch. `go_module.rs` runs Go
+//!   builds.
+//! - `output.rs` writes to the terminal and escapes control characters. Results go to stdout and
+//!   everything else goes to stderr.
+//! - `interrupt.rs` handles signals.
+//! - `exit.rs` defines the exit codes. The most severe outcome wins.
 //!
-//! The table in `wavetank/tests/command/surroundings.rs` lists what each subcommand does when
-//! files cannot be used, outputs are closed, or signals arrive.
+//! The table in `wavetank/tests/command/surroundings.rs` lists how each subcommand handles unusable
+//! files, closed output streams and signals.
 
 mod exit;
 mod style;
@@ -64,24 +64,25 @@ use mistake::Mistake;
 use output::Output;
 use render::Object;
 
-/// Deterministic simulation testing for Raft: whole clusters with injected faults, checked after every event, and replayed from a seed
+/// Deterministic simulation testing for Raft: run whole clusters with injected faults, check
+/// invariants after every event, and replay any run from its seed
 #[derive(Debug, Parser)]
 #[command(
     name = "wavetank",
     version,
     mut_subcommands = usage::with_both_spellings,
     after_help = concat!(
-        "Begin with:\n",
-        "  wavetank exam ./my-raft              test it against known bugs of Rafts\n",
-        "  wavetank explore                     1,000 random runs of raft-core\n",
-        "  wavetank replay 17 --trace           the run of seed 17, event by event\n",
-        "  wavetank shrink 17                   the shortest scenario that fails like seed 17\n",
-        "  wavetank explain 17                  the event after which that failure was likely\n",
-        "  wavetank run scenarios               all scenarios of a folder\n",
-        "  wavetank export bug.ron              a scenario for a bug report\n",
-        "  wavetank model-check scope.ron       every run of a small scope\n",
-        "  wavetank diff bug.ron --with raft-core\n                                       where raft-core behaves differently\n",
-        "  wavetank check history.jsonl         is a recorded history linearizable?\n",
+        "Examples:\n",
+        "  wavetank exam ./my-raft              Test your implementation for known Raft bugs\n",
+        "  wavetank explore                     Run 1,000 random simulations of raft-core\n",
+        "  wavetank replay 17 --trace           Replay seed 17 and print every event\n",
+        "  wavetank shrink 17                   Shrink the failure of seed 17 to a short scenario\n",
+        "  wavetank explain 17                  Find the event that made that failure likely\n",
+        "  wavetank run scenarios               Run all scenarios in a folder\n",
+        "  wavetank export bug.ron              Export a scenario for a bug report\n",
+        "  wavetank model-check scope.ron       Check every possible run within a small scope\n",
+        "  wavetank diff bug.ron --with raft-core\n                                       Show where raft-core behaves differently\n",
+        "  wavetank check history.jsonl         Check whether a recorded history is linearizable\n",
         "\n",
         exit::exit_codes!()
     )
@@ -89,7 +90,7 @@ use render::Object;
 struct Arguments {
     #[command(subcommand)]
     subcommand: Subcommands,
-    /// How many threads to use [default: one for each core]
+    /// Number of threads to use [default: one per core]
     #[arg(long, global = true, display_order = 100, value_name = "N", value_parser = value_parser!(u64).range(1..=MAX_THREADS))]
     threads: Option<u64>,
 }
@@ -99,39 +100,39 @@ const MAX_THREADS: u64 = 1_024;
 
 #[derive(Debug, Subcommand)]
 enum Subcommands {
-    /// Test a Raft against known bugs
+    /// Test a Raft implementation for known bugs
     Exam(exam::Arguments),
-    /// Run random clusters on all cores, and summarize the results
+    /// Run random simulations in parallel and summarize the results
     Explore(explore::Arguments),
-    /// Combine explorations that were written to folders
+    /// Merge the output folders of several explorations
     Merge(merge::Arguments),
-    /// Repeat one run, from its seed or from a file
+    /// Replay a run from a seed or a file
     Replay(replay::Arguments),
-    /// Reduce a failing run to a minimal scenario
+    /// Shrink a failing run to a short scenario
     Shrink(shrink::Arguments),
-    /// Show which event made a failure likely, and how many seeds to run after a fix
+    /// Find the event that made a failure likely, and how many seeds to run after a fix
     Explain(explain::Arguments),
     /// Run scenarios
     Run(run::Arguments),
-    /// Write scenarios for a bug report, or as tests of another project
+    /// Export scenarios for a bug report or as tests for another project
     #[command(name = "export", visible_alias = "schedule")]
     Schedule(schedule::Arguments),
-    /// Model checking: try every run of a small scope
+    /// Check every possible run within a small scope
     #[command(name = "model-check", visible_alias = "exhaust")]
     Exhaust(exhaust::Arguments),
     /// Show where two runs differ
     Diff(diff::Arguments),
     /// Check whether recorded histories are linearizable
     Check(check::Arguments),
-    /// Write a Raft in Python or JavaScript to begin with
+    /// Create a starter Raft implementation in Python or JavaScript
     New(new::Arguments),
-    /// Build a Raft in Go
+    /// Build a Raft implementation written in Go
     Go(go::Arguments),
-    /// Write completions for a shell
+    /// Generate shell completions
     Completions(completions::Arguments),
 }
 
-/// The whole command, for the built-in implementations.
+/// Runs the `wavetank` command with the built-in implementations and returns its exit code.
 pub fn main() -> ExitCode {
     let words = std::env::args_os().collect::<Vec<_>>();
     let json = words.iter().any(|word| word == "--json");
@@ -203,7 +204,7 @@ fn limit_threads(threads: Option<u64>) -> Result<(), Mistake> {
     let Some(threads) = threads.and_then(|threads| usize::try_from(threads).ok()) else { return Ok(()) };
     let started = rayon::ThreadPoolBuilder::new().num_threads(threads).build_global();
     started.map_err(|error| {
-        Mistake::with_advice(format!("cannot start the threads: {error}"), "choose fewer --threads")
+        Mistake::with_advice(format!("cannot start threads: {error}"), "try a lower value for --threads")
     })
 }
 

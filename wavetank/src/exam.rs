@@ -1,8 +1,9 @@
-//! The exam: a test case for each of the known bugs of Raft implementations.
+//! The exam is a suite of test cases, called questions, with one for each known bug in Raft
+//! implementations.
 //!
-//! The [catalogue] has the questions, and `grading.rs` asks them. `blame.rs` decides which of the failures
-//! is most likely the cause. `table.rs` and `ending.rs` show the results to people. The command and
-//! [`Harness::exam`](crate::harness::Harness::exam) use the same parts.
+//! The [catalogue] lists the questions, and `grading.rs` runs them. `blame.rs` picks the failure
+//! that is most likely the root cause. `table.rs` and `ending.rs` format the results. The `exam`
+//! subcommand and [`Harness::exam`](crate::harness::Harness::exam) share this code.
 
 pub(crate) mod catalogue;
 mod grading;

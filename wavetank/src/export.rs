@@ -1,11 +1,12 @@
-//! Writes a scenario for the maintainers of a Raft: as numbered sentences, and as tests of two
-//! projects.
+//! Exports a scenario for the maintainers of a Raft implementation, either as a numbered list of
+//! steps or as a test for etcd's raft or TiKV's raft-rs.
 //!
-//! The scenario is played, and a [listener] notes what was done to the servers as [acts](act::Act). Each
-//! form then writes these acts in its own words.
+//! While the scenario runs, a [listener] records everything that is done to the servers as
+//! [acts](act::Act). Each output format then translates these acts into its own syntax.
 //!
-//! Invariant: a test never leaves out an act silently. It would then fail on a correct library, or pass on
-//! a broken one. What a form cannot express is a [`Gap`], and the user is told.
+//! Invariant: an exported test never omits an act silently, because it could then fail on a correct
+//! library or pass on a broken one. Anything that a format cannot express is reported to the user
+//! as a [`Gap`].
 
 mod act;
 mod listener;

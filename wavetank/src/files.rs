@@ -1,5 +1,6 @@
-//! Reads and writes files: [scenarios](scenario), which script a run, [saved runs](saved), which record one,
-//! and [pages](page), which show one. A [mistake](mistake) says what is wrong with a file, and where.
+//! Reads and writes wavetank's file formats: [scenarios](scenario) script a run, [saved
+//! runs](saved) record one, and [HTML traces](page) display one. The [`mistake`] module reports
+//! errors in a file, with their location.
 
 pub(crate) mod text;
 pub(crate) mod io;

@@ -1,5 +1,5 @@
-//! Programs that stop answering. Each hang costs ten seconds, so the first one is shown at once, and
-//! the work ends after a few.
+//! Handles subprocesses that stop responding. Each hang takes ten seconds to detect, so the first
+//! one is reported immediately, and testing stops after a few of them.
 
 use std::{
     io::{self, Write as _},
@@ -26,7 +26,8 @@ impl Hangs {
         let result = run();
         let has_hung = before < wavetank_pipe::hangs();
         if has_hung && self.0.fetch_add(1, Ordering::Relaxed) == 0 {
-            let notice = format!("{}: the program hangs. This ends after {MAX_HANGS} such runs", title());
+            let notice =
+                format!("{}: the implementation hung; testing will stop after {MAX_HANGS} hangs", title());
             // If standard error is closed, the results still say it.
             _ = writeln!(io::stderr(), "{}", printable(&notice));
         }

@@ -1,102 +1,108 @@
-//! Tests your Raft in the simulator, from `cargo test`.
+//! Tests your Raft implementation in the simulator, from `cargo test`.
 //!
-//! A [`Harness`] is a test of a few lines. It runs your implementation through a few hundred
-//! simulated runs, on all cores. Each run has its own cluster, network and faults. If a run
-//! violates an invariant of Raft, the test panics with a report that explains the failure and how
-//! to repeat it:
+//! A [`Harness`] test takes only a few lines. It puts your implementation through a few hundred
+//! simulated runs, using all cores. Each run has its own cluster, network and faults. If a run
+//! violates a Raft invariant, the test panics with a report that explains the failure and how to
+//! reproduce it:
 //!
 //! ```
 //! # use wavetank_raft_core::RaftCore as MyRaft;
 //! use wavetank::harness::Harness;
 //!
-//! // In a test of yours: #[test] fn my_raft_keeps_its_promises() {
+//! // In your test: #[test] fn my_raft_keeps_its_promises() {
 //! Harness::adapter::<MyRaft>().seeds(0..40).run();
 //! ```
 //!
-//! [`play`](Harness::play) plays a script instead, [`replay`](Harness::replay) one seed, and
-//! [`cluster`](Harness::cluster) lets the test take each step itself.
+//! Use [`play`](Harness::play) to run a script instead, [`replay`](Harness::replay) to run a single
+//! seed, or [`cluster`](Harness::cluster) to drive a cluster step by step from the test.
 //!
-//! # What is tested
+//! # Choosing a constructor
 //!
 //! | you have | you write | you call |
 //! |---|---|---|
-//! | a Raft library | an [`Adapter`], from 150 lines | [`Harness::adapter`] |
-//! | a Raft library that writes its log itself | an [`Adapter`], and `use wavetank_fs as fs` instead of `use std::fs` | [`Harness::with_own_log`] |
-//! | a log store | a [`Storage`], about 40 lines, and the same `use` | [`Harness::storage`] |
-//! | a database | a [`Database`], about 60 lines, and the same `use` | [`Harness::database`] |
-//! | a Raft library and a state machine | an [`Adapter`], a [`StateMachine`], and the [`Workload`] of its clients | [`Harness::state_machine`] |
-//! | a log store that does not block | a [`LogStore`](wavetank_process::LogStore) | [`Harness::implementation`] with [`implementation::custom_replica`] |
-//! | a whole server | a [`Process`](wavetank_process::Process) and a [`Server`] | [`Harness::server`] |
+//! | a Raft library | an [`Adapter`], 150 lines or more | [`Harness::adapter`] |
+//! | a Raft library that manages its own log | an [`Adapter`], and `use wavetank_fs as fs` instead of `use std::fs` | [`Harness::with_own_log`] |
+//! | a log store | a [`Storage`], about 40 lines, and the same import | [`Harness::storage`] |
+//! | a database | a [`Database`], about 60 lines, and the same import | [`Harness::database`] |
+//! | a Raft library and a state machine | an [`Adapter`], a [`StateMachine`], and a client [`Workload`] | [`Harness::state_machine`] |
+//! | a non-blocking log store | a [`LogStore`](wavetank_process::LogStore) | [`Harness::implementation`] with [`implementation::custom_replica`] |
+//! | a complete server | a [`Process`](wavetank_process::Process) and a [`Server`] | [`Harness::server`] |
 //! | an async Raft on tokio | a `wavetank_tokio::Application` | [`Harness::server`] with `wavetank_tokio::Tokio` |
 //! | an application on openraft | a `wavetank_openraft::Application` | [`Harness::server`] with `wavetank_openraft::Openraft` |
 //!
-//! The durability checks need to read what is on a disk. If the simulator does not know the format,
-//! it opens a copy of the disk with the log store under test, and `explore` says so. The checks
-//! then miss bugs in how the store reads its own files. To find these as well, write an
-//! [`Auditor`](crate::audit::Auditor) for the format.
+//! The durability checks need to read the contents of each disk. If the simulator does not support
+//! the on-disk format, it opens a copy of the disk with the log store under test, and `explore`
+//! prints a note about this. In that case, the checks miss bugs in the code that the store uses to
+//! read its own files. To catch those bugs too, write an [`Auditor`](crate::audit::Auditor) for the
+//! format.
 //!
-//! # When it fails
+//! # When a test fails
 //!
-//! The message names the violated invariant and shows the shortest failing run that was found. It
-//! ends with the command that plays this run again, with its whole trace:
+//! The panic message names the violated invariant and shows the shrunk run. It ends with a command
+//! that replays the run and prints its full trace:
 //!
 //! ```text
 //! WAVETANK_SCENARIO=FILE cargo test -p my-raft my_raft_keeps_its_promises -- --exact --nocapture
 //! ```
 //!
-//! Before it reports a failure, the test shrinks the run: it removes events that the failure does not
-//! need. That takes the same work on every computer. `WAVETANK_SHRINK=60` allows a minute instead, and
-//! `WAVETANK_SHRINK=0` turns it off. The result is written beside the test's source as a
-//! [`scenario`](crate::scenario), in `scenarios/NAME_OF_THE_TEST`. Keep the file there: the test plays its scenarios
-//! first, and fails at once if one of them still violates an invariant. The whole trace is written
-//! to the build directory.
+//! Before reporting a failure, the test shrinks the run by removing events that are not needed to
+//! trigger it. By default, shrinking does the same amount of work on every machine. Set
+//! `WAVETANK_SHRINK=60` to shrink for up to a minute instead, or `WAVETANK_SHRINK=0` to disable
+//! shrinking. The result is saved as a [`scenario`](crate::scenario) in
+//! `scenarios/NAME_OF_THE_TEST`, next to the test's source file. Keep the file as a regression
+//! test: the test runs its saved scenarios first, and fails immediately if any of them still
+//! violates an invariant. The full trace is written to the build directory.
 //!
-//! Environment variables change what a test does, without a change to its source:
+//! The following environment variables change the behavior of a test without editing its source:
 //!
-//! | variable | what the test does |
+//! | variable | effect |
 //! |---|---|
 //! | `WAVETANK_SEED=16` | runs one seed and prints its trace |
-//! | `WAVETANK_SEEDS=10000` | runs 10000 seeds instead of the number in its source, for example overnight |
-//! | `WAVETANK_SCENARIO=FILE` | plays one scenario and prints its trace |
-//! | `WAVETANK_BREAK=812` | stops in a debugger just before event 812 of that seed or scenario; it waits until a debugger is attached |
-//! | `WAVETANK='explain 16'` | runs a subcommand of `wavetank` on your implementation; needs the feature `cli` |
+//! | `WAVETANK_SEEDS=10000` | runs 10000 seeds instead of the number set in the source, for example in a nightly job |
+//! | `WAVETANK_SCENARIO=FILE` | runs one scenario and prints its trace |
+//! | `WAVETANK_BREAK=812` | waits for a debugger to attach, and breaks just before event 812 of the selected seed or scenario |
+//! | `WAVETANK='explain 16'` | runs a `wavetank` subcommand on your implementation; requires the `cli` feature |
 //!
-//! With [`Harness::command`], a program of your own has the same subcommands.
+//! Use [`Harness::command`] to provide the same subcommands in your own executable.
 //!
-//! # What your implementation logs
+//! # Logging
 //!
-//! Every trace shows your implementation's log lines, below the event that caused them. The short
-//! report of a failure includes only warnings and errors. Logging costs nothing while seeds are
-//! explored, and does not change a run.
+//! Traces include your implementation's log output, with each line placed below the event that
+//! caused it. The short failure report includes only warnings and errors. Logging has no overhead
+//! while seeds are being explored, and does not affect the run.
 //!
-//! - With `log` and `tracing` there is nothing to do. If a test installs its own logger for `log`,
-//!   that logger gets the lines instead. Install it with `try_init`: `init` panics if a trace has
-//!   already installed the simulator's logger, because a process can have only one.
-//! - With `slog`, give your implementation the root logger
-//!   `slog::Logger::root(wavetank::logging::SlogDrain, slog::o!())`; this needs the feature `slog`.
+//! - `log` and `tracing` work without any setup. If a test installs its own `log` logger, the
+//!   output goes to that logger instead. Install it with `try_init`: a process can have only one
+//!   logger, so `init` panics if the simulator has already installed its own to record a trace.
+//! - To use `slog`, enable the `slog` feature and pass
+//!   `slog::Logger::root(wavetank::logging::SlogDrain, slog::o!())` to your implementation as its
+//!   root logger.
 //!
-//! # When it passes
+//! # When a test passes
 //!
-//! A test passes only if its runs were really checked. It also fails in these cases:
+//! A test passes only if its runs were actually checked. Even without a violation, it fails in the
+//! following cases:
 //!
-//! - A run is *inconclusive*: it reached a limit, or its messages could not be described.
-//!   [`allow_inconclusive`](Harness::allow_inconclusive) permits this for a given reason.
-//! - A check was never *exercised*: nothing happened that it could have rejected. Or an enabled
-//!   fault never took effect. [`allow_idle`](Harness::allow_idle) permits this for a given check or
-//!   fault. If the implementation lacks what the check or the fault needs, such as snapshots, the test
-//!   finds that out itself, and says so in one line.
-//! - The same seed gives two different runs. Then the implementation depends on something that the
-//!   simulator does not control, such as the time of day.
+//! - A run is *inconclusive*, because it hit a limit or its messages could not be described. Use
+//!   [`allow_inconclusive`](Harness::allow_inconclusive) to accept runs that are inconclusive for a
+//!   specific reason.
+//! - A check was never *exercised*, meaning that nothing happened that it could have rejected, or
+//!   an enabled fault never took effect. Use [`allow_idle`](Harness::allow_idle) to accept this for
+//!   a specific check or fault. If the check or fault requires a feature that the implementation
+//!   lacks, such as snapshots, the test detects this automatically and prints a one-line note.
+//! - The same seed produces two different runs. This means that the implementation depends on
+//!   something outside the simulator's control, such as the system clock.
 //!
-//! A test that passes prints a *warning* if a run breaks a rule that only some designs must keep, such
-//! as a read that no majority has confirmed. [`enforce`](Harness::enforce) makes that a failure, and
-//! [`allow_deviation`](Harness::allow_deviation) allows it. A test also warns if the messages never have
-//! a kind or a promise that checks need.
+//! A passing test prints a *warning* if a run breaks a rule that applies only to some designs, for
+//! example by serving a read that was not confirmed by a majority. Use
+//! [`enforce`](Harness::enforce) to turn the warning into a failure, or
+//! [`allow_deviation`](Harness::allow_deviation) to allow the behavior. A test also prints a
+//! warning if a message kind or promise that the checks rely on never appears.
 //!
-//! # Which faults
+//! # Choosing faults
 //!
-//! By default, every run has a cluster of random size, with random settings and faults.
-//! [`Harness::faults`] takes a [`FaultModel`], which can limit or exclude each setting and fault:
+//! By default, each run uses a random cluster size, random settings and random faults. To restrict
+//! or disable individual settings and faults, pass a [`FaultModel`] to [`Harness::faults`]:
 //!
 //! ```
 //! # use wavetank_raft_core::RaftCore as MyRaft;
@@ -105,21 +111,21 @@
 //!     swarm::{Amount, FaultModel},
 //! };
 //!
-//! // Clusters of three that lose messages and are partitioned once, without any other fault.
+//! // Three-server clusters with message loss, one partition, and no other faults.
 //! let model = FaultModel {
 //!     voters: Amount::exactly(3),
 //!     loss_permille: Amount::exactly(20),
 //!     partitions: Amount::exactly(1),
 //!     ..FaultModel::without_faults()
 //! };
-//! // No server fails and the members stay the same, so these two checks have nothing to check.
+//! // There are no crashes or membership changes, so these two checks are never exercised.
 //! let harness = Harness::adapter::<MyRaft>().seeds(0..16).faults(model);
 //! harness.allow_idle("Recovery").allow_idle("ConfigurationSafety").run();
 //! ```
 //!
-//! # A check of your own
+//! # Custom checks
 //!
-//! A [`Check`] is called for every event of every server, and may look at the whole cluster:
+//! A [`Check`] is called for every event on every server, and can inspect the whole cluster:
 //!
 //! ```
 //! # use wavetank_raft_core::RaftCore as MyRaft;
@@ -128,7 +134,7 @@
 //!     harness::Harness,
 //! };
 //!
-//! /// A follower never takes itself for the leader.
+//! /// Checks that a follower never considers itself the leader.
 //! struct FollowsAnother;
 //!
 //! impl Check for FollowsAnother {
@@ -152,11 +158,12 @@
 //! Harness::adapter::<MyRaft>().seeds(0..24).check(|| FollowsAnother).run();
 //! ```
 //!
-//! With the feature `proptest`, `wavetank::strategies` generates scripts for [`Harness::play`] and
+//! With the `proptest` feature, `wavetank::strategies` generates scripts for [`Harness::play`] and
 //! configurations for [`Harness::run_one`].
 //!
-//! Two examples go further: `wavetank/examples/own_check.rs` has a check that finds a violation.
-//! `wavetank/examples/own_state_machine.rs` has a state machine with a workload for its clients.
+//! For more complete examples, see `wavetank/examples/own_check.rs`, which defines a check that
+//! finds a violation, and `wavetank/examples/own_state_machine.rs`, which defines a state machine
+//! and a client workload.
 
 mod directions;
 mod place;
@@ -231,8 +238,8 @@ const PROGRESS_SECONDS: u64 = 10;
 /// The number of seeds that a test runs by default.
 const SEEDS: u64 = 200;
 
-/// A test of an implementation. See the [module's page](self).
-#[must_use = "a harness tests nothing until it is run"]
+/// A simulation test for an implementation. See the [module documentation](self) for details.
+#[must_use = "a harness does nothing unless you run it"]
 #[derive(Clone)]
 pub struct Harness {
     pub(crate) program: Arc<dyn Implementation>,
@@ -308,30 +315,31 @@ impl std::fmt::Debug for Harness {
 }
 
 impl Harness {
-    /// Tests a Raft library, with the simulator's own log store and key-value store.
+    /// Creates a test for a Raft library, using the simulator's log store and key-value store.
     pub fn adapter<A: Adapter>() -> Self {
         Self::implementation(implementation::replica::<A>())
     }
 
-    /// Tests a log store that blocks, with a correct Raft and a key-value store.
+    /// Creates a test for a blocking log store, using a correct Raft and a key-value store.
     pub fn storage<S: Storage>() -> Self {
         Self::implementation(implementation::storage::<S>()).without_snapshots()
     }
 
-    /// Tests a state machine that keeps its state on disk, such as a database, with a correct Raft.
-    /// If it understands the commands of the [key-value store](crate::kv), the workload is
-    /// [`KvWorkload::default`].
+    /// Creates a test for an on-disk state machine, such as a database, using a correct Raft. If
+    /// the state machine accepts the commands of the [key-value store](crate::kv), pass
+    /// [`KvWorkload::default`] as the workload.
     pub fn database<D: Database>(workload: impl Workload) -> Self {
         Self { adapt: for_blocking, ..Self::new(implementation::database::<D>(), workload) }
             .faults(FaultModel::default())
     }
 
-    /// Tests a Raft that writes its log itself, to [simulated files](wavetank_process::fs).
+    /// Creates a test for a Raft library that writes its own log to [simulated
+    /// files](wavetank_process::fs).
     pub fn with_own_log<A: Adapter>() -> Self {
         Self::implementation(implementation::with_own_log::<A>()).without_snapshots()
     }
 
-    /// Tests a server with its own protocol and storage, which uses [simulated
+    /// Creates a test for a server that has its own protocol and storage, and uses [simulated
     /// files](wavetank_process::fs).
     pub fn server<S: Server>() -> Self {
         Self { adapt: for_blocking, ..Self::implementation(implementation::server::<S>()) }
@@ -343,18 +351,19 @@ impl Harness {
         self.faults(FaultModel::default()).allow_idle(names::SNAPSHOT_DURABILITY)
     }
 
-    /// Tests any implementation whose clients use the operations of the [key-value
+    /// Creates a test for any implementation that accepts the client operations of the [key-value
     /// store](crate::kv).
     pub fn implementation(program: Arc<dyn Implementation>) -> Self {
         Self { others: implementation::built_in(), ..Self::new(program, KvWorkload::default()) }
     }
 
-    /// Tests a Raft library with your own state machine and the simulator's log store.
+    /// Creates a test for a Raft library, using your state machine and the simulator's log store.
     pub fn state_machine<A: Adapter, S: StateMachine>(workload: impl Workload) -> Self {
         Self::new(implementation::custom_replica::<A, WalStore, S>(Audit::of_log), workload)
     }
 
-    /// Tests any implementation, with clients whose operations it understands.
+    /// Creates a test for any implementation. The workload must generate operations that the
+    /// implementation accepts.
     pub fn new<W: Workload>(program: Arc<dyn Implementation>, workload: W) -> Self {
         Self {
             program,
@@ -372,10 +381,12 @@ impl Harness {
         }
     }
 
-    /// Tests a rolling upgrade from the implementation of this harness to that of `new`. Servers
-    /// begin with the old version; at each restart a server may change to the new one. Clients,
-    /// checks, seeds and faults are those of this harness. Faults that the new version does not
-    /// support are removed, so call [`faults`](Self::faults) before this method.
+    /// Tests a rolling upgrade from this harness's implementation to the one in `new`.
+    ///
+    /// Servers start on the old version, and may switch to the new version whenever they restart.
+    /// The clients, checks, seeds and faults are taken from this harness. This method removes any
+    /// faults that the new version does not support, so call [`faults`](Self::faults) before
+    /// calling it.
     pub fn upgraded_to(mut self, new: &Self, upgrade: Upgrade) -> Self {
         self.program = implementation::upgrade(self.program, Arc::clone(&new.program), upgrade);
         self.model = (new.adapt)(self.model);
@@ -383,68 +394,71 @@ impl Harness {
         self
     }
 
-    /// Sets which seeds to run; the default is 200 seeds.
+    /// Sets the range of seeds to run. By default, 200 seeds are run.
     pub fn seeds(mut self, seeds: Range<u64>) -> Self {
         self.seeds = seeds;
         self
     }
 
-    /// Sets the model from which clusters, networks and faults are chosen.
+    /// Sets the fault model, which is used to choose the cluster, network and faults for each run.
     pub fn faults(mut self, model: FaultModel) -> Self {
         self.model = (self.adapt)(model);
         self
     }
 
-    /// Lets a loss of power leave all that the manual pages allow, as [`crate::disk::DiskOptions::strict`].
+    /// Allows a power loss to leave a disk in any state that the man pages permit. See
+    /// [`crate::disk::DiskOptions::strict`].
     pub fn strict_disks(mut self) -> Self {
         self.has_strict_disks = true;
         self
     }
 
-    /// Adds a check, which is called after the built-in ones. `make` is called for each run.
+    /// Adds a custom check, which runs after the built-in checks. `make` is called to create a new
+    /// instance for each run.
     pub fn check<C: Check + 'static>(mut self, make: impl Fn() -> C + Send + Sync + 'static) -> Self {
         self.checks.push(Arc::new(move || Box::new(make())));
         self
     }
 
-    /// Accepts inconclusive runs whose reason contains these words. At least one run must still
-    /// pass.
+    /// Accepts inconclusive runs if their reason contains the string `words`. At least one run must
+    /// still pass.
     pub fn allow_inconclusive(mut self, words: &str) -> Self {
         self.inconclusive.push(words.to_owned());
         self
     }
 
-    /// Accepts that the check of this name is never exercised, or that the fault of this name never
+    /// Lets the test pass even if the named check is never exercised, or the named fault never
     /// takes effect.
     pub fn allow_idle(mut self, name: &str) -> Self {
         self.idle.insert(name.to_owned());
         self
     }
 
-    /// Allows the implementation to break one [rule](crate::invariants) on purpose. The report
-    /// gives the reason, and how often the rule was broken. The check still reports everything else
-    /// that it looks for.
+    /// Allows the implementation to deliberately break a [rule](crate::invariants). The report
+    /// shows `reason` and the number of times the rule was broken. The check that covers the rule
+    /// still reports all other violations.
     ///
     /// # Panics
-    /// When there is no such rule.
+    /// Panics if the rule does not exist.
     pub fn allow_deviation(mut self, rule: &str, reason: &str) -> Self {
         self.program = implementation::deviating(self.program, rule, reason)
             .unwrap_or_else(|unknown| panic!("{unknown}"));
         self
     }
 
-    /// Makes a run fail if it breaks this [rule](crate::invariants), instead of giving a warning.
+    /// Treats breaking the given [rule](crate::invariants) as a failure instead of a warning.
     ///
     /// # Panics
-    /// When there is no such rule.
+    /// Panics if the rule does not exist.
     pub fn enforce(mut self, rule: &str) -> Self {
         self.program =
             implementation::enforcing(self.program, rule).unwrap_or_else(|unknown| panic!("{unknown}"));
         self
     }
 
-    /// Sets the folder for the traces, pages and scenarios of failed runs. By default, scenarios
-    /// are written beside the test, and the other files to the build directory.
+    /// Sets the output directory for the text traces, HTML traces and scenarios of failed runs. By
+    /// default, scenarios are saved next to the test's source file, and all other files go to the
+    /// build directory.
     pub fn directory(mut self, directory: impl Into<PathBuf>) -> Self {
         self.directory = Some(directory.into());
         self
@@ -453,7 +467,8 @@ impl Harness {
     /// Runs the seeds and returns a summary.
     ///
     /// # Panics
-    /// When the test fails; the message is that of [`try_run`](Self::try_run)'s failure.
+    /// Panics if the test fails. The panic message is the failure that [`try_run`](Self::try_run)
+    /// would return.
     #[track_caller]
     pub fn run(&self) -> Summary {
         let place = Place::here();
@@ -464,13 +479,14 @@ impl Harness {
         }
     }
 
-    /// Like [`run`](Self::run), but returns the failure, for tests that expect one. This method
-    /// neither plays nor writes the scenarios beside the test.
+    /// Like [`run`](Self::run), but returns the failure instead of panicking. This is useful for
+    /// tests that expect a failure. Unlike `run`, this method does not run or save scenarios next
+    /// to the test's source file.
     ///
     /// # Errors
-    /// When a run fails or is inconclusive, when a check or a fault is idle, when the same seed
-    /// gives two different runs, or when the test cannot be run as it is written. The failure says
-    /// what to do next.
+    /// Returns an error if a run fails or is inconclusive, a check is never exercised, a fault
+    /// never takes effect, the same seed produces two different runs, or the test is misconfigured.
+    /// The error message suggests what to do next.
     #[track_caller]
     pub fn try_run(&self) -> Result<Summary, Failure> {
         self.test(Place::here(), None)
@@ -560,7 +576,7 @@ impl Harness {
         );
         for (rule, reason) in self.program.declared().semantics.deviations {
             let times = allowed.get(&rule).copied().unwrap_or(0);
-            println!("rule {rule} broken {times} times, which is allowed: {reason}");
+            println!("rule {rule} was broken {times} times, which is allowed: {reason}");
         }
         Ok(summary)
     }
@@ -581,7 +597,7 @@ impl Harness {
                     let name = self.program.name();
                     let runs = summary.runs();
                     let failed = summary.failed.len();
-                    announce(&format!("{name}: {runs} of {all} seeds have run, {failed} failed"));
+                    announce(&format!("{name}: ran {runs} of {all} seeds, {failed} failed"));
                 }
                 if summary.has_seen_enough() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             },

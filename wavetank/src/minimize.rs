@@ -1,14 +1,18 @@
-//! The one way from a failing run to what a report shows. Tests, warnings and all subcommands take it.
+//! Turns a failing run into the contents of a report. Tests, warnings and all subcommands share
+//! this code.
 //!
-//! [`minimize`] does four things, within one [`Limit`]:
+//! [`minimize`] performs four steps, all within a single [`Limit`]:
 //!
 //! 1. The simulator [shrinks](crate::shrink) the run to a script.
-//! 2. The script is written as a scenario, and played for an [`Account`] of what happens (`found.rs`).
-//! 3. Each fault is left out once more, to name those that the failure needs (`needs.rs`).
-//! 4. The scenario is played on `raft-core`, to find the steps that only the bug has made possible.
+//! 2. The script is converted to a scenario and run to produce an [`Account`] of what happens
+//!    (`found.rs`).
+//! 3. Each fault is removed in turn to find out which ones the failure requires (`needs.rs`).
+//! 4. The scenario is run on `raft-core` to find the steps that are only possible because of the
+//!    bug.
 //!
-//! With a slow implementation, playing the result takes seconds, so the search ends that much sooner. If the
-//! time is still too short, the steps are reported without their consequences.
+//! Running the result can take seconds with a slow implementation, so the search stops early enough
+//! to leave time for it. If there is still not enough time, the steps are reported without their
+//! effects.
 
 mod found;
 mod needs;
@@ -118,8 +122,8 @@ pub(crate) fn minimize(
     Some(Minimal { found, account, others })
 }
 
-/// What a user gets for this run by default, for tools that measure shrinking. The search ends early once at
-/// most `enough` steps are left.
+/// Shrinks a run with the default settings, for use by tools that benchmark the shrinker. The
+/// search stops as soon as `enough` or fewer steps remain.
 #[doc(hidden)]
 pub fn minimize_as_usual(run: &FailingRun<'_, '_>, enough: usize) -> Option<Found> {
     let is_short = Arc::new(AtomicBool::new(false));
@@ -152,7 +156,7 @@ fn unplayed(Reduced { script, shrunk, .. }: Reduced, violation: &Violation) -> O
     let trace = script.steps.iter().flat_map(|step| What::beginning_of(step, step.to_string()));
     let trace = trace.map(|what| Event { event: 0, time: Time::ZERO, cause: None, what });
     let message = format!(
-        "{}\nThat is what the whole run did. There was no time left to see what the steps below do",
+        "{}\nThis violation is from the full run. There was no time left to replay the steps below",
         violation.finding().trim_end()
     );
     let about = About { state: violation.about.state.clone(), ..About::default() };

@@ -1,4 +1,5 @@
-//! Plays a scenario. The [`Player`] takes the steps, and this module says where in the file one fails.
+//! Runs scenarios. The [`Player`] executes the steps, and this module maps a failing step to its
+//! location in the file.
 
 use std::cell::{Cell, RefCell};
 
@@ -17,18 +18,18 @@ use crate::files::{
     scenario::{Scenario, Scripted, given},
 };
 
-/// The result of playing a scenario.
+/// The result of running a scenario.
 #[derive(Clone, Debug)]
 pub struct Outcome {
-    /// Passed, or what was violated. An error is a mistake in the script, such as a step that
-    /// cannot be taken.
+    /// The verdict, or an error if the script is invalid, for example because a step cannot be
+    /// executed.
     pub verdict: Result<Verdict, Mistake>,
-    /// Skipped steps, as the file writes them: those whose goal the cluster had already reached,
-    /// and those under `then` that could not be taken.
+    /// The source text of the skipped steps. A step is skipped if the cluster was already in the
+    /// requested state, or if it is listed under `then` and could not be executed.
     pub passed_over: Vec<String>,
-    /// All events, with each step as a heading.
+    /// All events of the run, with each step included as a heading.
     pub trace: Vec<Event>,
-    /// How many events there were.
+    /// The number of events in the run.
     pub events: u64,
     /// The fingerprint of the run.
     pub hash: Fingerprint,
@@ -47,7 +48,7 @@ impl Outcome {
     }
 }
 
-/// Plays a scenario.
+/// Runs a scenario and returns its outcome.
 pub fn play(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
     play_with(scenario, subject, &as_written).0
 }
@@ -58,16 +59,18 @@ pub(crate) fn play_warned(scenario: &Scenario, subject: Subject<'_>) -> (Outcome
     (outcome, watched.warnings)
 }
 
-/// Plays a scenario that was written for any implementation, as `wavetank exam` does.
+/// Runs a scenario that is meant to work with any implementation, as `wavetank exam` does.
 ///
-/// Its expectations say that the decisive moment was reached. If one does not hold, the implementation
-/// has taken another course, and the verdict is an error. An implementation that starts elections only
-/// by itself may do so: time then passes for that server alone.
+/// The scenario's expectations are treated as preconditions for the situation under test. If one of
+/// them is not met, the verdict is an error rather than a failure. Implementations that cannot
+/// start an election on request are supported: time is advanced for that server alone until it
+/// starts one.
 ///
-/// The verdict is inconclusive if the scenario is about promises, and the implementation does not say
-/// what its messages promise.
+/// The verdict is inconclusive if the scenario tests promises and the implementation does not
+/// report the promises that its messages make.
 ///
-/// If `then` has an expectation, that is the rule itself, and has to hold. No step is skipped then.
+/// If `then` contains an expectation, that expectation is the rule under test and must hold. In
+/// that case, no steps are skipped.
 pub fn examine(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
     let is_expectation = |scripted: &Scripted| {
         matches!(scripted.step, Step::Expect(_) | Step::RunUntil { .. } | Step::RunAmong { .. })
@@ -132,14 +135,14 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
                 if awaits_convergence(step) && player.cluster().lacks_command() =>
             {
                 Err(Failure::Step(
-                    "a new leader cannot commit older entries until it gets a command".to_owned(),
+                    "a new leader cannot commit older entries until it receives a command".to_owned(),
                 ))
             }
             (played, _) => played,
         };
         if let Err(Failure::Expectation(instead)) = &played {
             unmet.set(Some(format!(
-                "`{}` fails: {}",
+                "`{}` failed: {}",
                 question.heading(scripted),
                 instead.clone().into_words()
             )));
@@ -199,19 +202,21 @@ pub(crate) fn unread_settings(
     untold
 }
 
-/// Plays a scenario with one expectation negated: that of the `expect` or `run_until` at this
-/// position of the script. The scenario must then fail, or the expectation shows nothing.
+/// Runs a scenario with one expectation negated: the `expect` or `run_until` at position `step` in
+/// the script. The scenario should then fail. If it does not, the expectation is vacuous.
 pub fn play_negated(scenario: &Scenario, subject: Subject<'_>, step: usize) -> Outcome {
     // An expectation that is neither true nor false fails in both forms.
     let negated = |player: &mut Player, position, scripted: &Scripted| match player.take(&scripted.step) {
-        Ok(()) if position == step => Err(Failure::Expectation(Instead::Otherwise("it holds".to_owned()))),
+        Ok(()) if position == step => {
+            Err(Failure::Expectation(Instead::Otherwise("the condition holds".to_owned())))
+        }
         Err(Failure::Expectation(Instead::Otherwise(_))) if position == step => Ok(()),
         played => played,
     };
     play_with(scenario, subject, &negated).0
 }
 
-/// Plays a scenario with another expectation in place of the step at this position.
+/// Runs a scenario with the step at position `step` replaced by the given expectation.
 pub fn play_expecting(
     scenario: &Scenario,
     subject: Subject<'_>,
@@ -296,7 +301,7 @@ impl Watched {
     /// A scenario about promises says nothing if no message has said what it promises.
     fn unless_blind(&self, scenario: &Scenario, verdict: Verdict) -> Verdict {
         if verdict == Verdict::Pass && scenario.breaks() == Some(names::PROMISES) && !self.has_promises {
-            return Verdict::Inconclusive("no message says what it promises".to_owned());
+            return Verdict::Inconclusive("the messages do not report any promises".to_owned());
         }
         verdict
     }
@@ -367,7 +372,7 @@ impl Scenario {
         };
         // A scenario that fails has shown its bug, even if it has a step too many.
         if let Some(step) = idle.filter(|_| !matches!(report.verdict, Verdict::Fail(_))) {
-            let reason = "when the script ends, it has made no difference";
+            let reason = "the script ended before the step took effect";
             ended = Err(self.mistake(steps[step].place, "this step had no effect", reason));
         }
         (ended.map(drop), passed_over, report)
@@ -428,11 +433,11 @@ impl Scenario {
         };
         match failure {
             Failure::Expectation(instead) => {
-                let message = self.mistake(place, "this does not hold", instead.into_words()).to_string();
+                let message = self.mistake(place, "expectation failed", instead.into_words()).to_string();
                 Ok(Some(Verdict::Fail(player.unexpected(&scripted.step, message))))
             }
             Failure::Step(reason) | Failure::Endless(reason) => {
-                let mut mistake = self.mistake(place, "this step cannot be taken", reason);
+                let mut mistake = self.mistake(place, "this step cannot be executed", reason);
                 mistake.cause = cause;
                 Err(mistake)
             }

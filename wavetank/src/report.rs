@@ -1,7 +1,7 @@
-//! The report of a failure. A failing test and `explore` print the same one.
+//! Formats failure reports. A failing test and `explore` print the same report.
 //!
-//! The report fits on one screen. First come the violation and the invariant, then the faults that
-//! the failure needs, the steps that lead to it as far as there is room, and the state in the end.
+//! A report fits on one screen. It shows the violation and the invariant, the faults required to
+//! trigger the failure, as many of the steps leading up to it as will fit, and the final state.
 
 mod line;
 mod legend;
@@ -122,7 +122,7 @@ fn stall(violation: &Violation, trace: &[Event]) -> Vec<Line> {
 
 /// The faults that a failure needs, as many as two lines hold.
 fn needed(needs: &[String]) -> String {
-    let mut text = format!("the failure needs: {}", cut(&needs[0], WIDTH));
+    let mut text = format!("required faults: {}", cut(&needs[0], WIDTH));
     for (place, need) in needs.iter().enumerate().skip(1) {
         if MAX_CHARACTERS < text.len() + need.len() {
             return format!("{text}; and {} more", needs.len() - place);
@@ -139,12 +139,12 @@ pub(crate) fn whole(options: &RunOptions, run: &Report, most: usize) -> Vec<Line
     let complete = |mut report: Vec<Line>, violation: &Violation| {
         report.push(Line::EMPTY);
         let event = violation.event;
-        report.push(Line::plain(format!("after event {event}, {time} of virtual time, in this run:")));
+        report.push(Line::plain(format!("after event {event}, at virtual time {time}, in this run:")));
         report.extend(describe(options, run).iter().flat_map(|line| indented(line)));
         let heading = report.len();
         add_story(&mut report, violation, trace, most - 1);
         if heading < report.len() {
-            report.insert(heading, Line::plain("the last events that led to it:"));
+            report.insert(heading, Line::plain("most recent related events:"));
         }
         report
     };
@@ -152,9 +152,10 @@ pub(crate) fn whole(options: &RunOptions, run: &Report, most: usize) -> Vec<Line
     let at_the_end = Violation::new("", *events, String::new());
     match verdict {
         Verdict::Fail(violation) => fitted(violation, trace, most, |report| complete(report, violation)),
-        Verdict::Pass => complete(paragraph("nothing is wrong"), &at_the_end),
+        Verdict::Pass => complete(paragraph("no violation was found"), &at_the_end),
         Verdict::Inconclusive(reason) => {
-            let advice = "This proves nothing, so it does not pass. If such runs are acceptable, allow them with `allow_inconclusive`.";
+            let advice = "An inconclusive run does not count as a pass. To accept such runs, use \
+                          `allow_inconclusive`.";
             complete([paragraph(&shortened(reason)), paragraph(advice)].concat(), &at_the_end)
         }
     }
@@ -182,8 +183,8 @@ fn message(violation: &Violation, room: usize) -> Vec<Line> {
         last -= 1;
     }
     let left_out = match last - first {
-        1 => "(a line is left out here)".to_owned(),
-        count => format!("({count} lines are left out here)"),
+        1 => "(1 line omitted)".to_owned(),
+        count => format!("({count} lines omitted)"),
     };
     [lines[..first].concat(), indented(&left_out), lines[last..].concat()].concat()
 }
@@ -195,7 +196,7 @@ fn rule(violation: &Violation) -> Option<String> {
     if invariants::declaration(name).is_some() {
         return Some(format!("rule: {name}"));
     }
-    Some(format!("rule: {name}. If your Raft breaks it on purpose, allow it in `semantics.deviations`"))
+    Some(format!("rule: {name}. If this is intentional, allow it in `semantics.deviations`"))
 }
 
 /// Adds the events that led to a violation, as far as there is room, and explains the words in
@@ -392,7 +393,7 @@ pub(crate) fn wrapped_behind(start: &str, text: &str) -> Vec<String> {
 impl<'a> Drawing<'a> {
     /// A run from its first to its last event.
     pub(crate) fn of_run(options: &RunOptions, report: &'a Report, command: String) -> Self {
-        let name = "the whole run".to_owned();
+        let name = "full run".to_owned();
         let mut verdict = report.verdict.clone();
         if let Verdict::Fail(violation) = &mut verdict {
             let about_run = describe(options, report).join("\n");
@@ -405,7 +406,7 @@ impl<'a> Drawing<'a> {
     /// What was found when a run was shrunk.
     pub(crate) fn of_found(found: &'a Found, account: &'a Account, command: String) -> Self {
         Self {
-            name: if found.is_long() { "shortened run" } else { "minimal scenario" }.to_owned(),
+            name: if found.is_long() { "partly shrunk run" } else { "shrunk scenario" }.to_owned(),
             verdict: Verdict::Fail(account.violation.clone()),
             members: found.founding_members(),
             trace: &account.trace,

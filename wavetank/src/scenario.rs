@@ -1,16 +1,16 @@
-//! Scenario files: scripted runs that show one thing each.
+//! Scenario files describe scripted runs, each of which demonstrates one behavior.
 //!
-//! A file has these parts:
+//! A file has the following sections:
 //!
-//! - `story`: what the scenario shows;
-//! - `cluster`: the [cluster](ScenarioCluster) that it needs;
-//! - `given`: what the servers have [on their disks](Given) at the beginning, if anything;
-//! - `script`: the [steps](Step). An `expect` among them must hold, or the scenario fails;
-//! - `may`: what can happen after the script, if `wavetank model-check` is to try [every
-//!   run](crate::exhaustive) from there.
+//! - `story`: a description of what the scenario demonstrates;
+//! - `cluster`: the [cluster settings](ScenarioCluster);
+//! - `given`: the initial [disk contents](Given) of the servers, if any;
+//! - `script`: the [steps](Step) to execute. The scenario fails if an `expect` step does not hold;
+//! - `may`: what can happen after the script. `wavetank model-check` uses this to try [every
+//!   possible run](crate::exhaustive) from that point.
 //!
-//! Nothing happens except what the script says. There are no random faults, disks answer at once,
-//! and messages wait in mailboxes until a step delivers them by name or lets time pass.
+//! Only the events in the script happen. There are no random faults, disk requests complete
+//! immediately, and messages stay queued until a step delivers them explicitly or advances time.
 //!
 //! ```
 //! # let programs = [wavetank::implementation::built_in().remove(0)];
@@ -32,42 +32,49 @@
 //! assert_eq!(outcome.verdict, Ok(wavetank::run::Verdict::Pass));
 //! ```
 //!
-//! # Scenarios of bugs
+//! # Scenarios that reproduce bugs
 //!
-//! When a run fails, its [minimal scenario](find) can be written to a file. Such a file expects
-//! nothing itself. `breaks` names the check that failed, and the scenario passes once no check
-//! fails. `implementation` names what was tested. The command plays the file on this, unless
-//! `--implementation` names another one. Its `script` holds steps that a correct implementation can take as well. Steps that only
-//! the bug made possible follow under `then`; those that cannot be taken are skipped.
+//! When a run fails, its [shrunk scenario](find) can be saved to a file. Such a file contains no
+//! expectations. Instead, `breaks` names the check that failed, and the scenario passes when all
+//! checks pass. `implementation` names the implementation that was tested, which `wavetank` uses
+//! unless `--implementation` selects a different one. `script` contains the steps that a correct
+//! implementation can also execute. Steps that were only possible because of the bug are listed
+//! under `then`, and are skipped if they cannot be executed.
 //!
-//! # The language
+//! # Syntax and semantics
 //!
-//! Files are written in [RON](https://docs.rs/ron). Steps, conditions, settings and names are in
-//! `snake_case`; only the [kinds](Kind) of messages are spelt as in the Raft paper, such as
-//! `RequestVote`. Servers are `n1` to `n9`, or `leader`, `follower` and `last_crashed`, which are
-//! resolved when the step is taken. Clients are `c1` to `c9`. Durations are texts: `"150ms"`. A
-//! comment before a step appears in the trace.
+//! Files are written in [RON](https://docs.rs/ron). Steps, conditions, settings and names use
+//! `snake_case`. The exception is [message kinds](Kind), such as `RequestVote`, which are spelled
+//! as in the Raft paper. Servers are named `n1` to `n9`. You can also refer to a server as
+//! `leader`, `follower` or `last_crashed`; these names are resolved when the step is executed.
+//! Clients are named `c1` to `c9`. Durations are strings, such as `"150ms"`. A comment before a
+//! step is copied to the trace.
 //!
-//! [`Step`] lists the steps and [`Condition`] what can be expected. These rules apply:
+//! See [`Step`] for the available steps and [`Condition`] for the conditions that can be used in
+//! expectations. The following rules apply:
 //!
 //! - `deliver`, `drop`, `duplicate`, `hold`, `release` and `delay` act on *all* matching messages,
-//!   in the order in which they were sent; `nth` picks one. Except in `delay`, `nth_last` counts from
-//!   the end. Messages that a step causes are not among them, so a conversation takes several steps.
-//! - Time passes only in `run_for` and `run_until`. Disks answer at once, within the step. After
-//!   `slow`, each request takes the given time, and to make something durable takes two requests, a
-//!   write and a sync.
-//! - Beside its `voters`, a cluster may have `learners`, which get the log but have no vote, and
-//!   `spares`, which can be added later. `change` changes the members. A removed server keeps
-//!   running.
-//! - `settle` delivers all messages, and those that they cause. `run_for("0s")` does nothing.
-//! - A client has one open request. The next `put` makes an unanswered request time out, and the
-//!   outcome of that request stays unknown.
-//! - A step without an effect, such as a `heal` when no link is cut, is a [`Mistake`] in the
-//!   script. So no script passes by accident. If the cluster has already reached the goal of a
-//!   step, as with a `transfer` to the current leader, the step is skipped and reported.
-//! - An injected disk fault must take effect before the script ends, and so must `busy`.
-//! - With manual scheduling, [`by_hand`](ScenarioCluster::by_hand) in `cluster`, disks answer and timers fire only when
-//!   a step says so. wavetank writes such a scenario if a failure depends on their order.
+//!   in the order they were sent. Use `nth` to select a single message, or `nth_last` to count from
+//!   the end (not supported by `delay`). A step does not act on messages that are sent as a result
+//!   of it, so an exchange of messages takes several steps.
+//! - Time advances only in `run_for` and `run_until`. Disk requests complete immediately, within
+//!   the same step. After `slow`, each disk request takes the given time. Making data durable takes
+//!   two requests: a write and a sync.
+//! - In addition to its `voters`, a cluster can have `learners`, which receive the log but do not
+//!   vote, and `spares`, which can be added later. Use `change` to make a membership change. A
+//!   removed server keeps running.
+//! - `settle` delivers all queued messages, including any that are sent in response.
+//!   `run_for("0s")` does nothing.
+//! - Each client has at most one request in flight. If that request is still unanswered, the
+//!   client's next `put` causes it to time out, and its outcome remains unknown.
+//! - A step that has no effect, such as `heal` when no link is cut, is an error in the script (a
+//!   [`Mistake`]). This prevents scripts from passing by accident. If the cluster is already in the
+//!   state that a step asks for, as with a `transfer` to the current leader, the step is skipped
+//!   and reported.
+//! - Injected disk faults and `busy` must take effect before the script ends.
+//! - With manual scheduling ([`by_hand`](ScenarioCluster::by_hand) in `cluster`), disk requests
+//!   complete and timers fire only when a step triggers them. wavetank generates such a scenario if
+//!   a failure depends on the order of these events.
 
 #[doc(inline)]
 pub use wavetank_sim::{

@@ -1,4 +1,5 @@
-//! Model checking of a scope: plays its script, and then every run that its part `may` allows.
+//! Model checks a scope by running its script and then trying every run that its `may` section
+//! allows.
 
 use std::ops::ControlFlow;
 
@@ -14,29 +15,29 @@ use crate::{
     play::set_up,
 };
 
-/// Why a scenario was not searched.
+/// The reason a scenario could not be model checked.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Unsearched {
-    /// The file has no part `may`.
-    #[error("it does not say what may happen, as in `may: (campaign: 2)`")]
+    /// The file has no `may` section.
+    #[error("the scenario has no `may` section, such as `may: (campaign: 2)`")]
     NoScope,
-    /// A step of the script cannot be taken.
+    /// A step in the script could not be executed.
     #[error("{0}")]
     Mistake(Box<Mistake>),
-    /// The script ends the run.
-    #[error("the script fails before the search begins: {0}")]
+    /// The run ended during the script, before the search could start.
+    #[error("the script failed before the search started: {0}")]
     Failed(Box<Verdict>),
-    /// A part of the cluster does not say what its state is.
+    /// A component of the cluster does not report its state.
     #[error(transparent)]
     Unrecognised(#[from] Unrecognised),
 }
 
-/// Plays the script of a scenario, and then tries [every run](wavetank_sim::exhaustive) that its part `may`
-/// allows. `go_on` is called from time to time with the results so far, and may end the search.
+/// Runs a scenario's script, and then tries [every run](wavetank_sim::exhaustive) that its `may`
+/// section allows. `go_on` is called periodically with the results so far, and can stop the search.
 ///
 /// # Errors
-/// When the search cannot begin.
+/// Returns an error if the search cannot be started.
 pub fn search<'a>(
     scenario: &Scenario,
     subject: impl Fn() -> Subject<'a> + Sync,
@@ -45,10 +46,10 @@ pub fn search<'a>(
     continue_search(Begun::default(), scenario, subject, go_on)
 }
 
-/// Goes on with a [`search`] that was [begun](Begun) before.
+/// Resumes a [`search`] from its [saved progress](Begun).
 ///
 /// # Errors
-/// As in [`search`].
+/// Returns an error in the same cases as [`search`].
 pub fn continue_search<'a>(
     begun: Begun,
     scenario: &Scenario,
@@ -64,7 +65,7 @@ pub fn continue_search<'a>(
         .map_err(|verdict| Unsearched::Failed(Box::new(verdict)))?;
     let make = |keep| match begin(keep) {
         Ok(Ok(cluster)) => cluster,
-        Ok(Err(_)) | Err(_) => unreachable!("the same script has been played before"),
+        Ok(Err(_)) | Err(_) => unreachable!("this script already ran successfully"),
     };
     Ok(exhaustive::continue_search(begun, make, scope, go_on)?)
 }

@@ -1,4 +1,5 @@
-//! Strategies for proptest: scripts, and configurations of random runs. Both shrink towards less.
+//! Proptest strategies that generate scripts and run configurations. Both shrink toward simpler
+//! values.
 //!
 //! ```
 //! # use wavetank_raft_core::RaftCore as MyRaft;
@@ -14,8 +15,8 @@
 //! });
 //! ```
 //!
-//! The first failure is also shrunk by wavetank itself, and written to a file as a scenario. While
-//! proptest goes on shrinking, later failures of the same check show that scenario.
+//! wavetank also shrinks the first failure with its own shrinker and saves it as a scenario file.
+//! While proptest continues shrinking, later failures of the same check report that scenario.
 
 use std::{fmt, num::NonZeroUsize, sync::Arc};
 
@@ -36,14 +37,14 @@ use crate::{
     play::Skipping,
 };
 
-/// Steps that were chosen without knowing the state of the cluster. [`Harness::play`] skips those that
-/// cannot be taken, so it can play every such script on every implementation. A test warns if most of
-/// its elections and requests were skipped.
+/// A script that was generated without knowledge of the cluster's state. [`Harness::play`] skips
+/// any steps that cannot be executed, so every generated script can run on every implementation.
+/// The test prints a warning if most of its elections and requests were skipped.
 #[derive(Clone, PartialEq, Eq)]
 pub struct GeneratedScript(pub Script);
 
 impl fmt::Debug for GeneratedScript {
-    /// The steps as a scenario file has them.
+    /// Formats the steps in scenario file syntax.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let steps = self.0.steps.iter().map(Step::to_string).collect::<Vec<_>>();
         write!(f, "[{}]", steps.join(", "))
@@ -64,13 +65,14 @@ const MAX_PHRASES: usize = 24;
 /// The clients of a generated script. With two, requests overlap.
 const CLIENTS: u64 = 2;
 
-/// Scripts for a cluster of this many voters and two clients: elections, reads and writes, messages that
-/// are late, lost or repeated, partitions, crashes and power losses.
+/// Returns a strategy that generates scripts for a cluster with the given number of voters and two
+/// clients. The scripts contain elections, reads, writes, partitions, crashes, power losses, and
+/// delayed, lost or duplicated messages.
 ///
 /// # Panics
-/// When there are not 1 to 9 voters.
+/// Panics if `voters` is not between 1 and 9.
 pub fn scripts(voters: u64) -> impl Strategy<Value = GeneratedScript> {
-    assert!((1..=9).contains(&voters), "a script has 1 to 9 voters, not {voters}");
+    assert!((1..=9).contains(&voters), "the number of voters must be between 1 and 9, got {voters}");
     vec(phrase(voters), 1..=MAX_PHRASES).prop_map(move |phrases| {
         let cluster = ScenarioCluster { voters, clients: CLIENTS, ..ScenarioCluster::default() };
         GeneratedScript(Script { steps: phrases.concat(), cluster })
@@ -135,11 +137,12 @@ fn message(voters: u64) -> impl Strategy<Value = Step> {
 }
 
 impl Harness {
-    /// Configurations for [`run_one`](Self::run_one), from this test's fault model and with only those
-    /// faults that the implementation supports.
+    /// Returns a strategy that generates configurations for [`run_one`](Self::run_one). The
+    /// configurations are drawn from this test's fault model, and include only faults that the
+    /// implementation supports.
     ///
     /// # Panics
-    /// When the fault model is not valid.
+    /// Panics if the fault model is invalid.
     pub fn run_options(&self) -> impl Strategy<Value = RunOptions> + use<> {
         let has_strict_disks = self.has_strict_disks;
         run_options_for(&self.supported_model(), Arc::clone(&self.program)).prop_map(move |mut options| {

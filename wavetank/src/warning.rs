@@ -1,9 +1,11 @@
-//! Warnings: runs that pass, but break a rule that needs a [declaration](invariants::declaration).
+//! Warnings about runs that pass, but break a rule that is only enforced with a
+//! [declaration](invariants::declaration).
 //!
-//! A warning of random runs is explained as a failure is. Its seed runs again with the rule enforced, and
-//! that failing run is shrunk.
+//! A warning from a random run is explained in the same way as a failure: the seed is rerun with
+//! the rule enforced, and the resulting failure is shrunk.
 //!
-//! A [blind spot](blind_spot) is a warning about the implementation's messages, and not about a run.
+//! A [blind spot](blind_spot) is a warning about the implementation's messages rather than about a
+//! particular run.
 
 pub(crate) mod blind_spot;
 
@@ -85,7 +87,7 @@ impl Warning {
     /// `None` for a rule that this version does not know, from the summary of a later one.
     fn of_rule(rule: &str, implementation: &dyn Implementation) -> Option<Self> {
         let text = invariants::find(rule).ok()?.text;
-        let reason = "why this does no harm";
+        let reason = "why this is safe";
         let [to_fail, to_allow] = if implementation.declared().is_program {
             [
                 format!(r#""enforces": ["{rule}"]"#),
@@ -109,7 +111,7 @@ impl Warning {
             to_allow,
             declaration: invariants::declaration(rule),
             implementation: implementation.name().to_owned(),
-            report: report::indented(&format!("The rule is: {text}")),
+            report: report::indented(&format!("Rule: {text}")),
         })
     }
 
@@ -174,8 +176,8 @@ impl Warning {
         let run = self.first_run();
         let others = match self.runs.saturating_sub(1) {
             0 => String::new(),
-            1 => ", as does 1 other".to_owned(),
-            others => format!(", as do {others} others"),
+            1 => " (1 other run does too)".to_owned(),
+            others => format!(" ({others} other runs do too)"),
         };
         format!("{run} of {} breaks the rule {}{others}", self.implementation, self.rule)
     }
@@ -188,7 +190,7 @@ impl Warning {
             None => "the rule is not enforced".to_owned(),
         };
         let advice = [
-            format!("This fails no run, since {reason}."),
+            format!("This is not treated as a failure, because {reason}."),
             format!("to make it a failure: {}", self.to_fail),
             format!("to allow it:          {}", self.to_allow),
         ];

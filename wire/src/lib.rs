@@ -1,30 +1,31 @@
-//! A wire codec for [`raft_core`]: it turns an [`Envelope`] into bytes and back.
+//! A wire codec for [`raft_core`] that converts an [`Envelope`] to and from bytes.
 //!
-//! The core works with values, and leaves their encoding to the driver. This crate is one such
-//! encoding: small, checksummed, and the same on every computer. It knows nothing of connections.
-//! The transport has to keep the boundaries of an encoded message, for example as a datagram or as
-//! a record with a length before it.
+//! The core works with plain values and leaves their encoding to the driver. This crate provides an
+//! encoding that is compact, checksummed and platform-independent. It does not manage connections
+//! or framing. The transport must preserve message boundaries, for example by using datagrams or a
+//! length prefix.
 //!
 //! # Layout, version 2
 //!
-//! | bytes | what |
+//! | bytes | description |
 //! |---|---|
-//! | 0 | the version of this layout: 2 |
-//! | 1..5 | CRC-32 (IEEE) of all bytes from 5 on, little endian |
-//! | 5.. | the [`Envelope`] in [postcard](https://postcard.jamesmunns.com/wire-format): its fields in the order of their declaration |
+//! | 0 | the layout version, which is 2 |
+//! | 1..5 | the little-endian CRC-32 (IEEE) of all bytes from offset 5 onwards |
+//! | 5.. | the [`Envelope`] encoded with [postcard](https://postcard.jamesmunns.com/wire-format), with its fields in declaration order |
 //!
-//! The version comes first and outside the checksum, because a later version may use another
-//! checksum. The order of the fields and variants in `raft_core::message` is part of the layout. If
-//! you change it, change the version too.
+//! The version comes first and is not covered by the checksum, because a later version may use a
+//! different checksum. The order of the fields and variants in `raft_core::message` is part of the
+//! layout. If you change that order, change the version too.
 //!
-//! # What a receiver may rely on
+//! # Guarantees for the receiver
 //!
-//! - A message with one flipped bit is always refused. Other damage passes undetected once in 2³²
-//!   cases. The checksum does not authenticate: an attacker can compute it too.
-//! - [`decode`] accepts arbitrary bytes: it never panics. It allocates at most a small multiple of
-//!   their length, however many entries they claim to hold.
-//! - Log slices have no gaps and no decreasing terms, because decoding checks that. All other
-//!   claims of a peer are for the core to check.
+//! - A message with a single flipped bit is always rejected. Other corruption goes undetected in
+//!   one out of 2³² cases. The checksum does not provide authentication, since an attacker can also
+//!   compute it.
+//! - [`decode`] never panics, whatever the input. It allocates at most a small multiple of the
+//!   input length, regardless of how many entries the input claims to contain.
+//! - Decoding checks that log slices have no gaps and that their terms never decrease. All other
+//!   validation is left to the core.
 //! - The same envelope always has the same encoding.
 //!
 //! # Example
@@ -47,12 +48,12 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! # Left out
+//! # What is not included
 //!
-//! - Compression, encryption, batching and the negotiation of versions. They belong to the
-//!   transport, which knows the connection.
-//! - Decoding without copying payloads. A receiver usually passes in a buffer that it wants to use
-//!   again.
+//! - Compression, encryption, batching and version negotiation. These belong in the transport,
+//!   which manages the connection.
+//! - Zero-copy decoding of payloads. A receiver usually wants to reuse the buffer that it passes
+//!   in.
 
 #![no_std]
 
@@ -61,7 +62,7 @@ extern crate alloc;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-/// [`DecodeError::Malformed`] contains one of its errors.
+/// Re-exported because [`DecodeError::Malformed`] contains a `postcard` error.
 #[doc(no_inline)]
 pub use postcard;
 use postcard::ser_flavors::Flavor;
@@ -129,11 +130,11 @@ fn expected_len(envelope: &Envelope) -> usize {
     WITHOUT_ENTRIES + entries.iter().map(entry).sum::<usize>()
 }
 
-/// Decodes a message of a sender in this process: nothing can have damaged it, so its checksum is
-/// not compared. Otherwise this is [`decode`].
+/// Like [`decode`], but does not verify the checksum. Use this for messages from a sender in the
+/// same process, which cannot have been corrupted.
 ///
 /// # Errors
-/// When `bytes` is not exactly one message that [`encode`] has produced.
+/// Returns an error if `bytes` is not exactly one message produced by [`encode`].
 pub fn decode_undamaged(bytes: &[u8]) -> Result<Envelope, DecodeError> {
     let (_, body) = split(bytes)?;
     read(body)
@@ -142,7 +143,7 @@ pub fn decode_undamaged(bytes: &[u8]) -> Result<Envelope, DecodeError> {
 /// Decodes a message. Payloads are copied out of `bytes`.
 ///
 /// # Errors
-/// When `bytes` is not exactly one message that [`encode`] has produced.
+/// Returns an error if `bytes` is not exactly one message produced by [`encode`].
 pub fn decode(bytes: &[u8]) -> Result<Envelope, DecodeError> {
     let (stated, body) = split(bytes)?;
     let computed = crc32fast::hash(body);
@@ -152,12 +153,12 @@ pub fn decode(bytes: &[u8]) -> Result<Envelope, DecodeError> {
     read(body)
 }
 
-/// The beginning of every message.
+/// The header fields that every message starts with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Head {
-    /// The sender's term: see [`Envelope::term`].
+    /// The sender's term. See [`Envelope::term`].
     pub term: Term,
-    /// The message's name: see [`Message::kind`].
+    /// The message type. See [`Message::kind`].
     pub kind: &'static str,
 }
 
@@ -179,10 +180,10 @@ const KINDS: [&str; 14] = [
     "TransferLeader",
 ];
 
-/// Decodes only the beginning of a message of a sender in this process. The rest is not looked at.
+/// Decodes only the header of a message from a sender in the same process, ignoring the rest.
 ///
 /// # Errors
-/// When `bytes` does not begin as a message does.
+/// Returns an error if `bytes` does not start with a valid message header.
 pub fn decode_head(bytes: &[u8]) -> Result<Head, DecodeError> {
     let (_, body) = split(bytes)?;
     let ((_from, _to, term, kind), _) = postcard::take_from_bytes::<(NodeId, NodeId, Term, u8)>(body)?;
@@ -209,36 +210,36 @@ fn read(body: &[u8]) -> Result<Envelope, DecodeError> {
     Ok(envelope)
 }
 
-/// Why bytes could not be decoded.
+/// The error returned when a message cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// The bytes are too short for a version and a checksum.
+    /// The input is too short to contain a version and a checksum.
     #[error("{len} bytes are too few for a message")]
     TooShort {
         /// The number of bytes.
         len: usize,
     },
-    /// The sender uses another layout, or the first byte was damaged.
+    /// The sender uses a different layout version, or the first byte was corrupted.
     #[error("the layout has version {version}, and only {VERSION} is known")]
     UnknownVersion {
         /// The version found.
         version: u8,
     },
-    /// The body was damaged on the way.
+    /// The body was corrupted in transit.
     #[error("the body has checksum {computed:#010x} and should have {stated:#010x}")]
     ChecksumMismatch {
-        /// The checksum in the message.
+        /// The checksum stored in the message.
         stated: u32,
-        /// The checksum of its body.
+        /// The checksum computed from the body.
         computed: u32,
     },
-    /// The checksum is right, but the body is not an envelope.
+    /// The checksum is correct, but the body is not a valid envelope.
     #[error("the body is malformed")]
     Malformed(#[from] postcard::Error),
-    /// There are more bytes after the envelope.
+    /// The input has trailing bytes after the envelope.
     #[error("{len} bytes follow the message")]
     TrailingBytes {
-        /// The number of bytes after it.
+        /// The number of trailing bytes.
         len: usize,
     },
 }

@@ -1,5 +1,5 @@
-//! The simulator's key-value store on openraft, with the storage that openraft's documentation asks
-//! for.
+//! The simulator's key-value store, built on openraft. Its storage follows the requirements in
+//! openraft's documentation.
 
 mod log_store;
 mod state_machine;
@@ -26,14 +26,14 @@ pub use log_store::LogStore;
 pub use state_machine::StateMachine;
 
 openraft::declare_raft_types!(
-    /// The types of the store.
+    /// The openraft type configuration for the store.
     pub Types:
         D = Command,
         R = Reply,
         AsyncRuntime = Runtime,
 );
 
-/// A client's command, with the id of its request, so that a retry has no second effect.
+/// A client command. It carries its request id so that a retry is not applied twice.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Command {
     client: ClientId,
@@ -42,7 +42,8 @@ pub struct Command {
 }
 
 impl Command {
-    /// Puts a value under a key. The number distinguishes the request from others.
+    /// Creates a command that sets `key` to `value`. `number` distinguishes this request from
+    /// others.
     pub fn put(number: u64, key: &str, value: &str) -> Self {
         let put = wavetank_store::Command::Put { key: key.to_owned(), value: value.to_owned() };
         Self { client: ClientId(number), sequence: 1, bytes: wavetank_store::encode(&put) }
@@ -59,7 +60,7 @@ impl fmt::Display for Command {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Reply(Bytes);
 
-/// The store.
+/// The key-value store application.
 #[derive(Debug)]
 pub struct Store;
 

@@ -1,39 +1,41 @@
-//! Runs applications on [`openraft`] in the simulator, with the storage and the network that they
-//! bring: [`Openraft`]. The version of openraft must be 0.10.0-alpha.37.
+//! Runs applications built on [`openraft`] in the simulator, using their own storage and network.
+//! See [`Openraft`]. This crate requires openraft 0.10.0-alpha.37.
 //!
-//! An [`Application`] says how it opens its files and how it serves a client. openraft runs below
-//! the application as usual, with all its tasks. Only its [`Runtime`] is replaced. Our runtime has
-//! one thread, the clock of the simulated process, and random numbers from the run's seed. So the
-//! same seed always gives the same run here, too. [`kv::Store`] is such an application: the
-//! simulator's key-value store, with the storage that openraft's documentation asks for.
+//! An [`Application`] defines how to open its files and how to handle a client request. openraft
+//! runs underneath the application as usual, with all of its tasks, and only its [`Runtime`] is
+//! replaced. The replacement is single-threaded, uses the simulated process's clock, and derives
+//! random numbers from the run's seed. The same seed therefore always produces the same run.
+//! [`kv::Store`] is an example application: it is the simulator's key-value store, with storage
+//! that follows openraft's documentation.
 //!
-//! openraft differs from other Rafts in several ways. The adapter deals with them as follows:
+//! openraft differs from other Raft implementations in several ways. The adapter handles these
+//! differences as follows:
 //!
-//! - **A term may have several leaders**, one after the other, in the order of their ids. So what
-//!   the checks call a term is openraft's term together with the leader's id: t302 is its term 3,
-//!   led by server 2.
-//! - **It calls functions of a network and waits for replies.** Every call is two messages in the
-//!   simulator. Each of them may be late, lost or duplicated. The adapter drops a reply that comes
-//!   after the call has timed out, or after the caller has restarted.
-//! - **It waits for a reply as long as from one heartbeat to the next.** So the time between
-//!   heartbeats is a third of the election timeout, as in openraft's defaults, whatever the run's
-//!   settings say.
-//! - **It sends entries before they are durable on the leader.** The leader counts itself only when
-//!   they are durable, as Raft allows (§10.2.1).
-//! - **A cluster has to be initialised.** One server is enough for that, but it might be down. So
-//!   all voters with which the cluster begins initialise it. `initialize` makes all members voters.
-//!   If there are learners, the adapter writes the first entry itself.
-//! - **Its log lists the members after a change**, and not what has changed. The adapter compares
-//!   them with the members before. If only a snapshot contained the members before, the log is
-//!   shown from the next change on.
-//! - **There are several ways to change members.** A change that needs no joint configuration becomes
-//!   a call of `add_learner` or `append_membership`, any other one of `change_membership`. The
-//!   adapter refuses what the log would not show exactly: a voter that becomes a learner by a joint
-//!   configuration, and several learners that change at once.
-//! - **It takes a snapshot as soon as an entry is applied**, and may remove that entry at once,
-//!   before any check has seen it. So the adapter asks for snapshots between events.
+//! - **A term may have several successive leaders**, in increasing id order. The checks therefore
+//!   see a term that combines openraft's term with the leader's id. For example, t302 is openraft's
+//!   term 3 with server 2 as the leader.
+//! - **The network interface is RPC-based.** Each call becomes two messages in the simulator,
+//!   either of which may be delayed, lost or duplicated. The adapter drops a reply that arrives
+//!   after the call has timed out or the caller has restarted.
+//! - **The RPC timeout equals the heartbeat interval.** The adapter therefore ignores the run's
+//!   heartbeat setting and uses a third of the election timeout, as openraft's defaults do.
+//! - **Entries are sent before they are durable on the leader.** The leader counts its own copy
+//!   only once it is durable, which Raft allows (§10.2.1).
+//! - **A cluster must be initialised.** One server is enough for this, but that server might be
+//!   down, so every initial voter initialises the cluster. Because `initialize` makes all members
+//!   voters, the adapter writes the first entry itself if there are learners.
+//! - **The log records the resulting membership** rather than the change itself. The adapter
+//!   derives the change by comparing it with the previous membership. If the previous membership
+//!   was only stored in a snapshot, the log is exposed starting from the next change.
+//! - **There are several ways to change the membership.** A change that does not need joint
+//!   consensus is made with `add_learner` or `append_membership`, and any other change with
+//!   `change_membership`. The adapter rejects changes that the log could not represent exactly:
+//!   demoting a voter to a learner through joint consensus, and changing several learners at the
+//!   same time.
+//! - **A snapshot is taken as soon as an entry is applied**, and openraft may purge that entry
+//!   before any check has seen it. The adapter therefore triggers snapshots between events.
 //!
-//! openraft does not show which servers grant a pre-vote, so the check of pre-vote quorums is not
+//! openraft does not expose which servers granted a pre-vote, so the pre-vote quorum check is not
 //! exercised.
 
 mod runtime;

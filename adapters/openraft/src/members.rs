@@ -1,4 +1,4 @@
-//! Translates members and their changes between openraft's types and wavetank's.
+//! Converts configurations and membership changes between openraft and wavetank types.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! What servers send each other: openraft's requests and the replies to them. Each is a message of
-//! its own.
+//! The messages that servers exchange. Each openraft request and each reply is sent as a separate
+//! message.
 
 use openraft::{
     BasicNode, Entry, EntryPayload, LogId, SnapshotMeta, Vote,

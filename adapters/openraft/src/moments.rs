@@ -1,5 +1,5 @@
-//! Coverage points. openraft calls an application's storage without anything of the simulator, so
-//! the points are collected in a variable of the thread.
+//! Coverage points. openraft calls the application's storage without passing any simulator context,
+//! so the points are collected in a thread-local variable.
 
 use std::cell::RefCell;
 
@@ -8,8 +8,9 @@ thread_local! {
     static REACHED: RefCell<Option<Vec<&'static str>>> = const { RefCell::new(None) };
 }
 
-/// Says that the application has come to a coverage point. [`declare`](crate::Application::declare)
-/// lists them in `moments`. Outside a simulated server, this does nothing.
+/// Records that the application reached a coverage point. The point must be listed in `moments` by
+/// [`declare`](crate::Application::declare). Outside a simulated server, this function does
+/// nothing.
 pub fn reached(moment: &'static str) {
     REACHED.with_borrow_mut(|reached| reached.as_mut().map(|reached| reached.push(moment)));
 }

@@ -1,5 +1,5 @@
-//! openraft's network in the simulator. Every call is two messages, and each of them may be late,
-//! lost or duplicated.
+//! The simulated network for openraft. Each call becomes two messages, either of which may be
+//! delayed, lost or duplicated.
 
 use std::{
     collections::BTreeMap,
@@ -130,7 +130,7 @@ impl<C: Types> Connection<C> {
 
 /// The error for a reply to another request than the one that was sent.
 fn mismatch<C: Types>() -> RPCError<C> {
-    RPCError::Network(NetworkError::from_string("this is no reply to what was asked"))
+    RPCError::Network(NetworkError::from_string("the reply does not match the request"))
 }
 
 impl<C: Types> RaftNetworkV2<C> for Connection<C> {

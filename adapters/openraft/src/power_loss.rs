@@ -1,7 +1,8 @@
-//! Tests storage for openraft against power loss: a log store alone, or together with the [state
-//! machine](server).
+//! Tests openraft storage against power loss. A log store can be tested alone or together with its
+//! [state machine](server).
 //!
-//! These tests need no simulator: the store runs as it is, on real files and on any runtime.
+//! These tests do not use the simulator. The store runs unmodified, on real files and with any
+//! runtime.
 
 mod server;
 
@@ -17,7 +18,8 @@ use power_loss::{Implementation, Items, PowerLoss, RaftLog, RaftWrite, ReadError
 use crate::types::LeaderId;
 pub use server::power_loss_with_state_machine;
 
-/// The types that `declare_raft_types!` makes, with any commands, nodes and runtime.
+/// The type configuration that `declare_raft_types!` generates, with any command, node and runtime
+/// types.
 pub trait UsualTypes:
     RaftTypeConfig<
         NodeId = u64,
@@ -43,7 +45,8 @@ impl<C> UsualTypes for C where
 {
 }
 
-/// Tests a log store of openraft. `open` opens it in a folder, or makes a new one there:
+/// Tests an openraft log store. `open` opens the store in the given directory, or creates a new one
+/// there:
 ///
 /// ```no_run
 /// use wavetank_openraft::{kv::LogStore, power_loss};
@@ -52,8 +55,8 @@ impl<C> UsualTypes for C where
 /// power_loss(LogStore::open).run();
 /// ```
 ///
-/// Votes, entries and truncated entries must survive as soon as the store has answered. The entries
-/// are blank, and none are purged.
+/// Votes, appended entries and truncations must survive a power loss once the store has
+/// acknowledged them. The test only writes blank entries, and never purges the log.
 pub fn power_loss<C: UsualTypes, L: RaftLogStorage<C>>(
     open: impl Fn(&Path) -> io::Result<L> + 'static,
 ) -> PowerLoss {

@@ -1,9 +1,9 @@
-//! The runtime on which a server's tasks run. It has one thread, the process's own clock, and
-//! random numbers that follow from a seed.
+//! The runtime that executes a server's tasks. It is single-threaded, uses the simulated process's
+//! clock, and derives random numbers from a seed.
 //!
-//! Tasks run in the order in which they were woken, until all of them wait. Time passes only when
-//! the process that drives the runtime says so. openraft calls a runtime through static functions,
-//! so the running runtime is stored in a [variable of the thread](CURRENT).
+//! Tasks run in the order they were woken, until all of them are idle. Time only advances when the
+//! process that drives the runtime advances it. openraft accesses its runtime through static
+//! functions, so the active runtime is stored in a [thread-local variable](CURRENT).
 
 mod watch;
 
@@ -31,9 +31,10 @@ use tokio::{
 };
 use wavetank_process::LocalTime;
 
-/// A time on the process's clock.
+/// A point in time on the process's clock.
 ///
-/// The clock begins at one hour instead of zero, since openraft subtracts durations from times.
+/// The clock starts at one hour instead of zero, because openraft subtracts durations from
+/// instants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Instant(Duration);
 
@@ -94,7 +95,7 @@ impl openraft_rt::Instant for Instant {
     }
 }
 
-/// The tasks of one process, with their clock, timers and random numbers.
+/// Runs the tasks of one process, and provides their clock, timers and random numbers.
 #[derive(Debug)]
 pub struct Runtime {
     /// `None` while the tasks run: then their thread has this.
@@ -303,7 +304,7 @@ const SHORTEST_SLEEP: Duration = Duration::from_micros(1);
 /// pass.
 const FURTHEST_AHEAD: Duration = Duration::from_micros(100);
 
-/// Waits until a given time.
+/// A future that completes at a given time.
 #[derive(Debug)]
 pub struct Sleep {
     until: Instant,
@@ -345,20 +346,20 @@ impl Drop for Sleep {
     }
 }
 
-/// Waits for a future, but no longer than a given time.
+/// A future that waits for another future until a deadline.
 #[expect(missing_debug_implementations, reason = "futures have none")]
 pub struct Timeout<F> {
     future: Pin<Box<F>>,
     sleep: Sleep,
 }
 
-/// The time was over before the future was done.
+/// The error returned when the deadline passes before the future completes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Elapsed;
 
 impl std::fmt::Display for Elapsed {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("it took too long")
+        f.write_str("deadline has elapsed")
     }
 }
 

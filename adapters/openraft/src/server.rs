@@ -1,5 +1,5 @@
-//! A server: openraft with an application's storage and network, as a process that the simulator
-//! drives.
+//! Combines openraft with an application's storage and network into a process that the simulator
+//! can drive.
 
 use std::{
     cell::RefCell,
@@ -42,7 +42,7 @@ use crate::{
 
 type Reader<A> = <<A as Application>::Log as RaftLogStorage<<A as Application>::Types>>::LogReader;
 
-/// A server of an application on openraft.
+/// A simulated server that runs an openraft application.
 #[expect(missing_debug_implementations, reason = "openraft's own state has none")]
 pub struct Openraft<A: Application> {
     boot: Boot,

@@ -1,4 +1,4 @@
-//! What a program answers: one line for each input.
+//! Parses a program's answers. The program writes one line for each input.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -51,15 +51,16 @@ pub(crate) struct ProgramAnswer<'a> {
     pub(crate) declared: Vec<(&'static str, &'a RawValue)>,
 }
 
-/// A bug that a program has found in its Raft. It is also the payload of the panic that ends the run.
+/// A bug that a program detected in its own Raft implementation. This is also the payload of the
+/// panic that ends the run.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FailedCheck {
     /// The name of the check.
     pub check: String,
-    /// What the server has done wrong.
+    /// A description of what the server did wrong.
     pub message: String,
-    /// What must always hold.
+    /// The invariant that was violated.
     pub invariant: Option<String>,
 }
 

@@ -1,26 +1,27 @@
-//! Functions of earlier releases. Each gives one field of what a program declares.
+//! Functions kept for compatibility with earlier releases. Each returns one field of a program's
+//! declaration.
 
 use std::collections::BTreeSet;
 
 use crate::trial::declared_by;
 
-/// The names of the coverage points of the program with this command line.
+/// Returns the names of the coverage points that the given program declares.
 pub fn moments(program: &str) -> &'static [&'static str] {
     declared_by(program).common.moments
 }
 
-/// The rules whose warnings fail a run of the program with this command line.
+/// Returns the rules whose warnings are treated as failures for the given program.
 pub fn enforces(program: &str) -> BTreeSet<String> {
     declared_by(program).common.enforces.clone()
 }
 
-/// The settings of a scenario's cluster that do not reach the program with this command line.
+/// Returns the cluster settings in a scenario that are not passed to the given program.
 pub fn untold_settings(program: &str) -> Vec<&'static str> {
     declared_by(program).common.untold_settings.clone()
 }
 
-/// Whether the program with this command line supports changes of members and snapshots. The
-/// program says so when a server starts.
+/// Returns `true` if the given program supports membership changes and snapshots. The program
+/// declares this when a server starts.
 pub fn members_change(command: &str) -> bool {
     declared_by(command).common.members_change
 }

@@ -1,4 +1,4 @@
-//! The lines between the simulator and one server of a program.
+//! Exchanges protocol lines between the simulator and one server hosted by a program.
 
 use std::{cell::RefCell, mem, rc::Rc};
 

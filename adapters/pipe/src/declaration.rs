@@ -1,4 +1,4 @@
-//! What a program declares about itself, in its answer to a start.
+//! The capabilities and settings that a program declares in its answer to `start`.
 
 use std::{num::NonZeroU64, ops::RangeInclusive, sync::LazyLock};
 
@@ -87,7 +87,7 @@ impl FieldReader<'_> {
     fn read<T: DeserializeOwned>(&mut self, name: &str) -> Option<T> {
         let (_, json) = self.given.iter().rfind(|(given, _)| *given == name)?;
         serde_json::from_str(json.get()).unwrap_or_else(|error| {
-            self.first_error.get_or_insert(format!("it declares an invalid `{name}`: {error}"));
+            self.first_error.get_or_insert(format!("the program declared an invalid `{name}`: {error}"));
             None
         })
     }
@@ -178,7 +178,7 @@ impl ProgramDeclaration {
         let outside = |field: &str, value: u64, allowed: RangeInclusive<u64>| {
             let least = allowed.start();
             let most = allowed.end();
-            let fault = format!("it declares {value} in `{field}`; expected {least} to {most}");
+            let fault = format!("invalid value {value} for `{field}`: must be between {least} and {most}");
             (!allowed.contains(&value)).then_some(fault)
         };
         let Setup { election_ticks, cluster_sizes, .. } = &self.common.setup;

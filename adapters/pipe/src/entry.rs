@@ -1,4 +1,4 @@
-//! An entry of the log in JSON, as a program gets it and writes it.
+//! The JSON representation of a log entry, used in both inputs and answers.
 
 use bytes::Bytes;
 use raft_core::{ConfChange, Entry, Payload, Term};
@@ -34,14 +34,14 @@ impl JsonEntry {
     /// Converts this to an entry of the log.
     pub(crate) fn entry(self) -> Result<Entry, String> {
         if self.term == 0 {
-            return Err("an entry has term 0, but the first term is 1".to_owned());
+            return Err("a log entry has term 0, but terms start at 1".to_owned());
         }
         let command = |text: String| {
             let bytes = from_text(&text);
-            bytes.ok_or_else(|| format!("its log has the command {text:?}, which was never proposed"))
+            bytes.ok_or_else(|| format!("the log contains the command {text:?}, which was never proposed"))
         };
         let payload = match (self.command, self.change) {
-            (Some(_), Some(_)) => return Err("an entry has a command and a membership change".to_owned()),
+            (Some(_), Some(_)) => return Err("an entry cannot have both `command` and `change`".to_owned()),
             (None, Some(change)) => Payload::ConfChange(Box::new(ConfChange::try_from(change)?)),
             (text, None) => text.map(command).transpose()?.map(Bytes::from).into(),
         };

@@ -1,4 +1,4 @@
-//! What the simulator asks a program: one line for each thing that happens to a server.
+//! The inputs that the simulator sends to a program. Each event on a server is sent as one line.
 
 use std::slice;
 

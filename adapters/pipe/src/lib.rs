@@ -1,9 +1,9 @@
-//! Runs a Raft in any language in the simulator. The Raft is a program that reads lines of JSON,
-//! and answers each line with one.
+//! Runs a Raft implementation written in any language in the simulator. The implementation is a
+//! subprocess (the *program*) that reads lines of JSON and writes one line in response to each.
 //!
-//! The program only makes decisions. The adapter keeps a copy of the program's log, writes it to
-//! the disk, and passes it back to the program when a server restarts. If the program says that
-//! entries are committed, only those count that are durable on this server.
+//! The program only contains the Raft logic. The adapter keeps a copy of the program's log,
+//! persists it, and passes it back to the program when a server restarts. Entries that the program
+//! reports as committed only count as committed once they are durable on this server.
 
 // The lines.
 mod text;

@@ -1,4 +1,4 @@
-//! The log of a server, as its program holds it in memory.
+//! A copy of the log that the program holds in memory for one server.
 
 use raft_core::{ConfChange, Entry, EntryId, LogSlice, Payload};
 
@@ -87,14 +87,14 @@ impl ProgramLog {
     pub(crate) fn replace(&mut self, after: u64, entries: Vec<Entry>) -> Result<LogSlice, String> {
         let Some(before) = self.id_at(after) else {
             return Err(format!(
-                "it writes entries after index {after}, but its log goes from index {} to {}",
+                "the program wrote entries after index {after}, but its log spans indexes {} to {}",
                 self.base.index.0,
                 self.last_index()
             ));
         };
         self.entries.truncate((after - self.base.index.0) as usize);
         self.entries.extend(entries.iter().cloned());
-        LogSlice::new(before, entries).map_err(|error| format!("its log is invalid: {error}"))
+        LogSlice::new(before, entries).map_err(|error| format!("the program's log is invalid: {error}"))
     }
 
     /// Removes the entries up to `to`, if the log contains them.

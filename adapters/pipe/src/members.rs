@@ -1,4 +1,4 @@
-//! Members and their changes, in the JSON of etcd's library.
+//! Configurations and membership changes, in the JSON format of etcd's Raft library.
 
 use std::collections::BTreeSet;
 
@@ -127,7 +127,7 @@ impl TryFrom<JsonChange> for ConfChange {
         };
         let changes = changes.unwrap_or_default().into_iter().map(single).collect::<Option<Vec<_>>>();
         let (transition, changes) =
-            transition.zip(changes).ok_or("its log has an invalid membership change")?;
+            transition.zip(changes).ok_or("the log contains an invalid membership change")?;
         Ok(Self { transition, changes, context: Bytes::new() })
     }
 }

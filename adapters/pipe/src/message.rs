@@ -1,4 +1,4 @@
-//! The few fields that the simulator reads in the messages of a program.
+//! Parses the few fields that the simulator needs from a program's messages.
 
 use std::{borrow::Cow, rc::Rc};
 
@@ -55,7 +55,7 @@ impl ProgramMessage {
 
 impl<'a> MessageHead<'a> {
     fn read(message: &'a [u8]) -> Result<Self, String> {
-        let unreadable = |reason| format!("it sends a message whose fields wavetank cannot read: {reason}");
+        let unreadable = |reason| format!("failed to parse a message that the program sent: {reason}");
         // As text, like answers: a parser for bytes would be compiled a second time.
         let message = str::from_utf8(message).map_err(|error| unreadable(error.to_string()))?;
         let read = serde_json::from_str(message);
@@ -67,7 +67,7 @@ impl<'a> MessageHead<'a> {
         let fields = message.parse::<Value>().ok()?;
         ["term", "votes_for", "holds", "snapshot"].iter().find_map(|name| {
             let value = fields.get(name).filter(|value| !value.is_null() && !value.is_u64())?;
-            Some(format!("`{name}` is {value}, but must be a non-negative integer"))
+            Some(format!("`{name}` must be a non-negative integer, found {value}"))
         })
     }
 

@@ -1,4 +1,4 @@
-//! Carries out the answers of a program on a copy of its server's state.
+//! Applies a program's answers to a copy of the server's state.
 
 use bytes::Bytes;
 use raft_core::{Configuration, EntryId, HardState, LogIndex, LogSlice, SnapshotMeta, Term};
@@ -113,7 +113,7 @@ impl Mirror {
         }
         self.ticks = answer.ticks.unwrap_or(1).max(1);
         let members = answer.members.take().map(Configuration::try_from).transpose();
-        self.reported_members = members.map_err(|error| format!("it reports invalid `members`: {error}"))?;
+        self.reported_members = members.map_err(|error| format!("invalid `members` in answer: {error}"))?;
         self.write(&mut answer)?;
         for message in answer.send {
             self.send(message)?;
@@ -148,7 +148,7 @@ impl Mirror {
             // An old snapshot may have replaced the log.
             self.keeps_committed(last_index)?;
             return Err(
-                format!("its commit index is {commit}, but its log ends at index {last_index}").into()
+                format!("the commit index is {commit}, but the log ends at index {last_index}").into()
             );
         }
         // A program may report a snapshot as committed only when the snapshot is durable.
@@ -170,7 +170,10 @@ impl Mirror {
     /// Replaces the log by a snapshot.
     fn install(&mut self, snapshot: &SnapshotMeta) -> Result<(), String> {
         if self.snapshots.offered.take() != Some(snapshot.last) {
-            return Err(format!("it installs a snapshot up to {}, which it has not received", snapshot.last));
+            return Err(format!(
+                "cannot install the snapshot up to {}: it was never received",
+                snapshot.last
+            ));
         }
         // Writes of the old log no longer make anything durable.
         self.writes.cut(self.writes.durable().min(snapshot.last.index.0));
@@ -216,14 +219,14 @@ impl Mirror {
     fn refuse_late(&mut self, command: &str) -> Result<(), String> {
         let bytes = from_text(command);
         let bytes =
-            bytes.ok_or_else(|| format!("it has {command:?} in `refused`, which was never proposed"))?;
+            bytes.ok_or_else(|| format!("`refused` contains {command:?}, which was never proposed"))?;
         self.undrained.refused.push(bytes.into());
         Ok(())
     }
 
     fn reach(&mut self, moment: &str) -> Result<(), String> {
         let declared = self.declaration.common.moments.iter().find(|declared| **declared == moment);
-        let undeclared = || format!("it has {moment:?} in `reached`, but did not declare it in `moments`");
+        let undeclared = || format!("`reached` contains {moment:?}, which is not declared in `moments`");
         self.undrained.reached.push(declared.ok_or_else(undeclared)?);
         Ok(())
     }

@@ -1,4 +1,5 @@
-//! The [`Adapter`] for programs: it turns each call into a line for the program.
+//! The [`Adapter`] for programs. It translates each method call into a line of input for the
+//! program.
 
 use std::{collections::BTreeSet, mem, panic::panic_any};
 
@@ -28,7 +29,8 @@ use crate::{
     trial::{declared_by, try_out},
 };
 
-/// One server of a program that runs beside the simulator. [`Boot::program`] says which program.
+/// A server implemented by a program that runs as a subprocess of the simulator. [`Boot::program`]
+/// selects the program.
 #[derive(Debug)]
 pub struct Piped {
     id: NodeId,
@@ -59,14 +61,14 @@ impl Piped {
         let contained = self.mirror.applied.own_index;
         let last = self.mirror.log.last_index();
         if self.mirror.declaration.takes_snapshots() && self.supports(Extra::Apply) {
-            return Err("it lists `apply`, which does not work together with snapshots".to_owned());
+            return Err("`apply` in `supports` cannot be combined with snapshots".to_owned());
         }
         if contained != 0 && !self.supports(Extra::Apply) {
-            return Err("it reports `applied`, but does not list `apply` in `supports`".to_owned());
+            return Err("the program reported `applied`, but does not list `apply` in `supports`".to_owned());
         }
         if last < contained {
             return Err(format!(
-                "its own state machine has applied index {contained}, but its log ends at index {last}"
+                "the program's state machine has applied index {contained}, but its log ends at index {last}"
             ));
         }
         Ok(())
@@ -94,7 +96,7 @@ impl Piped {
     /// Refuses what an older program may not understand.
     fn require_support(&self, extra: Extra) -> Result<(), Refusal> {
         let name = serde_json::to_string(&extra).expect("it is a name");
-        let reason = || Refusal::Other(format!("its program does not list {name} in `supports`"));
+        let reason = || Refusal::Other(format!("the program does not list {name} in `supports`"));
         if self.supports(extra) { Ok(()) } else { Err(reason()) }
     }
 
@@ -219,7 +221,7 @@ impl Adapter for Piped {
         let Some(members) =
             self.mirror.members.clone().filter(|_| self.mirror.declaration.common.members_change)
         else {
-            return Err(Refusal::Other("its members never change".to_owned()));
+            return Err(Refusal::Other("the program does not support membership changes".to_owned()));
         };
         self.require_leadership()?;
         if change.changes.iter().any(|step| matches!(step, MemberChange::Update(_))) {
@@ -283,7 +285,7 @@ impl Adapter for Piped {
             let said = self.mirror.applied.own_index;
             if said != index.0 {
                 self.conversation.complain(format!(
-                    "it was asked to apply up to index {index}, but reports index {said} in `applied`"
+                    "the program was asked to apply up to index {index}, but `applied` has index {said}"
                 ));
             }
         }
@@ -305,17 +307,18 @@ impl Adapter for Piped {
         self.mirror.members.clone()
     }
 
-    /// During a write, a program may use the members from before it or those from after it.
+    /// Returns `None` during a write, because the program may be using either the old or the new
+    /// configuration.
     fn configuration_in_force(&self) -> Option<Configuration> {
         self.mirror.reported_members.clone().filter(|_| self.mirror.writes.is_empty())
     }
 
     fn lacks_snapshots(&self) -> Option<&'static str> {
         if self.mirror.declaration.own_snapshots {
-            return Some("it takes snapshots only by itself");
+            return Some("the program decides when to take its own snapshots");
         }
         (!self.mirror.declaration.takes_snapshots())
-            .then_some("its program does not list \"snapshots\" in `supports`")
+            .then_some("the program does not list \"snapshots\" in `supports`")
     }
 
     fn take_own_snapshot(&mut self) -> Option<Result<(), Refusal>> {
@@ -347,8 +350,8 @@ impl Adapter for Piped {
         });
     }
 
-    /// A new commit index becomes visible when everything that was written before it is durable, and with a
-    /// snapshot at once, since the log begins behind it.
+    /// A new commit index becomes visible once all earlier writes are durable. The index of a
+    /// snapshot becomes visible immediately, because the log starts after it.
     fn observe(&self) -> Observation {
         let commit = self.mirror.writes.durably_committed().max(self.mirror.log.covered());
         Observation { commit: LogIndex(commit), ..self.mirror.state }
@@ -358,8 +361,8 @@ impl Adapter for Piped {
         self.conversation.digest()
     }
 
-    /// Only for traces. After a recovery, only the last entry is compared with the disk, since the
-    /// program does not show its log.
+    /// Used only for traces. The program does not expose its log, so after recovery only the last
+    /// entry is compared with the disk.
     fn log_behind(&self, index: LogIndex) -> Option<(EntryId, LogSlice)> {
         Some(self.mirror.log.behind(index.0))
     }

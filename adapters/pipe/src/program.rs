@@ -1,5 +1,5 @@
-//! Runs the program. All servers that one thread simulates share one process of the program, since
-//! starting a process takes longer than a run.
+//! Runs the program as a subprocess. All servers simulated on one thread share a single subprocess,
+//! because starting a process takes longer than a whole run.
 
 mod words;
 mod aliases;
@@ -55,12 +55,12 @@ const MAX_AHEAD: usize = 4_000;
 /// How many characters of a line are shown.
 const SHOWN_LINE: usize = 600;
 
-/// The payload of the panic for a program that has crashed at a known place in its source.
+/// The panic payload used when a program crashes at a known source location.
 #[derive(Debug)]
 pub struct ProgramCrash {
-    /// What happened, and in answer to which question.
+    /// A description of the crash and the input that caused it.
     pub report: String,
-    /// The file and the line.
+    /// The file name and line number of the crash.
     pub place: String,
 }
 
@@ -72,18 +72,18 @@ thread_local! {
     static HANGS: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Makes runs stop waiting for an answer as soon as this function returns `true` on their thread.
-/// Only the first call has an effect.
+/// Registers a cancellation check. A run stops waiting for an answer as soon as `is_abandoned`
+/// returns `true` on the run's thread. Only the first call has an effect.
 pub fn stop_waiting_when(is_abandoned: fn() -> bool) {
     IS_ABANDONED.get_or_init(|| is_abandoned);
 }
 
-/// How many programs were killed on this thread because they did not answer.
+/// Returns the number of programs that were killed on this thread because they did not answer.
 pub fn hangs() -> u64 {
     HANGS.get()
 }
 
-/// Ends the programs of this thread. The next run starts new processes.
+/// Stops all programs started by this thread. The next run starts new subprocesses.
 pub fn end_programs() {
     drop(RUNNING.take());
 }
@@ -189,7 +189,7 @@ impl Program {
     ) -> Result<&str, String> {
         if !self.pipes.unread.is_empty() {
             self.answer = mem::take(&mut self.pipes.unread);
-            return Err(self.end_with_report("it answered one input with several lines"));
+            return Err(self.end_with_report("the program wrote more than one line for a single input"));
         }
         self.pipes.errors.begin_anew();
         self.prepare_log();
@@ -321,18 +321,18 @@ impl Program {
         match broken {
             Broken::Closed => self.report_exit(),
             Broken::Silent => self.report_silence(),
-            Broken::Abandoned => self.end_with_report("its run was ended early"),
-            Broken::Endless => self.end_with_report(&format!("its answer is longer than {MAX_LINE_MIB} MiB")),
+            Broken::Abandoned => self.end_with_report("the run was stopped early"),
+            Broken::Endless => self.end_with_report(&format!("the answer is longer than {MAX_LINE_MIB} MiB")),
             Broken::Other(error) => self.end_with_report(&error.to_string()),
         }
     }
 
     fn report_exit(&mut self) -> String {
-        let mut what = format!("it exited without an answer{}", self.last_status());
+        let mut what = format!("the program exited without answering{}", self.last_status());
         if let Some(LastWords { error, place, callers }) = self.pipes.errors.crash() {
             what += &format!(": {error}");
             if let Some(place) = place {
-                what += &format!("\n  it crashed at: {place}");
+                what += &format!("\n  crashed at: {place}");
                 what.extend(callers.iter().map(|caller| format!("\n  called from: {caller}")));
                 self.crash_place = Some(place);
                 // That is a bug of the Raft. The report shows its input in words, and the trace its whole stack.
@@ -348,15 +348,15 @@ impl Program {
         let seconds = *ANSWER_SECONDS;
         let unit = if seconds == 1 { "second" } else { "seconds" };
         let advice = if self.has_answered() {
-            "\n  does it end each answer with a line break?"
+            "\n  make sure that each answer ends with a newline"
         } else if !self.has_ever_answered {
-            "\n  does it flush its standard output after each answer? In Python: print(answer, flush=True)\
-             \n  if it only starts slowly, WAVETANK_ANSWER_SECONDS sets another limit"
+            "\n  make sure to flush standard output after each answer. In Python: print(answer, flush=True)\
+             \n  if the program is just slow to start, set WAVETANK_ANSWER_SECONDS to raise the timeout"
         } else {
             ""
         };
         self.end();
-        self.report(&format!("it has not answered for {seconds} {unit}, and was killed{advice}"))
+        self.report(&format!("the program did not answer within {seconds} {unit} and was killed{advice}"))
     }
 
     /// Ends the program. Returns what the program did wrong, in answer to which question, and what
@@ -382,21 +382,21 @@ impl Program {
         let mut report = format!("{}: {what}", self.name);
         let answer = shown(&self.answer);
         if !answer.is_empty() {
-            report += &format!("\n  it answered: {answer}");
+            report += &format!("\n  answer: {answer}");
         } else if self.has_answered() {
-            report += "\n  it answered with an empty line";
+            report += "\n  the answer was an empty line";
         }
-        report += &format!("\n  its input was: {}", shown(&self.question));
+        report += &format!("\n  input: {}", shown(&self.question));
         // A program that writes both answers together may have failed at the second line.
         if !self.has_answered() && self.is_next_written && !self.next_question.is_empty() {
-            report += &format!("\n  and then: {}", shown(&self.next_question));
+            report += &format!("\n  next input: {}", shown(&self.next_question));
         }
         if self.has_answered() && !answer.trim_start().starts_with('{') {
-            report += "\n  standard output is only for answers: print logs to standard error";
+            report += "\n  standard output is reserved for answers: print logs to standard error instead";
         }
         let errors = self.last_errors();
         if !errors.is_empty() {
-            report += &format!("\n  its standard error:\n{errors}");
+            report += &format!("\n  standard error:\n{errors}");
         }
         report
     }

@@ -1,4 +1,4 @@
-//! The reads that a program has not answered yet.
+//! Tracks the read requests that a program has not answered yet.
 
 use litemap::LiteMap;
 use raft_core::LogIndex;
@@ -34,7 +34,7 @@ impl OpenReads {
         let ReadAnswer { read, index } = answer;
         let request = self.requests.remove(&read);
         let request = request.ok_or_else(|| {
-            format!("it answers read {read}, which was never requested or is answered already")
+            format!("the program answered read {read}, which was never requested or was already answered")
         })?;
         Ok(match index {
             Some(index) => Some((request, ReadOutcome::At(LogIndex(index)))),

@@ -1,4 +1,4 @@
-//! The messages of a program as lines of a trace.
+//! Renders a program's messages as trace lines.
 
 use serde_json::{Map, Value};
 use wavetank_process::message::MIN_COMMAND_BYTES;

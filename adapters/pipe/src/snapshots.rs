@@ -1,4 +1,4 @@
-//! The snapshots of a server: the one that it sends, and the one that it may install.
+//! Tracks a server's snapshots: the one it sends to followers, and the one it may install.
 
 use std::mem;
 

@@ -1,4 +1,4 @@
-//! Limits the size of the values that a program keeps beside its log.
+//! Limits the size of the values that a program stores in addition to its log.
 
 use bytes::Bytes;
 use litemap::LiteMap;
@@ -44,7 +44,7 @@ impl StoreSizes {
         let bytes: usize = self.0.iter().map(|(name, length)| name.len() + length).sum();
         if MAX_STORE_MIB << 20 < bytes {
             return Err(format!(
-                "its `store` has more than {MAX_STORE_MIB} MiB; remove old values with null"
+                "`store` exceeds the limit of {MAX_STORE_MIB} MiB; set old values to null to remove them"
             ));
         }
         Ok(changes)

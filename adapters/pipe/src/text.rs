@@ -1,4 +1,4 @@
-//! Commands as text, and texts that fit into a report.
+//! Hex-encodes commands, and truncates strings for use in reports.
 
 /// Encodes a command as text: two hexadecimal digits for each byte.
 pub(crate) fn to_text(command: &[u8]) -> String {

@@ -1,9 +1,9 @@
-//! Tests a program once, before its first run: what it supports, and whether it answers each line
-//! with one line.
+//! Probes a program once before its first run, to find out what it supports and to check that it
+//! writes exactly one line per input.
 //!
-//! Answers have no numbers. After a superfluous line, each later answer would be taken for the
-//! answer to the wrong question. Most superfluous lines are noticed at once, since they are no
-//! valid answers. But an answer to `stop`, which should have none, looks like any other.
+//! Answers are not numbered, so after one extra line, every later answer would be matched with the
+//! wrong input. Most extra lines are detected immediately because they are not valid answers. The
+//! exception is an answer to `stop`: there should be none, but it looks like any other answer.
 
 use std::sync::{LazyLock, Mutex, PoisonError};
 
@@ -37,8 +37,8 @@ pub(crate) struct TrialFailure {
 static KNOWN: Mutex<LiteMap<String, Result<&'static ProgramDeclaration, TrialFailure>>> =
     Mutex::new(LiteMap::new());
 
-/// Why the program with this command line cannot be started, in its own words. `None` if it has
-/// answered at least once.
+/// Returns the reason why the given program cannot be started, using the program's own error output
+/// where available. Returns `None` if the program answered at least once.
 pub fn cannot_start(command: &str) -> Option<String> {
     try_out(command).err().filter(|problem| !problem.has_started).map(|problem| problem.words)
 }
@@ -81,7 +81,7 @@ fn ask(command: &str) -> Result<Option<ProgramDeclaration>, TrialFailure> {
     let declaration = ProgramDeclaration::read(&first.declared).map_err(|reason| failure(&reason, true))?;
     // A program that forgets its term gives the same answer, and the checks find that.
     if second.term < TERM && program::answers_stop(command, &id) {
-        let what = "it answers `stop`, which must get no answer: all later answers would be off by one line";
+        let what = "the program must not answer `stop`: every later answer would be off by one line";
         return Err(failure(what, true));
     }
     match declaration.out_of_range() {
@@ -101,7 +101,7 @@ fn start_twice(
     let Ok(answer) = ProgramAnswer::read(&first) else { return Ok(None) };
     // Nothing has happened to this server yet, so the cause is how the program is set up.
     if let Some(failed) = answer.fail.filter(|failed| failed.check == FAILED_START) {
-        let words = format!("{command} cannot be started. It says:\n{}", failed.message);
+        let words = format!("{command} cannot be started. It reported:\n{}", failed.message);
         return Err(TrialFailure { words, has_started: false });
     }
     let second = start(command, program, StartInput { term: TERM, ..StartInput::alone(id) })?;
@@ -126,7 +126,7 @@ fn start(
         Err(reason) if is_first && !program.has_answered() => {
             let words = match program.last_errors() {
                 errors if errors.is_empty() => reason,
-                errors => format!("{command} cannot be started. It says:\n{errors}"),
+                errors => format!("{command} cannot be started. It reported:\n{errors}"),
             };
             Err(TrialFailure { words, has_started: false })
         }

@@ -1,4 +1,4 @@
-//! The writes of a server that are not durable yet, and the commit index that waits for them.
+//! Tracks a server's writes that are not durable yet, and the commit index that depends on them.
 
 use std::collections::VecDeque;
 

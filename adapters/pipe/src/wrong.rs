@@ -1,4 +1,5 @@
-//! Answers that cannot be carried out. They end the run with a panic, whose payload says why.
+//! Handles answers that the adapter cannot apply. Such an answer ends the run with a panic whose
+//! payload describes the problem.
 
 use std::panic::panic_any;
 
@@ -7,13 +8,13 @@ use wavetank_process::ProgramMistake;
 
 use crate::{answer::FailedCheck, program::Program};
 
-/// The payload of the panic for a program that removes an entry which it has committed. That is a bug of its
-/// Raft, and no error in the protocol.
+/// The panic payload used when a program removes an entry that it has already committed. This is a
+/// bug in the Raft implementation rather than a protocol error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommittedRemoved {
-    /// The first entry that is removed.
+    /// The index of the first removed entry.
     pub index: LogIndex,
-    /// What happened.
+    /// A description of the failure.
     pub report: String,
 }
 
@@ -59,7 +60,7 @@ impl WrongAnswer {
                 program.end();
                 let index = LogIndex(kept + 1);
                 let report = format!(
-                    "it removes its entries from index {index} on, although its commit index was {committed}"
+                    "removed log entries starting at index {index}, but its commit index was {committed}"
                 );
                 panic_any(CommittedRemoved { index, report })
             }

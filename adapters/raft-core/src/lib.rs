@@ -1,7 +1,7 @@
 //! Runs [`raft_core`] in the simulator.
 //!
-//! The adapter keeps each [`Write`] until the log store has made it durable, and only then reports
-//! it to the core. The promises in the write leave at that moment, and not before.
+//! The adapter holds each [`Write`] until the log store has made it durable, and only then reports
+//! it to the core. The messages that depend on the write are sent at that point, and never earlier.
 
 mod members;
 mod message;
@@ -24,7 +24,7 @@ use wavetank_process::{
     logging::{self, Level},
 };
 
-/// A replica of `raft-core`, as an [`Adapter`].
+/// An [`Adapter`] for a `raft-core` replica.
 #[derive(Debug)]
 pub struct RaftCore {
     raft: Raft,
@@ -44,7 +44,7 @@ pub struct RaftCore {
 }
 
 impl RaftCore {
-    /// The replica of the core.
+    /// Returns the underlying replica.
     pub fn raft(&self) -> &Raft {
         &self.raft
     }

@@ -1,4 +1,4 @@
-//! Changes of members, and why the core refuses one.
+//! Translates membership changes, and the core's reasons for rejecting them.
 
 use raft_core::{ApplyConfChangeError, ConfChangeError, LogIndex, ProposeError, Raft};
 use wavetank_process::Refusal;

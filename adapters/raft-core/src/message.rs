@@ -1,4 +1,4 @@
-//! Messages of the core: how they are sent, and what they mean.
+//! Encodes and decodes the core's messages, and describes them to the simulator.
 
 use raft_core::{AppendOutcome, Envelope, Message, NodeId};
 use raft_wire::Head;

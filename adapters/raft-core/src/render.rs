@@ -1,4 +1,4 @@
-//! Renders messages of the core as one line each.
+//! Renders each of the core's messages as a single trace line.
 
 use raft_core::{AppendOutcome, Entry, EntryId, Envelope, Message, NodeId, Payload, SnapshotMeta};
 

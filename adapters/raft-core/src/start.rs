@@ -1,11 +1,11 @@
-//! What the core starts from: its settings, and what was recovered.
+//! Builds the settings and recovered state that the core starts from.
 
 use raft_core::{
     ByteCount, ConfChangeValidation, Config, Incarnation, LogIndex, NodeId, Raft, ReadMode, Ticks,
 };
 use wavetank_process::{Boot, RaftOptions, Recovered};
 
-/// The core's settings for these options.
+/// Converts the simulator's options into settings for the core.
 pub fn config(id: NodeId, options: &RaftOptions) -> Config {
     let tuning = &options.tuning;
     let usual = Config::new(id);

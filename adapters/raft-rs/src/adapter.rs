@@ -1,4 +1,4 @@
-//! The adapter: one replica of the crate, driven by the simulator.
+//! The adapter that lets the simulator drive one raft-rs replica.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ use crate::{
 /// Why a server cannot campaign now: the crate would panic.
 const INSTALLING: &str = "a snapshot is being installed";
 
-/// A replica of TiKV's `raft` crate. See the [crate's page](crate).
+/// A replica of TiKV's `raft` crate. See the [crate documentation](crate) for details.
 #[expect(missing_debug_implementations, reason = "the crate's own state has none")]
 pub struct RaftRs {
     node: RawNode<MemoryStorage>,

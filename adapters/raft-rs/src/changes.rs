@@ -1,4 +1,4 @@
-//! Changes of members: how the adapter proposes them to the crate, and puts them into force.
+//! Proposes membership changes to raft-rs and applies them.
 
 use raft::{GetEntriesContext, INVALID_ID, RawNode, StateRole};
 use raft_core::{ConfChange, EntryId};

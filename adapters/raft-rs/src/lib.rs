@@ -1,50 +1,53 @@
-//! Runs the [`raft`] crate of TiKV in the simulator: [`RaftRs`].
+//! Runs TiKV's [`raft`] crate (raft-rs) in the simulator. See [`RaftRs`].
 //!
-//! The adapter also proves that a Raft implementation can be tested without knowing wavetank. It
-//! uses the crate's asynchronous interface. It stores each `Ready` in memory at once, passes it on
-//! to be written, and calls `on_persist_ready` when the write is durable. Messages that rest on a
-//! write wait for it here. Those of a leader leave at once, as the crate allows (§10.2.1).
+//! This adapter also demonstrates that a Raft implementation can be tested without being written
+//! for wavetank. It uses the asynchronous interface of raft-rs. It immediately stores each `Ready`
+//! in memory, submits it to be written, and calls `on_persist_ready` once the write is durable. The
+//! adapter holds back messages until the write they depend on is durable. A leader's messages are
+//! sent immediately, as raft-rs allows (§10.2.1).
 //!
-//! What the crate makes difficult, and how the adapter deals with it:
+//! Several behaviours of raft-rs complicate simulation. The adapter handles them as follows:
 //!
-//! - **It draws its election timeouts from `thread_rng`**, inside `reset`, and accepts no other
-//!   source. Only `tick` reads them. So before every tick, the adapter restores the timeout that it
-//!   was given, with a setter that the crate hides from its documentation. The timeouts that the
-//!   crate draws never take effect, and are never shown.
-//! - **Time passes tick by tick**, and the crate does not tell when something will happen next. The
-//!   adapter reads its counters.
-//! - **Broadcasts follow the order of a hash map.** The map has no random seed, but its order is
-//!   not specified either. So the adapter sorts messages by receiver.
-//! - **Refusals are silent.** The crate forwards a read, or drops it when nothing of the term is
-//!   committed. It ignores a transfer that is impossible. The adapter checks this first, and
-//!   forwards nothing.
-//! - **Reads are lost silently** with the leadership. The crate knows a read by a context, which
-//!   must never be used again: a late heartbeat reply to an earlier read with the same context
-//!   would confirm the later one. Retries keep their request id, so the adapter counts reads, and
-//!   uses the count as the context.
-//! - **Leases are not used.** With them, a leader that was cut off answers reads for up to two
-//!   election timeouts, and the others may have a new leader after one election timeout.
-//! - **An entry without data is a no-op**, so an empty command would look like one. The adapter
-//!   refuses it.
-//! - **Zero means none** for nodes. The crate also takes a message of term zero for one of its own,
-//!   and does not check its term. The adapter refuses such messages, and types that no peer has a
-//!   reason to send. It also refuses changes of members in the crate's older form.
-//! - **A change of members that does not fit becomes an empty entry**, or fails when it is applied.
-//!   The adapter checks it first.
-//! - **A removed leader keeps leading**, and drops every command. Its application is expected to
-//!   destroy it. Here, the leader steps down.
-//! - **A server without a vote campaigns if it is told to.** The adapter never tells it to.
-//! - **The storage makes snapshots when the crate asks for them**, inside `send`. Our storage
-//!   returns the description of the replica's latest snapshot. The crate's message with that
-//!   description is sent with the bytes.
-//! - **A late reply to a pre-vote counts in the next pre-vote.** So a server may campaign without a
-//!   majority that would vote for it. This only disturbs the present leader, and the check of
-//!   pre-votes finds it. The adapter refuses the reply.
-//! - **A reply from a later term looks like an acknowledgement** of index 0, and is described as
-//!   one.
-//! - **Invalid messages may cause a panic.** A heartbeat that commits more than the follower holds
-//!   ends the process. An empty append after an entry of term 0 beyond the log is acknowledged. The
-//!   adapter changes neither: the simulator is to show the crate as it is.
+//! - **Election timeouts come from `thread_rng`.** They are generated inside `reset`, and the
+//!   random source cannot be replaced. Only `tick` reads them, so before every tick the adapter
+//!   restores the simulator's timeout using an undocumented setter. The timeouts that raft-rs
+//!   generates never take effect and are never exposed.
+//! - **Time advances one tick at a time**, and raft-rs does not report when its next timer will
+//!   fire. The adapter computes this from the tick counters.
+//! - **Broadcasts follow hash map iteration order.** The map is not randomly seeded, but its order
+//!   is unspecified, so the adapter sorts messages by receiver.
+//! - **Requests are rejected silently.** raft-rs forwards a read, or drops it if no entry from the
+//!   current term is committed. It also ignores an impossible leadership transfer. The adapter
+//!   checks for these cases first, and never forwards requests.
+//! - **Pending reads are silently dropped** when leadership is lost. raft-rs identifies a read by a
+//!   context that must never be reused, because a late heartbeat reply for an earlier read would
+//!   confirm a later read with the same context. Retries keep their request id, so the adapter uses
+//!   a read counter as the context instead.
+//! - **Leases are not used.** With leases, a partitioned leader serves reads for up to two election
+//!   timeouts, while the other servers may elect a new leader after just one.
+//! - **An entry without data is a no-op**, so an empty command would be indistinguishable from one.
+//!   The adapter rejects empty commands.
+//! - **Node id zero means "none".** raft-rs also treats a message with term zero as a local
+//!   message, and does not check its term. The adapter rejects such messages, as well as message
+//!   types that a peer should never send. It also rejects membership changes in the older raft-rs
+//!   format.
+//! - **An invalid membership change becomes an empty entry**, or fails when it is applied. The
+//!   adapter validates changes before proposing them.
+//! - **A removed leader remains the leader** and drops every command, because raft-rs expects the
+//!   application to destroy it. The adapter makes the leader step down instead.
+//! - **A non-voter campaigns if it is told to.** The adapter never asks a non-voter to campaign.
+//! - **The storage must produce snapshots on demand**, from inside `send`. The adapter's storage
+//!   returns the metadata of the replica's latest snapshot. The resulting message is sent together
+//!   with the snapshot data.
+//! - **A late pre-vote reply is counted in the next pre-vote.** A server may therefore campaign
+//!   even though no majority would vote for it. This only disrupts the current leader, but the
+//!   pre-vote check detects it. The adapter rejects such replies.
+//! - **A reply from a higher term looks like an acknowledgement** of index 0, and the adapter
+//!   describes it as one.
+//! - **Invalid messages may cause a panic.** A heartbeat with a commit index past the end of the
+//!   follower's log crashes the process. An empty append is acknowledged if its preceding entry has
+//!   term 0 and lies past the end of the log. The adapter leaves both behaviours unchanged, so that
+//!   the simulator tests raft-rs as it is.
 
 mod storage;
 mod members;

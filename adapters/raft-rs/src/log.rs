@@ -1,4 +1,4 @@
-//! Translates log entries between the crate's types and wavetank's.
+//! Converts log entries between raft-rs and wavetank types.
 
 use bytes::Bytes;
 use protobuf::Message as _;

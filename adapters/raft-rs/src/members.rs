@@ -1,4 +1,4 @@
-//! Translates members and their changes between the crate's types and wavetank's.
+//! Converts configurations and membership changes between raft-rs and wavetank types.
 
 use bytes::Bytes;
 use protobuf::Message as _;

@@ -1,4 +1,4 @@
-//! Messages of the crate, with the names of the paper.
+//! Handles raft-rs messages, and maps them to the names used in the Raft paper.
 
 use std::rc::Rc;
 

@@ -1,4 +1,4 @@
-//! What the checks see of the crate. All of it is exact.
+//! Exposes the state of raft-rs to the checks. All reported values are exact.
 
 use raft::{Raft, StateRole};
 use raft_core::{EntryId, LogIndex, NodeId, Term};

@@ -1,4 +1,5 @@
-//! Translates between the crate's snapshots, which have no bytes here, and wavetank's descriptions.
+//! Converts between raft-rs snapshots, which carry no data in this adapter, and wavetank's snapshot
+//! metadata.
 
 use bytes::Bytes;
 use protobuf::Message as _;

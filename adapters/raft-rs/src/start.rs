@@ -1,4 +1,4 @@
-//! What the crate starts from: its settings, and its storage.
+//! Builds the settings and storage that raft-rs starts from.
 
 use raft::{
     Config, RawNode,

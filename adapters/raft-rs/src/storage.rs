@@ -1,8 +1,8 @@
-//! The crate's storage, in memory: what was passed on to be written, and the description of the
-//! latest snapshot.
+//! In-memory storage for raft-rs. It holds everything that was submitted to be written, and the
+//! metadata of the latest snapshot.
 //!
-//! The crate's own `MemStorage` invents snapshots from the commit index, and forgets the term of
-//! the entry before a compacted log. This storage contains what the replica really has.
+//! The `MemStorage` that comes with raft-rs fabricates snapshots from the commit index, and forgets
+//! the term of the last compacted entry. This storage reflects the replica's actual state instead.
 
 use raft::{
     Error, GetEntriesContext, RaftState, Storage, StorageError,

@@ -1,5 +1,5 @@
-//! Computes when something will happen next. The crate does not tell, so this module reads the
-//! crate's counters.
+//! Computes when the next timer will fire. raft-rs does not report this, so it is derived from the
+//! tick counters.
 
 use raft::{Raft, StateRole};
 

@@ -1,4 +1,4 @@
-//! Holds messages back until the writes that they rest on are durable.
+//! Holds back messages until the writes they depend on are durable.
 
 use std::collections::VecDeque;
 

@@ -1,5 +1,6 @@
-//! Runs the crate `async-raft` in the simulator. async-raft asks for [a storage](storage) and a
-//! network. The network passes each call on to the simulator.
+//! Runs the `async-raft` crate in the simulator. async-raft requires [a storage
+//! implementation](storage) and a network implementation. The network forwards each RPC to the
+//! simulator.
 
 pub mod storage;
 
@@ -27,7 +28,7 @@ use wavetank_tokio::{
     },
 };
 
-/// What servers call each other.
+/// An RPC sent from one server to another.
 #[derive(Serialize, Deserialize)]
 pub enum Call {
     AppendEntries(AppendEntriesRequest<Command>),
@@ -35,7 +36,7 @@ pub enum Call {
     InstallSnapshot(InstallSnapshotRequest),
 }
 
-/// The network that async-raft calls.
+/// The network implementation that async-raft uses to send RPCs.
 pub struct Peers(Network<Call>);
 
 #[async_trait]
@@ -63,7 +64,7 @@ impl RaftNetwork<Command> for Peers {
     }
 }
 
-/// A server.
+/// A server running async-raft.
 pub struct AsyncRaft {
     raft: Raft<Command, Reply, Peers, Storage>,
     storage: Storage,
@@ -159,7 +160,8 @@ impl Application for AsyncRaft {
         }
     }
 
-    /// async-raft makes every change by joint consensus, which it ends itself. Its log has no learners.
+    /// async-raft uses joint consensus for every membership change and leaves the joint
+    /// configuration automatically. Learners are not recorded in its log.
     async fn propose_change(&self, change: ConfChange) -> Result<(), String> {
         let store = &self.storage.store;
         let now = store.members(store.last().index.0).unwrap_or_default();
@@ -173,7 +175,7 @@ impl Application for AsyncRaft {
         self.raft.change_membership(voters).await.map_err(|error| error.to_string())
     }
 
-    /// async-raft has no call for this, but its storage may take a snapshot at any time.
+    /// async-raft has no API to trigger a snapshot, but the storage may take one at any time.
     async fn take_snapshot(&self) -> Result<(), String> {
         self.storage.take_snapshot().map(drop).map_err(|error| error.to_string())
     }

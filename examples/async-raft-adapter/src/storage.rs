@@ -1,5 +1,5 @@
-//! The storage that async-raft asks for, on wavetank's ready-made [`Store`]. After a restart, async-raft
-//! applies the log again, from the snapshot on.
+//! Implements async-raft's storage trait on top of wavetank's built-in [`Store`]. After a restart,
+//! async-raft reapplies the log entries that follow the snapshot.
 
 use std::{
     collections::HashSet,
@@ -83,8 +83,8 @@ impl Storage {
         Ok(Self { id: boot.id.number(), store: Store::open(boot, describe)? })
     }
 
-    /// async-raft does not pass entries without a command to the storage. Only its metrics say that they
-    /// are applied.
+    /// Watches the metrics to track applied entries that carry no command. async-raft does not pass
+    /// such entries to the storage, so only the metrics show that they were applied.
     pub async fn follow(self, mut metrics: watch::Receiver<RaftMetrics>) {
         while metrics.changed().await.is_ok() {
             let reported = self.store.entries(self.store.applied() + 1..=metrics.borrow().last_applied);
@@ -139,7 +139,7 @@ impl RaftStorage<Command, Reply> for Storage {
         Ok(pointer.into_iter().chain(self.store.entries(start..stop)).collect())
     }
 
-    /// async-raft always deletes up to the end.
+    /// async-raft always deletes through to the end of the log.
     async fn delete_logs_from(&self, start: u64, _stop: Option<u64>) -> Result<()> {
         self.store.append(start, Vec::new());
         Ok(())
@@ -149,7 +149,7 @@ impl RaftStorage<Command, Reply> for Storage {
         self.replicate_to_log(std::slice::from_ref(entry)).await
     }
 
-    /// An entry replaces the one with the same index, and later ones stay.
+    /// Each entry replaces the existing entry at the same index. Later entries are kept.
     async fn replicate_to_log(&self, entries: &[Entry<Command>]) -> Result<()> {
         let covered = self.store.base().index.0;
         let mut new = entries.iter().filter(|entry| covered < entry.index).cloned().collect::<Vec<_>>();

@@ -1,4 +1,4 @@
-//! A server of `noraft`, as an [`Adapter`].
+//! Implements [`Adapter`] for a `noraft` server.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +18,7 @@ use crate::{
     words::{change_to, changed_to, config, id, members, node, position, server},
 };
 
-/// A server of `noraft`. See the [crate's page](crate).
+/// A `noraft` server. See the [crate documentation](crate) for details.
 #[derive(Clone, Debug)]
 pub struct Noraft {
     node: Node,
@@ -167,7 +167,7 @@ impl Adapter for Noraft {
         }
     }
 
-    /// The other faults need PreVote and CheckQuorum.
+    /// Tolerating the remaining faults would require PreVote and CheckQuorum.
     fn endures(_program: &str) -> BTreeSet<LastingFault> {
         [LastingFault::HangingDisk, LastingFault::Load].into()
     }
@@ -336,7 +336,7 @@ impl Adapter for Noraft {
         }
     }
 
-    /// Each write is durable before `noraft` gets its next input, so it need not be told.
+    /// Does nothing, because each write is durable before `noraft` receives its next input.
     fn persisted(&mut self) {}
 
     fn applied(&mut self, index: LogIndex) {

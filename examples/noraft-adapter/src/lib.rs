@@ -1,16 +1,16 @@
-//! An adapter for the crate [`noraft`], with snapshots and changes of members: [`Noraft`].
+//! Provides [`Noraft`], an adapter for the [`noraft`] crate that supports snapshots and membership
+//! changes.
 //!
-//! `noraft` performs no IO. It says what to write, and then what to send. It also stores no
-//! commands: its log only knows their positions. So this adapter contains three things that every
-//! user of the crate has to write:
+//! `noraft` performs no I/O. Instead, it returns the data to write and the messages to send
+//! afterwards. It does not store commands either: its log only tracks their positions. This adapter
+//! therefore implements three things that every user of the crate has to provide:
 //!
-//! - the [content of entries](Noraft::payloads), by their position in the log,
-//! - [messages](message) with that content,
+//! - storage for [entry payloads](Noraft::payloads), keyed by log position,
+//! - [messages](message) that carry those payloads,
 //! - timers.
 //!
-//! Its design differs from etcd's in several points.
-//! [`Noraft::semantics`](wavetank_process::Adapter::semantics) declares them, and nothing else is
-//! needed to test it.
+//! The design of `noraft` differs from etcd's in several ways. Declaring these differences in
+//! [`Noraft::semantics`](wavetank_process::Adapter::semantics) is all that is needed to test it.
 
 mod words;
 mod message;

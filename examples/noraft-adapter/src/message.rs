@@ -1,4 +1,5 @@
-//! Messages: those of `noraft` with the content of entries, and one that is sent with a snapshot.
+//! The message types: `noraft`'s own messages extended with entry payloads, plus a message that
+//! accompanies a snapshot.
 
 use serde::{Deserialize, Serialize};
 use wavetank_process::{

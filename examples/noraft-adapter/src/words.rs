@@ -1,4 +1,4 @@
-//! Translates between the types of `noraft` and those of wavetank.
+//! Converts between `noraft` types and wavetank types.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
-//! An application on openraft: a map from keys to texts, with [its log](log_store) and [its
-//! state](state_machine) in files.
+//! An example application built on openraft: a key-value store for strings that keeps its
+//! [log](log_store) and [state machine](state_machine) in files.
 //!
-//! There is one bug in it. The test finds it, and the feature `fixed` fixes it.
+//! It contains one deliberate bug, which the test detects. Enable the `fixed` feature to fix it.
 
 pub mod log_store;
 pub mod state_machine;

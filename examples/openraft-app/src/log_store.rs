@@ -1,5 +1,5 @@
-//! The log, in a file with a line for everything that was done to it. The vote is in a file beside
-//! it.
+//! The log store. Each change to the log is appended to a file as one line. The vote is stored in a
+//! separate file in the same folder.
 
 use std::{
     collections::BTreeMap,
@@ -19,7 +19,7 @@ use openraft::{
 use serde::{Deserialize, Serialize};
 use wavetank_fs as fs;
 
-/// The log of a server, for any types of openraft. Clones refer to the same one.
+/// A server's log store, generic over the openraft type configuration. Clones share the same log.
 pub struct LogStore<C: RaftTypeConfig>(Arc<Mutex<Log<C>>>);
 
 struct Log<C: RaftTypeConfig> {
@@ -67,7 +67,7 @@ impl<C: RaftTypeConfig> Log<C> {
 }
 
 impl<C: RaftTypeConfig> LogStore<C> {
-    /// Opens the log in this folder, or creates one.
+    /// Opens the log in `folder`, creating it if it does not exist.
     pub fn open(folder: &Path) -> io::Result<Self> {
         fs::create_dir_all(folder)?;
         let (path, new) = (folder.join("log"), folder.join("log.new"));
@@ -96,14 +96,14 @@ impl<C: RaftTypeConfig> LogStore<C> {
         Ok(Self(Arc::new(Mutex::new(log))))
     }
 
-    /// Writes entries. They can be read at once, but may be lost until the log is
-    /// [synced](Self::sync).
+    /// Writes entries to the log. They are readable immediately, but are not durable until the log
+    /// is [synced](Self::sync).
     pub fn write(&self, entries: impl IntoIterator<Item = C::Entry>) -> io::Result<()> {
         self.log().write(entries.into_iter().map(Line::Entry).collect())
     }
 
-    /// Makes all written entries durable. After a failure this always fails, until the log is opened
-    /// again.
+    /// Makes all written entries durable. Once a sync has failed, all further calls fail until the
+    /// log is reopened.
     pub fn sync(&self) -> io::Result<()> {
         let mut log = self.log();
         if log.has_failed {

@@ -1,5 +1,5 @@
-//! The state machine. Its whole state is in one file, which is written again whenever entries were
-//! applied.
+//! The state machine. The entire state is stored in one file, which is rewritten whenever entries
+//! are applied.
 
 use std::{
     collections::BTreeMap,
@@ -17,7 +17,7 @@ use openraft::{
 };
 use serde::{Deserialize, Serialize};
 
-/// A client's request. The client numbers its requests, so that a retry has no second effect.
+/// A client request. Clients number their requests so that a retry is not applied twice.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Request {
     pub client: u64,
@@ -26,11 +26,11 @@ pub struct Request {
     pub change: Change,
 }
 
-/// What happens to a key.
+/// A change to the value of a key.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Change {
     Put(String),
-    /// Replaces the first value, if the key has it, by the second one.
+    /// Sets the key to the second value if its current value equals the first (compare-and-swap).
     Replace(Option<String>, String),
     Append(String),
 }
@@ -41,18 +41,18 @@ impl fmt::Display for Request {
     }
 }
 
-/// The value of the key before the request.
+/// The value that the key had before the request was applied.
 #[derive(Clone, Debug, Default, PartialEq, Hash, Serialize, Deserialize)]
 pub struct Response(pub Option<String>);
 
-/// The state.
+/// The contents of the state machine.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct State<C: RaftTypeConfig> {
     pub values: BTreeMap<String, String>,
-    /// The last request of each client, with its response.
+    /// The number of each client's last request, and the response to it.
     pub answered: BTreeMap<u64, (u64, Response)>,
-    /// How many requests were applied, retries included.
+    /// The number of requests applied, including retries.
     pub revision: u64,
     pub applied: Option<LogIdOf<C>>,
     members: StoredMembershipOf<C>,
@@ -85,7 +85,7 @@ impl<C: RaftTypeConfig> State<C> {
     }
 }
 
-/// The state machine of a server. Clones refer to the same one.
+/// A server's state machine. Clones share the same state.
 #[derive(Clone)]
 pub struct StateMachine<C: RaftTypeConfig> {
     path: PathBuf,
@@ -93,7 +93,7 @@ pub struct StateMachine<C: RaftTypeConfig> {
 }
 
 impl<C: RaftTypeConfig> StateMachine<C> {
-    /// Opens the state in this folder, or creates an empty one.
+    /// Loads the state from `folder`, or starts with an empty state if there is none.
     pub fn open(folder: &Path) -> io::Result<Self> {
         let path = folder.join("state");
         let state = crate::load(&path)?.unwrap_or_else(|| State {
@@ -106,7 +106,7 @@ impl<C: RaftTypeConfig> StateMachine<C> {
         Ok(Self { path, state: Arc::new(Mutex::new(state)) })
     }
 
-    /// The state as it is now.
+    /// Locks and returns the current state.
     pub fn state(&self) -> MutexGuard<'_, State<C>> {
         self.state.lock().expect("nobody panics with the state in hand")
     }
@@ -174,7 +174,7 @@ where
         crate::save(&self.path, &*state)
     }
 
-    /// The present state serves as the snapshot.
+    /// Returns the current state as the snapshot.
     async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<C, Cursor<Vec<u8>>>>> {
         let is_empty = self.state().applied.is_none();
         if is_empty { Ok(None) } else { self.snapshot().map(Some) }

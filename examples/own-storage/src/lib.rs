@@ -1,7 +1,8 @@
-//! A log store for a Raft, in the simplest form: every entry is a file, and so are term and vote. The
-//! [state machine](state) is in files too.
+//! A very simple Raft log store. Each entry is stored in its own file, and one more file holds the
+//! term and vote. The [state machine](state) is also stored in files.
 //!
-//! There is one bug in each of the two. The tests find them, and the feature `fixed` fixes them.
+//! The log store and the state machine each contain one deliberate bug, which the tests detect.
+//! Enable the `fixed` feature to fix both.
 
 pub mod state;
 
@@ -13,10 +14,10 @@ use std::{
 // Only this line makes the store testable: a real program uses `std::fs`.
 use wavetank_fs as fs;
 
-/// An entry: the term of the leader that created it, and its content.
+/// A log entry: the term of the leader that created it, and the payload.
 pub type Entry = (u64, Vec<u8>);
 
-/// A log in a folder.
+/// A Raft log stored in a folder.
 #[derive(Debug)]
 pub struct LogStore {
     folder: Folder,
@@ -25,7 +26,7 @@ pub struct LogStore {
 }
 
 impl LogStore {
-    /// Opens the log in this folder, or creates one. Returns it with its entries.
+    /// Opens the log in `folder`, creating it if necessary. Returns the store and its entries.
     pub fn open(folder: impl AsRef<Path>) -> io::Result<(Self, Vec<Entry>)> {
         let mut store = Self { folder: Folder::open(folder)?, last: 0 };
         let mut entries = Vec::new();
@@ -40,7 +41,7 @@ impl LogStore {
         Ok((store, entries))
     }
 
-    /// The term, and the vote in that term.
+    /// Returns the stored term and the vote cast in that term.
     pub fn vote(&self) -> io::Result<(u64, Option<u64>)> {
         let Some(bytes) = self.folder.read("vote")? else { return Ok((0, None)) };
         let text = String::from_utf8(bytes).map_err(|_| ErrorKind::InvalidData)?;
@@ -55,7 +56,7 @@ impl LogStore {
         self.folder.sync()
     }
 
-    /// Replaces everything from the entry at `first` on by these entries.
+    /// Replaces all entries from index `first` onwards with `entries`.
     pub fn append(&mut self, first: u64, entries: &[Entry]) -> io::Result<()> {
         if cfg!(feature = "fixed") {
             self.remove_from(first)?;

@@ -1,16 +1,16 @@
-//! The state of a state machine, and the index of the last log entry that it contains.
+//! Stores a state machine's state, along with the index of the last log entry applied to it.
 
 use std::{io, path::Path};
 
 use crate::Folder;
 
-/// A state in a folder.
+/// A state machine's state, stored in a folder.
 #[derive(Debug)]
 pub struct StateStore(Folder);
 
 impl StateStore {
-    /// Opens the state in this folder. Returns it with the index of its last entry. At first, the
-    /// state is empty and the index is 0.
+    /// Opens the store in `folder`. Returns the store, the index of the last applied entry, and the
+    /// state. In a new store, the state is empty and the index is 0.
     pub fn open(folder: impl AsRef<Path>) -> io::Result<(Self, u64, Vec<u8>)> {
         let folder = Folder::open(folder)?;
         let mut state = folder.read("state")?.unwrap_or_default();
@@ -22,7 +22,7 @@ impl StateStore {
         Ok((Self(folder), index.try_into().map_or(0, u64::from_le_bytes), state))
     }
 
-    /// Replaces the state.
+    /// Replaces the stored state and its last applied index.
     pub fn save(&self, index: u64, state: &[u8]) -> io::Result<()> {
         let index = index.to_le_bytes();
         if cfg!(feature = "fixed") {

@@ -1,7 +1,7 @@
-//! An application on TiKV's `raft`, as that crate's documentation shows it: a log on the disk, and
-//! the loop that handles each `Ready`.
+//! An example application built on TiKV's `raft` crate, following that crate's documentation. It
+//! consists of an on-disk log and the loop that handles each `Ready`.
 //!
-//! There is one bug in it. The test finds it, and the feature `fixed` fixes it.
+//! It contains one deliberate bug, which the test detects. Enable the `fixed` feature to fix it.
 
 pub mod storage;
 
@@ -14,23 +14,23 @@ use raft::{
 };
 use storage::DiskStorage;
 
-/// A server of the application.
+/// A server running the application.
 pub struct Server {
-    /// Its Raft.
+    /// The server's Raft node.
     pub node: RawNode<MemStorage>,
     storage: DiskStorage,
 }
 
-/// Something that a server does.
+/// An action that the server asks its caller to perform.
 pub enum Action {
-    /// It sends a message.
+    /// Send a message to another server.
     Send(Message),
-    /// It applies an entry.
+    /// Apply a committed entry.
     Apply(Entry),
 }
 
 impl Server {
-    /// Starts from the files in this folder.
+    /// Starts a server from the files in `folder`.
     pub fn open(id: u64, voters: Vec<u64>, folder: &Path) -> io::Result<Self> {
         let config = Config { id, election_tick: 10, heartbeat_tick: 2, ..Config::default() };
         let logger = slog::Logger::root(slog::Discard, slog::o!());
@@ -39,7 +39,7 @@ impl Server {
         Ok(Self { node, storage })
     }
 
-    /// Handles one `Ready` after the other, until there are no more.
+    /// Handles each pending `Ready` until none are left.
     pub fn run(&mut self, mut act: impl FnMut(Action)) -> io::Result<()> {
         while self.node.has_ready() {
             let mut ready = self.node.ready();

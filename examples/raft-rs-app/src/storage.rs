@@ -1,4 +1,4 @@
-//! The log on the disk: one file, to which entries and hard states are appended.
+//! The on-disk log: a single file to which entries and hard states are appended.
 
 use std::{
     io::{self, ErrorKind, Write},
@@ -13,9 +13,9 @@ use raft::{
 // Only this line makes the storage testable: a real program uses `std::fs`.
 use wavetank_fs as fs;
 
-/// The log, in memory and on the disk.
+/// A log that is kept both in memory and on disk.
 pub struct DiskStorage {
-    /// What the Raft reads. Clones refer to the same log.
+    /// The in-memory log that the Raft node reads from. Clones share the same log.
     pub memory: MemStorage,
     file: fs::File,
 }
@@ -26,7 +26,7 @@ const HARD_STATE: u8 = 2;
 const HEADER: usize = 8;
 
 impl DiskStorage {
-    /// Opens the log in this folder, or creates one for a cluster of these voters.
+    /// Opens the log in `folder`, or creates a new log for a cluster with the given voters.
     pub fn open(folder: &Path, voters: Vec<u64>) -> io::Result<Self> {
         fs::create_dir_all(folder)?;
         let (path, new) = (folder.join("log"), folder.join("log.new"));
@@ -55,7 +55,7 @@ impl DiskStorage {
         Ok(Self { memory, file })
     }
 
-    /// Stores the content of a `Ready`, and returns when it is durable.
+    /// Saves the entries and hard state from a `Ready`, blocking until they are durable.
     pub fn save(&mut self, entries: &[Entry], hard_state: Option<&HardState>) -> io::Result<()> {
         let mut records = Vec::new();
         for entry in entries {
@@ -75,7 +75,7 @@ impl DiskStorage {
         Ok(())
     }
 
-    /// Notes the commit index. It is stored with the next hard state.
+    /// Updates the commit index in memory. It is persisted with the next hard state.
     pub fn commit(&mut self, index: u64) {
         self.memory.wl().mut_hard_state().commit = index;
     }

@@ -1,11 +1,11 @@
-//! A small Raft, written from the paper (Figure 2): elections, replication, commitment,
-//! persistence. Nothing more.
+//! A small Raft implementation based on Figure 2 of the paper. It only implements leader election,
+//! log replication, commitment and persistence.
 //!
-//! It performs no IO. [`Raft::ready`] says what to store, and what to send after that. So a crash
-//! cannot undo anything that a message has promised.
+//! It performs no I/O. [`Raft::ready`] returns the state to persist and the messages to send
+//! afterwards, so a crash cannot lose state that a sent message depends on.
 //!
-//! There is one bug in it, of a kind that real implementations had. The tests find it, and the
-//! feature `fixed` fixes it.
+//! It contains one deliberate bug, of a kind that has occurred in real implementations. The tests
+//! detect it. Enable the `fixed` feature to fix it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,43 +1,43 @@
-//! The content of a file, in one piece or in pages, and how it changes.
+//! File contents, stored either contiguously or as pages, and the edits that modify them.
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use bytes::Bytes;
 
-/// What Linux writes at once.
+/// The page size in bytes. Linux writes data back in units of this size.
 pub const PAGE: usize = 4096;
 
 /// The same, for offsets in a file.
 pub(super) const PAGE_BYTES: u64 = PAGE as u64;
 
-/// What a disk writes whole or not at all.
+/// The sector size in bytes. A disk writes each sector atomically.
 pub const SECTOR: usize = 512;
 
-/// A page that has space on the disk. `None` is reserved, and reads as zeros.
+/// A page that has been allocated on disk. `None` is a reserved page, which reads as zeros.
 pub type Page = Option<Arc<[u8; PAGE]>>;
 
 /// A page that has space, but no data yet.
 const RESERVED: Page = None;
 
-/// A change of a file. Ranges are given by their first byte and their end.
+/// A modification to a file. Ranges are given as start and end offsets.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Edit {
     /// `Write(offset, bytes)` writes bytes at an offset.
     Write(u64, Bytes),
-    /// `Clear(start, end, stays_reserved)` lets a range read as zeros. Whole pages lose their space
-    /// unless it `stays_reserved`.
+    /// `Clear(start, end, stays_reserved)` zeroes a range. Fully covered pages are deallocated
+    /// unless `stays_reserved` is set.
     Clear(u64, u64, bool),
-    /// `Reserve(start, end, grows)` reserves space for a range. If it `grows`, the file reaches at
-    /// least to `end` afterwards.
+    /// `Reserve(start, end, grows)` allocates space for a range. If `grows` is set, the file is
+    /// extended to at least `end`.
     Reserve(u64, u64, bool),
-    /// `Grow(size)` makes the file longer.
+    /// `Grow(size)` extends the file.
     Grow(u64),
-    /// `Cut(size)` cuts the file off, and frees the space behind its end.
+    /// `Cut(size)` truncates the file and frees the space past its new end.
     Cut(u64),
 }
 
 impl Edit {
-    /// The range that may change.
+    /// Returns the byte range that this edit may modify.
     pub fn range(&self) -> (u64, u64) {
         match self {
             Self::Write(offset, bytes) => (*offset, offset.saturating_add(bytes.len() as u64)),
@@ -47,12 +47,12 @@ impl Edit {
         }
     }
 
-    /// Whether this changes content, and not only what a file system notes about the file.
+    /// Returns `true` if this edit modifies file data rather than only metadata.
     pub fn is_data(&self) -> bool {
         matches!(self, Self::Write(..) | Self::Clear(..))
     }
 
-    /// The length of a file of length `size` after this change.
+    /// Returns the length that a file of length `size` would have after this edit.
     pub fn resized(&self, size: u64) -> u64 {
         let (_, end) = self.range();
         match *self {
@@ -63,7 +63,7 @@ impl Edit {
         }
     }
 
-    /// The pages in which the range is.
+    /// Returns the pages that overlap the edited range.
     pub fn pages(&self) -> Range<u64> {
         let (start, end) = self.range();
         let first = start / PAGE_BYTES;
@@ -74,7 +74,7 @@ impl Edit {
         first..end.div_ceil(PAGE_BYTES)
     }
 
-    /// The part of this change in one page, and before a length.
+    /// Returns the part of this edit that lies within `page` and before offset `size`.
     pub fn within(&self, page: u64, size: u64) -> Self {
         let (start, end) = self.range();
         let page_start = page * PAGE_BYTES;
@@ -137,17 +137,17 @@ fn clear(page: &mut Option<Page>, part: Range<usize>, stays_reserved: bool) {
 
 /// The content of a file.
 pub trait Image: Clone + Default {
-    /// The length of the file.
+    /// Returns the length of the file.
     fn size(&self) -> u64;
 
-    /// Applies a change.
+    /// Applies an edit.
     fn apply(&mut self, edit: &Edit);
 
-    /// Whether a page has no data, so that it reads as zeros.
+    /// Returns `true` if a page has no data and therefore reads as zeros.
     fn is_empty(&self, page: u64) -> bool;
 }
 
-/// A file that is held in one piece.
+/// A file stored in a contiguous buffer.
 impl Image for Vec<u8> {
     fn size(&self) -> u64 {
         self.len() as u64
@@ -179,8 +179,8 @@ impl Image for Vec<u8> {
 /// size.
 const USUAL_FILE_BYTES: usize = 1 << 12;
 
-/// Writes into a file that is held in one piece, which grows if needed. A gap is filled with zeros.
-/// If there are no bytes to write, nothing changes.
+/// Writes to a file stored in a contiguous buffer, extending it if necessary. Any gap is filled
+/// with zeros. Writing an empty slice has no effect.
 #[inline]
 pub fn overwrite(image: &mut Vec<u8>, offset: u64, bytes: &[u8]) {
     if bytes.is_empty() {
@@ -196,17 +196,17 @@ pub fn overwrite(image: &mut Vec<u8>, offset: u64, bytes: &[u8]) {
     image.extend_from_slice(appended);
 }
 
-/// The content of a file. Copies share their pages.
+/// File contents stored as pages. Clones share their pages.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pages {
     /// The length of the file.
     pub size: u64,
-    /// By their number. A page that is missing here is a hole.
+    /// The allocated pages, keyed by page number. A missing page is a hole.
     pub pages: BTreeMap<u64, Page>,
 }
 
 impl Pages {
-    /// Reads a range, as far as the file reaches.
+    /// Reads a range of bytes, stopping at the end of the file.
     pub fn read(&self, offset: u64, length: usize) -> Vec<u8> {
         let wanted_end = offset.saturating_add(length as u64);
         // A read that begins behind the end of the file is empty.

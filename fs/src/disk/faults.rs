@@ -1,9 +1,10 @@
-//! Injected faults of a disk: requests that fail, a full disk, a write that is torn at the next
-//! loss of power, and corrupted data.
+//! Injected disk faults: failing requests, a full disk, a write that is torn by the next power
+//! loss, and data corruption.
 //!
-//! Each [fault](DiskFault) waits until it takes effect, and the disk can say whether this has
-//! happened. Corruption changes only what reads return. The images still hold the correct data. So
-//! if a process accepts corrupted bytes, its state differs from the images.
+//! Each [fault](DiskFault) is pending until it takes effect, and the disk can report whether this
+//! has happened. Corruption only affects the results of reads, while the file images keep the
+//! correct data. If a process accepts corrupted bytes, its state therefore diverges from the
+//! images.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,18 +20,18 @@ const SECTOR_BYTES: u64 = SECTOR as u64;
 pub enum DiskOperation {
     /// Reads a file.
     Read,
-    /// Writes into a file.
+    /// Writes to a file.
     Write,
-    /// Makes durable what was written.
+    /// Makes previously written data durable.
     Sync,
-    /// The operating system writes unsynced data to the disk by itself, some time after the write.
-    /// No process waits for this. If this fails, only the next sync of the same process reports the
-    /// error, as in [Linux 4.13 to 4.16](https://docs.kernel.org/core-api/errseq.html).
+    /// The operating system writes unsynced data to disk in the background, some time after the
+    /// write. No process waits for this. A failure is only reported by the same process's next
+    /// sync, as in [Linux 4.13 to 4.16](https://docs.kernel.org/core-api/errseq.html).
     WriteBack,
 }
 
 impl DiskOperation {
-    /// The kind of an operation on a file.
+    /// Returns the kind of the given file operation.
     pub fn of(operation: &FileOperation) -> Self {
         match operation {
             FileOperation::Read(..) => Self::Read,
@@ -40,7 +41,7 @@ impl DiskOperation {
         }
     }
 
-    /// The name of the operation.
+    /// Returns the name of the operation.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Read => "read",
@@ -51,38 +52,40 @@ impl DiskOperation {
     }
 }
 
-/// A fault of a disk.
+/// A disk fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DiskFault {
-    /// The next operation of this kind fails and has no effect. What a failed sync leaves of the
-    /// data depends on the [file system](super::FailedSyncs).
+    /// The next operation of this kind fails without taking effect. The state of the data after a
+    /// failed sync depends on the [file system](super::FailedSyncs).
     Fail(DiskOperation),
-    /// From now on no file can grow.
+    /// The disk is full, so files can no longer grow.
     Full,
-    /// At the next loss of power, only this many bytes of the last write to each file reach the
-    /// disk, unless the write is durable.
+    /// At the next power loss, only the given number of bytes of the last write to each file reach
+    /// the disk, unless that write is already durable.
     Tear {
-        /// The number of bytes, from the beginning of the first sector that the write touches.
+        /// The number of bytes that survive, counted from the start of the first sector that the
+        /// write touches.
         bytes: u64,
     },
-    /// Reads return corrupted data. The process gets no error. It may halt once it has read
-    /// corrupted data.
+    /// Reads return corrupted data without reporting an error. A process is allowed to halt once it
+    /// has read corrupted data.
     Rot(Damage),
 }
 
-/// Which data is corrupted: in every file that is large enough, or in one file. The position of a
-/// file counts from 0: by name on simulated disks, in the order of creation on mounted ones.
+/// Specifies which data is corrupted, either in every file that is large enough or in a single
+/// file. Files are numbered from 0, in name order on simulated disks and in creation order on
+/// mounted disks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Damage {
     /// The lowest bit of this byte is flipped.
     Bit(u64),
-    /// This sector, counted from 0, reads as zeros.
+    /// The sector with this 0-based index reads as zeros.
     Sector(u64),
-    /// `BitIn(file, byte)`: the lowest bit of a byte is flipped, in the file at this position.
+    /// `BitIn(file, byte)` flips the lowest bit of a byte in the given file.
     BitIn(u64, u64),
-    /// `SectorIn(file, sector)`: a sector reads as zeros, in the file at this position.
+    /// `SectorIn(file, sector)` makes a sector of the given file read as zeros.
     SectorIn(u64, u64),
 }
 
@@ -107,7 +110,7 @@ impl Damage {
         self.start() / SECTOR_BYTES
     }
 
-    /// The offset at which the corrupted sector begins.
+    /// Returns the offset at which the corrupted sector starts.
     pub fn offset(self) -> u64 {
         self.sector() * SECTOR_BYTES
     }
@@ -139,12 +142,12 @@ impl Damage {
     }
 }
 
-/// Why an operation fails on a broken disk.
+/// The error message for an operation that fails on a broken disk.
 pub const BROKEN: &str = "input/output error";
-/// Why a file cannot grow on a full disk.
+/// The error message for a file that cannot grow because the disk is full.
 pub const NO_SPACE: &str = "no space left";
 
-/// The faults of one disk, whose files have names of this type.
+/// The faults of a single disk, whose files are identified by values of type `F`.
 #[derive(Clone, Debug)]
 pub struct Faults<F> {
     /// Whether there was any fault since the process started. Corrupted data counts once it is
@@ -174,7 +177,7 @@ impl<F> Default for Faults<F> {
 }
 
 impl<F: Ord> Faults<F> {
-    /// Injects a fault. `false` if the disk already has this fault.
+    /// Injects a fault. Returns `false` if the disk already has this fault.
     pub fn order(&mut self, fault: DiskFault, files: impl Iterator<Item = F>) -> bool {
         let begins_to_wait = self.waiting.insert(fault);
         let is_new = match fault {
@@ -202,23 +205,23 @@ impl<F: Ord> Faults<F> {
         }
     }
 
-    /// Whether there was no fault since the process started.
+    /// Returns `true` if there have been no faults since the process started.
     pub fn are_none(&self) -> bool {
         !self.any
     }
 
-    /// A process starts. Earlier faults do not concern it.
+    /// Records that a new process has started, which is not affected by past faults.
     pub fn begin_process(&mut self) {
         // Faults that are still to strike do concern it.
         self.any = !self.active.is_empty() || self.tear.is_some();
     }
 
-    /// Whether a fault was injected and has had no effect yet.
+    /// Returns `true` if the fault has been injected but has not taken effect yet.
     pub fn waits(&self, fault: DiskFault) -> bool {
         self.waiting.contains(&fault)
     }
 
-    /// Whether the disk is full, or the next operation of a kind fails.
+    /// Returns `true` if the given full-disk or failing-operation fault is active.
     pub fn has(&self, fault: DiskFault) -> bool {
         self.active.contains(&fault)
     }
@@ -244,7 +247,7 @@ impl<F: Ord> Faults<F> {
         }
     }
 
-    /// Ends all faults except corrupted data. `false` if there were none.
+    /// Ends all faults except data corruption. Returns `false` if there were none.
     pub fn mend(&mut self) -> bool {
         let had_faults = self.tear.is_some() || !self.active.is_empty();
         self.tear = None;
@@ -252,7 +255,7 @@ impl<F: Ord> Faults<F> {
         had_faults
     }
 
-    /// Why an operation fails, if it does.
+    /// Returns an error message if an active fault makes this operation fail.
     pub fn strike(&mut self, operation: DiskOperation, grows: bool) -> Option<&'static str> {
         // A failure strikes once, while a full disk stays full.
         let failure = DiskFault::Fail(operation);
@@ -267,20 +270,21 @@ impl<F: Ord> Faults<F> {
         None
     }
 
-    /// After how many bytes the last writes will be torn; `None` if they will not be.
+    /// Returns the number of bytes after which the last writes will be torn, or `None` if no tear
+    /// is pending.
     pub fn tear(&self) -> Option<u64> {
         self.tear
     }
 
-    /// The tear has taken effect.
+    /// Records that the pending tear has taken effect.
     pub fn torn(&mut self) {
         if let Some(bytes) = self.tear.take() {
             self.waiting.remove(&DiskFault::Tear { bytes });
         }
     }
 
-    /// Corrupts what a read of a file returns from an offset on. Returns whether anything has
-    /// changed.
+    /// Applies any corruption to data that was read from `file` at `offset`. Returns `true` if the
+    /// data was changed.
     pub fn mar(&mut self, file: &F, offset: u64, part: &mut [u8]) -> bool {
         let Some(of_file) = self.damage.get(file) else { return false };
         let mut is_marred = false;
@@ -294,7 +298,7 @@ impl<F: Ord> Faults<F> {
         is_marred
     }
 
-    /// A sector that is written again is no longer corrupted.
+    /// Clears the corruption in all sectors that a write to the given range touches.
     pub fn heal(&mut self, file: &F, (start, end): (u64, u64)) {
         let Some(of_file) = self.damage.get_mut(file) else { return };
         // A disk writes whole sectors, so a write heals every sector that it touches.

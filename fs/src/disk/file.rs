@@ -1,8 +1,8 @@
-//! A file, and what a power loss may leave of it.
+//! Models a file and the states it can be left in after a power loss.
 //!
-//! Linux keeps written pages in memory and brings them to the disk at any time, at the latest with
-//! the next sync. So until then the disk may hold any content that a page has had since the last
-//! sync, or a mixture of two, sector by sector. The length of the file may be any that it has had.
+//! Linux keeps written pages in memory and may flush them at any time up to the next sync. Until
+//! then, the disk may hold any version of a page since the last sync, or a sector-by-sector mix of
+//! two versions. Similarly, the file may have any of its earlier lengths.
 
 use std::{collections::BTreeMap, mem, sync::Arc};
 
@@ -18,12 +18,12 @@ const REMEMBERED: usize = 4_096;
 
 const SECTORS_PER_PAGE: usize = PAGE / SECTOR;
 
-/// A file, in one piece or in pages.
+/// A file whose contents are stored either contiguously or as pages.
 #[derive(Clone, Debug, Default)]
 pub struct File<I> {
-    /// What programs read.
+    /// The current contents, as seen by reads.
     pub now: I,
-    /// What is certainly on the disk.
+    /// The contents that are guaranteed to be on disk.
     pub on_disk: I,
     /// The changes that may not be on the disk, in order.
     unsynced: Vec<Unwritten>,
@@ -35,56 +35,55 @@ pub struct File<I> {
     has_new_time: bool,
 }
 
-/// A change that may not be on the disk.
+/// A change that may not have reached the disk yet.
 #[derive(Clone, Debug)]
 pub struct Unwritten {
-    /// Its position among all changes of the file, from 1.
+    /// The sequence number of this change within the file, starting at 1.
     pub number: u64,
-    /// What changes.
+    /// The edit that was made.
     pub edit: Edit,
-    /// Whether the next sync writes it. After a failed sync it does not, though the disk may lack
-    /// the change.
+    /// Whether the next sync will write this change. After a failed sync it will not, even though
+    /// the change may be missing from the disk.
     pub is_dirty: bool,
 }
 
-/// What happens to data that could not be written back, by a sync or by the operating system
-/// itself.
+/// Specifies what happens to data after a sync or a background write-back fails to write it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FailedSyncs {
-    /// The data stays unsynced, and the next sync writes it, as on FreeBSD.
+    /// The data remains unsynced and is written by the next sync, as on FreeBSD.
     #[default]
     Retried,
-    /// The data counts as written. Reads return it, and the next sync succeeds without writing it.
-    /// A loss of power may lose it. ext4 and XFS behave like this.
+    /// The data is marked as written. Reads still return it and the next sync succeeds without
+    /// writing it, so it may be lost in a power loss. This is how ext4 and XFS behave.
     Forgotten,
-    /// The data is lost at once. Reads return the old content, as on Btrfs.
+    /// The data is discarded immediately and reads return the old contents, as on Btrfs.
     Reverted,
 }
 
 impl<I: Image> File<I> {
-    /// A file with this content, all of it durable.
+    /// Creates a file whose contents are fully durable.
     pub fn durable(content: I) -> Self {
         Self { now: content.clone(), on_disk: content, ..Self::default() }
     }
 
-    /// The changes that may not be on the disk, in order.
+    /// Returns the changes that may not have reached the disk, in order.
     pub fn unsynced(&self) -> &[Unwritten] {
         &self.unsynced
     }
 
-    /// The number of the last change.
+    /// Returns the sequence number of the last change.
     pub fn last(&self) -> u64 {
         self.last
     }
 
-    /// Whether a sync has something to write.
+    /// Returns `true` if a sync would have anything to write.
     pub fn is_dirty(&self) -> bool {
         self.unsynced.iter().any(|unwritten| unwritten.is_dirty)
     }
 
-    /// Changes the file, in memory. Linux writes whole pages: what a failed sync has left out is
-    /// written after all if its page changes again.
+    /// Modifies the file in memory. Because Linux writes whole pages, data that was skipped after a
+    /// failed sync will still be written if its page is modified again.
     pub fn edit(&mut self, edit: Edit) {
         if self.has_forgotten && edit.is_data() {
             let pages = edit.pages();
@@ -107,7 +106,7 @@ impl<I: Image> File<I> {
         }
     }
 
-    /// Whether a file system with a journal writes it for a sync that begins now.
+    /// Returns `true` if a sync started now would commit the journal on a journalling file system.
     pub fn writes_journal(&mut self, is_data_only: bool) -> bool {
         let writes_journal = if is_data_only {
             self.unsynced.iter().any(|unwritten| unwritten.is_dirty && self.needs_journal(&unwritten.edit))
@@ -131,8 +130,9 @@ impl<I: Image> File<I> {
         grows || edit.pages().any(|page| self.on_disk.is_empty(page))
     }
 
-    /// Makes the changes up to a number durable. Data that only counts as written stays missing. Its
-    /// length is durable, except on a mild disk.
+    /// Makes all changes up to number `covered` durable. Data that was marked as written by a
+    /// failed sync is not written, but the resulting file length becomes durable, except on a mild
+    /// disk.
     pub fn sync(&mut self, covered: u64, guarantees: Option<Guarantees>) {
         let is_mild = guarantees.is_none();
         for unwritten in self.unsynced.iter().filter(|unwritten| unwritten.number <= covered) {
@@ -169,8 +169,8 @@ impl<I: Image> File<I> {
         }
     }
 
-    /// The changes up to a number could not be written. Returns whether the next sync does not write
-    /// them either.
+    /// Records that the changes up to number `covered` could not be written. Returns `true` if the
+    /// next sync will not write them either.
     pub fn fail(&mut self, covered: u64, how: FailedSyncs) -> bool {
         match how {
             FailedSyncs::Retried => false,
@@ -214,8 +214,8 @@ impl<I: Image> File<I> {
         has_found_data
     }
 
-    /// The system begins to write. What it notes about the file is on the disk from now on, and the
-    /// data perhaps not.
+    /// Starts a background write-back. This makes the file's metadata durable, but not necessarily
+    /// its data.
     pub fn write_back(&mut self) {
         // The steps below would make the data of a failed sync dirty again.
         if self.has_forgotten {
@@ -232,7 +232,7 @@ impl<I: Image> File<I> {
 }
 
 impl File<Vec<u8>> {
-    /// The same file in pages.
+    /// Returns a page-based copy of this file.
     pub fn in_pages(&self) -> File<Pages> {
         File {
             now: Pages::from(self.now.as_slice()),
@@ -245,7 +245,7 @@ impl File<Vec<u8>> {
 }
 
 impl File<Pages> {
-    /// Becomes what is on the disk after a power loss.
+    /// Simulates a power loss, replacing the contents with whatever survives on disk.
     pub fn lose_power(&mut self, guarantees: Guarantees, fate: &mut impl Decide) {
         let Self { mut on_disk, unsynced, .. } = mem::take(self);
         // A file without unsynced changes uses up no decision.

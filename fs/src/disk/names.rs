@@ -1,12 +1,13 @@
-//! The names of files and folders, and which of them survive a power loss.
+//! Models directory entries and which of them survive a power loss.
 //!
-//! A change of names is durable once a folder that it concerns is synced. Before that it may be
-//! lost, and with it all later changes that need it.
+//! A directory change becomes durable once a directory that it affects is synced. Until then it may
+//! be lost, along with all later changes that depend on it.
 //!
-//! The exception is a rename between folders under [`Guarantees::AsDocumented`]. fsync(2) promises a
-//! name only after a sync of the folder that holds it. So a sync of the old folder makes only the
-//! removal durable, and the file may be lost. A sync of the new folder makes the whole rename
-//! durable. That is more than fsync(2) promises, but a rename never leaves both names here.
+//! The exception is a rename across directories under [`Guarantees::AsDocumented`]. fsync(2) only
+//! guarantees an entry once the directory that contains it is synced. Syncing the source directory
+//! therefore makes only the removal durable, and the file may be lost. Syncing the destination
+//! directory makes the whole rename durable. This is more than fsync(2) guarantees, but in this
+//! model a rename never leaves both names behind.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,17 +19,18 @@ use std::{
 
 use super::Guarantees;
 
-/// The folder that contains everything.
+/// The number of the root directory.
 pub const TOP: u64 = 1;
 
 /// The number of changes that may be lost. Older ones are durable, as if a journal had been
 /// written: file systems do that every few seconds.
 const REMEMBERED: usize = 1_000;
 
-/// Names in a folder, and what they stand for.
+/// The entries of a directory, mapping each name to a file or directory number.
 pub type Names = BTreeMap<OsString, u64>;
 
-/// The names on a disk. Files and folders have numbers, and no number is used twice.
+/// The directory tree of a disk. Files and directories are identified by numbers, which are never
+/// reused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tree {
     folders: BTreeMap<u64, Folder>,
@@ -45,30 +47,30 @@ struct Folder {
     on_disk: Names,
 }
 
-/// `(folder, name)`: a name in the folder with this number.
+/// A directory entry, given as `(directory number, name)`.
 pub type Entry = (u64, OsString);
 
-/// Creates, removes or renames a file or folder.
+/// An operation that creates, removes or renames a file or directory.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Naming {
-    /// `Create(entry, is_folder)` creates a folder or a file.
+    /// `Create(entry, is_folder)` creates a directory or a file.
     Create(Entry, bool),
-    /// `Link(file, entry)` gives a file one more name.
+    /// `Link(file, entry)` creates a hard link to a file.
     Link(u64, Entry),
-    /// `Remove(entry, is_folder)` removes an empty folder or a file.
+    /// `Remove(entry, is_folder)` removes an empty directory or a file.
     Remove(Entry, bool),
-    /// `Rename(old, new, how)` renames a file or folder.
+    /// `Rename(old, new, how)` renames a file or directory.
     Rename(Entry, Entry, Rename),
 }
 
-/// What a rename does if the new name exists.
+/// Specifies how a rename behaves if the destination already exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Rename {
-    /// What had the name is gone.
+    /// The destination is replaced.
     Replace,
     /// The rename fails.
     Refuse,
-    /// Both exchange their names.
+    /// The source and destination are swapped.
     Exchange,
 }
 
@@ -170,34 +172,34 @@ impl Hash for Tree {
 }
 
 impl Tree {
-    /// The names in a folder.
+    /// Returns the entries of a directory.
     ///
     /// # Errors
-    /// When this is no folder.
+    /// Returns an error if `folder` is not a directory.
     pub fn names(&self, folder: u64) -> Result<&Names, ErrorKind> {
         self.folders.get(&folder).map(|folder| &folder.names).ok_or(ErrorKind::NotADirectory)
     }
 
-    /// What a name stands for.
+    /// Looks up a name in a directory.
     ///
     /// # Errors
-    /// When there is no such folder or name.
+    /// Returns an error if the directory or the name does not exist.
     pub fn find(&self, folder: u64, name: &OsStr) -> Result<u64, ErrorKind> {
         self.names(folder)?.get(name).copied().ok_or(ErrorKind::NotFound)
     }
 
-    /// Whether this is a folder.
+    /// Returns `true` if the node is a directory.
     pub fn is_folder(&self, node: u64) -> bool {
         self.folders.contains_key(&node)
     }
 
-    /// How many names a file has.
+    /// Returns the number of hard links to a file.
     pub fn links(&self, node: u64) -> usize {
         let names = self.folders.values().flat_map(|folder| folder.names.values());
         names.filter(|named| **named == node).count()
     }
 
-    /// The path of a file or folder, without a leading `/`.
+    /// Returns the path of a file or directory, without a leading `/`.
     pub fn path(&self, node: u64) -> Option<OsString> {
         for (number, folder) in &self.folders {
             for (name, named) in &folder.names {
@@ -209,7 +211,7 @@ impl Tree {
         None
     }
 
-    /// The path of an entry.
+    /// Returns the path of an entry.
     pub fn path_of(&self, (folder, name): &Entry) -> OsString {
         // The top folder has no name, and so no path.
         let mut path = self.path(*folder).unwrap_or_default();
@@ -229,11 +231,12 @@ impl Tree {
         names.values().any(|inner| self.is_folder(*inner) && self.is_within(folder, *inner))
     }
 
-    /// Changes names, in memory. A sync of their folder, or time, brings them to the disk. Returns
-    /// the file or folder that was created, or replaced by a rename.
+    /// Applies a directory change in memory. It reaches the disk when the directory is synced, or
+    /// eventually in the background. Returns the file or directory that was created, or that was
+    /// replaced by a rename.
     ///
     /// # Errors
-    /// Those of the system call.
+    /// Returns the same errors as the corresponding system call.
     pub fn apply(&mut self, naming: &Naming) -> Result<Option<u64>, ErrorKind> {
         match naming {
             Naming::Create(entry, is_folder) => self.create(entry, *is_folder).map(Some),
@@ -345,11 +348,12 @@ impl Tree {
         }
     }
 
-    /// Syncs a folder: makes its names durable, and those that they need. On a mild disk, this also
-    /// makes the folder itself durable, as the usual file systems of Linux do.
+    /// Syncs a directory, making its entries and any changes they depend on durable. On a mild
+    /// disk, this also makes the directory's own entry durable, as common Linux file systems do.
     ///
-    /// On ext4, a sync of a file or folder makes all names durable if it `writes_journal`, or if this
-    /// one has a new name. If it `is_data_only`, a rename does not count.
+    /// On ext4, syncing a file or directory makes all directory changes durable if `writes_journal`
+    /// is set or if the node has a new name. If `is_data_only` is set, a rename does not count as a
+    /// new name.
     pub fn sync(
         &mut self,
         node: u64,
@@ -410,19 +414,19 @@ impl Tree {
         }
     }
 
-    /// How many changes are not durable.
+    /// Returns the number of changes that are not yet durable.
     pub fn unsynced(&self) -> usize {
         self.unsynced.len()
     }
 
-    /// Whether a file certainly has a name after a power loss.
+    /// Returns `true` if the file is guaranteed to have a directory entry after a power loss.
     pub fn is_durable(&self, node: u64) -> bool {
         self.folders.values().any(|folder| folder.on_disk.values().any(|named| *named == node))
     }
 
-    /// Becomes what is on the disk after a power loss. `keeps` decides about each change that can
-    /// be there. Returns the names that were lost, and those that were kept, each with what it
-    /// stood for after the change.
+    /// Simulates a power loss. For each change that could survive, `keeps` decides whether it does.
+    /// Returns the lost entries and the kept entries, each with the node it referred to after the
+    /// change.
     pub fn lose_power(
         &mut self,
         guarantees: Option<Guarantees>,
@@ -449,8 +453,8 @@ impl Tree {
         [lost, kept]
     }
 
-    /// The files and folders that have a name, or may have one again after a power loss. Forgets
-    /// all other folders.
+    /// Returns the files and directories that are reachable now or could be after a power loss. All
+    /// other directories are removed.
     pub fn used(&mut self) -> BTreeSet<u64> {
         // A power loss may keep any unsynced change, so whatever these name is still in use.
         let mut to_visit = vec![TOP];

@@ -1,17 +1,17 @@
-//! What programs do on a disk, and how it is told to people.
+//! Disk operations and their human-readable descriptions.
 
 use std::ffi::OsString;
 
 use super::{Edit, Naming, Rename, TOP, Tree};
 
-/// An operation on files and folders, which are given by their numbers.
+/// An operation on files or directories, which are identified by number.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Operation {
-    /// `File(file, operation)` does something with a file.
+    /// `File(file, operation)` performs an operation on a file.
     File(u64, FileOperation),
-    /// Creates, removes or renames a file or folder.
+    /// Creates, removes or renames a file or directory.
     Name(Naming),
-    /// Waits until the entries of a folder are durable.
+    /// Waits until the entries of a directory are durable.
     SyncFolder(u64),
 }
 
@@ -24,19 +24,20 @@ pub enum FileOperation {
     Edit(Edit),
     /// Waits until the content is durable.
     Sync {
-        /// Whether the time of the last change need not be durable: `fdatasync`.
+        /// Whether the modification time can be left unsynced, as with `fdatasync`.
         is_data_only: bool,
     },
-    /// The same, but this sync reports that older data could not be written. It makes no name durable.
+    /// A sync that reports an earlier failure to write data. It does not make any directory entries
+    /// durable.
     LateError,
     /// A sync that fails.
     FailedSync,
-    /// The system tries to write the content by itself, and fails. The next sync reports this.
+    /// A background write-back that fails. The next sync reports the error.
     FailedWriteBack,
 }
 
 impl Operation {
-    /// Describes the operation: its kind, the file, and both in words, such as "syncs log".
+    /// Returns the operation's kind, the file it affects, and a description such as "syncs log".
     pub fn describe(&self, names: &Tree) -> (&'static str, String, String) {
         let file = self.path(names).to_string_lossy().into_owned();
         let (kind, words) = match self {
@@ -71,11 +72,9 @@ fn describe_file_operation(operation: &FileOperation, file: &str) -> (&'static s
         FileOperation::Read(..) => ("read", format!("reads {file}")),
         FileOperation::Edit(edit) => describe_edit(edit, file),
         FileOperation::Sync { .. } => ("sync", format!("syncs {file}")),
-        FileOperation::LateError => ("sync", format!("syncs {file}, and hears of an earlier error")),
+        FileOperation::LateError => ("sync", format!("syncs {file}, which reports an earlier error")),
         FileOperation::FailedSync => ("failed_sync", format!("fails to sync {file}")),
-        FileOperation::FailedWriteBack => {
-            ("failed_write_back", format!("has {file} written back, which fails"))
-        }
+        FileOperation::FailedWriteBack => ("failed_write_back", format!("has a failed write-back of {file}")),
     }
 }
 

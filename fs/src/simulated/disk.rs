@@ -1,4 +1,4 @@
-//! The content of a simulated disk, as a process sees it.
+//! A process's view of a simulated disk.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -14,8 +14,8 @@ use crate::disk::{Edit, Entry, FileOperation, Image as _, TOP, Tree};
 #[doc(hidden)]
 pub use crate::compat::simulated_disk::*;
 
-/// The files of a simulated server as its process sees them. Each operation has taken effect at
-/// once.
+/// The files of a simulated server, as seen by its process. In this view, every operation takes
+/// effect immediately.
 #[derive(Clone, Debug, Default)]
 pub struct Files {
     names: Tree,
@@ -45,24 +45,26 @@ struct Failures {
 }
 
 impl Files {
-    /// The files of a server whose process starts. With `old`, a failed sync brings back the old
-    /// content of a file, as given here for files with unsynced changes.
+    /// Creates the file view for a process that is starting. If `old` is given, a failed sync
+    /// reverts a file to its old contents, and `old` supplies those contents for files with
+    /// unsynced changes.
     pub fn new(names: Tree, contents: BTreeMap<u64, Vec<u8>>, old: Option<BTreeMap<u64, Vec<u8>>>) -> Self {
         Self { names, contents, failures: Failures { old, ..Failures::default() }, ..Self::default() }
     }
 
-    /// Decides whether the next sync fails, and the next time that the disk writes data back by itself.
+    /// Sets whether the next sync and the next background write-back will fail.
     pub fn set_failing(&mut self, sync: bool, write_back: bool) {
         self.failures.sync = sync;
         self.failures.write_back = write_back;
     }
 
-    /// Whether the process was told that a sync has failed. It may end for that reason.
+    /// Returns `true` if a sync failure has been reported to the process, in which case it is
+    /// allowed to exit.
     pub fn has_failed(&self) -> bool {
         self.failures.told
     }
 
-    /// Whether the next sync of some file will report that data could not be written back.
+    /// Returns `true` if the next sync of some file will report a failed write-back.
     pub fn owes_error(&self) -> bool {
         !self.failures.owed.is_empty()
     }
@@ -71,7 +73,7 @@ impl Files {
         self.taken + self.operations.len() as u64
     }
 
-    /// Takes the next of the first `count` operations, if there is one that was not taken before.
+    /// Takes the next pending operation, provided that it is among the first `count` operations.
     #[inline]
     pub fn take_operation(&mut self, count: u64) -> Option<Operation> {
         if count <= self.taken {

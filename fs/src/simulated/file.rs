@@ -1,4 +1,4 @@
-//! Files: real ones, or those of a simulated server.
+//! File handles that refer to either real or simulated files.
 
 use std::{
     fs,
@@ -16,7 +16,7 @@ use either::{Either, for_both};
 use super::{is_entered, metadata::Metadata, with_files};
 use crate::disk::{Edit, Naming};
 
-/// An open file or folder, as [`std::fs::File`].
+/// An open file or directory, like [`std::fs::File`].
 #[derive(Debug)]
 pub struct File(Either<fs::File, Handle>);
 
@@ -33,14 +33,14 @@ struct Handle {
 
 macro_rules! open_options {
     ($($(#[$doc:meta])* $option:ident,)*) => {
-        /// How a file is opened, and what it may be used for, as [`std::fs::OpenOptions`].
+        /// Options that configure how a file is opened, like [`std::fs::OpenOptions`].
         #[derive(Clone, Debug)]
         pub struct OpenOptions {
             $($option: bool,)*
         }
 
         impl OpenOptions {
-            /// Starts with nothing allowed.
+            /// Creates a new set of options, all initially set to `false`.
             #[expect(clippy::new_without_default, reason = "as in std::fs")]
             pub fn new() -> Self {
                 Self { $($option: false,)* }
@@ -56,17 +56,17 @@ macro_rules! open_options {
 }
 
 open_options! {
-    /// Whether the file may be read.
+    /// Sets the option for read access.
     read,
-    /// Whether the file may be written.
+    /// Sets the option for write access.
     write,
-    /// Whether every write goes to the end of the file.
+    /// Sets the option to append every write to the end of the file.
     append,
-    /// Whether the file is emptied when it is opened.
+    /// Sets the option to truncate the file when it is opened.
     truncate,
-    /// Whether the file is created if it does not exist.
+    /// Sets the option to create the file if it does not exist.
     create,
-    /// Whether the file is created, and an existing one is an error.
+    /// Sets the option to create a new file, failing if it already exists.
     create_new,
 }
 
@@ -74,7 +74,7 @@ impl OpenOptions {
     /// Opens a file.
     ///
     /// # Errors
-    /// As [`std::fs::OpenOptions::open`].
+    /// See [`std::fs::OpenOptions::open`].
     pub fn open(&self, path: impl AsRef<Path>) -> io::Result<File> {
         let Self { read, write, append, truncate, create, create_new } = *self;
         if is_entered() {
@@ -117,18 +117,18 @@ impl OpenOptions {
 }
 
 impl File {
-    /// Opens a file for reading, or a folder to sync it.
+    /// Opens a file in read-only mode, or opens a directory so that it can be synced.
     ///
     /// # Errors
-    /// As [`std::fs::File::open`].
+    /// See [`std::fs::File::open`].
     pub fn open(path: impl AsRef<Path>) -> io::Result<Self> {
         OpenOptions::new().read(true).open(path)
     }
 
-    /// Opens an empty file for writing.
+    /// Opens a file in write-only mode, creating or truncating it.
     ///
     /// # Errors
-    /// As [`std::fs::File::create`].
+    /// See [`std::fs::File::create`].
     pub fn create(path: impl AsRef<Path>) -> io::Result<Self> {
         OpenOptions::new().write(true).create(true).truncate(true).open(path)
     }
@@ -136,59 +136,59 @@ impl File {
     /// Creates a file for reading and writing.
     ///
     /// # Errors
-    /// As [`std::fs::File::create_new`].
+    /// See [`std::fs::File::create_new`].
     pub fn create_new(path: impl AsRef<Path>) -> io::Result<Self> {
         OpenOptions::new().read(true).write(true).create_new(true).open(path)
     }
 
-    /// Returns options to open a file in another way.
+    /// Returns a new [`OpenOptions`] for opening a file in a custom mode.
     pub fn options() -> OpenOptions {
         OpenOptions::new()
     }
 
-    /// Waits until the file is durable or, for a folder, its entries.
+    /// Blocks until the file is durable. For a directory, blocks until its entries are durable.
     ///
     /// # Errors
-    /// As [`std::fs::File::sync_all`].
+    /// See [`std::fs::File::sync_all`].
     pub fn sync_all(&self) -> io::Result<()> {
         self.0.as_ref().either(fs::File::sync_all, |handle| handle.sync(false))
     }
 
-    /// Waits until the content of the file is durable.
+    /// Blocks until the contents of the file are durable.
     ///
     /// # Errors
-    /// As [`std::fs::File::sync_data`].
+    /// See [`std::fs::File::sync_data`].
     pub fn sync_data(&self) -> io::Result<()> {
         self.0.as_ref().either(fs::File::sync_data, |handle| handle.sync(true))
     }
 
-    /// The number of a simulated file on its disk. It stays when the file is renamed.
+    /// Returns the number that identifies a simulated file on its disk. Renaming the file does not
+    /// change it.
     #[doc(hidden)]
     pub fn node(&self) -> Option<u64> {
         self.0.as_ref().right().map(|handle| handle.node)
     }
 
-    /// Cuts the file off, or extends it with zeros.
+    /// Truncates the file, or extends it with zeros.
     ///
     /// # Errors
-    /// As [`std::fs::File::set_len`].
+    /// See [`std::fs::File::set_len`].
     pub fn set_len(&self, len: u64) -> io::Result<()> {
         for_both!(&self.0, file => file.set_len(len))
     }
 
-    /// The metadata of the file or folder.
+    /// Returns the metadata of the file or directory.
     ///
     /// # Errors
-    /// As [`std::fs::File::metadata`].
+    /// See [`std::fs::File::metadata`].
     pub fn metadata(&self) -> io::Result<Metadata> {
         self.0.as_ref().either(|file| file.metadata().map(Metadata::from), Handle::metadata)
     }
 
-    /// Returns another handle to the same open file. Both share the offset of the next read or
-    /// write.
+    /// Returns another handle to the same open file. Both handles share the same cursor.
     ///
     /// # Errors
-    /// As [`std::fs::File::try_clone`].
+    /// See [`std::fs::File::try_clone`].
     pub fn try_clone(&self) -> io::Result<Self> {
         let cloned = self.0.as_ref().map_either(fs::File::try_clone, |handle| Ok(handle.clone()));
         cloned.factor_err().map(Self)
@@ -201,7 +201,7 @@ impl Handle {
         match (self.is_folder, allowed) {
             (true, _) => Err(ErrorKind::IsADirectory.into()),
             (_, true) => Ok(self.node),
-            _ => Err(io::Error::new(ErrorKind::PermissionDenied, "the file was not opened for this")),
+            _ => Err(io::Error::new(ErrorKind::PermissionDenied, "the file was opened without this access")),
         }
     }
 

@@ -1,4 +1,4 @@
-//! Folders, and operations on names: real ones, or those of a simulated server.
+//! Directory and path operations that work on either the real or a simulated file system.
 
 use std::{
     ffi::OsString,
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::disk::{Naming, Rename};
 
-/// An entry of a folder, as [`std::fs::DirEntry`].
+/// A directory entry, like [`std::fs::DirEntry`].
 #[derive(Debug)]
 pub struct DirEntry {
     path: PathBuf,
@@ -23,34 +23,35 @@ pub struct DirEntry {
 }
 
 impl DirEntry {
-    /// The folder's path, as it was given, joined with the name.
+    /// Returns the path that was passed to `read_dir`, joined with this entry's name.
     pub fn path(&self) -> PathBuf {
         self.path.clone()
     }
 
-    /// The name of the file or folder.
+    /// Returns the name of the file or directory.
     pub fn file_name(&self) -> OsString {
         self.path.file_name().unwrap_or_default().to_owned()
     }
 
-    /// The metadata of the file or folder.
+    /// Returns the metadata of the file or directory.
     ///
     /// # Errors
-    /// None.
+    /// This method never fails.
     pub fn metadata(&self) -> io::Result<Metadata> {
         Ok(self.metadata)
     }
 
-    /// Whether the entry is a file or a folder.
+    /// Returns the file type of this entry.
     ///
     /// # Errors
-    /// None.
+    /// This method never fails.
     pub fn file_type(&self) -> io::Result<FileType> {
         Ok(self.metadata.file_type())
     }
 }
 
-/// The entries of a folder, as [`std::fs::ReadDir`]. On a simulated disk they are sorted by name.
+/// An iterator over the entries of a directory, like [`std::fs::ReadDir`]. On a simulated disk, the
+/// entries are sorted by name.
 #[derive(Debug)]
 pub struct ReadDir(std::vec::IntoIter<io::Result<DirEntry>>);
 
@@ -62,10 +63,10 @@ impl Iterator for ReadDir {
     }
 }
 
-/// Returns the entries of a folder.
+/// Returns an iterator over the entries of a directory.
 ///
 /// # Errors
-/// As [`std::fs::read_dir`].
+/// See [`std::fs::read_dir`].
 pub fn read_dir(path: impl AsRef<Path>) -> io::Result<ReadDir> {
     let path = path.as_ref();
     let real = |entry: io::Result<fs::DirEntry>| {
@@ -84,19 +85,19 @@ pub fn read_dir(path: impl AsRef<Path>) -> io::Result<ReadDir> {
     Ok(ReadDir(entries.into_iter()))
 }
 
-/// The metadata of a file or folder.
+/// Returns the metadata of a file or directory.
 ///
 /// # Errors
-/// As [`std::fs::metadata`].
+/// See [`std::fs::metadata`].
 pub fn metadata(path: impl AsRef<Path>) -> io::Result<Metadata> {
     let path = path.as_ref();
     on_either(|| fs::metadata(path).map(Metadata::from), |files| Ok(files.metadata(files.node(path)?)))
 }
 
-/// Whether there is a file or folder at this path.
+/// Returns `Ok(true)` if a file or directory exists at the given path.
 ///
 /// # Errors
-/// As [`std::fs::exists`].
+/// See [`std::fs::exists`].
 pub fn exists(path: impl AsRef<Path>) -> io::Result<bool> {
     match metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
@@ -104,19 +105,19 @@ pub fn exists(path: impl AsRef<Path>) -> io::Result<bool> {
     }
 }
 
-/// Creates a folder. Its parent folder must exist.
+/// Creates a directory. Its parent must already exist.
 ///
 /// # Errors
-/// As [`std::fs::create_dir`].
+/// See [`std::fs::create_dir`].
 pub fn create_dir(path: impl AsRef<Path>) -> io::Result<()> {
     let path = path.as_ref();
     on_either(|| fs::create_dir(path), |files| files.name(Naming::Create(files.entry(path)?, true)).map(drop))
 }
 
-/// Creates a folder, and its parent folders if they do not exist.
+/// Creates a directory and any missing parent directories.
 ///
 /// # Errors
-/// As [`std::fs::create_dir_all`].
+/// See [`std::fs::create_dir_all`].
 pub fn create_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
     let path = path.as_ref();
     if !is_entered() {
@@ -132,10 +133,10 @@ pub fn create_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
     }
 }
 
-/// Removes a file. Handles that are open can still use it.
+/// Removes a file. Any open handles to it remain usable.
 ///
 /// # Errors
-/// As [`std::fs::remove_file`].
+/// See [`std::fs::remove_file`].
 pub fn remove_file(path: impl AsRef<Path>) -> io::Result<()> {
     let path = path.as_ref();
     on_either(
@@ -144,19 +145,19 @@ pub fn remove_file(path: impl AsRef<Path>) -> io::Result<()> {
     )
 }
 
-/// Removes an empty folder.
+/// Removes an empty directory.
 ///
 /// # Errors
-/// As [`std::fs::remove_dir`].
+/// See [`std::fs::remove_dir`].
 pub fn remove_dir(path: impl AsRef<Path>) -> io::Result<()> {
     let path = path.as_ref();
     on_either(|| fs::remove_dir(path), |files| files.name(Naming::Remove(files.entry(path)?, true)).map(drop))
 }
 
-/// Removes a folder and everything in it.
+/// Removes a directory and all of its contents.
 ///
 /// # Errors
-/// As [`std::fs::remove_dir_all`].
+/// See [`std::fs::remove_dir_all`].
 pub fn remove_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
     let path = path.as_ref();
     if !is_entered() {
@@ -169,10 +170,10 @@ pub fn remove_dir_all(path: impl AsRef<Path>) -> io::Result<()> {
     remove_dir(path)
 }
 
-/// Renames a file or folder. What had the new name before is replaced in the same step.
+/// Renames a file or directory, atomically replacing the destination if it exists.
 ///
 /// # Errors
-/// As [`std::fs::rename`].
+/// See [`std::fs::rename`].
 pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     let (from, to) = (from.as_ref(), to.as_ref());
     on_either(
@@ -181,38 +182,38 @@ pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     )
 }
 
-/// Reads a whole file.
+/// Reads the entire contents of a file.
 ///
 /// # Errors
-/// As [`std::fs::read`].
+/// See [`std::fs::read`].
 pub fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     File::open(path)?.read_to_end(&mut bytes)?;
     Ok(bytes)
 }
 
-/// Reads a whole file as text.
+/// Reads the entire contents of a file into a string.
 ///
 /// # Errors
-/// As [`std::fs::read_to_string`].
+/// See [`std::fs::read_to_string`].
 pub fn read_to_string(path: impl AsRef<Path>) -> io::Result<String> {
     let mut text = String::new();
     File::open(path)?.read_to_string(&mut text)?;
     Ok(text)
 }
 
-/// Writes a whole file. An existing one is replaced.
+/// Writes `contents` to a file, replacing any existing contents.
 ///
 /// # Errors
-/// As [`std::fs::write`].
+/// See [`std::fs::write`].
 pub fn write(path: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> io::Result<()> {
     File::create(path)?.write_all(contents.as_ref())
 }
 
-/// Copies a file, and returns its length.
+/// Copies a file and returns the number of bytes copied.
 ///
 /// # Errors
-/// As [`std::fs::copy`].
+/// See [`std::fs::copy`].
 pub fn copy(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<u64> {
     if !is_entered() {
         return fs::copy(from, to);

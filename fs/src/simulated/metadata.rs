@@ -1,15 +1,16 @@
-//! The metadata of files and folders.
+//! File and directory metadata.
 
 use std::fs;
 
-/// The metadata of a file or folder, as [`std::fs::Metadata`], but without permissions and times.
+/// The metadata of a file or directory, like [`std::fs::Metadata`] but without permissions or
+/// timestamps.
 #[derive(Clone, Copy, Debug)]
 pub struct Metadata {
     len: u64,
     file_type: FileType,
 }
 
-/// Whether something is a file or a folder, as [`std::fs::FileType`].
+/// Indicates whether an entry is a file or a directory, like [`std::fs::FileType`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FileType {
     is_file: bool,
@@ -29,12 +30,12 @@ impl From<fs::Metadata> for Metadata {
 }
 
 impl FileType {
-    /// Whether this is a file.
+    /// Returns `true` if this is a file.
     pub fn is_file(&self) -> bool {
         self.is_file
     }
 
-    /// Whether this is a folder.
+    /// Returns `true` if this is a directory.
     pub fn is_dir(&self) -> bool {
         self.is_dir
     }
@@ -46,22 +47,22 @@ impl Metadata {
         Self { len, file_type: FileType { is_file: !is_dir, is_dir } }
     }
 
-    /// The length of the file in bytes.
+    /// Returns the length of the file in bytes.
     pub fn len(&self) -> u64 {
         self.len
     }
 
-    /// Whether this is the metadata of a file or of a folder.
+    /// Returns the file type.
     pub fn file_type(&self) -> FileType {
         self.file_type
     }
 
-    /// Whether this is the metadata of a file.
+    /// Returns `true` if this metadata is for a file.
     pub fn is_file(&self) -> bool {
         self.file_type.is_file
     }
 
-    /// Whether this is the metadata of a folder.
+    /// Returns `true` if this metadata is for a directory.
     pub fn is_dir(&self) -> bool {
         self.file_type.is_dir
     }

@@ -1,4 +1,5 @@
-//! Checks sets, queues and lists whose elements can be told apart, and says what is wrong with them.
+//! Checks sets, queues and lists with distinguishable elements, and describes any violation it
+//! finds.
 
 mod growing;
 mod queues;

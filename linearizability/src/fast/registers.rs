@@ -1,4 +1,4 @@
-//! The operations on a register, in numbers.
+//! Represents operations on a register, with each value replaced by a number.
 
 use crate::{
     partition::{End, Part},

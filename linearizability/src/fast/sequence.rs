@@ -1,5 +1,7 @@
-//! Checks parts in which no two operations overlap. There is only one order, so a single state is
-//! changed in place. The search would keep a copy of it for each operation.
+//! Checks parts in which no two operations overlap.
+//!
+//! Only one order is possible, so a single state can be updated in place. The search, by contrast,
+//! would keep a copy of the state for each operation.
 
 use super::{Decision, with_events};
 use crate::{

@@ -1,17 +1,17 @@
-//! Finds typical violations of a register: a read of an old value, and two servers that continue
-//! with different values. This takes no longer than to sort the operations, and also works if
-//! values are written several times.
+//! Detects two common register violations: a stale read, and two servers that continue with
+//! different values. The check is no more expensive than sorting the operations, and it works even
+//! if a value is written more than once.
 //!
-//! An operation reads a value or writes one, so the key *held* that value at some moment while the
-//! operation was in progress. Take two operations p and q that hold different values, where q was
-//! invoked later. There is no order if both of these are true:
+//! If an operation reads or writes a value, the key *held* that value at some instant while the
+//! operation was in progress. Consider two operations p and q that hold different values, where q
+//! was invoked later. No valid order exists if both of the following are true:
 //!
-//! - The moment of q is not after that of p, because everything that could write q's value was
-//!   answered before p was invoked.
-//! - The moment of q is not before that of p. Either p was answered before q was invoked, or
-//!   everything that could write p's value was answered by then.
+//! - The instant of q cannot be after that of p, because every operation that could have written
+//!   q's value returned before p was invoked.
+//! - The instant of q cannot be before that of p, because by the time q was invoked, either p or
+//!   every operation that could have written p's value had returned.
 //!
-//! A history may have a violation that is not found in this way.
+//! This check is incomplete: a history may contain a violation that it does not detect.
 
 use super::{
     Decision,

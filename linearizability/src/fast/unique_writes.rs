@@ -1,14 +1,14 @@
-//! Checks registers to which every value is written only once (Gibbons and Korach 1997, extended by
-//! compare-and-set).
+//! Checks registers in which each value is written only once (Gibbons and Korach 1997, extended to
+//! support compare-and-set).
 //!
-//! A read of a value must come from the single operation that wrote it. So the operations on a
-//! value form a *block*, which stays together in every order: first the write, then the reads. A
-//! successful compare-and-set writes its own block, which comes directly after that of the value
-//! that it found. Such blocks form a *chain*.
+//! A read must get its value from the only operation that wrote it. The operations on a value
+//! therefore form a *block* that is contiguous in every valid order: first the write, then the
+//! reads. A successful compare-and-set starts a new block, which directly follows the block of the
+//! value it replaced. Blocks linked in this way form a *chain*.
 //!
-//! For a chain, let f be its first answer and s its last invocation. Chain A must come before chain
-//! B if and only if f(A) < s(B). `look_for_conflict` finds chains that would have to come before
-//! each other. If there are none, `Blocks::order` gives a valid order.
+//! Let f be the first response in a chain and s its last invocation. Chain A must come before chain
+//! B if and only if f(A) < s(B). `look_for_conflict` finds two chains that would each have to
+//! precede the other. If there is no such pair, `Blocks::order` returns a valid order.
 
 use super::{
     Judgement,

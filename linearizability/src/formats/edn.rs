@@ -1,6 +1,7 @@
-//! Reads values in [EDN](https://github.com/edn-format/edn), the format in which Clojure prints
-//! them. It reads as much of EDN as histories need: tags and comments are skipped, and anything
-//! that is not a text, a keyword or a collection stays a word.
+//! Parses [EDN](https://github.com/edn-format/edn), the format in which Clojure prints values.
+//!
+//! Only the subset of EDN that histories need is supported. Tags and comments are skipped, and
+//! anything other than a string, keyword or collection is kept as an uninterpreted word.
 
 use std::{borrow::Cow, collections::BTreeMap, fmt};
 
@@ -96,7 +97,7 @@ fn take_within<'a>(rest: &mut &'a str, depth: usize) -> Result<Option<Value<'a>>
 /// literals, such as `##NaN`, `#'a/b` and `#"re"`.
 fn take_tagged<'a>(rest: &mut &'a str, depth: usize) -> Result<Option<Value<'a>>, ReadProblem> {
     let depth = depth.checked_sub(1).ok_or_else(too_deep)?;
-    let missing = || ReadProblem::expected("a value behind `#`");
+    let missing = || ReadProblem::expected("a value after `#`");
     if rest.starts_with("##") || rest.starts_with("#'") {
         return Ok(Some(Value::Word(take_word(rest).into())));
     }
@@ -131,7 +132,7 @@ fn take_collection<'a>(rest: &mut &'a str, end: char, depth: usize) -> Result<Ve
 }
 
 fn too_deep() -> ReadProblem {
-    ReadProblem::Syntax { expected: format!("at most {MAX_DEPTH} collections within one another") }
+    ReadProblem::Syntax { expected: format!("collections nested at most {MAX_DEPTH} levels deep") }
 }
 
 fn map(values: Vec<Value<'_>>) -> Result<Value<'_>, ReadProblem> {
@@ -145,7 +146,7 @@ fn map(values: Vec<Value<'_>>) -> Result<Value<'_>, ReadProblem> {
             Value::Vector(_) | Value::Group(_) | Value::Set(_) | Value::Map(_) => continue,
         };
         if entries.insert(key.clone(), value).is_some() {
-            return Err(ReadProblem::Syntax { expected: format!("`:{key}` once") });
+            return Err(ReadProblem::Syntax { expected: format!("`:{key}` to appear only once") });
         }
     }
     Ok(Value::Map(entries))
@@ -218,7 +219,7 @@ fn escaped(characters: &mut std::str::Chars<'_>) -> Result<char, ReadProblem> {
         Some(_) | None => None,
     };
     character.ok_or_else(|| {
-        ReadProblem::expected(r#"an escape, one of `\"`, `\\`, `\n`, `\t`, `\r`, `\b`, `\f` and `\u0000`"#)
+        ReadProblem::expected(r#"an escape sequence: `\"`, `\\`, `\n`, `\t`, `\r`, `\b`, `\f` or `\u0000`"#)
     })
 }
 

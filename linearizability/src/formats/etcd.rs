@@ -1,16 +1,17 @@
-//! Reports of etcd's robustness tests. For each client there are two files: `operations.json` with
-//! its operations, and `watch.json` with the changes that it watched. Both contain one JSON object
-//! after the other.
+//! Reads reports from etcd's robustness tests.
 //!
-//! | in a report | is read as |
+//! A report has two files per client: `operations.json` lists the client's operations, and
+//! `watch.json` lists the changes that it watched. Each file is a sequence of JSON objects.
+//!
+//! | in the report | interpreted as |
 //! |---|---|
-//! | `Input`, `Call`, `Output`, `Return` | an operation; `Call` and `Return` are its times in nanoseconds |
-//! | a read with an `Error` | nothing |
-//! | another operation with an `Error` | an operation that may take effect at any later time |
-//! | the same, if a client watched the value that it wrote, and no other operation wrote that value | an operation that took effect at that revision, before the client saw it |
-//! | the same, if clients watched every revision in the report, and it made none of them | nothing |
+//! | `Input`, `Call`, `Output`, `Return` | an operation; `Call` and `Return` are its timestamps in nanoseconds |
+//! | a read with an `Error` | ignored |
+//! | any other operation with an `Error` | an operation that may take effect at any later time |
+//! | such an operation, if a watch returned its value and no other operation wrote that value | an operation that took effect at the watched revision, before the client saw it |
+//! | such an operation, if watches covered every revision in the report and it created none of them | ignored |
 //! | `Persisted`, `PersistedRevision` | an operation that took effect at that revision |
-//! | reads of an older revision, `defragment` and `compact` | nothing: their answers do not depend on the present state |
+//! | reads of an older revision, `defragment` and `compact` | ignored, because their responses do not depend on the current state |
 
 // Reports are small, and few programs read them. So the functions with maps, sorts or `serde` are
 // `#[inline]`: only a program that calls them compiles them.
@@ -31,7 +32,7 @@ use crate::{
     specifications::etcd::{Action, Condition, Entry, Found, Input, Output, Range},
 };
 
-/// The files of a report that were read so far.
+/// Accumulates the files of a report as they are read.
 #[derive(Debug, Default)]
 pub struct Report {
     operations: Vec<Asked>,
@@ -61,7 +62,7 @@ struct Asked {
     line: u64,
 }
 
-/// Whether a text is a file of such a report.
+/// Returns `true` if `text` is a file from an etcd robustness report.
 pub fn is_report(text: &str) -> bool {
     let first = JsonValues::new(text).next::<Object>(&mut Contents::default());
     let has = |names: [&str; 2]| matches!(&first, Ok(Some((_, object))) if names.iter().all(|name| object.contains_key(*name)));
@@ -69,10 +70,10 @@ pub fn is_report(text: &str) -> bool {
 }
 
 impl Report {
-    /// Adds a file.
+    /// Parses a file and adds it to the report.
     ///
     /// # Errors
-    /// At the first object that cannot be read.
+    /// Returns an error for the first object that cannot be parsed.
     #[inline]
     pub fn add(&mut self, text: &str) -> Result<(), ReadError> {
         self.contents.lines += text.lines().count() as u64;
@@ -113,7 +114,7 @@ impl Report {
     ) -> Result<(), String> {
         let ReportedOperation { client_id: client, input, call, output, end } = operation;
         if end <= call {
-            return Err("a `Return` that comes after the `Call`".to_owned());
+            return Err("`Return` to be later than `Call`".to_owned());
         }
         let input = match input.input()? {
             Ok(input) => input,
@@ -201,10 +202,11 @@ impl Report {
         });
     }
 
-    /// Builds the history from all files.
+    /// Builds the history from all the files that were added.
     ///
     /// # Errors
-    /// When there is no operation, or when the files are those of one client of several.
+    /// Returns an error if there are no operations, or if the files cover only one of several
+    /// clients.
     #[inline]
     pub fn finish(mut self) -> Result<Recording<Input, Output>, ReadError> {
         self.assert_whole()?;
@@ -250,8 +252,8 @@ impl Report {
         let mut others = (2..=self.last_revision()).filter(|revision| !made.contains(revision));
         others.nth(unknown.count()).map_or(Ok(()), |revision| {
             let expected = format!(
-                "the operations of all clients: these are of client {client} alone, and another one made revision {revision}; \
-                 check the folder of the whole report"
+                "operations from all clients, but these are only from client {client}, and a different \
+                 client created revision {revision}; run the check on the whole report folder"
             );
             Err(ReadError::new(1, "", ReadProblem::Syntax { expected }))
         })
@@ -293,7 +295,7 @@ fn written(input: &Input) -> Vec<((String, String), i64)> {
 
 fn read_object<T: serde::de::DeserializeOwned>(object: serde_json::Value) -> Result<T, String> {
     serde_json::from_value(object)
-        .map_err(|error| format!("an operation or a watch of etcd's robustness tests ({error})"))
+        .map_err(|error| format!("an operation or a watch from etcd's robustness tests ({error})"))
 }
 
 // Lists are optional, since Go writes `null` for an empty one.
@@ -438,7 +440,7 @@ impl From<RangeRequest> for Range {
 impl Request {
     /// The operation, or why it does not matter for the history.
     fn input(self) -> Result<Result<Input, &'static str>, String> {
-        let missing = || format!("what a request of the type `{}` has", self.r#type);
+        let missing = || format!("the fields required for a `{}` request", self.r#type);
         Ok(Ok(match self.r#type.as_str() {
             "range" => match self.range.ok_or_else(missing)? {
                 RangeRequest { revision: 1.., .. } => return Ok(Err("a read of an older revision")),
@@ -463,7 +465,7 @@ impl Request {
             "leaseGrant" => Input::Grant(self.lease_grant.ok_or_else(missing)?.id),
             "leaseRevoke" => Input::Revoke(self.lease_revoke.ok_or_else(missing)?.id),
             "defragment" | "compact" => return Ok(Err("a request that changes no key")),
-            other => return Err(format!("a type of request that is known, and not `{other}`")),
+            other => return Err(format!("a known request type, found `{other}`")),
         }))
     }
 }
@@ -476,7 +478,7 @@ impl TransactionPart {
                 Ok(Action::Put { key, value: value.content(), lease })
             }
             ("delete-operation", _, Some(Delete { key })) => Ok(Action::Delete(key)),
-            (other, ..) => Err(format!("a type of operation that is known, and not `{other}`")),
+            (other, ..) => Err(format!("a known operation type, found `{other}`")),
         }
     }
 }
@@ -547,7 +549,7 @@ impl Answer {
             }
             (Input::Grant(_) | Input::Revoke(_), ..) => (true, Vec::new()),
             (Input::Range(_), ..) => {
-                return Err("a `Range` or an `Error` in the `Output` of a range".to_owned());
+                return Err("a `Range` or an `Error` in the `Output` of a range request".to_owned());
             }
             (Input::Transaction { .. }, ..) => {
                 return Err("a `Txn` or an `Error` in the `Output` of a transaction".to_owned());

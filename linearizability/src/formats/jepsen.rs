@@ -1,9 +1,9 @@
-//! Histories in Jepsen's formats: its logs, `history.txt` and `history.edn`, and the same events as
+//! Reads Jepsen histories: log files, `history.txt`, `history.edn`, and the same events encoded as
 //! JSON.
 //!
-//! An event of a client is a line of text, possibly after a logger's prefix, or a map in EDN or
-//! JSON. Maps may have a tag, and may be in a vector. A file may mix all of these, and a line may
-//! have several events:
+//! A client event is either a line of text, optionally preceded by a logger prefix, or an EDN or
+//! JSON map. Maps may be tagged and may be wrapped in a vector. A file may mix all of these forms,
+//! and a line may contain several events:
 //!
 //! ```text
 //! INFO  jepsen.util - 3   :invoke :cas    [1 2]
@@ -15,34 +15,36 @@
 //! {"process": 5, "type": "invoke", "f": "write", "value": 2}
 //! ```
 //!
-//! | function | of | value |
+//! | function | object | value |
 //! |---|---|---|
 //! | `:read`, `:write`, `:cas` | registers | a number, a string, `true` or `false`; `nil` for a register that was never written |
-//! | `:get`, `:put`, `:append` | texts | a string; a missing key reads as the empty text, unless some `:get` returns `nil` |
+//! | `:get`, `:put`, `:append` | strings | a string; a missing key reads as the empty string, unless some `:get` returns `nil` |
 //! | `:acquire`, `:release` | locks | |
-//! | `:add`, `:remove`, `:contains`, `:read` | sets | an element; for `:read` all elements |
-//! | `:enqueue`, `:dequeue`, `:drain` | queues | an element; for `:drain` all that it took |
+//! | `:add`, `:remove`, `:contains`, `:read` | sets | an element; for `:read`, all elements |
+//! | `:enqueue`, `:dequeue`, `:drain` | queues | an element; for `:drain`, all the elements it removed |
 //!
-//! The key is the event's `:key`. Without one, the first part of a value with two parts is the key,
-//! as in `:read [k nil]` and `:cas [k [1 2]]`. Otherwise there is only one register, set or other
-//! object.
+//! The key is taken from the event's `:key` field. If that field is missing and the value is a
+//! pair, the first element is the key, as in `:read [k nil]` and `:cas [k [1 2]]`. Otherwise, all
+//! events refer to a single register, set or other object.
 //!
-//! - `:info` means that the operation may take effect at any later time, or never. If it ends no
-//!   operation, it is a note.
-//! - `:fail` means that it had no effect, but not why. A compare-and-set may have found another
-//!   value, or may never have been tried.
-//! - A set or a `:drain` with the value `nil` is empty. If a read of a set has `1` twice, it has `1`
-//!   and `a second 1`, which nobody has added.
-//! - A [`Reading`] changes the meaning of `:fail` and `nil`.
-//! - The actions of the nemesis become [notes](History::note): `:stop` ends `:start`, and
+//! - `:info` means that the operation may take effect at any later time, or never. An `:info` event
+//!   that does not end an operation is recorded as a note.
+//! - `:fail` means that the operation had no effect, but does not give the reason. A failed
+//!   compare-and-set may have found a different value, or may never have been attempted.
+//! - A set or `:drain` whose value is `nil` is empty. If a set read returns `1` twice, it is
+//!   treated as returning `1` and `a second 1`, an element that was never added.
+//! - Use [`Reading`] to change how `:fail` and `nil` are interpreted.
+//! - Nemesis actions are recorded as [notes](History::note): `:stop` ends `:start`, and
 //!   `:stop-partition` ends `:start-partition`.
-//! - In a log, events come from `jepsen.util` and `jepsen.print`; if these have none, from the loggers
-//!   that do. A further logger counts if its events repeat none of their processes' invocations or
-//!   ends. Lines of other loggers, and those that continue them, are [left out](Contents).
-//!   Only the keys and values of events must be UTF-8.
-//! - Event numbers count only the clients' events. A `:drain` counts as a dequeue for each element,
-//!   and one that finds nothing.
-//! - If an event happened more than 110 ms before one further up, all are sorted by time.
+//! - In a log file, events are taken from the `jepsen.util` and `jepsen.print` loggers. If those
+//!   have no events, the loggers that do are used instead. An additional logger is included if its
+//!   events do not duplicate the invocations or completions of their processes. Lines from other
+//!   loggers, including continuation lines, are [skipped](Contents). Only the keys and values of
+//!   events have to be valid UTF-8.
+//! - Only client events are numbered. A `:drain` counts as one dequeue per element, plus one
+//!   dequeue that finds the queue empty.
+//! - If an event's timestamp is more than 110 ms before that of an earlier event in the file, all
+//!   events are sorted by timestamp.
 
 mod event;
 mod syntax;
@@ -64,86 +66,89 @@ use crate::{
     },
 };
 
-/// The name of the register in histories without keys.
+/// The key used for the register when a history has no keys.
 pub const KEY: &str = "register";
 
-/// A history, and the initial value of its keys.
+/// A history, together with the initial value of its keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recorded {
-    /// The history.
+    /// The parsed history.
     pub history: History<Command, Reply>,
     /// The initial value of every key.
     pub initial: Option<&'static str>,
 }
 
-/// How to read what Jepsen's histories leave open. By default, nothing is assumed.
+/// Options for interpreting the ambiguous parts of a Jepsen history. The default makes no
+/// assumptions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Reading {
-    /// A compare-and-set that failed without an `:error` did compare, and found another value. This
-    /// is true for some recorders.
+    /// Assume that a compare-and-set that failed without an `:error` performed the comparison and
+    /// found a different value. This holds for some recorders.
     pub failed_cas_compared: bool,
-    /// `:ok :read nil` means that the value is unknown, as in Knossos. Otherwise it means that
-    /// there was no value, or that the set was empty.
+    /// Treat `:ok :read nil` as an unknown value, as Knossos does. By default, it means that there
+    /// was no value or that the set was empty.
     pub nil_is_unknown: bool,
-    /// `"4"` and `4` are the same value. Some clients do not convert what they read.
+    /// Treat `"4"` and `4` as the same value. This is useful for clients that do not convert the
+    /// values they read.
     pub ignores_quotes: bool,
 }
 
-/// Reads a history of registers or texts.
+/// Reads a history of operations on registers or strings.
 ///
 /// # Errors
-/// At the first event that cannot be read or does not fit the earlier ones, and when there is no
-/// operation.
+/// Returns an error if an event cannot be parsed or is inconsistent with earlier events, or if
+/// there are no operations. Only the first error is reported.
 pub fn read(text: &str) -> Result<Recorded, ReadError> {
     let Recording { history, initial, .. } = read_as(text, Reading::default())?;
     Ok(Recorded { history, initial })
 }
 
-/// Reads a history of registers or texts with these options.
+/// Reads a history of operations on registers or strings, using the given options.
 ///
 /// # Errors
-/// As [`read`].
+/// Returns the same errors as [`read`].
 pub fn read_as(text: &str, reading: Reading) -> Result<Recording<Command, Reply>, ReadError> {
     recorder::read(text, reading, registers::RegisterEvents::new(reading))
 }
 
-/// Reads a history of locks.
+/// Reads a history of lock operations.
 ///
 /// # Errors
-/// As [`read`].
+/// Returns the same errors as [`read`].
 pub fn read_locks(text: &str) -> Result<Recording<mutex::Input<String>, mutex::Output>, ReadError> {
     recorder::read(text, Reading::default(), objects::LockEvents)
 }
 
-/// Reads a history of a set.
+/// Reads a history of operations on a single set.
 ///
 /// # Errors
-/// As [`read`], and when there are several sets: [`read_sets`] reads them.
+/// Returns the same errors as [`read`]. Also returns an error if the history involves several sets;
+/// use [`read_sets`] in that case.
 pub fn read_set(text: &str) -> Result<Recording<set::Input<String>, set::Output<String>>, ReadError> {
     let recording = read_sets(text)?;
     let mut keys = recording.history.operations().iter().map(|operation| &operation.input.0);
     let first = keys.next();
     if keys.any(|key| Some(key) != first) {
-        return Err(ReadError::new(1, "", ReadProblem::expected("operations on one set, not on several")));
+        return Err(ReadError::new(1, "", ReadProblem::expected("operations on one set, found several")));
     }
     Ok(recording.map(|(_, input)| input, |output| output))
 }
 
-/// The key of a set, and an operation on this set.
+/// An operation on a set, paired with the key of that set.
 pub type OfSet = (String, set::Input<String>);
 
-/// Reads a history of sets.
+/// Reads a history of operations on one or more sets.
 ///
 /// # Errors
-/// As [`read`].
+/// Returns the same errors as [`read`].
 pub fn read_sets(text: &str) -> Result<Recording<OfSet, set::Output<String>>, ReadError> {
     read_sets_as(text, Reading::default())
 }
 
-/// Reads a history of sets with these options.
+/// Reads a history of operations on one or more sets, using the given options.
 ///
 /// # Errors
-/// As [`read`].
+/// Returns the same errors as [`read`].
 pub fn read_sets_as(
     text: &str,
     reading: Reading,
@@ -151,20 +156,20 @@ pub fn read_sets_as(
     recorder::read(text, reading, objects::SetEvents::new(reading))
 }
 
-/// Reads a history of queues.
+/// Reads a history of queue operations.
 ///
 /// # Errors
-/// As [`read`].
+/// Returns the same errors as [`read`].
 pub fn read_queues(
     text: &str,
 ) -> Result<Recording<queue::Input<String, String>, queue::Output<String>>, ReadError> {
     read_queues_as(text, Reading::default())
 }
 
-/// Reads a history of queues with these options.
+/// Reads a history of queue operations, using the given options.
 ///
 /// # Errors
-/// As [`read`].
+/// Returns the same errors as [`read`].
 pub fn read_queues_as(
     text: &str,
     reading: Reading,
@@ -172,11 +177,13 @@ pub fn read_queues_as(
     recorder::read(text, reading, objects::QueueEvents)
 }
 
-/// The text of a log that is not all UTF-8. Java writes messages in the code page of its computer.
+/// Decodes a log that is not entirely valid UTF-8. Such logs occur because Java writes messages in
+/// the system's code page.
 ///
 /// # Errors
-/// When such bytes are in the key or the value of an operation, because different values might then
-/// count as equal. Also at the first event that cannot be read.
+/// Returns an error if the key or value of an operation contains invalid bytes, because different
+/// values could then compare as equal. Also returns an error for the first event that cannot be
+/// parsed.
 pub fn decode(bytes: &[u8]) -> Result<String, ReadError> {
     let text = String::from_utf8_lossy(bytes)
         .trim_start_matches('\u{feff}')
@@ -194,18 +201,18 @@ pub fn decode(bytes: &[u8]) -> Result<String, ReadError> {
     Ok(text)
 }
 
-/// The error for leases, which Jepsen's format cannot express.
+/// Returns the error to report for a lease history, which Jepsen's format cannot represent.
 pub fn no_leases() -> ReadError {
     ReadError::new(
         1,
         "",
         ReadProblem::expected(
-            "JSON lines: Jepsen's events have no tokens, which tell one lease from another",
+            "JSON lines, because Jepsen events lack the tokens needed to distinguish leases",
         ),
     )
 }
 
-/// The objects that a history is about, by its first events.
+/// Infers from the first events which kind of object a history operates on.
 pub fn subject(text: &str) -> Subject {
     // A scan first reads all lines, to find the loggers. The beginning nearly always suffices.
     let beginning = text.split_inclusive('\n').take(FIRST_LINES).map(str::len).sum();
@@ -243,7 +250,7 @@ fn first_subject(text: &str) -> Option<Subject> {
     subject
 }
 
-/// Whether a text contains an event, even one with errors.
+/// Returns `true` if `text` contains at least one event, even a malformed one.
 pub fn is_history(text: &str) -> bool {
     scan::is_history(text)
 }

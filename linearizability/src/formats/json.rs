@@ -1,5 +1,5 @@
-//! Reads a sequence of JSON values: one on each line, over several lines, one after the other, or
-//! all in an array.
+//! Parses a sequence of JSON values. The values may be written one per line, span several lines,
+//! follow each other directly, or be wrapped in an array.
 
 use serde::de::DeserializeOwned;
 use serde_json::Deserializer;
@@ -145,10 +145,10 @@ impl<'a> JsonValues<'a> {
         let is_over = self.position == self.text.len();
         let expected = match self.place {
             Place::Closed if is_over => return Ok(true),
-            Place::Closed => "nothing behind the array",
+            Place::Closed => "no more input after the array",
             _ if is_over && is_cut_off(self.text) => return Ok(true),
             _ if !is_over && (has_comma || self.place == Place::First) => return Ok(false),
-            _ => "a `,` or the end of the array, `]`",
+            _ => "a `,` or the closing `]` of the array",
         };
         Err(ReadError::at(self.text, self.line, ReadProblem::expected(expected)))
     }
@@ -182,18 +182,18 @@ impl<'a> JsonValues<'a> {
         };
         if error.column() == 0 && 1 < error.line() && message.starts_with("control character") {
             // A string goes on after the end of its line: its writer was stopped, and started again.
-            let expected = "the whole event: this line is cut off";
+            let expected = "a complete event, but this line is cut off";
             return ReadError::at(self.text, line - 1, ReadProblem::expected(expected));
         }
         // An error about the value as a whole has no column.
         let place = if 0 < column { format!(", column {column}") } else { String::new() };
         let text = self.text.lines().nth(line as usize - 1).unwrap_or_default();
         let quotes = if text.contains(['“', '”']) {
-            "; its quotes are “curly”, and have to be \"straight\""
+            "; replace the “curly” quotes with \"straight\" ones"
         } else {
             ""
         };
-        let expected = format!("an event in JSON ({message}{place}{quotes})");
+        let expected = format!("a JSON event ({message}{place}{quotes})");
         ReadError::new(line, text, ReadProblem::Syntax { expected })
     }
 }
@@ -210,9 +210,9 @@ pub(super) fn take_object(rest: &mut &str) -> Result<Object, ReadProblem> {
             *rest = if error.is_eof() { "" } else { *rest };
             let message = error.to_string();
             let message = shown(message.split(" at line ").next().unwrap_or_default());
-            Err(ReadProblem::Syntax { expected: format!("an event in JSON ({message})") })
+            Err(ReadProblem::Syntax { expected: format!("a JSON event ({message})") })
         }
-        None => Err(ReadProblem::expected("an event in JSON")),
+        None => Err(ReadProblem::expected("a JSON event")),
     }
 }
 

@@ -1,5 +1,5 @@
-//! Histories as JSON lines: one object for each event, in the order of the events. An object may
-//! also span several lines, and all may be in an array:
+//! The JSON lines format for histories: one object per event, in the order in which the events
+//! occurred. An object may span several lines, and the objects may be wrapped in an array:
 //!
 //! ```text
 //! {"event":"invoke","op":1,"client":1,"time_ns":1500,"input":{"put":{"key":"x","value":"1"}}}
@@ -12,16 +12,16 @@
 //! {"event":"note","time_ns":9000,"text":"n1 is back","ends":"n1 is cut off"}
 //! ```
 //!
-//! - `op` names an operation. It is used for one `invoke` only.
-//! - `client` is any number.
-//! - `time_ns` is a label and may be left out, because only the order of the lines counts. A file
-//!   with another order can be [sorted](Recording::by_time) by these times.
+//! - `op` identifies an operation. Each `invoke` must use a different value.
+//! - `client` identifies the client and can be any number.
+//! - `time_ns` is optional and informational, because only the order of the lines matters. If the
+//!   lines are out of order, they can be [sorted](Recording::by_time) by these timestamps.
 //! - `input` and `output` are the [commands](crate::specifications::key_value::Command) and
-//!   [replies](crate::specifications::key_value::Reply) of a key-value map, or of other types that
-//!   serde can read.
-//! - A `note` says what else happened, such as a fault or a change of leader. A page of the history
-//!   shows it in the background. It does not influence the verdict. For something that lasts, a
-//!   second note `ends` the first, by its text.
+//!   [replies](crate::specifications::key_value::Reply) of a key-value map, or any other types that
+//!   serde can deserialize.
+//! - A `note` records some other occurrence, such as a fault or a leader change. Notes are shown in
+//!   the background of the HTML report and do not affect the verdict. To record something that has
+//!   a duration, add a second note whose `ends` field is the text of the first.
 //!
 //! Blank lines are skipped.
 
@@ -91,13 +91,13 @@ fn number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
     let float = || value.as_f64().filter(is_whole).map(|number| number as u64);
     let text = || value.as_str()?.trim().parse().ok();
     let number = value.as_u64().or_else(float).or_else(text);
-    number.ok_or_else(|| D::Error::custom(format_args!("expected a whole number, not {value}")))
+    number.ok_or_else(|| D::Error::custom(format_args!("expected a whole number, found {value}")))
 }
 
-/// Writes a history in the [file format](self).
+/// Writes a history in the [JSON lines format](self).
 ///
 /// # Errors
-/// When writing fails.
+/// Returns an error if writing fails.
 pub fn write<I: Serialize, O: Serialize>(
     history: &History<I, O>,
     out: &mut impl io::Write,
@@ -135,26 +135,26 @@ fn line<I, O>(kind: EventKind, operation: &Operation<I, O>) -> EventLine<&I, &O>
         (EventKind::Fail, _) => EventLine::Fail { op, _time_ns: 0 },
         (EventKind::Abandon, _) => EventLine::Abandon { op, _time_ns: 0 },
         (EventKind::Complete, Ending::Open | Ending::Failed { .. } | Ending::Abandoned { .. }) => {
-            unreachable!("{} has an event of completion and no output", operation.id)
+            unreachable!("{} has a completion event but no output", operation.id)
         }
     }
 }
 
-/// Reads a history in the [file format](self). Operations are renumbered in the order of
-/// invocation.
+/// Reads a history in the [JSON lines format](self). Operations are renumbered in invocation order.
 ///
 /// # Errors
-/// At the first line that is not an event or does not fit the earlier ones, and when there is no
-/// operation.
+/// Returns an error if a line is not an event or is inconsistent with earlier events, or if there
+/// are no operations. Only the first error is reported.
 pub fn read<I: DeserializeOwned, O: DeserializeOwned>(text: &str) -> Result<History<I, O>, ReadError> {
     read_answers(text, |_, _| true)
 }
 
-/// Like [`read`], if it is known which outputs an input `can_have`. Any other output is reported as
-/// a mistake in the recording, not as a violation.
+/// Like [`read`], but uses `can_have` to check that each output is valid for its input. An invalid
+/// output is reported as an error in the recording rather than as a violation.
 ///
 /// # Errors
-/// As [`read`], and at the first output that its input cannot have.
+/// Returns the same errors as [`read`]. Also returns an error for the first output that `can_have`
+/// rejects.
 pub fn read_answers<I, O>(text: &str, can_have: impl Fn(&I, &O) -> bool) -> Result<History<I, O>, ReadError>
 where
     I: DeserializeOwned,
@@ -163,10 +163,10 @@ where
     read_all(text, can_have).map(|recording| recording.history)
 }
 
-/// Like [`read_answers`], and also returns what else the file contains.
+/// Like [`read_answers`], but also returns information about the rest of the file.
 ///
 /// # Errors
-/// As [`read_answers`].
+/// Returns the same errors as [`read_answers`].
 pub fn read_all<I, O>(text: &str, can_have: impl Fn(&I, &O) -> bool) -> Result<Recording<I, O>, ReadError>
 where
     I: DeserializeOwned,
@@ -178,12 +178,12 @@ where
     Recording::new(history, contents)
 }
 
-/// Whether a text begins like a file in this format. It may still have errors.
+/// Returns `true` if `text` starts like a file in this format. The file may still contain errors.
 pub fn is_history(text: &str) -> bool {
     is_json(text)
 }
 
-/// The objects that a history is about, by its first request.
+/// Infers from the first request which kind of object a history operates on.
 pub fn subject(text: &str) -> Subject {
     let (mut values, mut contents) = (JsonValues::new(text), Contents::default());
     let mut events = iter::from_fn(|| values.next::<Value>(&mut contents).ok()?);
@@ -217,7 +217,7 @@ fn record<I, O>(
         EventLine::Complete { op, time_ns, output } => {
             let id = named(op)?;
             if !history.operation(id).is_some_and(|operation| can_have(&operation.input, &output)) {
-                return Err(ReadProblem::expected("an answer of the kind that this operation has"));
+                return Err(ReadProblem::expected("an output that matches the type of this operation"));
             }
             history.complete(id, output, time_ns)?;
         }

@@ -1,7 +1,7 @@
-//! The order of a file's events, for all formats.
+//! Determines the order of the events in a file, for all formats.
 //!
-//! A verdict rests on the order in which events happened. Some files have them in another order,
-//! such as all events of one client before those of the next. Then their times decide.
+//! The verdict depends on the order in which events occurred. Some files list them in a different
+//! order, for example grouped by client. In that case, the events are ordered by their timestamps.
 
 use super::{ReadError, ReadProblem, Recording};
 use crate::{
@@ -19,14 +19,14 @@ const UNUSUAL_PART: u64 = 4;
 /// See [`UNUSUAL_PART`], in nanoseconds.
 const CLOCKS_DIFFER_NS: u64 = 10_000_000;
 
-/// The order in which the events of a recording count.
+/// The way in which the events of a recording are ordered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// That of the file.
+    /// The events are in file order.
     File,
-    /// That of the file, but by their times the events have another one.
+    /// The events are in file order, but their timestamps suggest a different order.
     DoubtfulFile,
-    /// That of their times, because the file has them in another one.
+    /// The events were sorted by timestamp, because the file lists them in a different order.
     Time,
 }
 
@@ -119,12 +119,13 @@ impl Times {
 }
 
 impl<I, O> Recording<I, O> {
-    /// The same recording with its events sorted by time.
+    /// Returns this recording with its events sorted by timestamp.
     ///
     /// # Errors
-    /// When a request or an answer has no time, or when a clock was set back.
+    /// Returns an error if a request or response has no timestamp, or if a clock went backwards.
     pub fn by_time(self) -> Result<Self, ReadError> {
-        let expected = "a time for each request and answer (`time_ns`, or Jepsen's `:time`) that never goes back, to sort the events by it";
+        let expected = "a timestamp (`time_ns`, or Jepsen's `:time`) on every request and response; to sort \
+                        the events, timestamps must never go backwards";
         let times =
             Times::of(&self.history).ok_or_else(|| ReadError::new(1, "", ReadProblem::expected(expected)))?;
         Ok(Self { history: times.sort(self.history), order: Order::Time, ..self })

@@ -1,4 +1,4 @@
-//! Recognizes Jepsen's events in words, such as `0 :invoke :read nil`.
+//! Recognizes Jepsen events written as plain text, such as `0 :invoke :read nil`.
 
 use std::str::{SplitAsciiWhitespace, SplitWhitespace};
 

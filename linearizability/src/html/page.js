@@ -1,4 +1,5 @@
-// What is in sight, and the controls: which key, which part of the history, which operation.
+// Draws the visible part of the history, and implements the controls for selecting a key, a
+// position and an operation.
 
 const get = id => document.getElementById(id);
 const data = JSON.parse(get("data").textContent);
@@ -128,15 +129,15 @@ function describe(operation) {
   const { id, client, input, invoked, invoked_at_ns: invokedAt, ending, ended, ended_at_ns: endedAt, output } = operation;
   const at = (event, time) => `event ${event}${time > 0 ? `, ${moment(time)}` : ""}`;
   const end = {
-    open: "never answered",
-    abandoned: `given up at event ${ended}; whether it takes effect, and when, is not known`,
-    failed: `failed at event ${ended}, without effect`,
-    answered: `answered at ${at(ended, endedAt)}: ${output}`,
+    open: "never got a response",
+    abandoned: `timed out at event ${ended}; it may take effect at any later time, or never`,
+    failed: `failed at event ${ended} and had no effect`,
+    answered: `completed at ${at(ended, endedAt)}: ${output}`,
   };
   const lines = [`invoked at ${at(invoked, invokedAt)}`, end[ending]];
   const dot = plan.dots.find(dot => dot.operation === operation);
-  if (dot) { lines.push(`number ${dot.place} in the order found`); }
-  if (isCulprit(operation)) { lines.push("no order of the operations explains this"); }
+  if (dot) { lines.push(`position ${dot.place} in the linearization order`); }
+  if (isCulprit(operation)) { lines.push("no order of the operations explains this result"); }
   else if (core.has(id)) { lines.push("one of the operations that prove the violation"); }
   const notes = meanwhile(operation);
   if (notes.length) { lines.push(`meanwhile: ${notes.join("; ")}`); }
@@ -252,7 +253,7 @@ for (const operation of data.operations) {
 }
 const { all, answered, unanswered, failed } = data.counts;
 const some = data.operations.length < all ? `; ${data.operations.length} are shown` : "";
-get("counts").textContent = `${all} operations: ${answered} answered, ${unanswered} without an answer, ${failed} failed${some}`;
+get("counts").textContent = `${all} operations: ${answered} completed, ${unanswered} without a response, ${failed} failed${some}`;
 document.body.className = data.verdict;
 get("verdict").textContent = data.verdict;
 get("reason").textContent = isolate(data.reason[0].toUpperCase() + data.reason.slice(1));

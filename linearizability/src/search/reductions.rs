@@ -1,4 +1,4 @@
-//! Which reductions a search applies.
+//! Selects the reductions that a search applies.
 
 /// The parts of the search that may be left out. See the [search](super).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

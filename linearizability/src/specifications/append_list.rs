@@ -1,5 +1,7 @@
-//! Lists that only grow, one for each key. If no element is appended twice, a read shows the order
-//! of all appends before it. Then to check a history takes hardly longer than to read it.
+//! Append-only lists, one per key.
+//!
+//! If no element is appended twice, a read reveals the order of all earlier appends. In that case,
+//! checking a history takes barely longer than reading it.
 
 use std::{fmt::Debug, hash::Hash, marker::PhantomData};
 
@@ -14,16 +16,16 @@ pub enum Input<K, T> {
     Read(K),
 }
 
-/// The answer of a list.
+/// The response to a list operation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Output<T> {
-    /// The answer to an append.
+    /// The response to an append.
     Appended,
-    /// The answer to a read: all elements, in order.
+    /// The response to a read, containing all elements in order.
     Elements(Vec<T>),
 }
 
-/// Lists that are initially empty.
+/// A specification of append-only lists that are initially empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AppendLists<K, T> {
     types: PhantomData<fn(K, T)>,

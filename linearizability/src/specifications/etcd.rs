@@ -1,9 +1,9 @@
-//! etcd, as far as clients see it: keys with revisions and versions, conditional transactions, and
-//! leases.
+//! A model of etcd's client-visible behavior: keys with revisions and versions, conditional
+//! transactions, and leases.
 //!
-//! All keys share one revision. Every change increases it by one, and every answer contains it. So
-//! all operations form one part of a history, and there is hardly ever more than one that can come
-//! next.
+//! All keys share a single revision, which every change increments and every response includes. The
+//! history therefore cannot be partitioned by key, but there is rarely more than one candidate for
+//! the next operation.
 
 use litemap::LiteMap;
 
@@ -12,72 +12,72 @@ use crate::specification::{Effect, Keys, Outcomes, Specification};
 /// An operation on etcd.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Input {
-    /// Read some keys.
+    /// Reads a range of keys.
     Range(Range),
-    /// Does one of two things, depending on conditions.
+    /// Runs one of two lists of actions, depending on whether the conditions hold.
     Transaction {
-        /// The conditions.
+        /// The conditions to evaluate.
         conditions: Vec<Condition>,
-        /// The actions if all conditions hold.
+        /// The actions to run if all conditions hold.
         then: Vec<Action>,
-        /// The actions otherwise.
+        /// The actions to run if any condition does not hold.
         otherwise: Vec<Action>,
     },
     /// Grants a lease.
     Grant(i64),
-    /// Revokes a lease, and removes its keys.
+    /// Revokes a lease and deletes the keys attached to it.
     Revoke(i64),
 }
 
 /// A range of keys.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Range {
-    /// The first key.
+    /// The first key in the range.
     pub start: String,
-    /// The key after the last one; empty for `start` alone, and `"\0"` for all keys from `start`
-    /// on.
+    /// The exclusive end of the range. Use an empty string to select only `start`, or `"\0"` to
+    /// select all keys from `start` onward.
     pub end: String,
-    /// The most keys to return; zero for all.
+    /// The maximum number of keys to return, or zero for no limit.
     pub limit: u64,
-    /// Whether the answer has no values.
+    /// Whether to return only the keys, without their values.
     pub keys_only: bool,
 }
 
-/// A condition of a transaction.
+/// A condition in a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Condition {
-    /// The key.
+    /// The key to compare.
     pub key: String,
-    /// The required version, which is how often the key was written since it was created. Zero: any
-    /// version.
+    /// The required version, which is the number of writes to the key since it was created. Zero
+    /// matches any version.
     pub version: i64,
-    /// The required revision of the last write, if the version is zero. Zero: the key must be
-    /// missing.
+    /// The required revision of the key's last write, used only if `version` is zero. A revision of
+    /// zero means that the key must not exist.
     pub revision: i64,
 }
 
 /// An action in a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Action {
-    /// Read some keys.
+    /// Reads a range of keys.
     Range(Range),
-    /// Write a key.
+    /// Writes a key.
     Put {
-        /// The key.
+        /// The key to write.
         key: String,
         /// The new value of the key.
         value: String,
-        /// The lease with which the key ends; zero for none.
+        /// The lease to attach the key to, or zero for no lease.
         lease: i64,
     },
-    /// Remove a key.
+    /// Deletes a key.
     Delete(String),
 }
 
-/// The answer of etcd.
+/// A response from etcd.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Output {
-    /// A complete answer.
+    /// A complete response.
     Answer {
         /// The revision after the operation.
         revision: i64,
@@ -86,7 +86,8 @@ pub enum Output {
         /// The result of each action.
         results: Vec<Found>,
     },
-    /// There was no answer, but some client saw the effect, at this revision if it is known.
+    /// The operation got no response, but some client observed its effect. Contains the revision at
+    /// which it took effect, if known.
     TookEffect(Option<i64>),
 }
 
@@ -95,24 +96,26 @@ pub enum Output {
 pub struct Found {
     /// The keys that were read, up to the limit.
     pub entries: Vec<(String, Entry)>,
-    /// The number of matching keys, without the limit.
+    /// The total number of matching keys, ignoring the limit.
     pub count: u64,
-    /// The number of removed keys.
+    /// The number of keys that were deleted.
     pub deleted: u64,
 }
 
-/// The content of a key.
+/// The value and metadata of a key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Entry {
-    /// The value.
+    /// The value of the key.
     pub value: String,
     /// The revision of the last write.
     pub revision: i64,
-    /// How often the key was written since it was created; zero if the answer does not say.
+    /// The number of writes to the key since it was created, or zero if the response does not
+    /// include it.
     pub version: i64,
 }
 
-/// The complete state of etcd. Each operation copies it, so sorted lists are no slower than trees.
+/// The complete state of etcd. It is stored in sorted lists, which are no slower than trees here
+/// because every operation copies the state.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct State {
     revision: i64,
@@ -122,7 +125,7 @@ pub struct State {
     leased: LiteMap<String, i64>,
 }
 
-/// An etcd that is initially empty.
+/// A specification of an etcd store that is initially empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Etcd;
 
@@ -291,9 +294,9 @@ impl Specification for Etcd {
 
     fn show_output(&self, output: &Output) -> String {
         let (revision, succeeded, results) = match output {
-            Output::TookEffect(None) => return "no answer, but it took effect".to_owned(),
+            Output::TookEffect(None) => return "no response, but it took effect".to_owned(),
             Output::TookEffect(Some(revision)) => {
-                return format!("no answer, but it took effect at revision {revision}");
+                return format!("no response, but it took effect at revision {revision}");
             }
             Output::Answer { revision, succeeded, results } => (revision, succeeded, results),
         };
@@ -302,7 +305,7 @@ impl Specification for Etcd {
         let mut parts: Vec<_> = results.iter().flat_map(|found| found.entries.iter().map(entry)).collect();
         let deleted: u64 = results.iter().map(|found| found.deleted).sum();
         parts.extend((0 < deleted).then(|| format!("{deleted} deleted")));
-        parts.extend((!succeeded).then(|| "not as expected".to_owned()));
+        parts.extend((!succeeded).then(|| "condition failed".to_owned()));
         parts.push(format!("revision {revision}"));
         parts.join(", ")
     }

@@ -1,4 +1,5 @@
-//! A map from keys to texts, with compare-and-set, append, and operations on several keys at once.
+//! A map from keys to strings that supports compare-and-set, append, and atomic multi-key
+//! operations.
 
 mod pieces;
 
@@ -16,79 +17,81 @@ use crate::{
 pub enum Command {
     /// Reads a key.
     Get {
-        /// The key.
+        /// The key to read.
         key: String,
     },
-    /// Writes a key, whatever value it had.
+    /// Writes a key, replacing any existing value.
     Put {
-        /// The key.
+        /// The key to write.
         key: String,
         /// The new value of the key.
         value: String,
     },
-    /// Compare and set: writes a key if it has the expected value.
+    /// Writes a key only if it has the expected value (compare-and-set).
     Cas {
-        /// The key.
+        /// The key to compare and write.
         key: String,
-        /// The expected value; `None`: the key must be missing.
+        /// The expected value, or `None` if the key must not exist.
         #[cfg_attr(feature = "formats", serde(deserialize_with = "said"))]
         expected: Option<String>,
         /// The new value of the key.
         value: String,
     },
-    /// Appends to the value of a key. A missing key counts as empty.
+    /// Appends to the value of a key. A missing key is treated as an empty string.
     Append {
-        /// The key.
+        /// The key to append to.
         key: String,
-        /// The text to append.
+        /// The string to append.
         value: String,
     },
     /// Reads several keys atomically.
     GetAll {
-        /// The keys, at least one.
+        /// The keys to read. Must not be empty.
         keys: Vec<String>,
     },
     /// Writes several keys atomically.
     PutAll {
-        /// The new values, at least one.
+        /// The keys to write and their new values. Must not be empty.
         values: BTreeMap<String, String>,
     },
-    /// Removes a key, which may be missing.
+    /// Removes a key if it exists.
     Delete {
-        /// The key.
+        /// The key to remove.
         key: String,
     },
 }
 
-/// The answer of the map.
+/// The response to a map operation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "formats", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "formats", serde(rename_all = "snake_case", deny_unknown_fields))]
 pub enum Reply {
-    /// The answer to a get: the value of the key; `None` if it is missing.
+    /// The response to a get: the value of the key, or `None` if the key does not exist.
     Value(Option<String>),
-    /// The answer to a put or a delete.
+    /// The response to a put or a delete.
     Written,
-    /// The answer to a compare and set.
+    /// The response to a compare-and-set.
     CasResult {
-        /// Whether the operation found the expected value, and so wrote.
+        /// Whether the key had the expected value and was therefore written.
         ok: bool,
         /// The value that the operation found.
         #[cfg_attr(feature = "formats", serde(deserialize_with = "said"))]
         actual: Option<String>,
     },
-    /// The answer to a compare and set that found another value, if the history does not say which.
+    /// The response to a failed compare-and-set, used when the history does not record the value
+    /// that was found.
     CasFailed,
-    /// The answer to an append.
+    /// The response to an append.
     Appended,
-    /// The answer to a get of several keys: those that exist.
+    /// The response to a multi-key get, containing only the keys that exist.
     Values(BTreeMap<String, String>),
-    /// An answer that no map can give. In a history it is a violation.
+    /// A response that a correct map never returns. It always counts as a violation.
     Other(String),
 }
 
 impl Command {
-    /// Whether this operation can have an answer of this kind, whatever its value.
+    /// Returns `true` if `reply` is the right kind of response for this operation. The value in the
+    /// response is ignored.
     pub fn can_have(&self, reply: &Reply) -> bool {
         match reply {
             Reply::Value(_) => matches!(self, Self::Get { .. }),
@@ -150,25 +153,26 @@ fn pairs(values: &BTreeMap<String, String>) -> String {
     values.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(", ")
 }
 
-/// A map in which all keys have the same initial value. By default they are missing.
+/// A specification of a map in which all keys have the same initial value. By default, the map
+/// starts out empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyValue {
     initial: Option<String>,
 }
 
 impl KeyValue {
-    /// A map in which all keys have this initial value.
+    /// Creates a map in which every key has the given initial value.
     pub fn starting_with(initial: Option<&str>) -> Self {
         Self { initial: initial.map(str::to_owned) }
     }
 }
 
-/// The content of the keys in one part of a history.
+/// The state of the keys in one part of a history.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum State {
-    /// A single key.
+    /// The value of a single key.
     One(Option<String>),
-    /// Several keys. Missing ones are left out.
+    /// The values of several keys. Keys that do not exist are omitted.
     Several(BTreeMap<String, String>),
 }
 
@@ -305,7 +309,7 @@ impl Specification for KeyValue {
         }
     }
 
-    /// An appended text is part of every value that is read later, until the key is overwritten.
+    /// An appended string appears in every later read of the key, until the key is overwritten.
     fn may_notice(&self, extension: &Command, input: &Command, output: Option<&Reply>) -> bool {
         let Command::Append { key: _, value: added } = extension else { return true };
         let shows = |found: Option<&String>| found.is_some_and(|found| found.contains(added.as_str()));

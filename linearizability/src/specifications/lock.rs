@@ -1,8 +1,9 @@
-//! Locks with leases, one for each key. A client that acquires a lock holds it until the client
-//! releases it or the lease expires. A lease can expire at any time, and no client notices at
-//! first. So the specification is not deterministic. Each lease has a token that is one greater
-//! than that of the lease before. With the token, a resource can refuse a client whose lease has
-//! expired.
+//! Locks with leases, one per key.
+//!
+//! A client that acquires a lock holds it until it releases the lock or the lease expires. A lease
+//! can expire at any time without any client noticing immediately, so this specification is
+//! nondeterministic. Each lease has a fencing token that is one greater than that of the previous
+//! lease. A resource can use the token to reject a client whose lease has expired.
 
 use std::{fmt::Debug, hash::Hash, marker::PhantomData};
 
@@ -17,26 +18,26 @@ pub enum Input<K> {
     Acquire(K),
     /// Renews a lease.
     Renew {
-        /// The lock.
+        /// The key of the lock.
         key: K,
         /// The token of the lease.
         token: u64,
     },
     /// Releases a lock.
     Release {
-        /// The lock.
+        /// The key of the lock.
         key: K,
         /// The token of the lease.
         token: u64,
     },
 }
 
-/// The answer of a lock.
+/// The response to a lock operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "formats", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "formats", serde(rename_all = "snake_case"))]
 pub enum Output {
-    /// The client holds the lock now.
+    /// The client acquired the lock.
     Acquired {
         /// The token of the new lease.
         token: u64,
@@ -47,12 +48,13 @@ pub enum Output {
     Renewed,
     /// The lock was released.
     Released,
-    /// The lease had expired.
+    /// The lease had already expired.
     Expired,
 }
 
 impl<K> Input<K> {
-    /// Whether this operation can have an answer of this kind, whatever its value.
+    /// Returns `true` if `output` is the right kind of response for this operation. The value in
+    /// the response is ignored.
     pub fn can_have(&self, output: &Output) -> bool {
         match output {
             Output::Acquired { .. } | Output::Refused => matches!(self, Self::Acquire(_)),
@@ -66,9 +68,9 @@ impl<K> Input<K> {
 /// The state of a lock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Lock {
-    /// The token of the last lease; zero if there was none.
+    /// The token of the most recent lease, or zero if no lease was ever granted.
     pub last_token: u64,
-    /// Whether the last lease may still be valid.
+    /// Whether the most recent lease may still be valid.
     pub state: LeaseState,
 }
 
@@ -78,11 +80,11 @@ pub enum LeaseState {
     /// The lease was released or has expired.
     #[default]
     Over,
-    /// The lease may be valid, or have expired unnoticed.
+    /// The lease is either still valid or has expired without any client noticing.
     MayGoOn,
 }
 
-/// Locks that are initially free.
+/// A specification of locks with leases. All locks are initially free.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Locks<K> {
     keys: PhantomData<fn(K)>,

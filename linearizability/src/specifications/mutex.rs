@@ -1,5 +1,5 @@
-//! Locks without leases, one for each key. One client at a time holds a lock, until it releases it.
-//! For locks that expire, see [`lock`](super::lock).
+//! Locks without leases, one per key. Only one client can hold a lock at a time, and it keeps the
+//! lock until it releases it. For locks that expire, see [`lock`](super::lock).
 
 use std::{fmt::Debug, hash::Hash, marker::PhantomData};
 
@@ -10,24 +10,25 @@ use crate::specification::{Keys, Outcomes, Specification};
 #[cfg_attr(feature = "formats", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "formats", serde(rename_all = "snake_case"))]
 pub enum Input<K> {
-    /// Acquires a lock, as soon as it is free.
+    /// Acquires a lock as soon as it is free.
     Acquire(K),
     /// Releases a lock.
     Release(K),
 }
 
-/// The answer of a lock.
+/// The response to a lock operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "formats", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "formats", serde(rename_all = "snake_case"))]
 pub enum Output {
     /// The lock was acquired or released.
     Done,
-    /// The operation was refused: another client holds the lock, or no client does.
+    /// The operation was refused, because it tried to acquire a lock that was already held or to
+    /// release one that was free.
     Refused,
 }
 
-/// Locks that are initially free.
+/// A specification of locks without leases. All locks are initially free.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mutexes<K> {
     keys: PhantomData<fn(K)>,

@@ -1,4 +1,4 @@
-//! First-in-first-out queues, one for each key.
+//! FIFO queues, one per key.
 
 use std::{collections::VecDeque, fmt::Debug, hash::Hash, marker::PhantomData};
 
@@ -14,27 +14,28 @@ use crate::{
 #[cfg_attr(feature = "formats", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "formats", serde(rename_all = "snake_case"))]
 pub enum Input<K, T> {
-    /// Adds an element at the end.
+    /// Adds an element to the back of the queue.
     Enqueue(K, T),
-    /// Removes the element at the front.
+    /// Removes the element at the front of the queue.
     Dequeue(K),
 }
 
-/// The answer of a queue.
+/// The response to a queue operation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "formats", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "formats", serde(rename_all = "snake_case"))]
 pub enum Output<T> {
-    /// The answer to an enqueue.
+    /// The response to an enqueue.
     Enqueued,
-    /// The answer to a dequeue: the removed element.
+    /// The response to a dequeue, containing the element that was removed.
     Dequeued(T),
-    /// The answer to a dequeue: the queue was empty.
+    /// The response to a dequeue on an empty queue.
     Empty,
 }
 
 impl<K, T> Input<K, T> {
-    /// Whether this operation can have an answer of this kind, whatever its value.
+    /// Returns `true` if `output` is the right kind of response for this operation. The value in
+    /// the response is ignored.
     pub fn can_have(&self, output: &Output<T>) -> bool {
         match output {
             Output::Enqueued => matches!(self, Self::Enqueue(..)),
@@ -43,7 +44,7 @@ impl<K, T> Input<K, T> {
     }
 }
 
-/// Queues that are initially empty.
+/// A specification of FIFO queues that are initially empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Queues<K, T> {
     types: PhantomData<fn(K, T)>,

@@ -1,4 +1,4 @@
-//! Registers with compare-and-set, one for each key.
+//! Registers with compare-and-set, one per key.
 
 use std::{fmt::Debug, hash::Hash, marker::PhantomData};
 
@@ -13,7 +13,7 @@ pub enum Input<K, V> {
     Write(K, V),
     /// Writes `value` if the register has the value `expected`.
     CompareAndSet {
-        /// The register.
+        /// The key of the register.
         key: K,
         /// The expected value.
         expected: V,
@@ -22,22 +22,22 @@ pub enum Input<K, V> {
     },
 }
 
-/// The answer of a register.
+/// The response to a register operation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Output<V> {
-    /// The answer to a read: the value.
+    /// The response to a read, containing the register's value.
     Value(V),
-    /// The answer to a write.
+    /// The response to a write.
     Written,
-    /// The answer to a compare-and-set that wrote.
+    /// The response to a successful compare-and-set.
     Swapped,
-    /// The answer to a compare-and-set that found another value, which the answer does not contain.
+    /// The response to a failed compare-and-set that does not report the register's actual value.
     NotSwapped,
-    /// The answer to a compare-and-set that found this other value.
+    /// The response to a failed compare-and-set, containing the register's actual value.
     Held(V),
 }
 
-/// Registers that all have the same initial value.
+/// A specification of registers that all have the same initial value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Registers<K, V> {
     initial: V,
@@ -45,7 +45,7 @@ pub struct Registers<K, V> {
 }
 
 impl<K, V> Registers<K, V> {
-    /// Registers with this initial value.
+    /// Creates a specification in which every register starts with the given value.
     pub const fn holding(initial: V) -> Self {
         Self { initial, keys: PhantomData }
     }

@@ -1,5 +1,5 @@
-//! Sets. The operations on each element form a part of the history that is checked separately,
-//! unless some operation reads the whole set.
+//! Specifications for sets. The operations on each element are checked independently, unless some
+//! operation reads the whole set.
 
 use std::{collections::BTreeSet, fmt::Debug, hash::Hash, marker::PhantomData};
 
@@ -20,25 +20,25 @@ pub enum Input<T> {
     Add(T),
     /// Removes an element.
     Remove(T),
-    /// Asks whether an element is in the set.
+    /// Checks whether the set contains an element.
     Contains(T),
     /// Reads all elements.
     Elements,
 }
 
-/// The answer of the set.
+/// The response to a set operation.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "formats", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "formats", serde(rename_all = "snake_case"))]
 #[cfg_attr(feature = "formats", serde(bound(deserialize = "T: serde::Deserialize<'de>")))]
 pub enum Output<T: Ord> {
-    /// The answer to an addition or a removal.
+    /// The response to an add or a remove.
     Done,
     /// The element is in the set.
     Present,
     /// The element is not in the set.
     Absent,
-    /// All elements.
+    /// All elements in the set.
     Elements(#[cfg_attr(feature = "formats", serde(deserialize_with = "each_once"))] BTreeSet<T>),
 }
 
@@ -54,13 +54,14 @@ where
     let count = all.len();
     let elements: BTreeSet<T> = all.into_iter().collect();
     if elements.len() < count {
-        return Err(serde::de::Error::custom("each element of a set can stand there once"));
+        return Err(serde::de::Error::custom("a set must not contain duplicate elements"));
     }
     Ok(elements)
 }
 
 impl<T: Ord> Input<T> {
-    /// Whether this operation can have an answer of this kind, whatever its value.
+    /// Returns `true` if `output` is the right kind of response for this operation. The value in
+    /// the response is ignored.
     pub fn can_have(&self, output: &Output<T>) -> bool {
         match output {
             Output::Done => matches!(self, Self::Add(_) | Self::Remove(_)),
@@ -70,7 +71,7 @@ impl<T: Ord> Input<T> {
     }
 }
 
-/// A set that is initially empty.
+/// A specification of a single set that is initially empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Set<T> {
     elements: PhantomData<fn(T)>,
@@ -190,7 +191,8 @@ fn growing<'a, T: Ord + Hash + Debug + 'a>(
     })
 }
 
-/// Several sets that are initially empty. Each input has the key of its set.
+/// A specification of several sets that are initially empty. Each input includes the key of the set
+/// it operates on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sets<K, T> {
     /// The sets of which some operation reads all elements.
@@ -199,7 +201,7 @@ pub struct Sets<K, T> {
 }
 
 impl<K: Clone + Ord, T> Sets<K, T> {
-    /// The sets of a history.
+    /// Creates a specification for the sets used in a history.
     pub fn of<O>(history: &History<(K, Input<T>), O>) -> Self {
         let inputs = history.operations().iter().map(|operation| &operation.input);
         let read_whole = inputs.filter(|(_, input)| matches!(input, Input::Elements));
@@ -212,7 +214,7 @@ where
     K: Clone + Ord + Hash + Debug + Send + Sync,
     T: Clone + Ord + Hash + Debug + Send + Sync,
 {
-    /// A set, and one of its elements if these are independent.
+    /// The key of a set, plus one element if the set's elements can be checked independently.
     type Key = (K, Option<T>);
     type Input = (K, Input<T>);
     type Output = Output<T>;

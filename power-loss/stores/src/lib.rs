@@ -1,8 +1,8 @@
-//! How all programs of this package are started: `SETTING=unsafe` chooses the setting that a
-//! store's documentation calls unsafe, and everything else is
+//! Configuration shared by all binaries in this package. Set `SETTING=unsafe` to select the setting
+//! that the store's documentation describes as unsafe. For all other options, see
 //! [`PowerLoss::command`](power_loss::PowerLoss::command).
 
-/// Whether the store runs with its unsafe setting.
+/// Returns `true` if the store should run with its unsafe setting.
 pub fn is_unsafe() -> bool {
     std::env::var("SETTING").is_ok_and(|setting| setting == "unsafe")
 }

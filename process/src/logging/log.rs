@@ -1,4 +1,4 @@
-//! Lines of the crate `log`.
+//! Captures records from the `log` crate.
 
 use std::sync::Once;
 

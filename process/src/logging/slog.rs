@@ -1,4 +1,4 @@
-//! Records of the crate `slog`.
+//! Captures records from the `slog` crate.
 
 use std::fmt;
 
@@ -6,7 +6,8 @@ use slog::{Drain, KV as _, Key, Never, OwnedKVList, Record, Serializer};
 
 use super::{Level, is_collecting, write};
 
-/// Passes the lines of a root logger to the traces: `slog::Logger::root(SlogDrain, slog::o!())`.
+/// A drain that forwards log records to traces. Use it as
+/// `slog::Logger::root(SlogDrain, slog::o!())`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SlogDrain;
 

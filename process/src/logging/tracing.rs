@@ -1,4 +1,4 @@
-//! Events of the crate `tracing`.
+//! Captures events from the `tracing` crate.
 
 use std::{
     fmt::{self, Write as _},

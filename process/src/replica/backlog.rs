@@ -1,9 +1,9 @@
-//! Committed entries that wait for the state machine.
+//! The queue of committed entries that are waiting to be applied.
 //!
-//! A replica applies entries as soon as its implementation hands them out. In many servers the state
-//! machine works in the background instead, and falls behind the commit index. Elections, reads and
-//! snapshots then meet a state that is not up to date. So in simulations the state machine is [busy
-//! now and then](crate::Tuning::max_busy_ticks), and the replica goes on without it.
+//! A replica normally applies entries as soon as the implementation returns them. In many real
+//! servers, however, the state machine runs in the background and lags behind the commit index, so
+//! elections, reads and snapshots can see stale state. To simulate this, the state machine is
+//! [occasionally busy](crate::Tuning::max_busy_ticks) while the rest of the replica keeps running.
 
 use std::collections::VecDeque;
 

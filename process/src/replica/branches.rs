@@ -1,80 +1,84 @@
-//! Names for branches of the code that replicas seldom reach. The simulator counts how often each
-//! branch is reached.
+//! Names of rarely reached branches in the replica. The simulator counts how often each one is
+//! reached.
 //!
-//! A process reports a branch as an [`Output::Reached`](crate::Output::Reached) with its name. Add
-//! each new name to `wavetank/tests/seeds/random.rs` too. That test fails if no run reaches the branch.
+//! A process reports a branch by emitting an [`Output::Reached`](crate::Output::Reached) with its
+//! name. When you add a name, also add it to `wavetank/tests/seeds/random.rs`, which fails if no
+//! run reaches the branch.
 
 use crate::process::Control;
 
-/// A restart found a snapshot.
+/// A snapshot was recovered during a restart.
 pub const RECOVERED: &str = "snapshot_recovered";
 /// A snapshot of the replica's own state machine was taken and is durable.
 pub const TAKEN: &str = "snapshot_taken";
-/// The log on the disk was compacted.
+/// The on-disk log was compacted.
 pub const COMPACTED: &str = "log_compacted";
 /// The first chunk of a snapshot was sent.
 pub const SENDING: &str = "snapshot_sending";
-/// A chunk was sent again.
+/// A snapshot chunk was retransmitted.
 pub const REPEATED: &str = "snapshot_chunk_repeated";
-/// The peer has the snapshot, and its implementation has got the message.
+/// The peer received the snapshot, and the accompanying message was delivered to its
+/// implementation.
 pub const SENT: &str = "snapshot_sent";
-/// Sending a snapshot has failed.
+/// A snapshot transfer failed.
 pub const FAILED: &str = "snapshot_failed";
-/// A snapshot was discarded for a newer one while it was being received.
+/// A partially received snapshot was discarded in favour of a newer one.
 pub const SUPERSEDED: &str = "snapshot_superseded";
-/// A snapshot was received, and the implementation did not need it.
+/// A snapshot was received, but the implementation did not need it.
 pub const UNWANTED: &str = "snapshot_unwanted";
-/// A snapshot has replaced the log and the state machine's state.
+/// A snapshot replaced the log and the state machine's state.
 pub const INSTALLED: &str = "snapshot_installed";
 
-/// Everything that can happen to snapshots.
+/// All branches related to snapshots.
 pub const SNAPSHOTS: [&str; 10] =
     [RECOVERED, TAKEN, COMPACTED, SENDING, REPEATED, SENT, FAILED, SUPERSEDED, UNWANTED, INSTALLED];
 
-/// A change of a single voter or of learners took effect at once.
+/// A change to a single voter or to learners took effect without joint consensus.
 pub const CHANGED_AT_ONCE: &str = "members_changed_at_once";
 /// A joint configuration took effect.
 pub const JOINT_ENTERED: &str = "joint_entered";
-/// A joint configuration ended by itself.
+/// The cluster left a joint configuration automatically.
 pub const JOINT_LEFT_AUTOMATICALLY: &str = "joint_left_automatically";
-/// A joint configuration was ended by a request.
+/// The cluster left a joint configuration on request.
 pub const JOINT_LEFT_ON_REQUEST: &str = "joint_left_on_request";
-/// A server that was no member became a learner.
+/// A new server was added as a learner.
 pub const LEARNER_ADDED: &str = "learner_added";
 /// A learner became a voter.
 pub const LEARNER_PROMOTED: &str = "learner_promoted";
 /// A voter became a learner.
 pub const VOTER_DEMOTED: &str = "voter_demoted";
-/// A server that was no member became a voter.
+/// A new server was added as a voter.
 pub const VOTER_ADDED: &str = "voter_added";
-/// A change that updates a member took effect. The simulator counts this, not the replica: a
-/// replica compares the members before and after a change, and an update does not change them.
+/// A change that updates a member took effect. This is counted by the simulator, because the
+/// replica only compares the configurations before and after a change, and an update leaves them
+/// equal.
 pub const MEMBER_UPDATED: &str = "member_updated";
-/// A server is no longer a member.
+/// A member was removed.
 pub const MEMBER_REMOVED: &str = "member_removed";
-/// A leader has applied a change that took away its own vote.
+/// A leader applied a change that removed it from the voters.
 pub const LEADER_REMOVED_ITSELF: &str = "leader_removed_itself";
-/// A change was refused because another change may be under way.
+/// A change was refused because another change may be in progress.
 pub const CHANGE_PENDING: &str = "change_refused_as_pending";
 /// A change was refused for another reason.
 pub const CHANGE_REFUSED: &str = "change_refused";
 /// A server learned from a snapshot that it is a member.
 pub const CAUGHT_UP_BY_SNAPSHOT: &str = "member_caught_up_by_snapshot";
-/// A snapshot was taken ahead of time, for a member that the latest snapshot does not list.
+/// A snapshot was taken ahead of schedule for a member that is not listed in the latest snapshot.
 pub const TAKEN_FOR_A_NEWCOMER: &str = "snapshot_taken_for_a_newcomer";
 
 /// The state machine was busy when there were entries to apply.
 pub const APPLIED_LATER: &str = "applied_later";
 
-/// A restart found a state on disk that is newer than the latest snapshot.
+/// The on-disk state found during a restart was newer than the latest snapshot.
 pub const STATE_ON_DISK: &str = "state_on_disk";
-/// A server crashed between two operations on the files of its state. The simulator counts this.
+/// A server crashed between two file operations of its state machine. This is counted by the
+/// simulator.
 pub const STATE_INTERRUPTED: &str = "state_interrupted";
 
-/// A replica has used a newer format for the first time.
+/// A replica used a newer format for the first time.
 pub const NEW_FORMAT: &str = "new_format";
 
-/// The branch that the simulator counts when a process accepts this request.
+/// Returns the branch that the simulator counts when a process accepts the given request.
 pub const fn accepted(control: &Control) -> &'static str {
     match control {
         Control::Campaign => "campaign_accepted",
@@ -87,7 +91,7 @@ pub const fn accepted(control: &Control) -> &'static str {
     }
 }
 
-/// Everything that can happen to members.
+/// All branches related to membership changes.
 pub const MEMBERS: [&str; 14] = [
     CHANGED_AT_ONCE,
     JOINT_ENTERED,

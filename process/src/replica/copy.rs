@@ -1,4 +1,4 @@
-//! Copies of replicas.
+//! Support for copying a replica.
 
 use super::{Phase, Replica, Running};
 use crate::{adapter::Adapter, log_store::LogStore, state_machine::StateMachine};

@@ -1,26 +1,26 @@
-//! How a running cluster changes to new formats of commands, of snapshots, and of the frames that
-//! replicas send each other.
+//! Migrates a running cluster to new formats for commands, snapshots and frames.
 //!
-//! During an upgrade, members with different versions read the same log. A version reads all
-//! formats up to its [`FORMAT`](StateMachine::FORMAT), and the [messages](Adapter::use_format) that
-//! were introduced with these formats. Two rules protect the members with older versions:
+//! During an upgrade, members running different versions read the same log. Each version can read
+//! all formats up to its [`FORMAT`](StateMachine::FORMAT), as well as the
+//! [messages](Adapter::use_format) introduced with those formats. Two rules protect the members
+//! that run older versions:
 //!
-//! 1. **Announce, then write.** A member announces which formats it reads, by a command in the log.
-//!    Replicas refuse requests in a new format until all members have announced it. The sender of a
-//!    request gets the newest allowed format from [`Replica::common_format`]. Once the log contains
-//!    something in a new format, that format may always be written, even if a restarted member has
-//!    not repeated its announcement yet.
-//! 2. **Do not send what the receiver cannot read.** A replica whose log or state contains
-//!    something in a new format sends all its frames in that format. An older version refuses those
+//! 1. **Announce before writing.** Each member announces the formats it can read with a command in
+//!    the log. Replicas refuse requests in a new format until all members have announced support
+//!    for it. The sender of a request can get the newest allowed format from
+//!    [`Replica::common_format`]. Once the log contains data in a new format, that format is always
+//!    allowed, even if a restarted member has not yet repeated its announcement.
+//! 2. **Do not send data that the receiver cannot read.** Once a replica's log or state contains
+//!    data in a new format, it sends all of its frames in that format. Older versions refuse these
 //!    frames.
 //!
-//! The first rule keeps every member working. The second rule makes mistakes harmless. A server may
-//! have joined with an older version, or returned to an older version after its announcement. Such
-//! a server misreads nothing, but makes no progress until it is upgraded.
+//! The first rule keeps all members working, and the second makes operator errors harmless. For
+//! example, a server might join with an older version, or be downgraded after its announcement.
+//! Such a server never misinterprets data, but makes no progress until it is upgraded.
 //!
-//! All replicas must have the same state. So the announcement has to be a command that older
-//! versions understand and keep in their snapshots. `wavetank-store` uses a client's session for
-//! the announcement. The session ends when the member restarts.
+//! Because all replicas must have the same state, the announcement has to be a command that older
+//! versions understand and include in their snapshots. `wavetank-store` uses a client session for
+//! this, which ends when the member restarts.
 
 use raft_core::{LogSlice, Payload};
 
@@ -33,15 +33,15 @@ use crate::{
 };
 
 impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
-    /// Makes the replica announce to the other members which formats this version reads: as soon as
-    /// there is a leader, and whenever the announcement is missing.
+    /// Makes the replica announce the formats it can read to the other members. It does so as soon
+    /// as there is a leader, and again whenever its announcement is missing.
     #[must_use]
     pub fn announcing(self) -> Self {
         Self { announces: true, ..self }
     }
 
-    /// The newest format that all members read. Requests may use it. It is 1 while the replica
-    /// recovers.
+    /// Returns the newest format that all members can read, and that requests may therefore use.
+    /// Returns 1 while the replica is recovering.
     pub fn common_format(&self) -> u8 {
         self.running().map_or(1, Running::common_format)
     }
@@ -112,5 +112,5 @@ pub(super) fn readable<S: StateMachine>(what: &str, format: u8) -> Result<(), St
         return Ok(());
     }
     let newest = S::FORMAT;
-    Err(format!("{what} has format {format}, and this version reads {newest} at most: start a newer version"))
+    Err(format!("{what} has format {format}, but this version reads at most {newest}: start a newer version"))
 }

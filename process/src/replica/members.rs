@@ -1,5 +1,5 @@
-//! Changes of members (§4). An operator requests a change, and each replica puts it into force when
-//! it applies the change.
+//! Membership changes (§4). An operator requests a change, and it takes effect on each replica when
+//! that replica applies it.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::{
 };
 
 impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
-    /// The implementation, once the log is recovered.
+    /// Returns the Raft implementation, or `None` if the log has not been recovered yet.
     pub fn implementation(&self) -> Option<&A> {
         Some(&self.running()?.raft)
     }

@@ -1,8 +1,8 @@
-//! What a replica does after each input: everything that its implementation wants done.
+//! Processes the implementation's outputs after each input.
 //!
-//! The replica asks the implementation in rounds, until there is nothing more to do. After most inputs
-//! there is nothing to do, or only a message to send. So asking is one function and doing is another,
-//! which is not inlined: together they would make every input slower.
+//! The replica polls the implementation in rounds until no work remains. Most inputs produce no
+//! work, or only a message to send. Polling and processing are therefore separate functions, and
+//! the latter is not inlined, because combining them would slow down every input.
 
 use super::{Io, Phase, Replica, formats, refuse, unframe_command};
 use crate::{
@@ -28,7 +28,7 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
         // Whether the implementation may want something done.
         let mut may_want = true;
         for round in 0.. {
-            assert!(round < MAX_ROUNDS, "{} still wants something done after {round} rounds", A::NAME);
+            assert!(round < MAX_ROUNDS, "{} is still producing outputs after {round} rounds", A::NAME);
             loop {
                 match self.store.finished() {
                     Ok(Some(event)) => {

@@ -1,17 +1,18 @@
-//! Snapshots (§5). A replica takes a snapshot after a number of entries, and sends it to followers
-//! that need compacted entries. A follower that lags replaces its own log by a received snapshot.
+//! Snapshots (§5). A replica takes a snapshot after applying a number of entries, and sends it to
+//! followers that need entries which have been compacted. A lagging follower replaces its log with
+//! the snapshot it receives.
 //!
-//! The order in which things become durable makes this safe:
+//! Safety depends on the order in which data becomes durable:
 //!
-//! - The bytes of a snapshot are saved before the log names the snapshot, and before the
-//!   implementation learns of it.
-//! - Entries are removed only when the log names a snapshot that covers them.
-//! - A snapshot from a peer is first received completely, restored into a new state machine, and
-//!   saved. Only then does the implementation get the message that came with it. The implementation
-//!   may still decide that it does not need the snapshot. Other messages are handled meanwhile.
+//! - The snapshot data is saved before the log references the snapshot, and before the
+//!   implementation is notified of it.
+//! - Entries are removed only after the log references a snapshot that covers them.
+//! - A snapshot from a peer is first received in full, restored into a new state machine, and
+//!   saved. Only then is the accompanying message delivered to the implementation, which may still
+//!   decide that it does not need the snapshot. Other messages are handled in the meantime.
 //!
-//! Encoding a large state takes long. So a replica does it in steps, from a copy that does not
-//! change, and handles other inputs between the steps.
+//! Serializing a large state is slow, so the replica does it incrementally from an immutable copy
+//! and handles other inputs between the steps.
 
 use std::{collections::VecDeque, hash::Hash};
 
@@ -167,7 +168,7 @@ impl<S> Snapshots<S> {
             last, bytes, checksum, machine, stage: Stage::Offered, was_member, ..
         }) = received
         else {
-            panic!("write {number} installs the snapshot of {}, which was not offered", meta.last);
+            panic!("write {number} installs the snapshot of {}, which was never offered", meta.last);
         };
         self.installing.push_back(Installing { number, last, machine, was_member });
         self.base = last.index;
@@ -237,7 +238,7 @@ impl Taking {
 }
 
 impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
-    /// The latest snapshot that this replica holds: its own, or one that it has received.
+    /// Returns the replica's latest snapshot, whether it was taken locally or received from a peer.
     pub fn latest_snapshot(&self) -> Option<&StoredSnapshot> {
         self.running()?.snapshots.latest.as_ref()
     }
@@ -268,13 +269,13 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         // The store distinguishes saved snapshots only by their last entries.
         let is_received = received.as_ref().is_some_and(|received| received.last == self.applied);
         if taking.is_some() || !installing.is_empty() || is_received {
-            return Some("another snapshot is on its way to the disk");
+            return Some("another snapshot is still being saved");
         }
         if self.ahead_to.is_some() {
-            return Some("its members are not known up to the last applied entry");
+            return Some("the configuration at the last applied entry is not known yet");
         }
         if self.applied.index <= self.snapshots.covered() {
-            return Some("the latest snapshot covers all that is applied");
+            return Some("the latest snapshot already covers all applied entries");
         }
         None
     }
@@ -286,13 +287,15 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
     /// new to save, or the members are unknown.
     pub(super) fn take_snapshot<L: LogStore>(&mut self, io: &mut Io<'_, '_, L>) -> Result<(), &'static str> {
         if !L::keeps_snapshots() {
-            return Err("its log store keeps no snapshots");
+            return Err("its log store does not support snapshots");
         }
         if let Some(obstacle) = self.raft.lacks_snapshots().or_else(|| self.snapshot_obstacle()) {
             return Err(obstacle);
         }
-        let configuration =
-            self.raft.configuration().ok_or("it supports no snapshots, as its `configuration` is `None`")?;
+        let configuration = self
+            .raft
+            .configuration()
+            .ok_or("snapshots are not supported because `configuration` is `None`")?;
         let last = self.applied;
         // Committed entries never change, so the index of the last one identifies the state.
         let meta = SnapshotMeta { last, configuration, handle: SnapshotHandle(last.index.0) };
@@ -398,7 +401,7 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
     pub(super) fn compact<L: LogStore>(&mut self, io: &mut Io<'_, '_, L>) -> Result<(), &'static str> {
         let covered = self.snapshots.covered();
         if covered <= self.snapshots.base {
-            return Err("no snapshot covers an entry of its log");
+            return Err("none of its log entries are covered by a snapshot");
         }
         self.compact_to(covered, io);
         Ok(())
@@ -511,7 +514,7 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
             Arrival::Outdated => (),
             Arrival::Corrupted => {
                 *incoming = None;
-                return Err("a snapshot that is not what its chunks promised".to_owned());
+                return Err("a snapshot that does not match its checksum".to_owned());
             }
             Arrival::Complete(bytes) => {
                 let (last, message, checksum) =

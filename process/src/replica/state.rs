@@ -1,7 +1,7 @@
-//! What an exhaustive search needs to recognise the state of a replica.
+//! Hashes a replica's state so that the model checker can recognize it.
 //!
-//! The simulator reads the disk itself, so the log store adds nothing. While a write is not
-//! durable, the replica is not recognised.
+//! The log store is not hashed, because the simulator reads the disk directly. The state cannot be
+//! hashed while a write is pending.
 
 use std::hash::Hash;
 

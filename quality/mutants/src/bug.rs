@@ -1,8 +1,8 @@
-//! Reads bugs from files, and puts them into the sources. A file says what is wrong and which check
-//! has to find it, and contains a diff.
+//! Reads bug files and applies them to the sources. Each file contains a description of the bug,
+//! the check that is expected to detect it, and a diff.
 //!
-//! One copy of the sources contains all bugs, each behind a switch. So their changes must fit
-//! together: only one of them may replace a line, and none may open a brace that it does not close.
+//! All bugs are applied to a single copy of the sources, each behind a switch, so their diffs must
+//! be compatible. No two bugs may replace the same line, and a bug must close every brace it opens.
 
 use std::{collections::BTreeMap, path::Path};
 

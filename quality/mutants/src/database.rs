@@ -1,5 +1,5 @@
-//! A key-value store that is saved to a file after each command. The bugs whose names begin with
-//! `database-` are in here, or in how a replica uses a database.
+//! A key-value store that is saved to a file after each command. Bugs whose names start with
+//! `database-` modify either this store or the replica code that uses a database.
 
 use std::io::{self, ErrorKind, Write as _};
 

@@ -1,5 +1,6 @@
-//! Keeps the questions of `wavetank exam` sharp. Each has to find a bug: the one of its name in
-//! `raft-core`, and the mutants of other Rafts whose files name it.
+//! Verifies that the questions (test cases) of `wavetank exam` detect bugs. Each question must
+//! catch the `raft-core` bug of the same name, as well as any mutant of another Raft implementation
+//! whose file lists that question.
 
 use std::{fs, path::PathBuf};
 

@@ -1,4 +1,4 @@
-//! Builds the scratch copy, and explores it with the simulator.
+//! Builds the scratch copy and runs random simulations against it.
 
 use std::{
     fmt::Display,

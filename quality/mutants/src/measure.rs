@@ -1,4 +1,5 @@
-//! Measures what `wavetank exam` finds of the mutants of other Rafts, and writes the tables.
+//! Measures which mutants of other Raft implementations `wavetank exam` detects, and writes the
+//! result tables.
 
 use std::{fmt::Write as _, fs};
 

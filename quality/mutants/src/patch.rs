@@ -1,4 +1,5 @@
-//! The file of a bug: a few sentences, an empty line, fields such as `Source: …`, and a unified diff.
+//! The bug file format: a short description, a blank line, fields such as `Source: …`, and a
+//! unified diff.
 
 use std::{fs, path::Path};
 

@@ -1,4 +1,5 @@
-//! Prints the table: a line for each bug as soon as its result is known, and then a summary.
+//! Prints the results table: one line per bug as soon as its result is available, followed by a
+//! summary.
 
 use std::time::Duration;
 

@@ -1,9 +1,9 @@
-//! The scratch copy of the workspace. Bugs are put into the copy, and the real sources stay as they
-//! are.
+//! Manages the scratch copy of the workspace. Bugs are applied to this copy, so the real sources
+//! are never modified.
 //!
-//! There is one copy, for one user at a time, and one build directory for all bugs. A file is
-//! written only when its content changes. So the compiler builds only changed files and what
-//! depends on them.
+//! There is a single copy, which only one process may use at a time, and all bugs share one build
+//! directory. Files are only written when their contents change, so only the changed files and
+//! their dependents are rebuilt.
 
 use std::{
     collections::BTreeMap,

@@ -1,4 +1,4 @@
-//! Whether what the exam prints for people is short enough to be read.
+//! Checks that the exam's human-readable output stays within the line count and width limits.
 
 use std::process::Output;
 

@@ -1,4 +1,4 @@
-//! Takes a Raft through `wavetank exam`, as its author would.
+//! Runs `wavetank exam` on a Raft implementation, the same way its author would.
 
 use std::{
     io::{BufRead as _, BufReader},

@@ -1,20 +1,22 @@
-//! Elections (§3.4, §3.6.1), with a pre-vote before them (§9.6).
+//! Leader election (§3.4, §3.6.1) and pre-vote (§9.6).
 //!
 //! # Elections spread the commit index
 //!
-//! Configurations take effect when they are applied. Sometimes only one server knows that the last
-//! change of members is committed, and that server was removed or has a shorter log. A server with a
-//! longer log still needs a quorum of the old configuration. If members of that quorum refuse their votes, or
-//! no longer exist, no server can win (etcd's issue 12359).
+//! A configuration takes effect when it is applied. It can happen that only one server knows that
+//! the latest membership change is committed, and that this server has been removed or has a
+//! shorter log. A server with a longer log then still needs a quorum of the old configuration. If
+//! members of that quorum reject it or no longer exist, no server can win an election (etcd issue
+//! 12359).
 //!
-//! Therefore candidates and voters tell each other the last entry that they know to be committed.
-//! The receiver accepts this if its own log holds the same entry. Then a leader can be elected if
-//! two things hold: a quorum of the last configuration is up, and a voter of the last or the
-//! previous configuration knows that the change is committed. The committed entry in a refusal
-//! counts even if the refusal is of an earlier term. A pre-vote does not raise the terms of voters, so
-//! a voter that refuses may still be in an earlier term.
-//! TiKV's crate has the commit index only in refusals, and drops refusals of earlier terms. With
-//! the preset [`etcd`](crate::Config::etcd), no message of an election contains it.
+//! To avoid this, election messages carry the last entry that the sender knows to be committed. The
+//! receiver treats that entry as committed if its own log contains it. A leader can then be elected
+//! as long as a quorum of the latest configuration is running, and at least one voter in the latest
+//! or previous configuration knows that the change is committed. The committed entry in a rejection
+//! is used even if the rejection has a stale term, because a pre-vote does not raise the terms of
+//! the voters.
+//!
+//! TiKV's `raft` crate includes the commit index only in rejections, and drops rejections with a
+//! stale term. With the [`etcd`](crate::Config::etcd) preset, election messages never include it.
 
 use alloc::vec::Vec;
 
@@ -30,11 +32,12 @@ use crate::{
 };
 
 impl Raft {
-    /// Starts an election now, with the pre-vote before it if the settings ask for one.
+    /// Starts an election immediately, beginning with a pre-vote if pre-vote is enabled.
     ///
     /// # Errors
-    /// When this server leads already, has no vote, is restoring a snapshot, has not applied a
-    /// committed change of members, may be bound by a leader's lease, or has run out of terms.
+    /// Returns an error if this server is already the leader, is not a voter, is restoring a
+    /// snapshot, has not yet applied a committed membership change, may be bound by a leader's
+    /// lease, or has reached the maximum term.
     pub fn campaign(&mut self) -> Result<(), CampaignError> {
         if self.role() == RoleKind::Leader {
             return Err(CampaignError::AlreadyLeader { term: self.term() });
@@ -158,13 +161,14 @@ impl Raft {
         }
     }
 
-    /// Forgets who leads, without leaving the term. If a driver knows that the leader is dead, it
-    /// can call this on a quorum of servers. They can then elect another leader without waiting for
-    /// their timeouts.
+    /// Forgets the current leader while staying in the same term. A driver that knows the leader is
+    /// dead can call this on a quorum of servers, which lets them elect a new leader without
+    /// waiting for their election timeouts.
     ///
     /// # Errors
-    /// When this server is the leader, when it knows no leader, or when leases are in use. A lease is
-    /// safe only if the servers do not help another server to win an election.
+    /// Returns an error if this server is the leader, if no leader is known, or if leases are
+    /// enabled. A lease is only safe as long as followers do not help another server win an
+    /// election.
     pub fn forget_leader(&mut self) -> Result<(), ForgetLeaderError> {
         match &mut self.role {
             Role::Leader(_) => Err(ForgetLeaderError::IsLeader { id: self.config.id }),

@@ -1,5 +1,5 @@
-//! What must hold for a replica between any two calls. A violation is a bug in this crate, and
-//! panics.
+//! Checks the invariants that must hold for a replica between calls. A violation indicates a bug in
+//! this crate and causes a panic.
 
 use super::Raft;
 use crate::{

@@ -1,14 +1,14 @@
-//! Changes of members (§4). They are proposed like commands, and take effect when they are applied.
+//! Membership changes (§4). They are proposed like commands and take effect when they are applied.
 //!
-//! A leader allows one change at a time. It accepts the next one only when it has applied every
-//! entry that may be a change. A configuration takes effect when it is applied, as in etcd, and not
-//! when it enters the log, as in the dissertation. With two changes at once, the quorums of two
-//! configurations in use might not share a server.
+//! The leader allows one change at a time, and accepts a new one only after applying every entry
+//! that might be a change. As in etcd, a configuration takes effect when it is applied. (In the
+//! dissertation, it takes effect when it is appended to the log.) If two changes were in progress
+//! at the same time, the quorums of two active configurations might not overlap.
 //!
-//! The core reads a change from its own log; a driver names only the index. So a driver cannot
-//! apply a change that is not committed, and cannot apply a change twice. A server that does not
-//! know the configuration with which its log began refuses the first change. Otherwise it could
-//! form a new cluster on its own.
+//! The driver only passes an index, and the core reads the change from its own log. The driver
+//! therefore cannot apply an uncommitted change, or apply the same change twice. A server that does
+//! not know the configuration at the start of its log rejects the first change, since it could
+//! otherwise form a new cluster on its own.
 
 use alloc::boxed::Box;
 
@@ -25,26 +25,26 @@ use crate::{
 };
 
 impl Raft {
-    /// Proposes a change of members. The change takes effect on a replica when that replica's
-    /// driver calls [`apply_conf_change`](Self::apply_conf_change).
+    /// Proposes a membership change. The change takes effect on each replica when its driver calls
+    /// [`apply_conf_change`](Self::apply_conf_change).
     ///
     /// # Errors
-    /// As [`propose`](Self::propose). Also when the change does not fit the configuration in force,
-    /// or another change may still be under way. [`ConfChangeValidation`] decides what happens to
-    /// such a change.
+    /// Returns the same errors as [`propose`](Self::propose). Depending on
+    /// [`ConfChangeValidation`], it also returns an error if the change is not valid for the
+    /// current configuration, or if another change may still be in progress.
     pub fn propose_conf_change(&mut self, change: ConfChange) -> Result<Proposed, ProposeError> {
         self.propose_payload(Payload::ConfChange(Box::new(change)))
     }
 
-    /// Puts the change at `index` in force. Call this for every change that is handed out to be
-    /// applied, in log order, and before [`on_applied`](Self::on_applied). Returns the new
-    /// configuration, which the driver stores with the state machine and its snapshots.
+    /// Applies the membership change at `index`. Call this for every change among the committed
+    /// entries, in log order, before calling [`on_applied`](Self::on_applied). Returns the new
+    /// configuration, which the driver should store with the state machine and its snapshots.
     ///
     /// # Errors
-    /// When there is no change to apply at `index`, or when the change does not fit the
-    /// configuration in force. Every replica applies the same changes in the same order, so all of
-    /// them refuse a change that does not fit. The driver then skips it. After an error nothing has
-    /// changed.
+    /// Returns an error if there is no change to apply at `index`, or if the change is not valid
+    /// for the current configuration. All replicas apply the same changes in the same order, so
+    /// they all reject an invalid change, and the driver should skip it. The replica is unchanged
+    /// after an error.
     pub fn apply_conf_change(&mut self, index: LogIndex) -> Result<Configuration, ApplyConfChangeError> {
         let (applied, handed_out) = (self.log.applied(), self.log.handed_out());
         if index <= applied || handed_out < index {

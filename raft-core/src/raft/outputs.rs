@@ -1,4 +1,4 @@
-//! What a replica hands to its driver, and what the driver reports back.
+//! Returns the replica's output to the driver, and handles the driver's acknowledgements.
 
 use alloc::vec::Vec;
 
@@ -61,7 +61,7 @@ impl Raft {
         SoftState { role: self.role(), leader: self.leader() }
     }
 
-    /// Whether [`ready`](Self::ready) would return something.
+    /// Returns `true` if [`ready`](Self::ready) would return `Some`.
     pub fn has_ready(&self) -> bool {
         !self.messages.is_empty()
             || self.log.has_unwritten()
@@ -71,17 +71,18 @@ impl Raft {
             || self.soft_state != self.current_soft_state()
     }
 
-    /// Passes the messages of the next [`Ready`] to `send`, and removes them. They may leave at once.
-    /// After most inputs there is nothing else to do, so a driver that first calls this seldom gets a
-    /// whole `Ready`.
+    /// Removes the messages from the next [`Ready`] and passes them to `send`. They can be sent
+    /// immediately. Most inputs produce nothing but messages, so a driver that calls this first
+    /// rarely has to handle a full `Ready`.
     #[inline]
     pub fn send_messages(&mut self, send: impl FnMut(&Envelope)) {
         self.messages.iter().for_each(send);
         self.messages.clear();
     }
 
-    /// Returns everything that the driver has to do, or `None`. Nothing is returned twice, so the
-    /// driver must do everything. It may call this again before earlier writes are durable.
+    /// Returns the work that the driver has to do, or `None` if there is none. Each item is
+    /// returned only once, so the driver must handle all of them. This method can be called again
+    /// before earlier writes are durable.
     // Drivers ask after every input, and mostly there is nothing: so the question is inlined, and the
     // answer is not.
     #[inline]
@@ -114,8 +115,8 @@ impl Raft {
         Some(self.writes.next(self.hard_state, commit, commits_change, entries, log_end))
     }
 
-    /// Takes back the vector of messages that have been sent, to reuse its memory. Calling this is
-    /// optional.
+    /// Gives a message vector back to the replica after sending, so that its allocation can be
+    /// reused. Calling this is optional.
     pub fn recycle(&mut self, mut messages: Vec<Envelope>) {
         messages.clear();
         if self.messages.capacity() == 0 {
@@ -125,12 +126,12 @@ impl Raft {
         }
     }
 
-    /// Reports that a write is durable. A candidate's own vote may have waited for this, or entries
-    /// that a leader could not commit before.
+    /// Notifies the replica that a write is durable. This may allow a candidate to count its own
+    /// vote, or a leader to commit more entries.
     ///
     /// # Errors
-    /// When the receipt does not belong to the oldest write under way, or to this replica. Then
-    /// nothing has changed, and the write still counts as not durable.
+    /// Returns an error if the receipt is not for this replica's oldest pending write. In that case
+    /// the replica is unchanged, and the write is still not considered durable.
     pub fn on_persisted(&mut self, receipt: Receipt) -> Result<(), ReceiptError> {
         let write = self.writes.acknowledge(receipt)?;
         if write.snapshot == Some(self.log.base().index) {
@@ -147,11 +148,12 @@ impl Raft {
         Ok(())
     }
 
-    /// Reports that the state machine has applied everything up to `index`.
+    /// Notifies the replica that the state machine has applied all entries up to `index`.
     ///
     /// # Errors
-    /// When `index` is lower than before, or higher than what was handed out. If a snapshot was
-    /// restored meanwhile, an index that it covers is accepted, and has no effect.
+    /// Returns an error if `index` is lower than the previous applied index, or higher than the
+    /// last index given to the driver to apply. If a snapshot was restored in the meantime, an
+    /// index covered by that snapshot is accepted and ignored.
     pub fn on_applied(&mut self, index: LogIndex) -> Result<(), AppliedError> {
         let (applied, handed_out) = (self.log.applied(), self.log.handed_out());
         if index < applied && index <= self.log.base().index {

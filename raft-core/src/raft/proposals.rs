@@ -1,4 +1,4 @@
-//! Proposals: how commands enter the log (§3.5, §6.2).
+//! Handles proposals, which add commands to the log (§3.5, §6.2).
 
 use alloc::vec::Vec;
 
@@ -13,23 +13,23 @@ use crate::{
     role::{Leader, Role},
 };
 
-/// Where a proposal has gone. It is not committed yet.
+/// The result of an accepted proposal. The proposal is not committed yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Proposed {
-    /// The proposal is in this leader's log. It is committed when an entry with the same id is
-    /// handed out to be applied. If another entry is handed out at that index, the proposal will
-    /// never be committed.
+    /// The proposal was appended to this leader's log. It is committed once the driver receives a
+    /// committed entry with the same id. If the driver receives a different entry at that index,
+    /// the proposal will never be committed.
     Appended(EntryId),
-    /// The proposal was sent to the leader, as the [settings](crate::Config::forward_proposals)
-    /// allow. It may be lost, or appended twice.
+    /// The proposal was sent to the leader, because [forwarding](crate::Config::forward_proposals)
+    /// is enabled. It may be lost or appended twice.
     Forwarded {
-        /// The leader, as far as this replica knows.
+        /// The server that this replica believes to be the leader.
         to: NodeId,
     },
 }
 
 impl Proposed {
-    /// The id of the entry, if it is in this replica's log.
+    /// Returns the id of the new entry, or `None` if the proposal was forwarded.
     pub fn id(self) -> Option<EntryId> {
         match self {
             Self::Appended(id) => Some(id),
@@ -39,23 +39,23 @@ impl Proposed {
 }
 
 impl Raft {
-    /// Appends a command to the log and starts to replicate it.
+    /// Appends a command to the log and starts replicating it.
     ///
     /// # Errors
-    /// When this replica does not lead, and may not or cannot forward the command; when it is about
-    /// to stop leading; or when too many bytes are waiting to be committed. The command has had no
-    /// effect and never will.
+    /// Returns an error if this replica is not the leader and cannot forward the command, if it is
+    /// about to give up leadership, or if too many bytes are waiting to be committed. A rejected
+    /// command will never take effect.
     pub fn propose(&mut self, command: Bytes) -> Result<Proposed, ProposeError> {
         self.propose_payload(Payload::Command(command))
     }
 
-    /// Appends several commands in order, and sends them to followers together. This is cheaper
-    /// than [proposing](Self::propose) each command. Returns the result for each command, in the
-    /// same order. (A follower forwards them one by one.)
+    /// Appends several commands in order and sends them to followers as a batch. This is cheaper
+    /// than [proposing](Self::propose) them individually. Returns one result per command, in the
+    /// same order. A follower forwards the commands one at a time.
     ///
     /// # Errors
-    /// As [`propose`](Self::propose), where the sizes of all commands count together. None of the
-    /// commands has had any effect then.
+    /// Returns the same errors as [`propose`](Self::propose), with the quota applied to the
+    /// combined size of the commands. After an error, none of the commands takes effect.
     pub fn propose_all(&mut self, commands: Vec<Bytes>) -> Result<Vec<Proposed>, ProposeError> {
         let Role::Leader(_) = &self.role else {
             return commands.into_iter().map(|command| self.propose(command)).collect();

@@ -1,9 +1,9 @@
 //! Linearizable reads, confirmed by a quorum (§6.4) or by a lease (§6.4.1).
 //!
-//! A lease relies on voters that withhold their votes. A voter that has heard from a leader grants
-//! no vote for an election timeout, even if it learns of a later term, or no longer knows the
-//! leader. A server that has just started does the same. A leader that has told another server to
-//! campaign no longer has a lease, because that server may win at once.
+//! Leases rely on voters withholding their votes. After hearing from a leader, a voter grants no
+//! votes for one election timeout, even if it learns of a higher term or no longer knows the
+//! leader. A server that has just started does the same. A leader loses its lease when it tells
+//! another server to campaign, because that server may win immediately.
 
 use alloc::vec::Vec;
 
@@ -19,12 +19,12 @@ use crate::{
 };
 
 impl Raft {
-    /// Asks for an index at which a linearizable read may be served. The answer comes as a
-    /// [`ReadState`], once a quorum has confirmed that the leader still leads, or at once under a
+    /// Requests an index at which a linearizable read can be served. The result is delivered as a
+    /// [`ReadState`] once a quorum has confirmed the leader, or immediately if the leader holds a
     /// lease.
     ///
     /// # Errors
-    /// When this replica does not lead, and may not or cannot forward the request.
+    /// Returns an error if this replica is not the leader and cannot forward the request.
     pub fn read_index(&mut self) -> Result<ReadId, ReadError> {
         let leader = self.leader();
         let id = ReadId(self.last_read.0 + 1);

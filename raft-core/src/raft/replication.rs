@@ -1,4 +1,4 @@
-//! Replicates the log (§3.5) and commits what a quorum holds (§3.6.2).
+//! Replicates the log (§3.5) and commits entries once a quorum has stored them (§3.6.2).
 
 use super::Raft;
 use crate::{
@@ -237,12 +237,12 @@ impl Raft {
         }
     }
 
-    /// Reports that the driver could not reach `peer`. The entries that were sent ahead are
-    /// probably lost, so the leader probes where the follower's log matches.
+    /// Reports that the driver could not reach `peer`. Any in-flight entries were probably lost, so
+    /// the leader goes back to probing the follower's log.
     ///
     /// # Errors
-    /// When this replica is not the leader, or `peer` is not one of its followers. The report has
-    /// no effect then.
+    /// Returns an error if this replica is not the leader, or if `peer` is not one of its
+    /// followers. In that case the report is ignored.
     pub fn report_unreachable(&mut self, peer: NodeId) -> Result<(), ReportError> {
         let leader = self.leader();
         let this = self.config.id;

@@ -1,5 +1,5 @@
-//! Snapshots and compaction (§5): removes entries from the log, and sends a snapshot to followers
-//! that need the removed entries.
+//! Snapshots and log compaction (§5). Removes entries from the log, and sends a snapshot to any
+//! follower that needs the removed entries.
 
 use alloc::boxed::Box;
 
@@ -15,19 +15,20 @@ use crate::{
 };
 
 impl Raft {
-    /// The latest snapshot that followers may be sent.
+    /// Returns the latest snapshot that can be sent to followers.
     pub fn snapshot(&self) -> Option<&SnapshotMeta> {
         self.snapshot.as_ref()
     }
 
-    /// Reports that the driver has a durable snapshot of the state machine, which followers may be
-    /// sent from now on. This does not change the log. To remove entries, call
+    /// Notifies the replica that the driver has a durable snapshot of the state machine, which can
+    /// now be sent to followers. This does not change the log. To remove entries, call
     /// [`compact`](Self::compact).
     ///
     /// # Errors
-    /// When the snapshot is not later than the known one, covers entries that were not handed out
-    /// to be applied or are not durable here, or does not end with an entry of this log. (It may
-    /// cover entries that the driver has not yet reported as applied.)
+    /// Returns an error if the snapshot is not newer than the current one, or if its last entry is
+    /// not in this log. It is also an error if the snapshot covers entries that are not durable on
+    /// this server, or that have not been given to the driver to apply. The snapshot may cover
+    /// entries that the driver has not yet reported as applied.
     pub fn snapshot_available(&mut self, snapshot: SnapshotMeta) -> Result<(), SnapshotError> {
         let (last, handed_out) = (snapshot.last, self.log.handed_out());
         if let Some(known) = &self.snapshot
@@ -49,12 +50,13 @@ impl Raft {
         Ok(())
     }
 
-    /// Removes the entries up to `to` from the log in memory. A follower that needs one of them is
-    /// sent the snapshot. The driver decides how many entries before the end of the snapshot it
-    /// keeps, for followers that lag a little.
+    /// Removes the entries up to `to` from the in-memory log. A follower that needs any of them is
+    /// sent the snapshot instead. The driver can choose to keep some of the entries that the
+    /// snapshot covers, for followers that are only slightly behind.
     ///
     /// # Errors
-    /// When the snapshot does not cover the entries, or they were removed already.
+    /// Returns an error if the snapshot does not cover the entries, or if they were already
+    /// removed.
     pub fn compact(&mut self, to: LogIndex) -> Result<(), CompactError> {
         let covered = self.snapshot.as_ref().map_or(LogIndex(0), |snapshot| snapshot.last.index);
         let covered = covered.min(self.log.applied());
@@ -70,13 +72,12 @@ impl Raft {
         Ok(())
     }
 
-    /// Reports how the transmission of a snapshot to `peer` ended. Without this report, a follower
-    /// is sent nothing more until it answers, and a follower that never got the snapshot does not
-    /// answer.
+    /// Reports the outcome of sending a snapshot to `peer`. Without this report, the leader pauses
+    /// replication until the follower replies, which never happens if the snapshot was lost.
     ///
     /// # Errors
-    /// When this replica does not lead, or `peer` is not being sent a snapshot. The report may
-    /// simply be late. It has no effect then.
+    /// Returns an error if this replica is not the leader, or if no snapshot is being sent to
+    /// `peer`. This may just mean that the report arrived late. The report is then ignored.
     pub fn report_snapshot(&mut self, peer: NodeId, outcome: SnapshotOutcome) -> Result<(), ReportError> {
         let leader = self.leader();
         let Role::Leader(role) = &mut self.role else { return Err(ReportError::NotLeader { leader }) };
@@ -88,14 +89,14 @@ impl Raft {
         Ok(())
     }
 
-    /// Whether a follower needs a snapshot that does not exist yet. This is so if two things hold:
-    /// the log no longer has the entries that the follower needs next, and the follower would
-    /// refuse the latest snapshot, because this snapshot does not list it as a member. The driver
-    /// should then take a new snapshot of the applied state.
+    /// Returns `true` if a follower needs a snapshot that does not exist yet. This happens when the
+    /// entries that the follower needs next have been compacted, and the follower would reject the
+    /// latest snapshot because it is not listed there as a member. The driver should then take a
+    /// new snapshot of the applied state.
     ///
-    /// The answer does not depend on the follower's [state](ProgressState). Even a follower in the
-    /// state `Replicate` may need a snapshot: meanwhile the log may have been compacted up to a
-    /// snapshot that is older than the follower's membership.
+    /// The result does not depend on the follower's [state](ProgressState). Even a follower in the
+    /// `Replicate` state may need a snapshot, because the log may since have been compacted up to a
+    /// snapshot that was taken before the follower joined.
     pub fn wants_snapshot(&self) -> bool {
         self.peers().any(|(id, progress)| {
             let previous = progress.next().previous();

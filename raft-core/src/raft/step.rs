@@ -1,8 +1,8 @@
-//! Handles messages from peers: refuses invalid ones, compares terms, and calls the handler for
-//! each kind.
+//! Handles messages from peers: rejects invalid ones, compares terms, and dispatches each message
+//! to its handler.
 //!
-//! Invariant: a message is validated before anything changes. It is handled completely, or refused
-//! with a typed error. No message causes a panic.
+//! Invariant: a message is validated before any state changes. It is either handled completely or
+//! rejected with a typed error. A message never causes a panic.
 
 use core::cmp::Ordering;
 
@@ -21,10 +21,11 @@ impl Raft {
     /// Handles a message from a peer.
     ///
     /// # Errors
-    /// When no correct peer can have sent the message. There are two exceptions, in which the peer
-    /// is correct: a server was removed while its reply was under way
-    /// ([`UnknownPeer`](StepError::UnknownPeer)), and a forwarded proposal cannot be accepted now
-    /// ([`ProposalRefused`](StepError::ProposalRefused)). After an error nothing has changed.
+    /// Returns an error if the message could not have come from a correct peer. Two errors can also
+    /// occur with a correct peer: [`UnknownPeer`](StepError::UnknownPeer), if the sender was
+    /// removed while its reply was in flight, and [`ProposalRefused`](StepError::ProposalRefused),
+    /// if a forwarded proposal cannot be accepted right now. The replica is unchanged after an
+    /// error.
     pub fn step(&mut self, envelope: Envelope) -> Result<(), StepError> {
         self.validate(&envelope)?;
         let Envelope { from, .. } = envelope;

@@ -1,4 +1,4 @@
-//! Time and timers. Time is a number of ticks, never a clock.
+//! Time and timers. The core measures time in ticks and never reads a clock.
 
 use super::Raft;
 use crate::{
@@ -15,17 +15,17 @@ impl Raft {
         self.advance(Ticks(1));
     }
 
-    /// Advances time by several ticks at once: up to the [next timeout](Self::ticks_until_timeout),
-    /// or by all ticks that were missed during a pause.
+    /// Advances time by several ticks in one call. Use this to skip to the [next
+    /// timeout](Self::ticks_until_timeout), or to catch up on the ticks missed during a pause.
     ///
-    /// All ticks count. Otherwise a leader that was paused would be wrong about its lease, which
-    /// would outlast the time for which voters withhold their votes. It would also continue to lead
-    /// without having heard from any follower, in spite of check-quorum. But a timer that has
-    /// expired several times fires only once, because missed heartbeats and past elections are of
-    /// no use. Only the quorum check may run twice.
+    /// Every tick is counted. Otherwise, a paused leader's lease would outlast the period for which
+    /// voters withhold their votes. The leader would also keep its role without hearing from any
+    /// follower, despite check-quorum. However, a timer that expired several times fires only once,
+    /// because there is no point in repeating missed heartbeats or elections. Only the quorum check
+    /// may run twice.
     ///
-    /// Pass ticks on before the messages and requests that arrived after them. Late ticks would
-    /// shorten the time for which a vote is withheld, and lengthen a lease.
+    /// Deliver ticks before any messages and requests that arrived after them. Late ticks would
+    /// shorten the period for which a vote is withheld, and extend a lease.
     pub fn advance(&mut self, ticks: Ticks) {
         // A timer that is not in use may run for any length of time, so the sum saturates.
         let count = |elapsed: &mut Ticks| elapsed.0 = elapsed.0.saturating_add(ticks.0);
@@ -48,9 +48,10 @@ impl Raft {
         self.assert_invariants();
     }
 
-    /// The number of ticks until a timer fires, at least 1. `None` if no timer is running: this
-    /// replica has no vote or waits for its [election timeout](Self::wants_election_timeout), and
-    /// it does not wait for a forwarded read.
+    /// Returns the number of ticks until the next timer fires, which is at least 1. Returns `None`
+    /// if no timer is running. That is the case when no forwarded read is pending and this replica
+    /// is either not a voter or still waiting for its [election
+    /// timeout](Self::wants_election_timeout).
     pub fn ticks_until_timeout(&self) -> Option<Ticks> {
         let until = |due: Ticks, elapsed: Ticks| due.0.saturating_sub(elapsed.0).max(1);
         if let Role::Leader(leader) = &self.role {
@@ -63,18 +64,18 @@ impl Raft {
         election.into_iter().chain(read).min()
     }
 
-    /// Whether the election timer was reset and needs a new timeout. The timer starts when the
-    /// timeout is supplied.
+    /// Returns `true` if the election timer was reset and needs a new timeout. The timer starts
+    /// once the driver supplies the timeout.
     pub fn wants_election_timeout(&self) -> bool {
         self.election_timeout.is_none() && self.role() != RoleKind::Leader
     }
 
-    /// Supplies the election timeout. The driver chooses it at random from T to 2T - 1 ticks, where
-    /// T is [`election_timeout`](crate::Config::election_timeout), so that split votes are rare
-    /// (§3.4).
+    /// Sets the election timeout. To make split votes rare (§3.4), the driver should choose it at
+    /// random between T and 2T - 1 ticks, where T is
+    /// [`election_timeout`](crate::Config::election_timeout).
     ///
     /// # Errors
-    /// When the timeout is outside that range.
+    /// Returns an error if the timeout is outside that range.
     pub fn set_election_timeout(&mut self, timeout: Ticks) -> Result<(), TimeoutError> {
         let base = self.config.election_timeout;
         if timeout < base || 2 * base.0 <= timeout.0 {

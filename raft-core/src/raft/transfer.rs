@@ -1,4 +1,4 @@
-//! Transfer of the leadership (§3.10).
+//! Leadership transfer (§3.10).
 
 use super::Raft;
 use crate::{
@@ -11,13 +11,14 @@ use crate::{
 };
 
 impl Raft {
-    /// Transfers the leadership to another voter: brings its log up to date, and then tells it to
-    /// start an election at once. No command is accepted meanwhile. The transfer is aborted after
-    /// one election timeout, or when this function is called with the replica's own id.
+    /// Transfers leadership to another voter. The leader brings the target's log up to date and
+    /// then tells it to start an election immediately. Proposals are rejected during the transfer.
+    /// The transfer is aborted after one election timeout, or when this method is called with the
+    /// replica's own id.
     ///
     /// # Errors
-    /// When this replica does not lead and may not or cannot forward the request, or when the other
-    /// server has no vote or leads already.
+    /// Returns an error if this replica is not the leader and cannot forward the request, or if the
+    /// target is not a voter or is already the leader.
     pub fn transfer_leadership(&mut self, to: NodeId) -> Result<(), TransferError> {
         let leader_id = self.leader();
         if let (Role::Follower { .. }, Some(leader), true) =

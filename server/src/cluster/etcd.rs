@@ -1,5 +1,5 @@
-//! Runs etcd as a server that `torture` can test and `bench` can measure. Its clients use gRPC. The
-//! few messages that they need are encoded here.
+//! Runs etcd as a target for `torture` and `bench`. The clients use gRPC, and this module encodes
+//! the few messages they need.
 
 use std::{net::SocketAddr, process::Command};
 

@@ -1,4 +1,4 @@
-//! Runs `wavetank-kv` as a server that `torture` can test and `bench` can measure.
+//! Runs `wavetank-kv` as a target for `torture` and `bench`.
 
 use std::{net::SocketAddr, process::Command};
 

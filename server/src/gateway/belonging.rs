@@ -1,9 +1,10 @@
-//! Ensures that a member takes part only with its own data folder. Members of the cluster answer
-//! newcomers, and each member notices when its own folder is the wrong one.
+//! Ensures that a member only participates with its own data folder. Existing members answer join
+//! requests from new ones, and each member detects when it was started with the wrong folder.
 //!
-//! The number of a folder is [registered](wavetank_store::registration) before its member takes
-//! part in anything. So the cluster notices when an id comes back with another folder. A member
-//! that has lost its folder, and with it its votes, can therefore never vote again.
+//! A folder's random id is [registered](wavetank_store::registration) before its member
+//! participates, so the cluster can detect a member id that reappears with a different folder. A
+//! member that has lost its folder, and with it the record of its votes, can therefore never vote
+//! again.
 
 use std::{
     collections::BTreeSet,
@@ -60,7 +61,7 @@ impl Gateway {
         let later = |reason: &str| Some(Answer::Later(reason.to_owned()));
         let origin_is_unknown = origin.is_none();
         if 0 < restored && founder.is_none() {
-            return later("its folder holds a backup, which founds a new cluster: give it an empty folder");
+            return later("a restored backup can only start a new cluster: use an empty folder to join");
         }
         match origin {
             // Another member has registered the folder, and already knows the number of the
@@ -74,8 +75,8 @@ impl Gateway {
         let is_member = view.members.contains(newcomer);
         match view.observed.leader {
             _ if origin_is_unknown && is_member => Some(Answer::Known),
-            _ if origin_is_unknown => later("not all members run this version yet: upgrade them first"),
-            None => later("the cluster has no leader: start its other members"),
+            _ if origin_is_unknown => later("some members still run an older version: upgrade them first"),
+            None => later("the cluster has no leader: start the other members"),
             Some(leader) if REGISTERS <= view.format => {
                 self.register(leader, Registered::Folder(newcomer), folder);
                 None
@@ -89,7 +90,7 @@ impl Gateway {
                 None
             }
             Some(_) => {
-                later("not all members have said yet that they run this version: start or upgrade them")
+                later("some members have not yet confirmed that they run this version: start or upgrade them")
             }
         }
     }
@@ -143,7 +144,7 @@ impl Gateway {
             _ => Ok(()),
         };
         if let Err(error) = written.and_then(|()| self.data.expect_log()) {
-            self.ended(format!("its data folder cannot be written: {error}"));
+            self.ended(format!("failed to write to the data folder: {error}"));
         }
     }
 
@@ -169,7 +170,8 @@ impl Gateway {
     fn wrong_folder_reason(&self, other: NodeId) -> String {
         let (id, remedy) = (self.id, how_to_replace(self.id));
         format!(
-            "its data folder belongs to another cluster than {other}. Either {id} was started with a folder of another cluster, or --peers names members of another cluster. {remedy}"
+            "its data folder and {other} belong to different clusters. Either {id} was started with a \
+             folder from another cluster, or --peers lists members of another cluster. {remedy}"
         )
     }
 
@@ -177,9 +179,9 @@ impl Gateway {
     /// for the operator.
     pub(super) fn lost_entries(&self) -> String {
         if let Err(error) = self.data.identify(|identity| identity.has_lost_entries = true) {
-            log::warn!("the data folder cannot be marked as incomplete: {error}");
+            log::warn!("failed to mark the data folder as incomplete: {error}");
         }
-        let causes = "its data folder is an older copy, or its disk has forgotten what was synced";
+        let causes = "its data folder is an older copy, or its disk lost data that had been synced";
         format!("{LOST_ENTRIES}: {causes}. {}", how_to_replace(self.id))
     }
 }

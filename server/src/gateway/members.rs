@@ -1,5 +1,5 @@
-//! Changes the members when an operator asks for it, and hands over the leadership when a member
-//! stops.
+//! Performs membership changes requested by an operator, and transfers leadership when a member
+//! shuts down.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use super::{Gateway, Mail, REST, View, locked};
 use crate::identity::random_number;
 
 /// Why a member that no longer leads cannot complete a change.
-const LOST: &str = "another member leads by now";
+const LOST: &str = "this member is no longer the leader";
 
 impl Gateway {
     /// Asks the leader to change the members. Returns when the change is in force on this member,
@@ -79,7 +79,7 @@ impl Gateway {
         // A new leader may not have applied everything that is committed. After this read it has.
         let nothing = Request::Command(Command::Get { key: String::new() });
         let read = self.ask(&nothing, deadline.saturating_duration_since(Instant::now())).await;
-        read.map_err(|_| "too few members can be reached")?;
+        read.map_err(|_| "not enough members are reachable")?;
         if let [MemberChange::AddVoter(id)] = change.changes[..]
             && self.view().await.is_some_and(|view| !view.members.is_voter(id))
         {
@@ -104,7 +104,8 @@ impl Gateway {
             if deadline <= Instant::now() {
                 let (has, all) = (has.0, view.observed.commit.0);
                 return Err(format!(
-                    "{id} is a learner until it has caught up, and gets its vote then: it has {has} of {all} entries"
+                    "{id} remains a learner until it catches up, and then becomes a voter: it has {has} of \
+                     {all} entries"
                 ));
             }
             committed = Some(view.observed.commit);
@@ -128,7 +129,7 @@ impl Gateway {
             sleep(5 * REST).await;
         }
         let refusal = locked(&self.refusal).take();
-        Err(refusal.unwrap_or_else(|| "too few members can be reached".to_owned()))
+        Err(refusal.unwrap_or_else(|| "not enough members are reachable".to_owned()))
     }
 
     /// If this member leads, hands over the leadership, so that clients need not wait for an

@@ -1,5 +1,5 @@
-//! Reads, lists, writes and deletes keys, on the [conditions](crate::conditions) that a client
-//! names.
+//! Handlers that read, list, write and delete keys, subject to the [conditions](crate::conditions)
+//! in the request.
 
 use std::{convert::Infallible, sync::Arc};
 
@@ -43,13 +43,13 @@ pub(super) struct Reading {
 type KeyPath = Result<Path<String>, PathRejection>;
 
 fn key_of(path: KeyPath) -> Result<String, Problem> {
-    let bad = |error| Problem::bad(error, "name a key of at most 1,024 bytes, in UTF-8");
+    let bad = |error| Problem::bad(error, "use a UTF-8 key of at most 1,024 bytes");
     let Path(key) = path.map_err(|error| bad(error.body_text()))?;
-    if key.len() <= MAX_KEY { Ok(key) } else { Err(bad(format!("a key of {} bytes", key.len()))) }
+    if key.len() <= MAX_KEY { Ok(key) } else { Err(bad(format!("the key is {} bytes long", key.len()))) }
 }
 
 fn parameters<T>(query: Result<Query<T>, QueryRejection>) -> Result<T, Problem> {
-    let next = "GET /kv/KEY takes stale=true, and GET /kv takes prefix, after and stale";
+    let next = "GET /kv/KEY accepts stale=true; GET /kv accepts prefix, after and stale";
     query.map(|Query(query)| query).map_err(|error| Problem::bad(error.body_text(), next))
 }
 
@@ -62,11 +62,11 @@ async fn query(gateway: &Gateway, request: Request, stale: bool) -> Result<Reply
 }
 
 fn missing(key: &str) -> Problem {
-    Problem::new(StatusCode::NOT_FOUND, format!("no value for {key:?}"), "PUT /kv/KEY writes one")
+    Problem::new(StatusCode::NOT_FOUND, format!("no value for {key:?}"), "create it with PUT /kv/KEY")
 }
 
 fn changed() -> Problem {
-    let (error, next) = ("the key holds something else", "GET it, and try again with its new ETag");
+    let (error, next) = ("the precondition was not met", "GET the key and retry with its new ETag");
     Problem::new(StatusCode::PRECONDITION_FAILED, error, next)
 }
 
@@ -112,7 +112,7 @@ pub(super) async fn list(
     let Listing { prefix, after, stale } = parameters(given)?;
     let request = Request::Server(ServerRequest::List { prefix, after, most: LIST });
     let Reply::Values(values) = query(&gateway, request, stale).await? else {
-        return Err(Failure::NoEffect("the answer is of another kind").into());
+        return Err(Failure::NoEffect("the store returned an unexpected reply type").into());
     };
     let bytes = values.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>();
     let is_cut = values.len() as u64 == LIST || LIST_BYTES <= bytes;
@@ -134,11 +134,11 @@ type Preconditions = (Conditions, Option<String>);
 /// Reads the headers of a request. Errors in them are reported before the content is read.
 fn preconditions(headers: &HeaderMap) -> Result<Preconditions, Problem> {
     let once = headers.get("idempotency-key").map(|once| once.to_str().map(str::to_owned)).transpose();
-    let once = once.map_err(|_| Problem::bad("the header idempotency-key is no text", "leave it out"))?;
+    let once = once.map_err(|_| Problem::bad("the Idempotency-Key header is not valid text", "omit it"))?;
     if once.as_ref().is_some_and(|once| MAX_KEY < once.len()) {
-        return Err(Problem::bad("an idempotency key of more than 1,024 bytes", "choose a shorter one"));
+        return Err(Problem::bad("the idempotency key is longer than 1,024 bytes", "use a shorter one"));
     }
-    let next = "copy an ETag from the answer to a GET, with its quotes, or give *";
+    let next = "use an ETag from a GET response, including the quotes, or use *";
     Ok((Conditions::of(headers).map_err(|error| Problem::bad(error, next))?, once))
 }
 
@@ -179,8 +179,8 @@ impl<'g> Change<'g> {
                 self.attempt_each(tags).await?
             }
             _ if once.is_some() => {
-                let next = "leave out Idempotency-Key, or give If-Match, or If-None-Match: * with a PUT";
-                return Err(Problem::bad("such a condition cannot go with an idempotency key", next));
+                let next = "omit Idempotency-Key, or use either If-Match or (for PUT) If-None-Match: *";
+                return Err(Problem::bad("this condition cannot be combined with an idempotency key", next));
             }
             _ => self.compare().await?,
         };
@@ -188,8 +188,8 @@ impl<'g> Change<'g> {
             Attempted::Done => Ok(()),
             Attempted::ConditionFailed => Err(changed()),
             Attempted::OtherRequest => {
-                let error = "another request was sent with this idempotency key";
-                let next = "use a new key for each request";
+                let error = "this idempotency key was already used for a different request";
+                let next = "use a new idempotency key for each request";
                 Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, error, next))
             }
         }
@@ -225,7 +225,7 @@ impl<'g> Change<'g> {
             reply if reply == other_request() => Ok(Attempted::OtherRequest),
             // The store knows a later start of this member. So the member's data folder is an older
             // copy.
-            _ => Err(Failure::Unknown("the store refuses the requests of this member").into()),
+            _ => Err(Failure::Unknown("the store rejects requests from this member").into()),
         }
     }
 
@@ -272,7 +272,7 @@ impl<'g> Change<'g> {
         let request = Request::Command(Command::Get { key: self.key.clone() });
         match self.ask(&request).await? {
             Reply::Value(value) => Ok(value.map(|value| tag(&self.key, &value))),
-            _ => Err(Failure::NoEffect("the answer is of another kind").into()),
+            _ => Err(Failure::NoEffect("the store returned an unexpected reply type").into()),
         }
     }
 }
@@ -285,10 +285,10 @@ pub(super) async fn write(
 ) -> Result<Response, Problem> {
     let (key, preconditions) = (key_of(key)?, preconditions(&headers)?);
     if headers.contains_key(header::CONTENT_RANGE) {
-        return Err(Problem::bad("a part of a value cannot be written", "send the whole value"));
+        return Err(Problem::bad("partial writes are not supported", "send the whole value"));
     }
     let value = String::from_utf8(content(&headers, body, MAX_VALUE).await?.into()).map_err(|_| {
-        Problem::bad("the value is no text", "send UTF-8, and encode other bytes, for example as Base64")
+        Problem::bad("the value is not valid UTF-8", "encode binary data as text, for example with Base64")
     })?;
     let etag = [(header::ETAG, entity_tag(tag(&key, &value)))];
     Change::new(&gateway, key, Some(value), preconditions).execute().await?;

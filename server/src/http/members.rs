@@ -1,4 +1,4 @@
-//! Adds and removes members.
+//! Handlers that add and remove cluster members.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -41,8 +41,7 @@ pub(super) async fn add(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {
-    let next =
-        "send {\"id\": 4, \"address\": \"HOST:PORT\"}, and \"learner\": true for a member without a vote";
+    let next = "send {\"id\": 4, \"address\": \"HOST:PORT\"}; add \"learner\": true for a non-voting member";
     let body = content(&headers, body, MAX_KEY).await?;
     let NewMember { id, address, learner } =
         serde_json::from_slice(&body).map_err(|error| Problem::bad(error.to_string(), next))?;
@@ -69,14 +68,14 @@ async fn check_address(gateway: &Gateway, id: NodeId, address: &str) -> Result<(
     let port = address.rsplit_once(':').filter(|(host, _)| !host.is_empty() && !host.contains('/'));
     let port = port.and_then(|(_, port)| port.parse::<u16>().ok()).filter(|port| *port != 0);
     if port.is_none() {
-        let error = format!("{address:?} is no address of the form HOST:PORT");
-        return Err(Problem::bad(error, "name the address at which the new member listens for the others"));
+        let error = format!("{address:?} is not an address of the form HOST:PORT");
+        return Err(Problem::bad(error, "specify the address on which the new member listens for peers"));
     }
     let view = gateway.view().await;
     let members = view.map(|view| gateway.addresses(&view)).unwrap_or_default();
     if let Some((other, _)) = members.iter().find(|(other, at)| **other != id && *at == address) {
-        let error = format!("{other} is at {address}");
-        return Err(Problem::bad(error, "each member has an address of its own: name that of the new one"));
+        let error = format!("{other} already uses the address {address}");
+        return Err(Problem::bad(error, "each member needs a unique address: specify the new member's"));
     }
     // The new member may still be starting.
     let reached = timeout(REACHING, async {
@@ -85,14 +84,14 @@ async fn check_address(gateway: &Gateway, id: NodeId, address: &str) -> Result<(
         }
     });
     reached.await.map_err(|_| {
-        let error = format!("no server listens at {address}");
-        let next = "start the new member first, and make sure that this one can reach it there";
+        let error = format!("no server is listening on {address}");
+        let next = "start the new member first, and check that this member can reach it at that address";
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, error, next)
     })
 }
 
 fn unchanged(reason: String) -> Problem {
-    let next = "see /status, and try again: a change that is sent twice takes effect once";
+    let next = "check /status and try again: it is safe to send the same change twice";
     Problem { status: StatusCode::SERVICE_UNAVAILABLE, error: reason, effect: "unknown", next }
 }
 
@@ -101,7 +100,7 @@ pub(super) async fn remove(
     id: Result<Path<NodeId>, PathRejection>,
 ) -> Result<Response, Problem> {
     let bad = |error: PathRejection| {
-        Problem::bad(error.body_text(), "name the id of a member, such as DELETE /members/4")
+        Problem::bad(error.body_text(), "specify a member id, for example DELETE /members/4")
     };
     let Path(id) = id.map_err(bad)?;
     let change = ConfChange {

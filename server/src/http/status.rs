@@ -1,4 +1,4 @@
-//! The state of a member, for people, for load balancers and for Prometheus.
+//! Handlers that report a member's status to operators, load balancers and Prometheus.
 
 use std::{sync::Arc, time::Duration};
 
@@ -57,8 +57,8 @@ pub(super) async fn health(State(gateway): State<Arc<Gateway>>) -> Result<Respon
     if HEALTHY <= silence {
         return Err(Problem::new(
             StatusCode::SERVICE_UNAVAILABLE,
-            format!("the disk of this member has not answered for {} s", silence.as_secs()),
-            "look for errors of this disk in the system's log; other members still serve clients",
+            format!("the disk of this member has not responded for {} s", silence.as_secs()),
+            "check the system log for disk errors; other members can still serve clients",
         ));
     }
     answer?;
@@ -97,44 +97,44 @@ pub(super) async fn metrics(State(gateway): State<Arc<Gateway>>) -> Result<Strin
         return Ok("wavetank_kv_up 0\n".to_owned());
     };
     let mut page = Page::default();
-    page.one("up", "Whether this member has recovered.", 1);
+    page.one("up", "Whether this member has finished recovery.", 1);
     let observed = &view.observed;
-    page.one("leads", "Whether this member leads.", (observed.leader == Some(gateway.id)).into());
+    page.one("leads", "Whether this member is the leader.", (observed.leader == Some(gateway.id)).into());
     page.one("term", "The current term of this member.", observed.term.0);
-    page.one("commit_index", "The last entry that this member knows to be committed.", observed.commit.0);
-    page.one("applied_index", "The last entry that its store has applied.", observed.applied.0);
+    page.one("commit_index", "Index of the last entry known to be committed.", observed.commit.0);
+    page.one("applied_index", "Index of the last entry applied to the store.", observed.applied.0);
     for outcome in ["answered", "without_effect", "unknown"] {
         let name = format!("requests_{outcome}_total");
         let count = locked(&gateway.outcomes).get(outcome).copied().unwrap_or(0);
-        page.one(&name, "Requests of clients of this member, by how they ended.", count);
+        page.one(&name, "Number of client requests to this member that had this outcome.", count);
     }
-    page.one("store_keys", "The keys in its store.", view.keys as u64);
-    page.one("store_bytes", "The bytes of these keys and their values.", view.bytes as u64);
-    page.one("log_entries", "The entries in its log.", view.log_entries);
-    page.one("snapshot_index", "The last entry in its latest snapshot.", view.snapshot.0.0);
-    page.one("snapshot_bytes", "The length of its latest snapshot.", view.snapshot.1 as u64);
+    page.one("store_keys", "Number of keys in the store.", view.keys as u64);
+    page.one("store_bytes", "Total size of all keys and values, in bytes.", view.bytes as u64);
+    page.one("log_entries", "Number of entries in the log.", view.log_entries);
+    page.one("snapshot_index", "Index of the last entry in the latest snapshot.", view.snapshot.0.0);
+    page.one("snapshot_bytes", "Size of the latest snapshot, in bytes.", view.snapshot.1 as u64);
     let events = locked(&gateway.events)
         .clone()
         .into_iter()
         .map(|(event, count)| (format!("{{event=\"{event}\"}}"), count as f64));
-    page.add("events_total", "Rare events, such as snapshots and membership changes.", events);
+    page.add("events_total", "Number of rare events, such as snapshots and membership changes.", events);
 
     let peer = |id: &NodeId| format!("{{peer=\"{}\"}}", id.number());
     let behind = |matched: &LogIndex| observed.commit.0.saturating_sub(matched.0) as f64;
     let lag = view.matched.iter().map(|(id, matched)| (peer(id), behind(matched)));
-    page.add("peer_lag_entries", "Committed entries that a follower of this leader lacks.", lag);
+    page.add("peer_lag_entries", "Number of committed entries that the follower is missing.", lag);
     let peers = gateway.network.peers();
     let each = |value: fn(&PeerState) -> f64| peers.iter().map(move |(id, state)| (peer(id), value(state)));
     let connected = each(|peer| peer.is_connected.into());
-    page.add("peer_connected", "Whether this member is connected to another one.", connected);
+    page.add("peer_connected", "Whether this member is connected to the peer.", connected);
     let queued = each(|peer| peer.queued_bytes as f64);
-    page.add("peer_queued_bytes", "How many bytes wait to be sent to another member.", queued);
+    page.add("peer_queued_bytes", "Number of bytes queued for sending to the peer.", queued);
     let lost = each(|peer| peer.lost_messages as f64);
-    page.add("peer_lost_messages_total", "Messages to another member that could not be sent.", lost);
+    page.add("peer_lost_messages_total", "Number of messages that could not be sent to the peer.", lost);
 
     let disk = locked(&gateway.disk).clone();
-    page.one("disk_written_bytes_total", "What was written to the log and to snapshots.", disk.written_bytes);
-    Ok(page.0 + &histogram("disk_sync_seconds", "How long it takes until a write is durable.", &disk))
+    page.one("disk_written_bytes_total", "Total bytes written to the log and snapshots.", disk.written_bytes);
+    Ok(page.0 + &histogram("disk_sync_seconds", "Time taken to sync writes to disk.", &disk))
 }
 
 /// A histogram in the format of Prometheus.
@@ -151,11 +151,11 @@ fn histogram(name: &str, help: &str, disk: &DiskUse) -> String {
 }
 
 pub(super) async fn kill_leader(State(gateway): State<Arc<Gateway>>) -> Result<Response, Problem> {
-    let next = "serve --local 3 starts a cluster in which it is possible";
+    let next = "use serve --local 3 to start a cluster that allows this";
     if !gateway.is_for_trying {
         return Err(Problem::new(
             StatusCode::FORBIDDEN,
-            "members of this cluster are not killed by HTTP",
+            "this cluster does not allow killing members over HTTP",
             next,
         ));
     }

@@ -1,4 +1,4 @@
-//! The clients of a cluster under test. They record a history of their operations.
+//! Clients that send requests to the cluster under test and record a history of their operations.
 
 use std::{
     collections::BTreeMap,
@@ -184,7 +184,7 @@ async fn watch(shared: Arc<Shared>, mut client: impl Client, member: usize) {
             let (leaders, rivals) = &mut *locked(&shared.leaders);
             let first = *leaders.entry(term).or_insert(member);
             if first != member {
-                *rivals = Some(format!("n{first} and n{member} have both led term {term}"));
+                *rivals = Some(format!("n{first} and n{member} were both leader in term {term}"));
             }
         }
         sleep(Duration::from_millis(40)).await;

@@ -1,4 +1,4 @@
-//! The faults that `torture` injects, and whether they have taken effect.
+//! Injects the faults for `torture` and tracks whether they took effect.
 
 use std::{collections::BTreeMap, fmt, io, time::Duration};
 
@@ -235,7 +235,7 @@ impl<S: Server> Cluster<S> {
         {
             let mut client = self.server.client(address);
             if !serves(&mut client, &format!("without-{victim}"), COMES_BACK).await {
-                recorder.accuse(format!("n{member} does not serve while the disk of n{victim} hangs"));
+                recorder.accuse(format!("n{member} is not serving while the disk of n{victim} is hung"));
                 return false;
             }
         }

@@ -1,9 +1,10 @@
-//! Mistakes of operators: a member is started with a wrong data folder, or with other founders in
-//! `--peers`.
+//! Simulates operator errors: starting a member with the wrong data folder, or with different
+//! initial members in `--peers`.
 //!
-//! Either the member refuses to serve and says what to do, or nothing may be lost. The other
-//! members keep running, and may need its vote. A member that has refused gets its own folder back,
-//! as an operator would do. Otherwise it keeps the folder that it was started with.
+//! The member must either refuse to serve and explain what to do, or serve without losing any data.
+//! The other members keep running and may need its vote. If the member refuses, the test restores
+//! its original folder, as an operator would. Otherwise, the member keeps the folder it was started
+//! with.
 
 use std::{collections::BTreeMap, fs, io, path::Path, time::Duration};
 
@@ -88,7 +89,7 @@ impl<S: Server> Cluster<S> {
         if serves(&mut client, "theirs", Duration::from_secs(20)).await {
             Ok(())
         } else {
-            Err(io::Error::other("another cluster does not serve: see another.log"))
+            Err(io::Error::other("the second cluster is not serving: see another.log"))
         }
     }
 }

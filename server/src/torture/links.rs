@@ -1,5 +1,5 @@
-//! The network between members. Each member is reached through a proxy. The proxy knows which
-//! member has opened a connection, and can delay its data or hold it back.
+//! The network between members. All traffic to a member goes through a proxy, which identifies the
+//! member that opened each connection and can delay or block its data.
 
 use std::{
     collections::BTreeMap,

@@ -1,7 +1,8 @@
-//! The checks, which examine the inner state of a cluster after every event.
+//! Checks that inspect the internal state of a cluster after every event.
 //!
-//! [`checks`] compares a run with each invariant. It needs to know [who is a member](members) and
-//! [what the disks hold](audit). Both are worked out without trusting the implementations.
+//! The [`checks`] module verifies each invariant during a run. To do so, it needs the [cluster
+//! membership](members) and the [contents of each disk](audit). Both are determined without
+//! trusting the implementation under test.
 
 pub mod names;
 pub mod members;

@@ -1,23 +1,23 @@
-//! The core of the simulator: servers with their disks and clocks, the network between them,
-//! and the one loop that moves them.
+//! The core of the simulator: the servers with their disks and clocks, the network that connects
+//! them, and the event loop that drives them.
 //!
-//! Everything happens on one thread, one event at a time, in virtual time. Everything random, such
-//! as the latency of a message, is one of the run's [choices](crate::choices). After every event,
-//! the [checks] look at what this event changed.
+//! The simulation runs on a single thread, one event at a time, in virtual time. Every random
+//! value, such as the latency of a message, is one of the run's [choices](crate::choices). After
+//! each event, the [checks] inspect the state that it changed.
 //!
-//! | type | what it is |
+//! | type | purpose |
 //! |---|---|
-//! | `Cluster` | the servers, the clients and the `World`. It decides which event comes next |
-//! | `SimulatedServer` | one server: its process, disk and clock |
-//! | `World` | what the servers share: time, network, checks, trace |
+//! | `Cluster` | owns the servers, the clients and the `World`, and picks the next event |
+//! | `SimulatedServer` | a single server with its process, disk and clock |
+//! | `World` | the state shared by all servers: time, network, checks and trace |
 //!
-//! `SimulatedServer::handle` handles an input. It has access to the `World`, and changes no other
-//! server.
+//! `SimulatedServer::handle` processes an input. It has access to the `World`, but never modifies
+//! another server.
 //!
-//! The simulator injects no faults of its own. The [fault injector](crate::fault_injector) or a
-//! scenario does, always through [`Cluster::apply`].
+//! The simulator does not inject faults itself. They come from the [fault
+//! injector](crate::fault_injector) or from a scenario, and always go through [`Cluster::apply`].
 //!
-//! `ARCHITECTURE.md` follows one write from end to end.
+//! See `ARCHITECTURE.md` for an end-to-end walkthrough of a single write.
 
 pub mod implementation;
 pub mod action;
@@ -103,7 +103,8 @@ pub struct Cluster {
 
 /// The main loop.
 impl Cluster {
-    /// Runs the next event. Returns `false` if there is none, or if a violation has ended the run.
+    /// Runs the next event. Returns `false` if there are no more events or a violation has ended
+    /// the run.
     pub fn step(&mut self) -> bool {
         if self.world.violation.is_some() {
             return false;
@@ -126,8 +127,8 @@ impl Cluster {
         true
     }
 
-    /// Runs the events that are due by `until`, and stops when `goal` is reached. Returns whether
-    /// `goal` was reached.
+    /// Runs the events that are due by `until`, stopping early if `goal` is reached. Returns `true`
+    /// if `goal` was reached.
     pub fn run_until(&mut self, until: Time, mut goal: impl FnMut(&Self) -> bool) -> bool {
         let mut events_at_once = 0;
         while !goal(self) {
@@ -141,14 +142,15 @@ impl Cluster {
         true
     }
 
-    /// Whether so many events have come at one instant that they seem to have no end, as when a server writes
-    /// again after each write. Then no more of them run.
+    /// Returns `true` if so many events have occurred at a single instant that the cluster appears
+    /// to be in an infinite loop, for example because every write triggers another write. No
+    /// further events are run in that case.
     #[doc(hidden)]
     pub fn is_spinning(&self) -> bool {
         self.world.is_spinning
     }
 
-    /// Runs all events that are due by `until`, and advances the time to that moment.
+    /// Runs all events that are due by `until`, then advances virtual time to `until`.
     pub fn run_to(&mut self, until: Time) {
         self.run_until(until, |_| false);
         if self.world.violation.is_none() && !self.is_spinning() {
@@ -156,42 +158,44 @@ impl Cluster {
         }
     }
 
-    /// When the next event is due.
+    /// Returns the time at which the next event is due.
     pub fn next_event(&self) -> Option<Time> {
         self.world.queue.next_time()
     }
 }
 
-/// What is kept of a run besides its result.
+/// Selects the data that is kept from a run in addition to its result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Keep {
-    /// The trace: everything that happened.
+    /// Keep a trace of all events.
     pub trace: bool,
-    /// The actions on the cluster, from which the run can be played again.
+    /// Record the actions applied to the cluster, so that the run can be replayed.
     pub recording: bool,
-    /// Every message between servers, so that an old one can [arrive again](Action::Redeliver).
+    /// Keep every message between servers, so that old messages can be
+    /// [redelivered](Action::Redeliver).
     pub messages: bool,
 }
 
-/// Counters of a run, apart from those of faults and checks.
+/// General counters for a run. Faults and checks are counted separately.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Tally {
-    /// Elections won.
+    /// The number of elections won.
     pub elections: u64,
-    /// Changes of members that took effect on any server. The end of a joint configuration does not
-    /// count.
+    /// The number of membership changes that took effect on any server. Leaving a joint
+    /// configuration is not counted.
     pub changes: u64,
-    /// Crashes that lost bytes a process had written.
+    /// The number of crashes that lost data written by a process.
     pub lossy_crashes: u64,
-    /// Servers that refused to serve after a mistake of their operator.
+    /// The number of servers that refused to serve after an operator error.
     pub noticed_mistakes: u64,
-    /// Messages that a process refused as impossible.
+    /// The number of messages that a process rejected as impossible.
     pub refused_messages: u64,
-    /// Messages that the implementation of the sender could not describe. The checks do not know what
-    /// such a message promises.
+    /// The number of messages that the sender's implementation could not describe. The checks
+    /// cannot determine what these messages promise.
     pub undescribed_messages: u64,
-    /// The broken rules that need a declaration which the implementation has not made. Some apply
-    /// only to Rafts with a certain feature: `trial` finds out which are warnings.
+    /// Broken rules that depend on a declaration that the implementation did not make. Some only
+    /// apply to implementations with a particular feature, so `trial` determines which are reported
+    /// as warnings.
     #[serde(skip)]
     pub warnings: Warnings,
 }
@@ -208,10 +212,10 @@ impl std::fmt::Debug for Cluster {
 }
 
 impl Cluster {
-    /// Like [`of`](Cluster::of), with empty disks and with clients that use the key-value store.
+    /// Like [`of`](Cluster::of), but starts with empty disks and uses key-value store clients.
     ///
     /// # Panics
-    /// When there is no implementation, or no voter.
+    /// Panics if there are no implementations or no voters.
     pub fn new(
         options: ClusterOptions,
         programs: &[Arc<dyn Implementation>],
@@ -222,15 +226,15 @@ impl Cluster {
         Self::of(recorder(KvWorkload::default()), options, &[], programs, checks, choices, keep)
     }
 
-    /// A cluster whose servers have just been started. If there are several implementations, n1
-    /// runs the first one, n2 the second one, and so on, from the beginning again after the last one.
-    /// `recorder` chooses the clients' requests. The state machine of every implementation must
-    /// understand these requests.
+    /// Creates a cluster and starts its servers. Multiple implementations are assigned round-robin:
+    /// n1 runs the first, n2 runs the second, and so on. `recorder` generates the client requests,
+    /// which the state machine of every implementation must support.
     ///
-    /// `files` has the files that are on each server's disk at the start, by name. They are durable.
+    /// `files` contains the initial files on each server's disk, keyed by name. These files are
+    /// durable.
     ///
     /// # Panics
-    /// When there is no implementation, or no voter.
+    /// Panics if there are no implementations or no voters.
     pub fn of(
         recorder: Box<dyn Recorder>,
         options: ClusterOptions,
@@ -242,7 +246,7 @@ impl Cluster {
     ) -> Self {
         let mut cluster = Self::switched_off(recorder, options, programs, checks, choices, keep);
         let Self { simulated, world, .. } = &mut cluster;
-        assert!(files.len() <= simulated.len(), "there are files for more servers than the cluster has");
+        assert!(files.len() <= simulated.len(), "files were given for more servers than the cluster has");
         for (server, files) in simulated.iter_mut().zip(files) {
             server.install(world, files);
         }
@@ -308,18 +312,18 @@ impl Cluster {
         Self { simulated, clients: Vec::new(), world }
     }
 
-    /// The options that the cluster was set up with.
+    /// Returns the options that the cluster was created with.
     pub fn options(&self) -> &ClusterOptions {
         &self.world.options
     }
 
-    /// The current virtual time.
+    /// Returns the current virtual time.
     pub fn now(&self) -> Time {
         self.world.now
     }
 
-    /// The number of events so far: deliveries, answers of disks, timers, clients' requests and
-    /// answers, and faults.
+    /// Returns the number of events so far. This includes message deliveries, disk completions,
+    /// timers, client requests and responses, and faults.
     pub fn events(&self) -> u64 {
         self.world.events
     }
@@ -329,17 +333,17 @@ impl Cluster {
         self.world.shown_events
     }
 
-    /// The fingerprint of everything that has happened so far.
+    /// Returns the fingerprint of the run so far.
     pub fn fingerprint(&self) -> Fingerprint {
         self.world.fingerprint
     }
 
-    /// The first violation. Nothing happens after it.
+    /// Returns the first violation, if any. A violation ends the run.
     pub fn violation(&self) -> Option<&Violation> {
         self.world.violation.as_ref()
     }
 
-    /// The servers, as the checks see them.
+    /// Returns the servers as seen by the checks.
     pub fn servers(&self) -> &[ObservedServer] {
         &self.world.observed
     }
@@ -364,17 +368,18 @@ impl Cluster {
         self.simulated.iter().all(|server| server.program.takes_requests())
     }
 
-    /// The version of a server's implementation, and the versions to which it may be changed next.
+    /// Returns the implementation version of a server, and the range of versions that it can switch
+    /// to next.
     pub fn versions(&self, position: usize) -> (u64, RangeInclusive<u64>) {
         (self.simulated.at(position).version(), self.simulated.at(position).next_versions())
     }
 
-    /// Whether a server is up.
+    /// Returns the status of a server.
     pub fn status(&self, position: usize) -> &Status {
         self.simulated.at(position).status()
     }
 
-    /// The trace so far; empty if it is not kept.
+    /// Returns the trace so far, or an empty slice if no trace is kept.
     pub fn trace(&self) -> &[Event] {
         self.world.trace.as_deref().unwrap_or_default()
     }
@@ -413,18 +418,17 @@ impl Cluster {
         }
     }
 
-    /// The recorder of the clients' operations.
+    /// Returns the recorder that tracks client operations.
     pub fn recorder(&self) -> &dyn Recorder {
         &*self.world.recorder
     }
 
-    /// The counters of the run.
+    /// Returns the counters for the run.
     pub fn tally(&self) -> Tally {
         Tally { warnings: self.world.checks.warnings(), ..self.world.tally }
     }
 
-    /// How often the processes have reached each rare branch of their code, by the name of the
-    /// branch.
+    /// Returns the number of times each coverage point was reached, keyed by name.
     pub fn branches(&self) -> &BTreeMap<&'static str, u64> {
         &self.world.branches
     }
@@ -436,34 +440,35 @@ impl Cluster {
         moments.map(|moment| (*moment, self.world.branches.contains_key(moment)))
     }
 
-    /// The simulated network.
+    /// Returns the simulated network.
     pub fn network(&self) -> &Network<Packet> {
         &self.world.network
     }
 
-    /// The network's counters, without messages whose receiver was down. Such messages would have
-    /// been lost without any fault.
+    /// Returns the network counters, excluding messages whose receiver was down. Those messages
+    /// would have been lost even without a network fault.
     pub fn noticed(&self) -> NetworkCounters {
         self.world.network.counters().since(self.world.unnoticed)
     }
 
-    /// How often each check ran, and how often it could have failed.
+    /// Returns how often each check ran and how often it was exercised.
     pub fn check_counters(&self) -> BTreeMap<String, CheckCounters> {
         self.world.checks.counters()
     }
 
-    /// How often an implementation broke each [rule](crate::invariants) that it may break.
+    /// Returns how often each [rule](crate::invariants) was broken by an implementation that is
+    /// allowed to break it.
     pub fn allowed(&self) -> &BTreeMap<String, u64> {
         self.world.checks.allowed()
     }
 
-    /// The counters of the requests to a server's disk.
+    /// Returns the request counters for a server's disk.
     pub fn disk_counters(&self, position: usize) -> DiskCounters {
         self.simulated.at(position).disk.counters()
     }
 
-    /// The files of which only a part of the first sectors may survive a loss of power: the server has
-    /// written these sectors together, and not synced them.
+    /// Returns the files whose first sectors may only partially survive a power loss, because the
+    /// server wrote those sectors together and has not synced them.
     pub fn files_with_unsynced_start(&self, position: usize) -> impl Iterator<Item = &FileName> {
         self.simulated.at(position).disk.files_with_unsynced_start()
     }
@@ -473,7 +478,7 @@ impl Cluster {
         self.simulated.at(position).disk.file_lengths()
     }
 
-    /// How many bytes a server has written and not synced.
+    /// Returns the number of bytes that a server has written but not synced.
     pub fn unsynced_bytes(&self, position: usize) -> u64 {
         self.simulated.at(position).disk.unsynced_bytes()
     }
@@ -484,12 +489,12 @@ impl Cluster {
         self.simulated.at(position).program.handles_disk_errors()
     }
 
-    /// Whether a fault was injected into a server's disk and has had no effect yet.
+    /// Returns `true` if this fault was injected into a server's disk but has not taken effect yet.
     pub fn disk_fault_waits(&self, position: usize, fault: DiskFault) -> bool {
         self.simulated.at(position).disk.waits(fault)
     }
 
-    /// Whether a server's state machine was told to be busy and has not been busy yet.
+    /// Returns `true` if a server's state machine has a busy period pending.
     pub fn will_be_busy(&self, position: usize) -> bool {
         self.simulated.at(position).will_be_busy()
     }
@@ -499,8 +504,8 @@ impl Cluster {
         &self.world.places
     }
 
-    /// The places at which threads of a server are held, the latest last. `None` unless it was told to hold
-    /// one, and not yet to resume.
+    /// Returns the locations at which a server's threads are suspended, oldest first. Returns
+    /// `None` unless preemption was requested and the server has not been resumed since.
     #[doc(hidden)]
     pub fn held_threads(&self, server: NodeId) -> Option<&[String]> {
         self.simulated[server].preemptions.held_threads.as_deref()
@@ -511,7 +516,7 @@ impl Cluster {
         self.simulated[server].preemptions.struck.contains(place)
     }
 
-    /// How a server's disk behaves at present.
+    /// Returns the current options of a server's disk.
     pub fn disk_options(&self, position: usize) -> &DiskOptions {
         self.simulated.at(position).disk.options()
     }
@@ -522,29 +527,29 @@ impl Cluster {
         self.simulated.at(position).owes_disk_error()
     }
 
-    /// How many parts per million a server's clock gains.
+    /// Returns the drift of a server's clock in parts per million.
     pub fn drift_ppm(&self, position: usize) -> i64 {
         self.simulated.at(position).clock.drift_ppm()
     }
 
-    /// Every message that was ever in flight, in the order of sending, if they are
-    /// [kept](Keep::messages).
+    /// Returns all messages that were ever in flight, in the order they were sent, provided that
+    /// messages are [kept](Keep::messages).
     pub fn messages(&self) -> &[InFlight<Packet>] {
         self.world.messages.as_deref().unwrap_or_default()
     }
 
-    /// How far the clock of a running server is from its next timer.
+    /// Returns the local time remaining until a running server's next timer fires.
     pub fn until_timer(&self, position: usize) -> Option<Span> {
         self.simulated.at(position).until_timer(self.world.now)
     }
 
-    /// How many clocks now differ from the virtual time by a tick or more.
+    /// Returns the number of clocks that currently differ from virtual time by at least one tick.
     pub fn clocks_apart(&self) -> u64 {
         self.simulated.iter().filter(|server| server.clock_is_off(self.world.now)).count() as u64
     }
 
-    /// The leader of the latest term that has one. Another server may still lead an earlier term,
-    /// if it does not know that it was deposed.
+    /// Returns the position of the leader with the highest term. Another server may still act as
+    /// leader of an earlier term if it has not noticed that it was deposed.
     pub fn leader(&self) -> Option<usize> {
         checks::leader(self.servers()).map(|leader| position(leader.id))
     }
@@ -554,7 +559,7 @@ impl Cluster {
         self.world.arrivals.exchange().map(|exchange| format!(": {exchange}")).unwrap_or_default()
     }
 
-    /// Adds a heading to the trace: a [step](What::Step) or a [remark](What::Remark) of a scenario.
+    /// Adds a scenario [step](What::Step) or [remark](What::Remark) to the trace as a heading.
     pub fn heading(&mut self, heading: What) {
         self.world.note(None, || heading);
     }
@@ -562,7 +567,7 @@ impl Cluster {
 
 /// Inputs that do not come from the network.
 impl Cluster {
-    /// The requests that a server's disk has not answered, in order.
+    /// Returns the pending requests to a server's disk, in order.
     pub fn open_requests(&self, server: NodeId) -> Vec<DiskRequestId> {
         self.simulated[server].open_requests()
     }
@@ -594,7 +599,7 @@ impl Cluster {
         self.simulated[server].handle(&mut self.world, Input::Timer);
     }
 
-    /// The ids of all servers.
+    /// Returns the IDs of all servers.
     #[doc(hidden)]
     pub fn ids(&self) -> impl Iterator<Item = NodeId> + use<> {
         (1..=self.simulated.len() as u64).filter_map(NodeId::new)

@@ -1,8 +1,8 @@
-//! What surrounds the servers of a cluster: [`time`], random decisions ([`choices`]), the
+//! The simulated environment in which servers run: [`time`], random decisions ([`choices`]), the
 //! [`network`], [disks](disk) and [clocks](clock).
 //!
-//! [Clients](client) belong to it too. They send commands of a state machine, such as the built-in
-//! [key-value store](kv).
+//! It also includes the [clients](client), which send commands to a state machine such as the
+//! built-in [key-value store](kv).
 
 pub mod time;
 pub(crate) mod lookup;

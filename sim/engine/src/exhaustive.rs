@@ -1,41 +1,44 @@
-//! Tries every run of a small scope, and looks at each state once.
+//! Bounded model checking: explores every run within a small scope, visiting each state once.
 //!
-//! Random runs prove nothing when they find nothing. This search does, for a [`Scope`]: a state from
-//! which only a few things can happen, each a few times. Messages arrive in every order, or never.
-//! The search goes through the same [clusters](crate::cluster) as random runs, with the same checks,
-//! and with the real code of the implementation.
+//! A random run that finds no bug proves nothing. This search does prove something, but only for a
+//! [`Scope`]: a starting state and a small set of events, each of which can occur a limited number
+//! of times. Messages may be delivered in any order or not at all. The search runs the real
+//! implementation code, using the same [clusters](crate::cluster) and checks as random runs.
 //!
-//! # Time stands still
+//! # Time does not advance
 //!
-//! Disks answer at once, except slow ones, and messages between clients and servers arrive at once.
-//! No timer fires by itself: an election timeout is a possibility of the scope. A server that loses
-//! its power starts again at once. What it has not synced is lost.
+//! Disks respond immediately unless they are slow, and messages between clients and servers are
+//! delivered immediately. Timers never fire on their own. Instead, an election timeout is one of
+//! the events that a scope can allow. A server that loses power restarts immediately, and its
+//! unsynced data is lost.
 //!
-//! # Each state once
+//! # State deduplication
 //!
-//! Most states are reached in many ways. A digest of everything that decides what can happen later
-//! tells whether a state is known. Three reductions leave out more:
+//! Most states can be reached in many ways. The search recognizes known states by a digest of
+//! everything that affects future behaviour. Three further reductions shrink the state space:
 //!
-//! - A state need not be visited if a known one differs only by more messages in flight. These may
-//!   never arrive, so everything that can happen here can also happen there.
-//! - Of several equal messages on one link, only one arrives next.
-//! - If two steps concern different servers, their order makes no difference. Only one order is tried:
-//!   the one in which the smaller step comes first, in an order of steps that is the same in every
-//!   state.
+//! - A state is skipped if a known state is identical except for having more messages in flight.
+//!   Those messages might never be delivered, so the known state allows everything that the skipped
+//!   one does.
+//! - If several identical messages are in flight on a link, only one is considered for the next
+//!   delivery.
+//! - Two steps that affect different servers commute, so only one of their orders is tried. The
+//!   smaller step goes first, according to an ordering of steps that is the same in every state.
 //!
-//! The last reduction could hide states that are known from elsewhere. It does not, because states are
-//! visited in the order in which they were found, and steps are tried in their order. So of all
-//! shortest ways to a violation, the smallest is never left out: any reason to do so would lead to a
-//! smaller one.
+//! Combined with deduplication, the last reduction could in principle hide states. This does not
+//! happen, because states are visited in the order they were discovered and steps are tried in
+//! sorted order. Among the shortest paths to a violation, the smallest one is never pruned, since
+//! any reason to prune it would imply a smaller path.
 //!
-//! # Shortest first
+//! # Breadth-first order
 //!
-//! States are visited in the order of their depth, so the first violation is one of the shortest.
-//! Memory holds a digest for each state, and how it was reached. Each thread also keeps the clusters
-//! of some states that it visits next. Other clusters are made again from the beginning.
+//! States are visited in order of depth, so the first violation found has one of the shortest
+//! paths. For each state, the search stores a digest and how the state was reached. Each thread
+//! also caches the clusters for some of the states it will visit next. Other clusters are rebuilt
+//! from the initial state.
 //!
-//! The result does not depend on the number of threads, and a search that was ended can [go on](Begun)
-//! later.
+//! The result does not depend on the number of threads, and an interrupted search can be
+//! [resumed](Begun) later.
 
 mod scope;
 mod position;
@@ -75,25 +78,26 @@ pub use crate::compat::exhaustive::*;
 /// The kind of step that is a recovery.
 const RECOVER: &str = "recover";
 
-/// What a search has found so far. It can be saved each time that it is shown: see [`Begun`].
+/// The results of a search so far. Each progress update can be saved to resume the search later.
+/// See [`Begun`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Searched {
-    /// How many different states were reached.
+    /// The number of distinct states reached.
     pub states: u64,
-    /// How many steps were tried from these states.
+    /// The number of steps tried from these states.
     pub steps: u64,
-    /// The number of steps to the last state that was reached.
+    /// The number of steps needed to reach the most recent state.
     pub depth: u64,
-    /// How many steps were of each kind. The arrivals of messages come first, and recoveries last.
+    /// The number of steps of each kind. Message deliveries are listed first and recoveries last.
     pub kinds: Vec<(String, u64)>,
-    /// For each check, whether it was exercised. Empty until the search has ended.
+    /// Whether each check was exercised. This is empty until the search ends.
     #[serde(skip)]
     pub checks: BTreeMap<&'static str, bool>,
-    /// How many states could not be recognised, and the first reason. Such a state counts as new each
-    /// time.
+    /// The number of states that could not be hashed, and the reason for the first one. Such a
+    /// state is treated as new every time it is reached.
     pub unrecognised: Option<(u64, String)>,
-    /// How the search ended.
+    /// The outcome of the search.
     #[serde(skip, default = "Ending::interrupted")]
     pub ending: Ending,
     /// Why the search proves nothing although it is complete.
@@ -117,27 +121,26 @@ struct SavedState(u32, SavedTurn, u128, Vec<u64>);
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct SavedTurn(u16, Option<(Interruption, u8)>);
 
-/// How a search ended.
+/// The outcome of a search.
 #[derive(Clone, Debug)]
 #[expect(clippy::large_enum_variant, reason = "a search has one, and its variants are released")]
 pub enum Ending {
-    /// Every state was visited, and no check has found anything.
+    /// Every state was visited and no violation was found.
     Complete,
-    /// A check has found a violation. The recording is one of the shortest that lead there.
+    /// A check found a violation. The recording is one of the shortest paths to it.
     Violation {
         /// The violation.
         violation: Violation,
-        /// Everything that happened, from the start of the cluster.
+        /// All actions since the cluster was started.
         recording: Vec<Entry>,
     },
-    /// The search was ended for this reason. There may be violations in the states that were not
-    /// visited.
+    /// The search was stopped for the given reason. The unvisited states may contain violations.
     Unfinished(String),
 }
 
 impl Ending {
     fn interrupted() -> Self {
-        Self::Unfinished("it was interrupted".to_owned())
+        Self::Unfinished("the search was interrupted".to_owned())
     }
 }
 
@@ -162,8 +165,8 @@ impl Searched {
         }
     }
 
-    /// The verdict. A complete search is inconclusive if something in the scope was never possible: it
-    /// proves nothing about that.
+    /// Returns the verdict. A complete search is inconclusive if some event in the scope was never
+    /// possible, because the search then proves nothing about that event.
     pub fn verdict(&self) -> Verdict {
         let never = self.kinds.iter().enumerate().skip(1).find(|(_, (_, times))| *times == 0);
         match (&self.ending, &self.doubt, never) {
@@ -210,8 +213,8 @@ impl Searched {
     }
 }
 
-/// A search that was ended early. To go on later, add everything that was [shown](search) of it, in the
-/// same order.
+/// The saved state of an interrupted search. To resume the search, add all the progress updates
+/// that [`search`] reported, in their original order.
 #[derive(Default)]
 #[expect(missing_debug_implementations, reason = "it has millions of states")]
 pub struct Begun {
@@ -220,7 +223,7 @@ pub struct Begun {
 }
 
 impl Begun {
-    /// Adds what was shown next. Returns whether it belongs here.
+    /// Adds the next progress update. Returns `false` if it does not follow from the previous ones.
     #[must_use]
     pub fn add(&mut self, mut next: Searched) -> bool {
         for SavedState(parent, SavedTurn(step, interruption), rest, messages) in next.found.drain(..) {
@@ -240,11 +243,11 @@ impl Begun {
 const BATCH: usize = 1 << 14;
 const BATCH_WITHOUT_COPIES: usize = 1 << 8;
 
-/// Tries every run of a scope. `make` makes the cluster with which it begins, always in the same
-/// state. `go_on` is shown the results so far from time to time, and may end the search.
+/// Explores every run within a scope. `make` creates the initial cluster, and must always produce
+/// the same state. `go_on` is called periodically with the results so far, and can stop the search.
 ///
 /// # Errors
-/// When a part of the cluster does not say what its state is.
+/// Returns an error if some part of the cluster does not support state hashing.
 pub fn search(
     make: impl Fn(Keep) -> Cluster + Sync,
     scope: Scope,
@@ -253,11 +256,11 @@ pub fn search(
     continue_search(Begun::default(), make, scope, go_on)
 }
 
-/// Goes on with a [`search`] of the same scope with the same implementation. The result is the same as
-/// if the search had never been interrupted.
+/// Resumes a [`search`], which must use the same scope and implementation. The result is the same
+/// as if the search had never been interrupted.
 ///
 /// # Errors
-/// As in [`search`].
+/// Returns an error in the same cases as [`search`].
 pub fn continue_search(
     begun: Begun,
     make: impl Fn(Keep) -> Cluster + Sync,
@@ -290,7 +293,7 @@ pub fn continue_search(
             let Range { start, end } = searched.level;
             let next = end.min(start + batch as u32);
             let Some((parts, next)) = workers.visit(&tree, start..next) else {
-                return Ending::Unfinished("a thread has panicked".to_owned());
+                return Ending::Unfinished("a worker thread panicked".to_owned());
             };
             let mut tree = tree.write().unwrap_or_else(PoisonError::into_inner);
             for mut part in parts {
@@ -309,7 +312,7 @@ pub fn continue_search(
                 return Ending::Unfinished(reason);
             }
             if Cutoff::current().is_due() {
-                return Ending::Unfinished("it was ended early".to_owned());
+                return Ending::Unfinished("the search was stopped early".to_owned());
             }
             searched.found.clear();
         }

@@ -1,10 +1,11 @@
-//! Everything that knows real time or real memory. None of it changes how a run comes out.
+//! All code that deals with wall-clock time or real memory usage. None of it affects the outcome of
+//! a run.
 //!
-//! - [`cutoff`]: ends runs in their middle.
-//! - [`stopwatch`]: the only clock.
-//! - [`memory`]: the limit for this program's memory.
-//! - [`debugger`]: stops a run at an event.
-//! - `watchdog`: names the seed of a run that hangs, or takes all memory.
+//! - [`cutoff`] aborts runs that are in progress.
+//! - [`stopwatch`] is the only place that reads a clock.
+//! - [`memory`] limits the memory usage of the simulator process.
+//! - [`debugger`] stops a run at a given event.
+//! - `watchdog` reports the seed of a run that hangs or exhausts memory.
 
 pub mod cutoff;
 pub mod stopwatch;

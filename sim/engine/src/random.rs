@@ -1,9 +1,9 @@
-//! One random run, from its seed to its verdict.
+//! Executes a single random run, from its seed to its verdict.
 //!
-//! - [`model`]: one table of everything that can differ from run to run.
-//! - [`swarm`]: chooses the configuration of a run from that table.
-//! - [`fault_injector`]: injects faults during a run.
-//! - [`run`]: one run, with its recovery phase and its verdict.
+//! - [`model`] defines a table of everything that can vary between runs.
+//! - [`swarm`] chooses a run's configuration from that table.
+//! - [`fault_injector`] injects faults during a run.
+//! - [`run`] executes the run, including its recovery phase, and produces the verdict.
 
 pub mod model;
 pub mod fault_injector;

@@ -1,19 +1,20 @@
-//! Finds the event that made the failure of a run likely.
+//! Finds the event that made a run likely to fail.
 //!
-//! The first events of the run are kept, and everything after them is chosen anew, many times: what
-//! the network, the disks and the clients do, election timeouts, and faults. As long as nothing is
-//! wrong, few of these runs fail in the same way. The share of failing runs jumps at the event that
-//! made the failure likely. That event may come long before a check notices the failure.
+//! The search keeps a prefix of the run and repeats the rest many times with new random choices for
+//! the network, disks, clients, election timeouts and faults. If nothing has gone wrong within the
+//! prefix, few of these runs fail in the same way. The failure rate jumps once the prefix includes
+//! the event that made the failure likely. That event may occur long before a check detects the
+//! failure.
 //!
-//! That event is not always the bug itself. Often it is a fault without which the bug would have
-//! done no harm. A bug that seldom does harm causes no jump.
+//! The event is not always the bug itself. Often it is a fault without which the bug would have
+//! been harmless. A bug that rarely causes harm does not produce a jump.
 //!
-//! Bisection decides how many events to keep. First it tries some places all over the run. Then it
-//! tries the middle of the interval in which the share rises most, down to single events. The
-//! search is limited by a number of runs, not by time, and each run has its own seed. So the
-//! explanation is the same on every computer, with any number of threads.
+//! The prefix length is found by bisection. The search first samples points across the whole run.
+//! It then repeatedly splits the interval in which the failure rate rises most, until it reaches a
+//! single event. The search is limited by a number of runs rather than by time, and each run has
+//! its own seed, so the result is the same on every machine and with any number of threads.
 //!
-//! [`mended`] says how many seeds must pass before such a failure can be considered fixed.
+//! [`mended`] calculates how many seeds must pass before a failure can be considered fixed.
 
 pub mod mended;
 
@@ -31,24 +32,24 @@ use wavetank_engine::{
     },
 };
 
-/// Where the failing run comes from.
+/// The source of the failing run.
 #[derive(Clone, Copy, Debug)]
 pub enum Origin<'r> {
     /// The seed of the run.
     Seed(u64),
-    /// The recorded actions of the run. They do not say which links were cut, so all links are
-    /// whole in the part that is chosen anew.
+    /// The recorded actions of the run. A recording does not include which links were cut, so all
+    /// links are intact in the re-randomized part of the run.
     List(&'r [Entry]),
 }
 
-/// The share of runs that fail in the same way, if the first part of the failing run is kept.
+/// The failure rate measured for one prefix of the failing run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Point {
-    /// How much is kept: the number of events, or of recorded actions.
+    /// The length of the prefix, in events or recorded actions.
     pub kept: u64,
-    /// How many runs continued from this point.
+    /// The number of runs that continued from this point.
     pub runs: u64,
-    /// How many of these runs failed in the same way.
+    /// The number of those runs that failed in the same way.
     pub failed: u64,
     /// The position of this point among the places at which the run can be cut.
     #[serde(skip)]
@@ -59,34 +60,34 @@ pub struct Point {
 }
 
 impl Point {
-    /// The share of runs that failed in the same way, in percent.
+    /// Returns the percentage of runs that failed in the same way.
     pub fn percent(&self) -> u64 {
         (100 * self.failed + self.runs / 2) / self.runs
     }
 }
 
-/// A failing run and its explanation, as far as the allowed number of runs sufficed.
+/// A failing run and its explanation, which may be incomplete if the run budget was exhausted.
 #[derive(Clone, Debug)]
 pub struct Explained {
-    /// How the run fails.
+    /// The violation that ended the run.
     pub violation: Violation,
-    /// The points that were tried, in the order of the run. The last one is the violation.
+    /// The points that were measured, in chronological order. The last point is the violation.
     pub points: Vec<Point>,
-    /// How many runs the search took.
+    /// The number of runs used by the search.
     pub runs: u64,
     /// What happened in the failing run.
     trace: Vec<Event>,
 }
 
-/// A rise of the share of failing runs between two neighbouring points.
+/// An increase in the failure rate between two adjacent points.
 #[derive(Clone, Copy, Debug)]
 pub struct Jump<'e> {
-    /// The last point before the rise.
+    /// The last point before the increase.
     pub before: Point,
-    /// The first point after the rise.
+    /// The first point after the increase.
     pub after: Point,
-    /// What happened between these two points: a single event, if the allowed number of runs
-    /// sufficed.
+    /// The events between the two points. If the run budget was large enough, this is a single
+    /// event.
     pub events: &'e [Event],
 }
 
@@ -109,7 +110,7 @@ fn rise([before, after]: [&Point; 2]) -> u64 {
 }
 
 impl Explained {
-    /// The places where the share of failing runs rises, in the order of the run.
+    /// Returns the points at which the failure rate jumps, in chronological order.
     pub fn jumps(&self) -> impl Iterator<Item = Jump<'_>> {
         let rising = self.points.windows(2).filter(|pair| MIN_RISE <= rise([&pair[0], &pair[1]]));
         rising.map(|pair| {
@@ -134,9 +135,10 @@ impl Explained {
     }
 }
 
-/// Finds the events that made a failure likely, in at most `budget` runs. `progress` gets the
-/// state after each point. The [current cutoff](Cutoff::current) ends the search within a point.
-/// `None` if the run does not fail, or is cut off itself.
+/// Finds the events that made a failure likely, using at most `budget` runs. `progress` is called
+/// with the results so far after each point is measured. The [current cutoff](Cutoff::current) can
+/// stop the search partway through a measurement. Returns `None` if the original run does not fail
+/// or is interrupted by the cutoff.
 pub fn explain<'a>(
     options: &RunOptions,
     subject: impl Fn() -> Subject<'a> + Sync,

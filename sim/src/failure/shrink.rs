@@ -1,26 +1,27 @@
-//! Reduces a failing run to the few steps that its violation needs.
+//! Reduces a failing run to the few steps required to reproduce its violation.
 //!
-//! A run has two forms here. Its *recording* lists every input of every server. A
-//! [*script*](crate::script) has steps such as `settle`, which stand for many inputs and name them
-//! by their meaning. People read scripts, so the search works on them:
+//! A run can be represented in two ways. Its *recording* lists every input to every server. A
+//! [*script*](crate::script) consists of higher-level steps such as `settle`, each of which can
+//! stand for many inputs. Scripts are easier to read, so the search operates on them:
 //!
-//! 1. The recording is written as a script that goes exactly as the run did.
-//! 2. Random edits are tried (`edits.rs`): a part is left out, or exact steps give way to plain
-//!    ones. An edit stays if the script is simpler, and the *oracle* (`oracle.rs`) says that it
-//!    still fails with the same [`Signature`].
-//! 3. Where no edit helps, the search looks for a way around (`walk.rs`).
-//! 4. While the script is long, the search also tries short ones with the same kinds of steps
-//!    (`sketch.rs`), or with the same elections and logs (`outline.rs`).
+//! 1. The recording is converted to a script that reproduces the run exactly.
+//! 2. Random edits are applied (`edits.rs`), which remove part of the script or replace low-level
+//!    steps with simpler ones. An edit is kept if it makes the script simpler and the *oracle*
+//!    (`oracle.rs`) confirms that the script still fails with the same [`Signature`].
+//! 3. When no edit helps, the search tries to escape the local minimum (`walk.rs`).
+//! 4. As long as the script is long, the search also tries short scripts that have the same kinds
+//!    of steps (`sketch.rs`), or the same elections and logs (`outline.rs`).
 //!
-//! If no script fails as the run did, the recording itself is reduced (`delta.rs`).
+//! If no script reproduces the failure, the recording itself is reduced instead (`delta.rs`).
 //!
-//! A cluster that does not recover after its faults violates liveness. Such a violation is not
-//! caused by a step, but by time that passes without a recovery. So only the phase with faults
-//! is reduced, and after each reduced phase the cluster has to recover (`recovery.rs`, `best.rs`).
+//! A cluster that does not recover after its faults are healed violates liveness. Such a violation
+//! is caused by time passing without a recovery, rather than by a particular step. In this case,
+//! only the fault phase is reduced, and each candidate is followed by a recovery phase
+//! (`recovery.rs`, `best.rs`).
 //!
-//! The search is limited by a *budget* of runs or events (`budget.rs`), not by time. The number of
-//! candidates that are tried at a time does not depend on the number of threads. So the same run shrinks to the
-//! same script on every computer.
+//! The search is limited by a *budget* of runs or events (`budget.rs`) rather than by time, and the
+//! number of candidates in a batch does not depend on the number of threads. As a result, a given
+//! run shrinks to the same script on every machine.
 
 mod transcript;
 mod oracle;
@@ -67,15 +68,17 @@ const SKETCHES_TO_BEGIN: u64 = 1_000;
 /// The result of [`reduce`].
 #[derive(Clone, Debug)]
 pub struct Reduced {
-    /// The simplest script. `None` if the run fails only as a recording.
+    /// The simplest failing script found, or `None` if the failure can only be reproduced from a
+    /// recording.
     pub script: Option<Script>,
-    /// The recording of that script, or else the inputs of the run that could not be left out.
+    /// The recording of `script`. If there is no script, this contains the inputs that could not be
+    /// removed from the run.
     pub shrunk: Shrunk,
-    /// Whether the search was interrupted, or had used up its budget.
+    /// Whether the search was interrupted or ran out of budget.
     pub ended_early: bool,
 }
 
-/// A failing run, and everything that a search needs to know of it.
+/// A failing run, with all the information needed to shrink it.
 #[derive(Clone, Copy)]
 #[doc(hidden)]
 #[expect(missing_debug_implementations, reason = "it has a closure")]
@@ -84,11 +87,12 @@ pub struct FailingRun<'r, 'a> {
     pub subject: &'r (dyn Fn() -> Subject<'a> + Sync),
     pub violation: &'r Violation,
     pub recording: &'r [Entry],
-    /// The script that has led to the recording, if one has. The result has no more steps.
+    /// The script that produced the recording, if any. The result never has more steps than this
+    /// script.
     pub script: Option<&'r Script>,
 }
 
-/// Another failure that a search has met.
+/// A different failure that was encountered while shrinking.
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub struct OtherFailure {
@@ -96,9 +100,11 @@ pub struct OtherFailure {
     pub script: Script,
 }
 
-/// Reduces a run that violates this check, in about `most_runs` runs at most. `go_on` may end the
-/// search with the best result so far, and so may the [current cutoff](cutoff::Cutoff::current), also
-/// in the middle of a run. `None` if the recording does not violate that check, or was cut off.
+/// Shrinks a run that violates `check`, using up to roughly `most_runs` runs.
+///
+/// The search can be stopped by `go_on`, or by the [current cutoff](cutoff::Cutoff::current), which
+/// can also interrupt a run in progress. In both cases, the best result so far is returned. Returns
+/// `None` if the recording does not violate the check, or if replaying it was interrupted.
 pub fn reduce<'a>(
     options: &RunOptions,
     subject: &(dyn Fn() -> Subject<'a> + Sync),
@@ -112,7 +118,8 @@ pub fn reduce<'a>(
     search(recording, None, &oracle, &mut Budget::new(Work::Runs(most_runs), go_on))
 }
 
-/// Like [`reduce`], with any amount of work. Also returns the other failures that the search has met.
+/// Like [`reduce`], but accepts any kind of budget, and also returns the other failures encountered
+/// during the search.
 #[doc(hidden)]
 pub fn reduce_run(
     run: &FailingRun<'_, '_>,
@@ -163,7 +170,7 @@ pub(crate) fn search(
     let whole = match whole {
         None if may_fail_otherwise => match another_beginning(recording, oracle, budget) {
             ControlFlow::Continue(found) => found,
-            // A limit of runs is one for shrinking. However low it is, the run itself is repeated.
+            // Always reproduce the failure, even with no run budget left.
             ControlFlow::Break(()) if budget.is_of_runs() => with_any_recovery(recording, oracle, budget),
             ControlFlow::Break(()) => None,
         },

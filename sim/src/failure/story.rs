@@ -1,8 +1,9 @@
-//! Explains a violation in a few lines of its trace.
+//! Explains a violation with a short excerpt from its trace.
 //!
-//! A violation names its servers, entries, terms and request. The events that created, changed or removed
-//! these come first, however long ago they happened (`topic.rs`). The room that is left goes to the
-//! nearest causes of the last event (`distance.rs`). If a cluster is stuck, `stall.rs` says where.
+//! A violation identifies the servers, entries, terms and request involved. Events that created,
+//! changed or removed any of these have the highest priority, no matter how long ago they happened
+//! (`topic.rs`). The remaining space is filled with the most direct causes of the last event
+//! (`distance.rs`). If the cluster is stuck, `stall.rs` reports where progress stopped.
 
 mod logs;
 mod distance;
@@ -34,22 +35,22 @@ use wavetank_process::MessageKind;
 #[doc(hidden)]
 pub use crate::compat::story::*;
 
-/// A line of the explanation, and the event that it shows. A line may also stand for several
-/// events.
+/// A line of the explanation, together with the event that it describes. A single line may
+/// summarize several events.
 #[derive(Clone, Debug)]
 pub struct Line<'t> {
-    /// The line.
+    /// The text of the line.
     pub text: String,
-    /// The event.
+    /// The event that the line describes, if any.
     pub event: Option<&'t Event>,
 }
 
-/// What a line of the explanation shows.
+/// The nesting level of a line in the explanation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Level {
-    /// A step, or an action of a run without a scenario, or that steps are left out.
+    /// A scenario step, an action in a run that has no scenario, or a note that steps were omitted.
     Step,
-    /// Something that followed from the step above. Such lines are indented.
+    /// An effect of the preceding step. These lines are indented.
     Consequence,
 }
 
@@ -77,20 +78,21 @@ struct ToldStep<'t> {
     gap: usize,
 }
 
-/// The events that led to a violation, as lines: the steps of a scenario, and below each its
-/// consequences as far as they matter. If there are more than `most` lines, log lines are left out,
-/// those that say the same become one, and then the consequences go that are furthest from the
-/// violation.
+/// Returns lines that describe how a violation came about: the steps of the scenario, each followed
+/// by its relevant effects. If the result would exceed `most` lines, log lines are dropped first,
+/// then repeated lines are merged, and finally the effects least related to the violation are
+/// dropped.
 pub fn lines<'t>(violation: &Violation, trace: &'t [Event], most: usize) -> Vec<Line<'t>> {
     outline(violation, trace, most).into_iter().map(|(_, line)| line).collect()
 }
 
-/// The same [`lines`], each with its level.
+/// Like [`lines`], but also returns the level of each line.
 pub fn outline<'t>(violation: &Violation, trace: &'t [Event], most: usize) -> Vec<(Level, Line<'t>)> {
     Story::of(violation, trace).outline(most)
 }
 
-/// All lines that could explain a violation, for outlines of several lengths.
+/// All lines that could help explain a violation. Outlines of different lengths can be built from
+/// them.
 #[expect(missing_debug_implementations, reason = "its outline shows it")]
 #[doc(hidden)]
 pub struct Story<'t> {
@@ -133,8 +135,8 @@ impl<'t> Story<'t> {
         let (left_out, steps) = deciding(steps, most.saturating_sub(1));
         let gap = match left_out {
             0 => None,
-            1 => Some("(a step is left out here)".to_owned()),
-            count => Some(format!("({count} steps are left out here)")),
+            1 => Some("(1 step omitted)".to_owned()),
+            count => Some(format!("({count} steps omitted)")),
         };
         gap.map(|text| (Level::Step, Line { text, event: None }))
             .into_iter()
@@ -366,7 +368,7 @@ fn silence(violation: &Violation, trace: &[Event]) -> impl Iterator<Item = Strin
         let kinds = sent.map(|message| message.message).collect::<BTreeSet<_>>();
         match kinds.first() {
             None => Some(format!("{from} sends nothing to {to}")),
-            Some(kind) if kinds.len() == 1 => Some(format!("{from} sends nothing but {kind} to {to}")),
+            Some(kind) if kinds.len() == 1 => Some(format!("{from} sends only {kind} to {to}")),
             Some(_) => None,
         }
     })
@@ -414,7 +416,7 @@ impl<'t> ToldStep<'t> {
             let matters = is_stuck && OFTEN <= times && nearest < FAR;
             told.distance = if matters { nearest.min(MERE_CAUSE) } else { nearest };
             if 1 < times {
-                told.line.text += &format!(" (the last of {times})");
+                told.line.text += &format!(" (last of {times})");
             }
             self.consequences.push(told);
         }
@@ -430,9 +432,9 @@ impl<'t> ToldStep<'t> {
             }
             match (gap, is_shortened) {
                 (0, false) => (),
-                (0, true) => line.text += " (shown in part)",
-                (1, _) => line.text += " (after another step)",
-                _ => line.text += &format!(" (after {gap} other steps)"),
+                (0, true) => line.text += " (some events omitted)",
+                (1, _) => line.text += " (after 1 omitted step)",
+                _ => line.text += &format!(" (after {gap} omitted steps)"),
             }
             (Level::Step, line)
         });
@@ -484,7 +486,7 @@ fn answers<'t>(needed: &[&'t Event], distances: &[usize]) -> VecDeque<(u64, &'t 
         }
         let Some(sent) = event.cause else { continue };
         if needed[..place].last().is_some_and(|last| sent < last.event) {
-            let text = format!("{from} answers {to}: {words}");
+            let text = format!("{from} replies to {to}: {words}");
             answers.push_back((sent, event, text, distances[place]));
         }
     }

@@ -1,5 +1,5 @@
-//! Runs many seeds on all cores. Each seed runs on one thread. The result does not depend on the
-//! number of threads.
+//! Runs many seeds in parallel on all cores. Each seed runs on a single thread, and the result does
+//! not depend on the number of threads.
 
 use std::{
     collections::BTreeMap,
@@ -27,22 +27,22 @@ use wavetank_engine::{
 pub use crate::compat::explore::*;
 use crate::signature::Signature;
 
-/// What a summary keeps of a run.
+/// The information that a summary stores about a single run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Outcome {
     /// The run's seed.
     pub seed: u64,
     /// The result of the run.
     pub verdict: Verdict,
-    /// The fingerprint of everything that happened.
+    /// The fingerprint of all events in the run.
     #[serde(serialize_with = "to_text", deserialize_with = "from_text")]
     pub hash: Fingerprint,
-    /// How many events the run had.
+    /// The number of events in the run.
     pub events: u64,
 }
 
 impl Outcome {
-    /// The check that found a violation, if one did.
+    /// Returns the name of the check that found a violation, if any.
     pub fn check(&self) -> Option<&str> {
         match &self.verdict {
             Verdict::Fail(violation) => Some(&violation.check),
@@ -73,8 +73,8 @@ fn from_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Fingerprint, 
     u128::from_str_radix(&String::deserialize(deserializer)?, 16).map(Fingerprint).map_err(D::Error::custom)
 }
 
-/// The summary of many runs. Summaries are saved in files. A counter that the file lacks is zero,
-/// and an unknown one is ignored.
+/// A summary of many runs. When a summary is loaded from a file, missing counters default to zero
+/// and unknown counters are ignored.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Summary {
@@ -83,48 +83,51 @@ pub struct Summary {
     /// The fingerprint of the first run.
     #[serde(serialize_with = "to_text", deserialize_with = "from_text")]
     pub first_hash: Fingerprint,
-    /// The sum of the fingerprints of all runs. Explorations with the same sum had the same runs.
+    /// The sum of the fingerprints of all runs. If two explorations have the same sum, they
+    /// executed the same runs.
     #[serde(serialize_with = "to_text", deserialize_with = "from_text", skip_serializing_if = "is_unknown")]
     pub hash: Fingerprint,
-    /// How many runs passed.
+    /// The number of runs that passed.
     pub passed: u64,
-    /// The runs that failed, by seed.
+    /// The failed runs, ordered by seed.
     pub failed: Vec<Outcome>,
-    /// The inconclusive runs, by seed.
+    /// The inconclusive runs, ordered by seed.
     pub inconclusive: Vec<Outcome>,
-    /// How many events all runs had.
+    /// The total number of events in all runs.
     pub events: u64,
-    /// How long all runs lasted, in nanoseconds of virtual time.
+    /// The total duration of all runs, in nanoseconds of virtual time.
     pub virtual_nanoseconds: u128,
-    /// How often each fault was planned, was injected and took effect.
+    /// The number of times each fault was planned, was injected, and took effect.
     pub faults: BTreeMap<String, FaultCounters>,
-    /// How often each check ran, and how often it could have failed.
+    /// The number of times each check ran, and the number of times it could have failed.
     pub checks: BTreeMap<String, CheckCounters>,
-    /// How often an implementation broke each [rule](crate::invariants) that it may break.
+    /// The number of times the implementation broke each [rule](crate::invariants) that it is
+    /// allowed to break.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub allowed: BTreeMap<String, u64>,
-    /// The runs that broke each rule which [needs a declaration](crate::invariants::declaration) that
-    /// the implementation has not made. [`trial::keep_warnings`](crate::trial::keep_warnings) removes
-    /// the rules that do not apply to its design.
+    /// The runs that produced a warning, keyed by rule. A run produces a warning if it breaks a
+    /// rule that [requires a declaration](crate::invariants::declaration) and the implementation
+    /// has not made that declaration. Use [`trial::keep_warnings`](crate::trial::keep_warnings) to
+    /// remove rules that do not apply to the implementation's design.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub warnings: BTreeMap<String, Warned>,
-    /// How many changes of members took effect.
+    /// The number of membership changes that took effect.
     #[serde(skip_serializing_if = "is_zero")]
     pub changes: u64,
-    /// How often the processes have reached each rare branch of their code.
+    /// The number of times each coverage point was reached.
     pub branches: BTreeMap<String, u64>,
-    /// For each run, how much happened in it.
+    /// Activity counters for each run.
     pub richness: Vec<Richness>,
 }
 
-/// The runs that gave the same warning.
+/// The runs that produced the same warning.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
 pub struct Warned {
-    /// How many there were.
+    /// The number of runs.
     pub runs: u64,
-    /// The seeds of the first few.
+    /// The seeds of the first few runs.
     pub seeds: Vec<u64>,
 }
 
@@ -139,27 +142,27 @@ impl Warned {
     }
 }
 
-/// How much happened in a run.
+/// Counters that measure the amount of activity in a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Richness {
-    /// Events.
+    /// The number of events.
     pub events: u64,
-    /// Elections won.
+    /// The number of elections won.
     pub elections: u64,
-    /// Operations that clients got an answer to.
+    /// The number of client operations that received a response.
     pub acknowledged: u64,
-    /// Crashes that lost bytes.
+    /// The number of crashes that lost data.
     pub lossy_crashes: u64,
 }
 
 impl Summary {
-    /// How many runs there were.
+    /// Returns the total number of runs.
     pub fn runs(&self) -> u64 {
         self.passed + (self.failed.len() + self.inconclusive.len()) as u64
     }
 
-    /// The median of each figure over all runs.
+    /// Returns the median of each activity counter across all runs.
     pub fn median(&self) -> Option<Richness> {
         if self.richness.is_empty() {
             return None;
@@ -177,20 +180,21 @@ impl Summary {
         })
     }
 
-    /// The faults that were planned but never took effect, so they have tested nothing.
+    /// Returns the faults that were planned but never took effect, and therefore tested nothing.
     pub fn idle_faults(&self) -> Vec<&str> {
         let idle = self.faults.iter().filter(|(_, counters)| 0 < counters.armed && counters.effective == 0);
         idle.map(|(name, _)| name.as_str()).collect()
     }
 
-    /// The checks that were never exercised: nothing happened that they could have rejected.
+    /// Returns the checks that were never exercised, meaning that nothing happened that they could
+    /// have rejected.
     pub fn idle_checks(&self) -> Vec<&str> {
         let idle = self.checks.iter().filter(|(_, counters)| counters.non_trivial == 0);
         idle.map(|(name, _)| name.as_str()).collect()
     }
 
-    /// Whether there was a failure, and then enough further seeds to find a shorter run that fails
-    /// in the same way.
+    /// Returns `true` if a run has failed, and enough additional seeds have been run to look for a
+    /// shorter run that fails in the same way.
     pub fn has_seen_enough(&self) -> bool {
         self.enough().is_some_and(|enough| enough <= self.runs())
     }
@@ -200,8 +204,8 @@ impl Summary {
         self.failed.first().map(|first| 2 * (first.seed - self.first_seed) + MORE_SEEDS)
     }
 
-    /// How many runs are considered when one is chosen for the report. There may be more runs, but
-    /// their number depends on the number of threads.
+    /// Returns the number of runs that are considered when choosing one to report. Any additional
+    /// runs are ignored, because their number depends on the number of threads.
     pub fn looked_at(&self) -> u64 {
         self.enough().unwrap_or(u64::MAX).min(self.runs())
     }
@@ -211,8 +215,8 @@ impl Summary {
         self.failed.iter().filter(move |outcome| outcome.seed - self.first_seed < looked_at)
     }
 
-    /// The runs that fail like the first failure, the shortest first, because a short run is the
-    /// easiest to understand.
+    /// Returns the runs that failed in the same way as the first failure. The shortest run comes
+    /// first, since short runs are the easiest to understand.
     pub fn shortest_failures(&self) -> Vec<&Outcome> {
         let signature = |outcome: &Outcome| match &outcome.verdict {
             Verdict::Fail(violation) => Some(Signature::of(violation)),
@@ -225,7 +229,7 @@ impl Summary {
         alike
     }
 
-    /// How many runs failed, by the check that found the violation.
+    /// Returns the number of failed runs for each check.
     pub fn kinds(&self) -> BTreeMap<String, u64> {
         let mut kinds = BTreeMap::new();
         for check in self.failures_looked_at().filter_map(Outcome::check) {
@@ -234,7 +238,7 @@ impl Summary {
         kinds
     }
 
-    /// The first seed in which each check found a violation.
+    /// Returns the first failing seed for each check.
     pub fn first_failures(&self) -> BTreeMap<String, u64> {
         let mut first = BTreeMap::new();
         for outcome in self.failures_looked_at() {
@@ -245,31 +249,34 @@ impl Summary {
         first
     }
 
-    /// For tests: `Ok` if every run has passed, every check was exercised, and every planned fault
-    /// took effect. Checks that [depend on the design](invariants::depends_on_design) may be idle.
+    /// Verifies that every run passed, every check was exercised, and every planned fault took
+    /// effect. Checks that [depend on the design](invariants::depends_on_design) do not have to be
+    /// exercised. This method is intended for tests.
     ///
     /// # Errors
-    /// The verdict and the seed of the first run that did not pass, or the checks and faults that
-    /// were idle.
+    /// Returns an error if a run did not pass, giving the seed and verdict of the first such run.
+    /// Also returns an error that lists any checks that were never exercised or faults that never
+    /// took effect.
     pub fn verify(&self) -> Result<(), String> {
         if let Some(Outcome { seed, verdict, .. }) = self.failed.iter().chain(&self.inconclusive).next() {
             let more = self.failed.len() + self.inconclusive.len() - 1;
             return Err(format!(
-                "seed {seed}, and {more} more: {verdict}\nTo see its trace, run the seed with a `Keep` whose `trace` is true."
+                "seed {seed} (and {more} more): {verdict}\nTo see the trace, run the seed with `Keep::trace` \
+                 set to true."
             ));
         }
         let runs = self.runs();
         let idle = |names: &[&str], what: &str| match names {
             [] => Ok(()),
-            names => Err(format!("in {runs} runs {what}: {}; run more seeds", names.join(", "))),
+            names => Err(format!("in {runs} runs, {what}: {}; run more seeds", names.join(", "))),
         };
         let mut checks = self.idle_checks();
         checks.retain(|check| !invariants::depends_on_design(check));
         idle(&checks, "these checks were never exercised")?;
-        idle(&self.idle_faults(), "these faults were armed and made no difference")
+        idle(&self.idle_faults(), "these faults were planned but never took effect")
     }
 
-    /// Adds the summary of later seeds.
+    /// Merges a summary of later seeds into this one.
     pub fn append(&mut self, mut later: Self) {
         if self.runs() == 0 {
             (self.first_seed, self.first_hash) = (later.first_seed, later.first_hash);
@@ -299,7 +306,7 @@ impl Summary {
         self.richness.append(&mut later.richness);
     }
 
-    /// Adds a run.
+    /// Adds a single run to the summary.
     pub fn add(&mut self, seed: u64, report: Report) {
         self.append(Self::of(seed, report));
     }
@@ -339,11 +346,11 @@ impl Summary {
     }
 }
 
-/// Runs these seeds with an implementation that comes with the simulator. `progress` gets the
-/// summary after each batch.
+/// Runs the given seeds on a built-in implementation. `progress` is called with the current summary
+/// after each batch.
 ///
 /// # Errors
-/// When there is no such implementation.
+/// Returns an error if there is no built-in implementation with that name.
 pub fn explore(
     program: &str,
     seeds: impl RangeBounds<u64>,
@@ -355,10 +362,10 @@ pub fn explore(
     })
 }
 
-/// Runs these seeds with an implementation that comes with the simulator, until `progress` breaks.
+/// Runs the given seeds on a built-in implementation, stopping early if `progress` returns `Break`.
 ///
 /// # Errors
-/// When there is no such implementation.
+/// Returns an error if there is no built-in implementation with that name.
 pub fn explore_while(
     program: &str,
     seeds: impl RangeBounds<u64>,
@@ -368,8 +375,8 @@ pub fn explore_while(
     Ok(explore_implementation(&programs[0], seeds, progress))
 }
 
-/// Runs these seeds with any implementation, batch by batch, until `progress` breaks. After each
-/// batch, `progress` gets the summary so far.
+/// Runs the given seeds in batches on any implementation. `progress` is called with the current
+/// summary after each batch, and can return `Break` to stop early.
 pub fn explore_implementation(
     program: &Arc<dyn Implementation>,
     seeds: impl RangeBounds<u64>,
@@ -378,9 +385,9 @@ pub fn explore_implementation(
     explore_runs(|seed| run::run_seed_of(program, seed, Keep::default()), seeds, progress)
 }
 
-/// Runs these seeds with the function `run`, which must always return the same report for a seed. If
-/// `run` returns `None`, or the [current cutoff](Cutoff::current) ends it, the exploration ends before
-/// that seed.
+/// Calls `run` for each of the given seeds. `run` must always return the same report for the same
+/// seed. If it returns `None` or is interrupted by the [current cutoff](Cutoff::current), the
+/// exploration stops, and the summary covers only the earlier seeds.
 pub fn explore_runs<R: Into<Option<Report>>>(
     run: impl Fn(u64) -> R + Sync,
     seeds: impl RangeBounds<u64>,
@@ -390,7 +397,8 @@ pub fn explore_runs<R: Into<Option<Report>>>(
     explore_listed(run, first..=last, 8 * rayon::current_num_threads(), progress)
 }
 
-/// Like [`explore_runs`], for ascending seeds that may have gaps, in batches of this size.
+/// Like [`explore_runs`], but takes a batch size and an ascending sequence of seeds that may have
+/// gaps.
 pub fn explore_listed<R: Into<Option<Report>>>(
     run: impl Fn(u64) -> R + Sync,
     seeds: impl Iterator<Item = u64>,

@@ -1,10 +1,10 @@
-//! Strategies for proptest: configurations and fault plans, which shrink towards few servers and no
-//! faults.
+//! Proptest strategies that generate configurations and fault plans. They shrink toward fewer
+//! servers and no faults.
 //!
-//! The harness chooses a configuration by a seed, so a seed is enough to repeat a failure. A
-//! proptest chooses the configuration itself, and shrinks it when the run fails. The report then
-//! shows only what the failure needs. A separate seed, which does not shrink, determines the
-//! choices of the run.
+//! The harness derives each configuration from a seed, so the seed alone is enough to reproduce a
+//! failure. With these strategies, proptest generates the configuration instead, and shrinks it
+//! when the run fails. The report then shows only what is required to trigger the failure. The
+//! random choices made during the run come from a separate seed, which is not shrunk.
 //!
 //! ```
 //! # use wavetank_sim as wavetank;
@@ -37,13 +37,14 @@ use wavetank_engine::{
     },
 };
 
-/// Configurations of whole runs. They name no implementation, because the harness has one.
+/// Returns a strategy that generates run configurations. The configurations do not specify an
+/// implementation, because the harness supplies one.
 ///
-/// Some amounts differ between servers or clients, such as the drift of clocks. A seed determines
-/// how they differ, and only the largest amount shrinks.
+/// Some values, such as clock drift, vary between servers or clients. The variation is derived from
+/// a seed, and only the largest value is shrunk.
 ///
 /// # Panics
-/// When the model is not [valid](FaultModel::validate).
+/// Panics if the model is not [valid](FaultModel::validate).
 pub fn run_options(model: &FaultModel) -> impl Strategy<Value = RunOptions> + use<> {
     let allows_short_terms = model.allows_short_terms();
     amounts(model).prop_map(move |(mut chosen, seed)| {
@@ -57,10 +58,10 @@ pub fn run_options(model: &FaultModel) -> impl Strategy<Value = RunOptions> + us
     })
 }
 
-/// Like [`run_options`], without the faults that this implementation does not support.
+/// Like [`run_options`], but excludes faults that the given implementation does not support.
 ///
 /// # Panics
-/// When the model is not [valid](FaultModel::validate).
+/// Panics if the model is not [valid](FaultModel::validate).
 pub fn run_options_for(
     model: &FaultModel,
     program: Arc<dyn Implementation>,
@@ -74,7 +75,7 @@ pub fn run_options_for(
 /// The amounts of a run, and the seed for those that differ between its servers or clients.
 fn amounts(model: &FaultModel) -> impl Strategy<Value = (ChosenAmounts, u64)> + use<> {
     let valid = model.validate();
-    assert!(valid.is_ok(), "nothing can be drawn from this fault model: {valid:?}");
+    assert!(valid.is_ok(), "invalid fault model: {valid:?}");
     let model = model.clone();
     let amounts = model.amounts().into_iter().map(|(_, amount)| strategy(amount)).collect::<Vec<_>>();
     let chosen = amounts.prop_map(move |amounts| {

@@ -1,16 +1,20 @@
-//! Finds out which features an implementation has, by trying each in a small cluster without faults.
+//! Detects which features an implementation supports by trying each one in a small, fault-free
+//! cluster.
 //!
-//! Many correct Rafts lack a feature, and a user should not have to say what can be seen:
+//! Many correct Raft implementations omit some features, and users should not have to declare what
+//! can be detected automatically. The results matter for several reasons:
 //!
-//! - A Raft without membership changes takes a spare server for a voter. Its runs must have none.
-//! - A fault or a check that needs a missing feature is idle, however many runs there are.
-//! - Some [warnings](crate::invariants::Warnings) are wrong for a Raft that has leases, or that lacks
-//!   CheckQuorum or leader stickiness.
-//! - Checks see only what a Raft says about its messages. If it leaves out a kind or a promise that every
-//!   Raft has, they have a [`BlindSpot`].
+//! - An implementation without membership changes would treat a spare server as a voter, so its
+//!   runs must not include spares.
+//! - A fault or check that requires a missing feature is never exercised, regardless of the number
+//!   of runs.
+//! - Some [warnings](crate::invariants::Warnings) do not apply to an implementation that uses
+//!   leases, or that lacks CheckQuorum or leader stickiness.
+//! - Checks rely on the implementation's descriptions of its messages. If these omit a message kind
+//!   or promise that every Raft has, the checks have a [`BlindSpot`].
 //!
-//! A trial has no checks, and never accuses. If the cluster does not work, the result is unknown, and
-//! the runs that follow show why.
+//! A trial runs without checks and never reports a violation. If the cluster does not work, the
+//! result is unknown, and the regular runs that follow reveal the cause.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -36,28 +40,28 @@ use wavetank_process::{
     raft_core::{ConfChange, MemberChange, NodeId, Term, Transition},
 };
 
-/// A part of Raft that a correct implementation may lack.
+/// An optional Raft feature that a correct implementation may omit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Feature {
-    /// A leader accepts some membership change (dissertation, §4).
+    /// The leader accepts at least one kind of membership change (dissertation, §4).
     MembershipChanges,
-    /// A leader accepts the order to transfer its leadership (§3.10).
+    /// The leader accepts leadership transfer requests (§3.10).
     LeadershipTransfers,
-    /// A server asks for pre-votes before it campaigns (§9.6).
+    /// Servers request pre-votes before starting an election (§9.6).
     PreVotes,
-    /// A server takes a snapshot (§5).
+    /// Servers can take snapshots (§5).
     Snapshots,
-    /// A leader answers a read without asking other servers (§6.4.1).
+    /// The leader serves reads without contacting other servers (§6.4.1).
     Leases,
-    /// A leader that hears from no quorum steps down (§6.2).
+    /// The leader steps down if it loses contact with a quorum (§6.2).
     CheckQuorum,
-    /// Servers that hear from their leader ignore a request for their vote (§4.2.3).
+    /// Servers ignore vote requests while they are in contact with their leader (§4.2.3).
     LeaderStickiness,
 }
 
 impl Feature {
-    /// The feature without which the fault or the check of this name is always idle.
+    /// Returns the feature that is required to exercise the named fault or check, if any.
     pub fn needed_by(name: &str) -> Option<Self> {
         match name {
             "change" | names::CONFIGURATION_SAFETY => Some(Self::MembershipChanges),
@@ -68,8 +72,9 @@ impl Feature {
         }
     }
 
-    /// Whether an implementation has this feature. `None` if its cluster did not get far enough to
-    /// tell. `like` are the options of one of its runs, whose timeouts and disks suit it.
+    /// Returns whether an implementation has this feature, or `None` if the trial cluster did not
+    /// make enough progress to tell. `like` should be the options from one of the implementation's
+    /// runs, so that the trial uses suitable timeouts and disk settings.
     pub fn is_in(self, subject: Subject<'_>, like: &ClusterOptions) -> Option<bool> {
         // A server that has lost its pre-vote asks for no votes.
         let pre_vote = self != Self::LeaderStickiness;
@@ -101,24 +106,26 @@ impl fmt::Display for Feature {
     }
 }
 
-/// A message that every Raft sends, but that an implementation never describes as such.
+/// A kind of message that every Raft sends, but that is missing from an implementation's message
+/// descriptions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BlindSpot {
-    /// A granted vote, with [`Promise::Vote`].
+    /// A granted vote, described with [`Promise::Vote`].
     Vote,
-    /// An acknowledgement of entries, with [`Promise::Holds`].
+    /// An acknowledgement of entries, described with [`Promise::Holds`].
     Acknowledgement,
-    /// A message [of a leader](MessageKind::is_of_leader).
+    /// A message [sent by a leader](MessageKind::is_of_leader).
     LeaderMessage,
-    /// A [reply to that](MessageKind::is_reply_to_leader).
+    /// A [reply to a leader's message](MessageKind::is_reply_to_leader).
     ReplyToLeader,
 }
 
 impl BlindSpot {
     const ALL: [Self; 4] = [Self::Vote, Self::Acknowledgement, Self::LeaderMessage, Self::ReplyToLeader];
 
-    /// The blind spots of an implementation, in a cluster that has elected a leader and committed an
-    /// entry. `None` if it did not get that far. `like` are the options of one of its runs.
+    /// Finds an implementation's blind spots by running a cluster until it has elected a leader and
+    /// committed an entry. Returns `None` if the cluster does not get that far. `like` should be
+    /// the options from one of the implementation's runs.
     pub fn find(subject: Subject<'_>, like: &ClusterOptions) -> Option<Vec<Self>> {
         let mut trial = Trial::begin(subject, like, true)?;
         // A Raft with a bug may have answered the client before its followers have replied.
@@ -147,7 +154,7 @@ impl BlindSpot {
         }
     }
 
-    /// The checks that need such messages, for some of their rules or for all.
+    /// Returns the checks that rely on this kind of message for some or all of their rules.
     pub fn checks(self) -> &'static [&'static str] {
         match self {
             Self::Vote => &[names::ELECTION_QUORUM, names::VOTES, names::PROMISES],
@@ -157,9 +164,9 @@ impl BlindSpot {
     }
 }
 
-/// Removes the warnings about rules that may not apply to the design of an implementation. The keys
-/// are the names of the rules. `has` says whether the implementation has a feature, and is called only
-/// if that matters.
+/// Removes warnings about rules that may not apply to an implementation's design. `warnings` is
+/// keyed by rule name. `has` returns whether the implementation has a feature, and is only called
+/// when the answer is needed.
 pub fn keep_warnings<W>(warnings: &mut BTreeMap<String, W>, has: impl Fn(Feature) -> Option<bool>) {
     warnings.retain(|rule, _| match rule.as_str() {
         // A leader with a lease counts from when it sent a message, however late the reply arrives.

@@ -1,8 +1,8 @@
-//! The allocator of the command `wavetank`. Simulations allocate all the time, and the system's
+//! The global allocator for the `wavetank` command. Simulations allocate heavily, and the system
 //! allocator takes twice as long.
 //!
-//! This is a package of its own because `cargo test` compiles the rest of the command without
-//! optimisation.
+//! This is a separate package because `cargo test` compiles the rest of the command without
+//! optimizations.
 
 use mimalloc::MiMalloc;
 

@@ -45,61 +45,65 @@ mod checked;
 
 /// Check whether recorded histories are linearizable
 ///
-/// A history is linearizable if a single copy of the store could have given the same answers, with each operation taking effect at
-/// some moment between its request and its answer. If not, the first answer is shown that no order explains.
+/// A history is linearizable if a single copy of the store could have returned the same responses,
+/// with each operation taking effect at some point between its request and its response. If the
+/// history is not linearizable, this command shows the first response that no ordering of the
+/// operations can explain.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
-    "  wavetank check history.jsonl                   one JSON object for each event\n",
-    "  wavetank check store/latest                    a history of Jepsen; its logs and history.txt work as well\n",
-    "  wavetank check history.jsonl --html page.html  as a page, with the proof of a violation marked\n",
-    "  wavetank check --initial 0 runs/*.log --json   for stores whose keys start at 0; one line of JSON for each file\n",
-    "  wavetank check results/TestRobustness          a report of etcd's robustness tests: the folder with all clients\n",
-    "  zcat history.jsonl.gz | wavetank check -       from standard input\n",
+    "  wavetank check history.jsonl                   Check a history with one JSON object per event\n",
+    "  wavetank check store/latest                    Check a Jepsen history, log or history.txt file\n",
+    "  wavetank check history.jsonl --html page.html  Write an HTML report that highlights any violation\n",
+    "  wavetank check --initial 0 runs/*.log --json   Assume keys start at 0; print a JSON line per file\n",
+    "  wavetank check results/TestRobustness          Check an etcd robustness test report (all clients)\n",
+    "  zcat history.jsonl.gz | wavetank check -       Read the history from stdin\n",
     "\n",
     exit_codes!()
 ))]
 pub(super) struct Arguments {
-    /// The files; `-` is standard input
+    /// History files to check, or `-` for stdin
     #[arg(value_name = "HISTORY", required = true)]
     paths: Vec<PathBuf>,
-    /// The format of the files [default: recognized from their content]
+    /// Input format [default: detected from the file contents]
     #[arg(long, value_enum)]
     format: Option<Format>,
-    /// What the clients used [default: recognized from the operations]
+    /// Data type that the clients operated on [default: detected from the operations]
     #[arg(long, value_enum)]
     model: Option<Model>,
-    /// The initial value of every key [default: none; in Jepsen's histories with :get, the empty text]
+    /// Initial value of every key [default: no value, or the empty string for Jepsen histories that
+    /// use :get]
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     initial: Option<String>,
-    /// In Jepsen's histories, a `:cas` that ends with `:fail` and no `:error` is a comparison that failed. By default it only had no
-    /// effect
+    /// In Jepsen histories, treat a `:cas` that ends in `:fail` with no `:error` as a failed
+    /// comparison. By default, it only means that the operation had no effect
     #[arg(long)]
     strict_cas: bool,
-    /// In Jepsen's histories, `:ok :read nil` means "not known", as in Knossos. By default it means "no value", or the
-    /// empty set
+    /// In Jepsen histories, treat `:ok :read nil` as an unknown value, as Knossos does. By default,
+    /// it means "no value" or the empty set
     #[arg(long)]
     nil_unknown: bool,
-    /// In Jepsen's histories, "4" and 4 are the same value. By default a string and a number differ
+    /// In Jepsen histories, treat "4" and 4 as the same value. By default, strings and numbers are
+    /// distinct
     #[arg(long)]
     ignore_quotes: bool,
-    /// Sort the events by time. By default, they count in the order of the file; only if a history of Jepsen has more than 110 ms of
-    /// disorder, it is sorted
+    /// Sort events by timestamp. By default, events are read in file order, except that a Jepsen
+    /// history is sorted if its timestamps are out of order by more than 110 ms
     #[arg(long)]
     by_time: bool,
-    /// How many states to search for each file at most; then the result is unknown
+    /// Maximum number of states to search per file before reporting the result as unknown
     #[arg(long, value_name = "STATES", value_parser = parse_count, allow_negative_numbers = true)]
     budget: Option<u64>,
-    /// Time limit for each file: 10s, 5m, 1h. Then the result is unknown
+    /// Time limit per file (e.g. 10s, 5m, 1h), after which the result is reported as unknown
     #[arg(long, value_name = "TIME", value_parser = parse_duration, allow_negative_numbers = true)]
     until: Option<Duration>,
-    /// Show what was left out of the files, and why
+    /// Show which parts of the input were skipped, and why
     #[arg(long)]
     verbose: bool,
-    /// Write JSON lines: one for each file
+    /// Print one line of JSON per file
     #[arg(long)]
     json: bool,
-    /// Write the history as a page for a browser. Works with one history only
+    /// Write an HTML report of the history (only one history may be given)
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     html: Option<PathBuf>,
 }
@@ -110,7 +114,7 @@ pub(super) struct Arguments {
 /// When `--html` is given with several histories.
 pub(super) fn check(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
     if arguments.html.is_some() && 1 < arguments.paths.len() {
-        return Err(Mistake::new("a page shows one history: give one file with --html"));
+        return Err(Mistake::new("--html supports only one history at a time: pass a single file"));
     }
     let mut exit = Exit::Passed;
     for path in &arguments.paths {
@@ -136,17 +140,17 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
 /// What the operations of a history are about.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Model {
-    /// Registers, maps and texts
+    /// Registers, maps and strings
     #[value(alias = "register", alias = "kv")]
     Map,
-    /// Locks that are held until they are released
+    /// Locks that are held until explicitly released
     #[value(alias = "mutex")]
     Lock,
-    /// Locks with leases that run out, and a token for each
+    /// Locks with expiring leases and one token per lease
     Lease,
     /// A set
     Set,
-    /// First-in-first-out queues
+    /// FIFO queues
     Queue,
 }
 
@@ -201,9 +205,9 @@ fn files_of(path: &Path) -> Result<Vec<PathBuf>, Mistake> {
     }
     if files.is_empty() {
         return Err(Mistake::with_advice(
-            format!("there is no history in {}", path.display()),
-            "of a folder, `history.edn`, `history.txt` or `jepsen.log` is read, or a report of etcd's robustness tests, with a folder `client-N` \
-             for each client",
+            format!("no history found in {}", path.display()),
+            "the folder must contain `history.edn`, `history.txt` or `jepsen.log`, or an etcd robustness \
+             test report with one `client-N` folder per client",
         ));
     }
     Ok(files)
@@ -221,8 +225,8 @@ fn check_file(arguments: &Arguments, path: &Path, output: &mut Output) -> Result
     }
     let format = arguments.format.or_else(|| Format::recognise(&files[0], text)).ok_or_else(|| {
         let advice = FileKind::guess(text).map(FileKind::advice);
-        let problem = format!("cannot tell which format {} is in{}", path.display(), invisible(text));
-        Mistake::with_advice(problem, advice.unwrap_or("name it with --format jepsen or json-lines"))
+        let problem = format!("cannot detect the format of {}{}", path.display(), invisible(text));
+        Mistake::with_advice(problem, advice.unwrap_or("specify it with --format jepsen or json-lines"))
     })?;
     let seen = match format {
         Format::Jepsen => jepsen::subject(text),
@@ -237,7 +241,7 @@ fn check_file(arguments: &Arguments, path: &Path, output: &mut Output) -> Result
 /// The end of a message about a whole file: where it has a character that its reader cannot see.
 fn invisible(text: &str) -> String {
     let mut lines = text.lines().zip(1..);
-    let found = lines.find_map(|(line, number)| Some(format!("; in line {number}, {}", invisible_in(line)?)));
+    let found = lines.find_map(|(line, number)| Some(format!("; on line {number}, {}", invisible_in(line)?)));
     found.unwrap_or_default()
 }
 
@@ -284,7 +288,7 @@ impl Task<'_> {
     fn watch(&self, has_ended: &Receiver<()>) {
         let (stopwatch, mut progress) = (Stopwatch::start(), None);
         let until = self.arguments.until;
-        let advice = if until.is_none() { "; --until 10m would end this" } else { "" };
+        let advice = if until.is_none() { "; set a time limit with --until 10m" } else { "" };
         while has_ended.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
             let elapsed = stopwatch.elapsed();
             self.is_late.store(until.is_some_and(|until| until <= elapsed), Ordering::Relaxed);
@@ -308,11 +312,11 @@ impl Task<'_> {
             self.arguments.format.is_some() || Format::of_text(&self.texts[0]) == Some(Format::Jepsen);
         let page = manual::page("histories.md");
         let advice = if invisible_in(&error.text).is_some() {
-            "outside a string, replace that character with a plain space, or remove it".to_owned()
+            "remove that character or replace it with a space, unless it is inside a string".to_owned()
         } else if !is_certain && error.line == 1 {
-            format!("if this is another format, name it with --format; {page} shows what each line may be")
+            format!("if the file is in a different format, use --format; see {page} for the line syntax")
         } else {
-            format!("{page} shows what clients may ask, and how each request is answered")
+            format!("see {page} for the supported requests and their responses")
         };
         Mistake::with_advice(problem, advice)
     }

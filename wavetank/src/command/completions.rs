@@ -1,4 +1,4 @@
-//! `wavetank completions`: writes completion scripts for shells.
+//! `wavetank completions`: generates shell completion scripts.
 
 use clap::{Args, CommandFactory as _};
 use clap_complete::Shell;
@@ -8,18 +8,18 @@ use super::{
     output::Output,
 };
 
-/// Write what lets a shell complete this command
+/// Generate shell completions
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
     "  wavetank completions bash > ~/.local/share/bash-completion/completions/wavetank\n",
-    "  wavetank completions zsh > ~/.zfunc/_wavetank            with ~/.zfunc in $fpath\n",
+    "  wavetank completions zsh > ~/.zfunc/_wavetank            ~/.zfunc must be in $fpath\n",
     "  wavetank completions fish > ~/.config/fish/completions/wavetank.fish\n",
     "\n",
     exit_codes!()
 ))]
 pub(super) struct Arguments {
-    /// The shell
+    /// Shell to generate completions for
     #[arg(value_enum)]
     shell: Shell,
 }

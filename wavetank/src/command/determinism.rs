@@ -1,4 +1,4 @@
-//! Checks that a run is the same every time, in this process and in another one.
+//! Checks that a run is deterministic, both within this process and across processes.
 
 use std::{
     io,
@@ -57,7 +57,7 @@ fn decides(line: &str) -> bool {
 /// # Errors
 /// When the process fails, or its output cannot be read.
 pub(super) fn replay_elsewhere(target: &str, implementation: Option<&str>) -> Result<Record, Mistake> {
-    let problem = |why: String| Mistake::new(format!("the second process has not told its run: {why}"));
+    let problem = |why: String| Mistake::new(format!("the second process did not report its run: {why}"));
     let program = std::env::current_exe().map_err(|error| problem(error.to_string()))?;
     let mut command = Command::new(program);
     command.args(["replay", "--json", "--trace", "--end-with-input"]).env_remove(BREAK);
@@ -73,7 +73,7 @@ pub(super) fn replay_elsewhere(target: &str, implementation: Option<&str>) -> Re
     let mut trace: Vec<_> = text.lines().filter(|line| decides(line)).map(str::to_owned).collect();
     let last = trace.pop().unwrap_or_default();
     let record = serde_json::from_str::<Record>(&last).map_err(|error| {
-        problem(format!("{error}; it said: {}", String::from_utf8_lossy(&told.stderr).trim()))
+        problem(format!("{error}; stderr: {}", String::from_utf8_lossy(&told.stderr).trim()))
     })?;
     Ok(Record { trace, ..record })
 }
@@ -95,21 +95,21 @@ pub(super) fn difference(here: &Record, there: &Record, place: &str) -> Option<V
     let Some(line) = (0..longest).find(|&line| here.trace.get(line) != there.trace.get(line)) else {
         let (event, other) = (here.events, there.events);
         let message = format!(
-            "the traces agree, but the hashes do not: {} after {event} events, and {place} {} after {other}; \
-             a state differs that no trace shows",
+            "the traces match, but the hashes differ: the first run has hash {} after {event} events, and \
+             the rerun {place} has {} after {other}. The runs differ in state that the trace does not show",
             here.hash, there.hash
         );
         return Some(Violation::new(names::DETERMINISM, event.min(other), message));
     };
     let told = |record: &Record| match record.trace.get(line) {
         Some(line) => (event(line), line.clone()),
-        None => (Some(record.events), format!("the run had ended after {} events", record.events)),
+        None => (Some(record.events), format!("the run ended after {} events", record.events)),
     };
     let ((event, first), (other, second)) = (told(here), told(there));
     let event = event.into_iter().chain(other).min().unwrap_or(0);
     let line = line + 1;
     let message =
-        format!("line {line} of the trace is different {place}:\n  once: {first}\n  then: {second}");
+        format!("line {line} of the trace differs when rerun {place}:\n  first: {first}\n  rerun: {second}");
     Some(Violation::new(names::DETERMINISM, event, message))
 }
 

@@ -1,4 +1,4 @@
-//! `wavetank diff`: shows where two runs begin to differ.
+//! `wavetank diff`: shows where two runs diverge.
 
 mod committed;
 mod ending;
@@ -42,38 +42,39 @@ use super::{
 
 /// Show where two runs differ
 ///
-/// Two scenarios are compared by their steps, and after each step by the servers' states, what is committed and what clients were
-/// answered. So a correct implementation shows what is wrong with another one, although their messages differ. Other runs are compared
-/// event by event. Runs with different verdicts always differ.
+/// Scenarios are compared step by step. After each step, this command compares the server states,
+/// the committed entries and the responses to clients. This lets you compare a buggy implementation
+/// against a correct one even if they send different messages. Other runs are compared event by
+/// event. Runs with different verdicts are always reported as different.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  wavetank diff bug.ron --with raft-core     where raft-core behaves differently in the same steps
+  wavetank diff bug.ron --with raft-core     Show where raft-core handles the same steps differently
   wavetank replay 17 --trace --json > before
-  wavetank diff before 17                    the effect of a change of the code
-  wavetank diff before 17 --html both.html   both runs side by side, as a page
+  wavetank diff before 17                    Show the effect of a code change
+  wavetank diff before 17 --html both.html   Write an HTML trace with both runs side by side
 
 Exit codes:
-  0  there is no difference
-  1  there is one
-  2  bad input or usage")]
+  0  the runs match
+  1  the runs differ
+  2  invalid input or usage")]
 pub(super) struct Arguments {
-    /// A seed, a scenario, a saved run, or the output of --trace --json
+    /// First run: a seed, a scenario, a saved run, or the output of --trace --json
     #[arg(value_name = "RUN")]
     first: String,
-    /// The other run [default: the first one, with the implementation of --with]
+    /// Second run [default: the first run, using the implementation given by --with]
     #[arg(value_name = "OTHER", required_unless_present = "with")]
     second: Option<String>,
-    /// The implementation to run [default: raft-core, or that of the file]
+    /// Implementation to run [default: the one named in the file, or raft-core]
     #[arg(long, value_name = "NAME", value_parser = implementation_parser())]
     implementation: Option<String>,
-    /// The implementation of the other run [default: the same]
+    /// Implementation to use for the second run [default: same as --implementation]
     #[arg(long, value_name = "NAME", value_parser = implementation_parser())]
     with: Option<String>,
-    /// Write one line of JSON
+    /// Print the result as one line of JSON
     #[arg(long)]
     json: bool,
-    /// Write both runs side by side as a page, from their first difference on
+    /// Write an HTML trace that shows both runs side by side, starting at the first difference
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     html: Option<PathBuf>,
 }
@@ -95,8 +96,8 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     };
     if is_one && runs[0].implementation == runs[1].implementation {
         return Err(Mistake::with_advice(
-            format!("both runs are the same one, of {}", runs[0].implementation),
-            "name the implementation that goes wrong with --implementation, and the other one with --with",
+            format!("nothing to compare: both runs use {}", runs[0].implementation),
+            "pass the failing implementation with --implementation and the other one with --with",
         ));
     }
     let (parts, is_scripted) = comparable(runs.each_ref());
@@ -123,7 +124,9 @@ pub(super) fn diff(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     } else {
         render::warnings(output, &warnings);
         for setting in &settings {
-            output.line(format_args!("both run with `{setting}`, since one of them behaves so in any case"));
+            output.line(format_args!(
+                "both runs use `{setting}`, because one implementation ignores this setting"
+            ));
         }
         print(names, is_scripted, difference.as_ref(), output);
     }
@@ -156,9 +159,9 @@ fn print(runs: [&str; 2], by_steps: bool, difference: Option<&Difference<'_>>, o
     let Some(difference @ Difference { before, then, .. }) = difference else {
         let compared = match by_steps {
             true => {
-                "in steps, in states, committed entries and answers to clients after each, and in verdicts"
+                "comparing the steps, the verdicts, and the states, commits and responses after each step"
             }
-            false => "in messages, states and verdicts",
+            false => "comparing messages, states and verdicts",
         };
         let [one, other] = runs;
         return output.styled(
@@ -177,12 +180,12 @@ fn print(runs: [&str; 2], by_steps: bool, difference: Option<&Difference<'_>>, o
         let mut lines = &lines[..];
         if by_steps && 1 < left_out {
             output.line(format_args!("  {}", lines[0]));
-            output.line(format_args!("  ({left_out} lines that are the same in both)"));
+            output.line(format_args!("  ({left_out} identical lines omitted)"));
             lines = &lines[1 + left_out..];
         }
         lines.iter().take(LINES_SHOWN).for_each(|line| output.line(format_args!("  {line}")));
         if LINES_SHOWN < lines.len() {
-            output.line(format_args!("  ({} lines more)", lines.len() - LINES_SHOWN));
+            output.line(format_args!("  ({} more lines)", lines.len() - LINES_SHOWN));
         }
     }
     for said in difference.all_said() {
@@ -312,7 +315,7 @@ fn is_step(line: &Value) -> bool {
 fn read_trace(path: &Path, text: &str) -> Result<Vec<Value>, Mistake> {
     let mistake = |line: usize, problem: &str| {
         let problem = format!("{}:{line}: {problem}", path.display());
-        Mistake::with_advice(problem, "a trace is what `wavetank replay SEED --trace --json` writes")
+        Mistake::with_advice(problem, "create a trace with `wavetank replay SEED --trace --json`")
     };
     let lines = text.lines().zip(1..).map(|(line, number)| {
         serde_json::from_str(line).map_err(|error| mistake(number, &error.to_string()))
@@ -325,13 +328,13 @@ fn read_trace(path: &Path, text: &str) -> Result<Vec<Value>, Mistake> {
     );
     if is_history {
         return Err(Mistake::with_advice(
-            format!("{} holds no run", path.display()),
+            format!("{} does not contain a run", path.display()),
             FileKind::History.advice(),
         ));
     }
     let lines = lines?;
     if lines.iter().all(|line| line["text"].is_null()) {
-        return Err(mistake(1, "there is no event in this file"));
+        return Err(mistake(1, "this file contains no events"));
     }
     Ok(lines)
 }
@@ -464,7 +467,7 @@ impl<'a> Difference<'a> {
     fn side(&self, side: usize, name: &'a str, trace: &'a [Value]) -> Side<'a> {
         let mut knows = Vec::new();
         if self.said.is_empty() {
-            knows.push(self.then[side].first().copied().unwrap_or("it has ended here").to_owned());
+            knows.push(self.then[side].first().copied().unwrap_or("the run ends here").to_owned());
         }
         knows.extend(self.all_said().map(|said| format!("{}: {}", said.about, said.words(side))));
         Side { name, trace, parts_at: self.events[side], knows: knows.join("\n") }

@@ -1,4 +1,4 @@
-//! Parses durations as people write them.
+//! Parses human-readable durations.
 
 use std::time::Duration;
 
@@ -9,12 +9,12 @@ const MAX_DIGITS: usize = 18;
 pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {
     parse_any_duration(text)
         .filter(|time| !time.is_zero())
-        .ok_or_else(|| "expected a time of more than nothing, as in 90s, 30m or 1h30m".to_owned())
+        .ok_or_else(|| "expected a duration greater than zero, such as 90s, 30m or 1h30m".to_owned())
 }
 
 /// Parses a duration that may be zero: `0` or `0s`.
 pub(super) fn parse_limit(text: &str) -> Result<Duration, String> {
-    parse_any_duration(text).ok_or_else(|| "expected a time, as in 5s or 1m30s, or 0 for none".to_owned())
+    parse_any_duration(text).ok_or_else(|| "expected a duration such as 5s or 1m30s, or 0 to skip".to_owned())
 }
 
 fn parse_any_duration(text: &str) -> Option<Duration> {

@@ -1,4 +1,5 @@
-//! `wavetank exam`: asks the questions of the [exam](crate::exam), and then runs random clusters.
+//! `wavetank exam`: runs the test cases (questions) of the [exam](crate::exam), followed by random
+//! simulations.
 
 use std::{
     path::PathBuf,
@@ -33,39 +34,44 @@ use crate::{
     warning::{Warning, blind_spot::BlindSpots},
 };
 
-/// Test a Raft against known bugs
+/// Test a Raft implementation for known bugs
 ///
-/// Plays a short scenario for each rule of Raft that implementations often break, and then random runs. A bug that needs other
-/// steps than these stays hidden, so passing proves nothing. The failure that is most likely the cause comes last, in full.
+/// Runs a short test case, called a question, for each Raft rule that implementations often break,
+/// followed by random runs. Passing does not prove correctness, because bugs that need a different
+/// sequence of steps are not detected. The failure most likely to be the root cause is reported
+/// last, in full.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
-    "  wavetank exam ./my-raft                          a Raft in any language\n",
-    "  wavetank exam 'python3 ./raft.py' --until 10m    with random runs for ten minutes\n",
-    "  wavetank exam ./my-raft --only no-write --trace  one question, event by event\n",
-    "  wavetank exam ./my-raft --html exam.html         also as a page for a browser\n",
+    "  wavetank exam ./my-raft                          Test a Raft written in any language\n",
+    "  wavetank exam 'python3 ./raft.py' --until 10m    Continue with random runs for ten minutes\n",
+    "  wavetank exam ./my-raft --only no-write --trace  Run one question and print every event\n",
+    "  wavetank exam ./my-raft --html exam.html         Also write an HTML report\n",
     "\n",
     exit_codes!()
 ))]
 pub(super) struct Arguments {
     #[command(flatten)]
     implementation: Named,
-    /// Ask only the question of this name; can be given several times. No random runs follow
+    /// Run only the named question and skip the random runs (may be repeated)
     #[arg(long, value_name = "QUESTION", value_parser = PossibleValuesParser::new(catalogue::names()), hide_possible_values = true)]
     only: Vec<String>,
-    /// Write every event of these questions, with the log lines of the Raft
+    /// Print every event of the selected questions, including the implementation's log output
     #[arg(long, requires = "only", conflicts_with = "json")]
     trace: bool,
-    /// How long random runs go on after the questions: 90s, 30m, 1h30m; 0 for none [default: 600,000 events, up to a failure and for at most 1m; none if a question fails, except with --verbose and --json]
+    /// Time to spend on random runs after the questions (e.g. 90s, 30m, 1h30m), or 0 to skip them
+    /// [default: stop after 600,000 events, the first failure or 1m; skipped if a question fails,
+    /// unless --verbose or --json is given]
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]
     until: Option<Duration>,
-    /// List every question, and explain every warning and every kind of failure
+    /// List every question and explain every warning and kind of failure
     #[arg(long, short, conflicts_with = "json")]
     verbose: bool,
-    /// Write the questions as a page for a browser, with what happened in each. An existing page is replaced
+    /// Write an HTML report with the trace of each question, overwriting any existing report
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     html: Option<PathBuf>,
-    /// Write JSON lines: one for each question, then those of `explore`, and the summary with the verdict last
+    /// Print JSON lines: one per question, then the output of `explore`, then a summary with the
+    /// verdict
     #[arg(long)]
     pub(super) json: bool,
 }
@@ -122,7 +128,7 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     if has_runs && (*json || arguments.verbose) {
         if !json {
             output.line("");
-            output.line("random runs, since a bug may need other steps than those of the questions:");
+            output.line("starting random runs to find bugs that the questions do not cover:");
         }
         let explored = explore::Arguments::of_exam(arguments.until, *json);
         of_runs = explore::explore_program(&explored, &programs[0], Some(&questions), &interrupt, output)?;
@@ -139,7 +145,7 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
         runs = Some(ran);
     } else if wants_runs {
         of_runs = Exit::Inconclusive;
-        runs = Some(runs_in_a_row(of_runs, "random runs: it was interrupted before them"));
+        runs = Some(runs_in_a_row(of_runs, "random runs: interrupted before they started"));
     }
 
     if !json {
@@ -192,7 +198,7 @@ fn runs_in_a_row(exit: Exit, subject: &str) -> RandomRuns {
     RandomRuns {
         outcome,
         row: row(tone, word, subject),
-        failed: (outcome == ExamOutcome::Failed).then(|| "random runs have failed".to_owned()),
+        failed: (outcome == ExamOutcome::Failed).then(|| "random runs failed".to_owned()),
         others: Vec::new(),
         remarks: Vec::new(),
         explanation: None,
@@ -211,7 +217,7 @@ fn ask(
     let count = |question: &Question| {
         let (done, progress) = &mut *progress.lock().unwrap_or_else(PoisonError::into_inner);
         *done += 1;
-        progress.update(*done, &format!("the last one: {}", question.name()), stopwatch.elapsed());
+        progress.update(*done, &format!("last finished: {}", question.name()), stopwatch.elapsed());
     };
     let supervisor = Supervisor {
         cutoff: interrupt.cutoff(None),

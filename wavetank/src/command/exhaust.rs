@@ -1,4 +1,4 @@
-//! `wavetank model-check`, also called `exhaust`: tries every run of a small scope.
+//! `wavetank model-check` (alias `exhaust`): checks every possible run within a small scope.
 
 mod kept;
 
@@ -40,36 +40,38 @@ use crate::{
     search::{self, Unsearched},
 };
 
-/// Model checking: try every run of a small scope
+/// Check every possible run within a small scope
 ///
-/// A scope is a scenario whose `may` says what can happen after its script, and how often. Messages arrive in every order, or
-/// never. Every state that can be reached is visited once, and checked like a random run.
+/// A scope is a scenario with a `may` section, which lists what can happen after the script ends,
+/// and how many times. Messages can be lost or delivered in any order. The model checker visits
+/// every reachable state once and applies the same checks as in a random run.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
-    "  wavetank model-check elections.ron                     every run of this scope\n",
-    "  wavetank model-check scopes                            all scopes of a folder\n",
-    "  wavetank model-check elections.ron --until 10m         as far as it gets in this time\n",
-    "  wavetank model-check elections.ron --output night      the same command continues it\n",
+    "  wavetank model-check elections.ron                     Check every run within this scope\n",
+    "  wavetank model-check scopes                            Check all scopes in a folder\n",
+    "  wavetank model-check elections.ron --until 10m         Stop after ten minutes\n",
+    "  wavetank model-check elections.ron --output night      Save progress; rerun to resume\n",
     "\n",
-    "Ctrl-C ends the search with the results so far.\n",
+    "Press Ctrl-C to stop the search and print the results so far.\n",
     "\n",
     exit_codes!()
 ))]
 pub(super) struct Arguments {
-    /// Scopes, or folders with them. A scope is a scenario with a part such as `may: (campaign: 2)`
+    /// Scope files, or folders that contain them. A scope is a scenario with a section such as
+    /// `may: (campaign: 2)`
     #[arg(value_name = "FILE", required = true)]
     paths: Vec<PathBuf>,
-    /// The implementation to run [default: raft-core, or that of the file]
+    /// Implementation to run [default: the one named in the file, or raft-core]
     #[arg(long, value_name = "NAME", value_parser = implementation_parser())]
     implementation: Option<String>,
-    /// Time limit for each scope, for all attempts together: 90s, 30m, 1h30m
+    /// Time limit per scope, including time spent before resuming (e.g. 90s, 30m, 1h30m)
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     until: Option<Duration>,
-    /// Write the search to this folder. The same command continues a search that was interrupted
+    /// Save progress to this folder. Rerun the same command to resume an interrupted search
     #[arg(long, value_name = "FOLDER")]
     output: Option<PathBuf>,
-    /// Write one line of JSON
+    /// Print the result as one line of JSON
     #[arg(long)]
     json: bool,
 }
@@ -133,7 +135,9 @@ fn search(
             if arguments.json {
                 output.json(&Object::default().with_verdict(&verdict));
             } else {
-                output.lines(format_args!("the script ends the run before the search begins: {verdict}"));
+                output.lines(format_args!(
+                    "the run ended during the script, before the search could start: {verdict}"
+                ));
                 let command = implementations::to_play("run", &target.name, &target.implementation());
                 output.line(format_args!("to see what happens: {command}"));
             }
@@ -145,9 +149,9 @@ fn search(
         print(&target.title(), &searched, &verdict, wall, output);
         if let Ending::Unfinished(_) = searched.ending {
             output.line(match (folder, arguments.until) {
-                (None, _) => "with --output FOLDER, a search can be continued later",
-                (Some(_), None) => "to continue: the same command",
-                (Some(_), Some(_)) => "to continue: the same command, with a longer --until",
+                (None, _) => "use --output FOLDER to make the search resumable",
+                (Some(_), None) => "to resume, rerun the same command",
+                (Some(_), Some(_)) => "to resume, rerun the same command with a longer --until",
             });
         }
     }
@@ -193,10 +197,7 @@ fn search(
         output.json(&line);
     } else if let Some(path) = scenario {
         output.line("");
-        output.line(format_args!(
-            "to play it again: {}",
-            implementations::to_play("run", path, &implementation)
-        ));
+        output.line(format_args!("to reproduce: {}", implementations::to_play("run", path, &implementation)));
     }
     Ok(output.written(Exit::of(&verdict), written.map(|written| written.map(drop)).into_iter().chain([kept])))
 }
@@ -228,9 +229,9 @@ fn visit(
         let depth = count(searched.depth, "step");
         progress.update(searched.states, &format!("up to {depth} deep{time}"), elapsed);
         let reasons = [
-            (left.is_some_and(|left| left.is_zero()), "the time is over"),
-            (kept.is_err(), "it cannot be saved"),
-            (interrupt.has_come(), "it was interrupted"),
+            (left.is_some_and(|left| left.is_zero()), "the time limit was reached"),
+            (kept.is_err(), "progress could not be saved"),
+            (interrupt.has_come(), "the search was interrupted"),
         ];
         let reason = reasons.into_iter().find(|(ends, _)| *ends).map(|(_, reason)| reason.to_owned());
         memory.excess().or(reason).map_or(ControlFlow::Continue(()), ControlFlow::Break)
@@ -240,9 +241,9 @@ fn visit(
         Err(Unsearched::Failed(verdict)) => Ok(Err(verdict)),
         Err(Unsearched::Mistake(mistake)) => Err(Mistake::Scenario(*mistake)),
         Err(Unsearched::Unrecognised(reason)) => {
-            let problem = format!("{} cannot be searched: {reason}", target.implementation());
+            let problem = format!("cannot model-check {}: {reason}", target.implementation());
             let page = manual::page("exhaustive.md");
-            Err(Mistake::with_advice(problem, format!("{page} says what a search needs")))
+            Err(Mistake::with_advice(problem, format!("see {page} for the requirements")))
         }
         Err(_) => Err(no_scope()),
     }
@@ -259,13 +260,13 @@ fn print(title: &str, searched: &Searched, verdict: &Verdict, wall: Duration, ou
     if let Some((times, reason)) = unrecognised {
         let states = count(*times, "state");
         output.line(format_args!(
-            "{states} could not be recognised, and may have been visited before: {reason}"
+            "{states} could not be identified and may have been visited more than once: {reason}"
         ));
     }
     let (states, wall) = (count(*states, "state"), render::duration(wall));
     let what = format!("{states} of {title}, up to {} deep, in {wall}", count(*depth, "step"));
     match verdict {
-        Verdict::Pass => output.styled(PASSED, "every run of this scope passes", format_args!(": {what}")),
+        Verdict::Pass => output.styled(PASSED, "every run in this scope passed", format_args!(": {what}")),
         Verdict::Inconclusive(reason) => {
             output.styled(OPEN, "inconclusive", format_args!(": {reason}"));
             output.line(what);

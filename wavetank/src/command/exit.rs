@@ -1,4 +1,4 @@
-//! The outcomes of the command, and their exit codes.
+//! Command outcomes and their exit codes.
 
 use wavetank_sim::random::run::Verdict;
 
@@ -43,11 +43,11 @@ macro_rules! exit_codes {
     () => {
         "Exit codes:
   0  passed
-  1  a violation
-  2  bad input or usage
-  3  inconclusive: not everything could be checked, or a saved run has become
-     another run
-If several apply, the first of 1, 2, 3 counts."
+  1  a violation was found
+  2  invalid input or usage
+  3  inconclusive: not everything could be checked, or the replay of a saved
+     run diverged from the recording
+If several codes apply, the lowest nonzero one is returned."
     };
 }
 pub(super) use exit_codes;

@@ -1,4 +1,5 @@
-//! `wavetank explain`: finds the event that made a run fail, and how many seeds prove a fix.
+//! `wavetank explain`: finds the event that made a failure likely, and estimates how many seeds
+//! must pass to confirm a fix.
 
 use std::{ops::ControlFlow, time::Duration};
 
@@ -26,35 +27,36 @@ use super::{
     target::{GivenRun, Target},
 };
 
-/// Show which event made a failure likely, and how many seeds to run after a fix
+/// Find the event that made a failure likely, and how many seeds to run after a fix
 ///
-/// Repeats the run many times up to some event, with new random choices after it. The share of these runs that fail in the same way jumps
-/// at the event that made the failure likely: the bug itself, or a fault that it needs. For a seed it also shows which share of all runs
-/// fails in this way, and so how many seeds have to pass after a fix.
+/// Replays the run up to a given event many times, making new random choices from there on. The
+/// share of runs that fail the same way jumps at the event that made the failure likely. That event
+/// is either the bug itself or a fault needed to trigger it. When given a seed, this command also
+/// estimates how often random runs fail this way, and how many seeds must pass to confirm a fix.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
-    "  wavetank explain 17                      which event made seed 17 likely to fail\n",
-    "  wavetank explain run.ron                 the same for a saved run or a scenario\n",
-    "  wavetank explain 17 --runs 10000         with more runs, if no single event is found\n",
+    "  wavetank explain 17                      Find the event that made seed 17 likely to fail\n",
+    "  wavetank explain run.ron                 Explain a saved run or a scenario\n",
+    "  wavetank explain 17 --runs 10000         Use more runs if no single event stands out\n",
     "\n",
-    "Ctrl-C ends it with the result so far.\n",
+    "Press Ctrl-C to stop and print the result so far.\n",
     "\n",
     exit_codes!()
 ))]
 pub(super) struct Arguments {
     #[command(flatten)]
     given: GivenRun,
-    /// How many runs to spend on finding the event
+    /// Number of runs to spend on finding the event
     #[arg(long, value_name = "N", default_value = "3000", value_parser = parse_count, allow_negative_numbers = true)]
     runs: u64,
-    /// How many seeds to explore at most, to see which share fails the same way
+    /// Maximum number of seeds to run when estimating how often the failure occurs
     #[arg(long, value_name = "N", default_value = "2000", value_parser = parse_count, allow_negative_numbers = true)]
     seeds: u64,
-    /// Stop after this time, as in 30s or 5m, with the result so far
+    /// Stop after this much time (e.g. 30s, 5m) and print the result so far
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     until: Option<Duration>,
-    /// Write one line of JSON
+    /// Print the result as one line of JSON
     #[arg(long)]
     json: bool,
 }
@@ -145,7 +147,7 @@ fn print(explained: &Explained, unit: &str, is_interrupted: bool, output: &mut O
     output.line("");
     output.styled(
         HEADING,
-        format!("{unit:>8}  share of runs that fail the same way with new random choices after it"),
+        format!("{unit:>8}  share of runs that fail the same way when randomized from this point"),
         "",
     );
     for point in charted(explained) {
@@ -157,7 +159,8 @@ fn print(explained: &Explained, unit: &str, is_interrupted: bool, output: &mut O
         let (from, to) = (before.percent(), after.percent());
         output.line("");
         let (first, last) = (number(before.kept), number(after.kept));
-        let heading = format!("from {unit} {first} to {last} the share rises from {from} % to {to} %:");
+        let heading =
+            format!("from {unit} {first} to {last}, the failure rate rises from {from} % to {to} %:");
         output.styled(HEADING, heading, "");
         let events = events
             .iter()
@@ -168,11 +171,11 @@ fn print(explained: &Explained, unit: &str, is_interrupted: bool, output: &mut O
     }
     output.line("");
     if is_interrupted {
-        output.line("the search ended early: with more time, it may narrow the events down");
+        output.line("the search ended early: more time may narrow down the range of events");
     } else if explained.jumps().next().is_none() {
-        output.line("the share rises little by little: no single event made it likely");
+        output.line("the failure rate rises gradually: no single event made the failure likely");
     } else if explained.points.len() == 2 {
-        output.line("only the beginning and the end were tried: with a larger --runs, the event is found");
+        output.line("only the start and end of the run were tried: increase --runs to find the event");
     }
     output.line(format_args!("{} tried", count(explained.runs, "run")));
 }
@@ -194,7 +197,7 @@ fn print_frequency(frequency: Frequency, target: &Target, output: &mut Output) {
     let seeds = frequency.seeds_to_pass();
     let found = if found == 0 { "none".to_owned() } else { number(found) };
     output.line(format_args!(
-        "{found} of the first {} violate this check. To be 99 % sure of a fix, run {} more:",
+        "{found} of the first {} violate this check. To confirm a fix with 99 % confidence, run {} more:",
         count(explored, "seed"),
         number(seeds)
     ));

@@ -1,4 +1,4 @@
-//! `wavetank explore`: random runs on all cores, and their summary.
+//! `wavetank explore`: runs random simulations in parallel and summarizes the results.
 
 pub(super) mod groups;
 pub(super) mod kept;
@@ -46,44 +46,46 @@ use super::{
     render::{self, Object, count},
 };
 
-/// Run random clusters on all cores, and summarize the results
+/// Run random simulations in parallel and summarize the results
 ///
-/// Each seed stands for one run: a cluster with its own size, settings and network, into which faults such as crashes,
-/// partitions and pauses are injected. Then all faults are healed, and the cluster has to recover. Checks look at every
-/// event. The same seed gives the same run, on any number of threads.
+/// Each seed determines one run, including the cluster size, settings and network conditions. The
+/// run injects faults such as crashes, partitions and pauses, then heals them all and expects the
+/// cluster to recover. Invariants are checked after every event. A seed always produces the same
+/// run, regardless of the number of threads.
 #[derive(Debug, Default, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
-    "  wavetank explore                                    1,000 runs of raft-core\n",
-    "  wavetank explore --seeds 100000 --first-seed 1000   100,000 others\n",
-    "  wavetank explore --implementation ./my-raft --json  a Raft of yours, in JSON lines\n",
-    "  wavetank explore --until 8h --output night          for a night; the same command continues it\n",
+    "  wavetank explore                                    Run 1,000 seeds on raft-core\n",
+    "  wavetank explore --seeds 100000 --first-seed 1000   Run the next 100,000 seeds\n",
+    "  wavetank explore --implementation ./my-raft --json  Test your own Raft and print JSON lines\n",
+    "  wavetank explore --until 8h --output night          Run overnight; rerun to resume\n",
     "\n",
-    "Failures with the same minimal scenario are one group, and the scenario is written to found/.\n",
-    "One of more than 50 steps is written to target/wavetank/.\n",
-    "Ctrl-C ends the exploration with a summary so far. A second Ctrl-C ends it without one.\n",
+    "Similar failures are grouped, and one shrunk scenario per group is written to found/.\n",
+    "Scenarios longer than 50 steps are written to target/wavetank/ instead.\n",
+    "Press Ctrl-C to stop and print a summary. Press it again to exit without a summary.\n",
     "\n",
     exit_codes!()
 ))]
 pub(super) struct Arguments {
-    /// How many runs [default: 1000; with --until, as many as the time allows]
+    /// Number of seeds to run [default: 1000, or unlimited with --until]
     #[arg(long, value_name = "N", value_parser = parse_count, allow_negative_numbers = true)]
     seeds: Option<u64>,
-    /// The seed of the first run; the others follow it
+    /// First seed to run; later runs use consecutive seeds
     #[arg(long, value_name = "SEED", default_value = "0", value_parser = parse_seed, allow_negative_numbers = true)]
     first_seed: u64,
-    /// `replay` runs a single seed, and many would look for this option here
+    /// Not supported: use `replay` to run a single seed
     #[arg(long, hide = true, value_parser = no_single_seed)]
     seed: Option<String>,
     #[command(flatten)]
     implementation: Named,
-    /// Time limit for the runs, in all attempts together: 90s, 30m, 1h30m. Failures are shrunk after it
+    /// Time limit, including time spent before resuming (e.g. 90s, 30m, 1h30m). Failures are shrunk
+    /// afterwards
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     until: Option<Duration>,
-    /// Run only one of several equal parts of the seeds: 3/16
+    /// Split the seeds into equal shards and run only one of them (e.g. 3/16)
     #[arg(long, value_name = "NUMBER/OF", value_parser = parse_shard)]
     shard: Option<(u64, u64)>,
-    /// Write the results to this folder. The same command continues an exploration that was interrupted
+    /// Save results to this folder. Rerun the same command to resume an interrupted exploration
     #[arg(long, value_name = "FOLDER")]
     output: Option<PathBuf>,
     #[command(flatten)]
@@ -91,7 +93,8 @@ pub(super) struct Arguments {
     /// Show how often each fault took effect and each check was exercised
     #[arg(long, short, conflicts_with = "json")]
     verbose: bool,
-    /// Write JSON lines: one for each run that did not pass, as soon as it ends, one for each group of failures, and the summary last
+    /// Print JSON lines: one for each run that does not pass (as soon as it ends), one per group of
+    /// failures, and a final summary
     #[arg(long)]
     pub(super) json: bool,
     /// Whether most seeds are left out whose runs wait for timers, so that short terms get a third of the time.
@@ -131,9 +134,7 @@ impl Arguments {
     fn work_left(&self, found: &Exploration<'_>) -> Option<String> {
         let percent = 100 * found.summary.events / self.enough_events?;
         (found.exit() == Exit::Passed && percent < 100).then(|| {
-            format!(
-                "the random runs were out of time after {percent}% of their work: --until 5m gives them more"
-            )
+            format!("the random runs timed out when {percent}% complete: use --until 5m to allow more time")
         })
     }
 
@@ -147,13 +148,14 @@ impl Arguments {
         let first = self.first_seed;
         let count = self.wanted().unwrap_or((u64::MAX - first).max(1));
         first.checked_add(count - 1).ok_or_else(|| {
-            let problem = format!("there are no {count} seeds from {first} on: the last one is {}", u64::MAX);
-            Mistake::with_advice(problem, "choose fewer --seeds or an earlier --first-seed")
+            let problem =
+                format!("cannot run {count} seeds starting at {first}: the highest seed is {}", u64::MAX);
+            Mistake::with_advice(problem, "use a lower value for --seeds or --first-seed")
         })?;
         let (number, of) = self.shard.unwrap_or((1, 1));
         let before = |shards: u64| (u128::from(count) * u128::from(shards) / u128::from(of)) as u64;
         if before(number) == before(number - 1) {
-            return Err(Mistake::new(format!("{count} seeds do not make {of} shards")));
+            return Err(Mistake::new(format!("cannot split {count} seeds into {of} shards")));
         }
         Ok(first + before(number - 1)..=first + (before(number) - 1))
     }
@@ -162,7 +164,7 @@ impl Arguments {
 fn no_single_seed(seed: &str) -> Result<String, String> {
     let command = implementations::command();
     Err(format!(
-        "for the run of this seed alone: {command} replay {seed}; for those from it on: --first-seed {seed}"
+        "to run only this seed, use `{command} replay {seed}`; to start from it, use `--first-seed {seed}`"
     ))
 }
 
@@ -402,7 +404,7 @@ impl Exploration<'_> {
             let why = interrupt.reason();
             _ = writeln!(
                 anstream::stderr(),
-                "warnings may be missing, since {why}: a longer --shrink finds them"
+                "some warnings may be missing because {why}: increase --shrink to find them"
             );
         }
         let blind_spots = blind_spots.unwrap_or_default();
@@ -488,9 +490,9 @@ fn first_line(verdict: &Verdict) -> String {
 /// The number of failures, and the first seed that failed.
 fn failures<'a>(mut failed: impl Iterator<Item = &'a Outcome>) -> String {
     match failed.next() {
-        None => "no failure".to_owned(),
+        None => "no failures".to_owned(),
         Some(first) => {
-            format!("{}, first of seed {}", count(1 + failed.count() as u64, "failure"), first.seed)
+            format!("{}, first at seed {}", count(1 + failed.count() as u64, "failure"), first.seed)
         }
     }
 }

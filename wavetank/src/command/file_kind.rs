@@ -1,4 +1,4 @@
-//! Recognizes files that were given to the wrong subcommand.
+//! Detects files that were passed to the wrong subcommand.
 
 use super::format::Format;
 
@@ -35,9 +35,9 @@ impl FileKind {
     /// What to do with a file of this kind.
     pub(super) fn advice(self) -> &'static str {
         match self {
-            Self::Scenario => "this looks like a scenario: play it with `wavetank run FILE`",
-            Self::SavedRun => "this looks like a saved run: see it again with `wavetank replay FILE`",
-            Self::History => "this looks like a history: judge it with `wavetank check FILE`",
+            Self::Scenario => "this looks like a scenario: run it with `wavetank run FILE`",
+            Self::SavedRun => "this looks like a saved run: replay it with `wavetank replay FILE`",
+            Self::History => "this looks like a history: check it with `wavetank check FILE`",
         }
     }
 }

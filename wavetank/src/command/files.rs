@@ -1,8 +1,9 @@
-//! Reads and writes files for the subcommands, and decides which files they may replace.
+//! Reads and writes files for the subcommands, and decides which files they may overwrite.
 //!
-//! Invariant: no command destroys a file of the user. `--html` is easily taken for a switch, and then
-//! the next word names a program or an input. So an option replaces a file only if that file is empty,
-//! has the usual ending for this output, or is such an output of wavetank.
+//! Invariant: no subcommand destroys a user's file. It is easy to mistake `--html` for a flag that
+//! takes no value, in which case the next argument (an executable or an input file) becomes the
+//! output path. An option therefore overwrites a file only if the file is empty, has the expected
+//! extension, or is wavetank output of the same kind.
 
 use std::{
     ffi::OsStr,
@@ -49,8 +50,8 @@ impl OutputKind {
 
     fn name(self) -> &'static str {
         match self {
-            Self::Page => "a page",
-            Self::Run => "a run",
+            Self::Page => "an HTML report",
+            Self::Run => "a saved run or scenario",
             Self::History => "a history",
         }
     }
@@ -100,7 +101,7 @@ impl OutputKind {
             let name = self.name();
             let ending = self.endings()[0];
             return Err(format!(
-                "{path} would be replaced by {name}. This option takes the name of the file to write: name a new \
+                "refusing to overwrite {path} with {name}. This option takes an output path: pass a new \
                  file, or one that ends in .{ending}"
             ));
         }
@@ -151,12 +152,12 @@ pub(super) fn assert_kept(read: &[impl AsRef<Path>], written: &[&Option<PathBuf>
         let shown = path.display();
         if read.contains(&whole) {
             return Err(Mistake::new(format!(
-                "{shown} would take the place of what it is made from: name another file"
+                "{shown} is an input and would be overwritten: choose a different output file"
             )));
         }
         let is_device = whole.exists() && !whole.is_file();
         if earlier.contains(&whole) && !is_device {
-            return Err(Mistake::new(format!("two options would write {shown}: name a file for each")));
+            return Err(Mistake::new(format!("two options would both write to {shown}: use separate files")));
         }
         earlier.push(whole);
     }

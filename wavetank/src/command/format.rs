@@ -1,4 +1,4 @@
-//! The formats of recorded histories, and how they are recognized.
+//! Defines the supported history formats and detects the format of a file.
 
 use std::path::Path;
 
@@ -8,12 +8,12 @@ use linearizability::formats::{etcd, jepsen, json_lines};
 /// The formats of histories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Format {
-    /// What Jepsen writes: its logs, history.txt and history.edn, and the same events as JSON
+    /// Jepsen output: logs, history.txt, history.edn, or the same events as JSON
     #[value(alias = "edn")]
     Jepsen,
-    /// JSON objects, one for each event
+    /// One JSON object per event
     JsonLines,
-    /// Reports of etcd's robustness tests: a folder, or the file of one client
+    /// An etcd robustness test report: a folder, or a single client's file
     Etcd,
 }
 
@@ -40,9 +40,9 @@ impl Format {
 
     pub(super) fn name(self) -> &'static str {
         match self {
-            Self::Jepsen => "of Jepsen",
+            Self::Jepsen => "Jepsen",
             Self::JsonLines => "JSON lines",
-            Self::Etcd => "of etcd's robustness tests",
+            Self::Etcd => "etcd robustness report",
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The implementations that the command can run: the built-in ones, and before them the user's own,
-//! if there is one.
+//! Tracks the implementations that the command can run. The user's own implementation, if there is
+//! one, comes before the built-in ones.
 
 use std::{cell::RefCell, env, io::Write as _, path::Path, sync::Arc};
 
@@ -123,12 +123,12 @@ impl Implementations {
         }
         programs::admit(file, name).map_err(|obstacle| match obstacle {
             Obstacle::Gone => Unstarted {
-                problem: format!("{name} cannot be started: there is no such file"),
-                advice: "name another one with --implementation".to_owned(),
+                problem: format!("cannot start {name}: no such file"),
+                advice: "select a different implementation with --implementation".to_owned(),
             },
             Obstacle::Untrusted(reason) => Unstarted {
-                problem: format!("{name} is not started: {reason}"),
-                advice: format!("if you trust it: {}", self.line_with(name)),
+                problem: format!("refusing to start {name}: {reason}"),
+                advice: format!("if you trust this command, run: {}", self.line_with(name)),
             },
         })?;
         // If standard error is closed, the results still name the program.
@@ -159,8 +159,8 @@ impl Implementations {
                 lab::build(name)?;
             } else if programs::is_missing_path(name) {
                 return Err(Mistake::with_advice(
-                    format!("there is no file or folder {name}"),
-                    "name a program, or a folder with a solution of the Raft lab of MIT 6.5840",
+                    format!("no such file or folder: {name}"),
+                    "pass an executable, or a folder that contains a solution to the MIT 6.5840 Raft lab",
                 ));
             }
         }

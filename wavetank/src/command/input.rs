@@ -1,4 +1,4 @@
-//! Parsers for arguments that several subcommands share: implementations, files and seeds.
+//! Parsers for arguments shared by several subcommands: implementations, files and seeds.
 
 use std::{
     ffi::OsStr,
@@ -22,8 +22,8 @@ pub(super) struct ImplementationParser(PossibleValuesParser);
 pub(super) fn implementation_parser() -> ImplementationParser {
     let known = implementations::known().programs;
     let names = known.iter().map(|program| PossibleValue::new(program.name().to_owned()));
-    let program = PossibleValue::new("./PROGRAM").help("a Raft in any language");
-    let folder = PossibleValue::new("./FOLDER").help("a solution of the Raft lab of MIT 6.5840");
+    let program = PossibleValue::new("./PROGRAM").help("A Raft implementation in any language");
+    let folder = PossibleValue::new("./FOLDER").help("A solution to the MIT 6.5840 Raft lab");
     ImplementationParser(PossibleValuesParser::new(names.chain([program, folder])))
 }
 
@@ -33,7 +33,7 @@ impl TypedValueParser for ImplementationParser {
     fn parse_ref(&self, command: &Command, argument: Option<&Arg>, value: &OsStr) -> Result<String, Error> {
         match value.to_str() {
             Some(file) if file.ends_with(".ron") && Path::new(file).is_file() => {
-                let advice = format!("{file} is no program. To play several files, use `run`\n");
+                let advice = format!("{file} is not an executable. To run several files, use `run`\n");
                 Err(Error::raw(ErrorKind::ValueValidation, advice).with_cmd(command))
             }
             Some(program) if implementation::is_piped(program) => Ok(program.to_owned()),
@@ -64,21 +64,22 @@ fn is_name(word: &str) -> bool {
 fn advice(name: &str) -> Option<String> {
     if BEHIND_FEATURES.contains(&name) {
         return Some(format!(
-            "{name} is not in this build: it needs the feature `{name}` of the package `wavetank`. In a clone of its repository, this has it: \
+            "{name} is not included in this build: it requires the `{name}` feature of the `wavetank` \
+             package. From a clone of the repository, run: \
              cargo run --release -p wavetank --features {name} --\n"
         ));
     }
     let program = programs::with_slash(name)?;
-    Some(format!("a program is named with a `/`: {}\n", quoted(&program)))
+    Some(format!("the path to an executable must contain a `/`: {}\n", quoted(&program)))
 }
 
 /// An implementation, named with `--implementation` or as the last argument.
 #[derive(Debug, Default, Args)]
 pub(super) struct Named {
-    /// The same as --implementation
+    /// The Raft to test: a command, a lab folder, or a built-in name (same as --implementation)
     #[arg(value_name = "NAME", value_parser = implementation_parser(), conflicts_with = "implementation")]
     name: Option<String>,
-    /// The implementation to run [default: raft-core, or that of a file]
+    /// Implementation to run [default: the one named in the input file, if any, or raft-core]
     #[arg(long, value_name = "NAME", value_parser = implementation_parser())]
     implementation: Option<String>,
 }
@@ -138,7 +139,7 @@ pub(super) fn seed(text: &str) -> Option<u64> {
 
 /// Parses a seed.
 pub(super) fn parse_seed(text: &str) -> Result<u64, String> {
-    seed(text).ok_or_else(|| format!("a seed is a number from 0 to {}, in decimal or as 0x1F", u64::MAX))
+    seed(text).ok_or_else(|| format!("expected a seed from 0 to {}, in decimal or hex (0x1F)", u64::MAX))
 }
 
 /// Parses one of several equal parts of the seeds, and how many there are: `3/16` is the third of
@@ -147,7 +148,7 @@ pub(super) fn parse_shard(text: &str) -> Result<(u64, u64), String> {
     let numbers =
         text.split_once('/').and_then(|(number, of)| Some((number.parse().ok()?, of.parse().ok()?)));
     let shard = numbers.filter(|(number, of)| 1 <= *number && number <= of);
-    shard.ok_or_else(|| "expected one of several, as in 3/16".to_owned())
+    shard.ok_or_else(|| "expected a shard number and a shard count, such as 3/16".to_owned())
 }
 
 /// Parses a positive number.
@@ -155,7 +156,7 @@ pub(super) fn parse_count(text: &str) -> Result<u64, String> {
     text.parse()
         .ok()
         .filter(|count| 0 < *count)
-        .ok_or_else(|| format!("expected a whole number from 1 to {}", u64::MAX))
+        .ok_or_else(|| format!("expected an integer from 1 to {}", u64::MAX))
 }
 
 #[cfg(test)]

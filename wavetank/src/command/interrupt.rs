@@ -1,9 +1,9 @@
-//! Ends the command on signals such as Ctrl-C. The first signal ends long work early, also in the
-//! middle of a run, and the results so far are printed. A later signal ends the command at once.
+//! Handles signals such as Ctrl-C. The first signal stops long-running work, even in the middle of
+//! a run, and the command prints the results so far. A later signal exits immediately.
 //!
-//! One request to end often arrives as several signals. `timeout` sends one to the command, and
-//! then one to its process group. When a terminal is closed, both the terminal and the shell send
-//! one. So signals that arrive within a second count as one.
+//! A single request to stop often arrives as several signals. For example, `timeout` signals the
+//! command and then its process group, and closing a terminal triggers a signal from both the
+//! terminal and the shell. Signals that arrive within one second are therefore treated as one.
 
 use std::{
     ffi::c_int,
@@ -56,7 +56,7 @@ impl Interrupt {
             for signal in signals.forever() {
                 if !has_come.swap(true, Ordering::Relaxed) {
                     // If standard error is closed, there is nowhere to report it.
-                    let notice = "interrupted: the results so far follow. Another signal ends it at once";
+                    let notice = "interrupted: printing the results so far. Interrupt again to exit now";
                     _ = writeln!(anstream::stderr(), "{notice}");
                 }
                 if first.get_or_insert_with(Stopwatch::start).elapsed() >= ONE_WISH {
@@ -89,7 +89,7 @@ impl Interrupt {
 
     /// Why such a cutoff is due.
     pub(super) fn reason(&self) -> &'static str {
-        if self.has_come() { "it was interrupted" } else { "the time is over" }
+        if self.has_come() { "the command was interrupted" } else { "the time limit was reached" }
     }
 }
 

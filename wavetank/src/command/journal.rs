@@ -1,7 +1,7 @@
-//! Results of long work, kept in a folder so that another process can continue the work. What was
-//! found in each part is a line of a file, written when the part is done. Incomplete lines do not
-//! count. So nothing is lost or counted twice, whenever the process is killed. A lock ensures that
-//! only one process writes to a folder.
+//! Stores the results of long-running work in a folder so that a later process can resume it. Each
+//! completed batch appends one line to a file, and incomplete lines are ignored. This way, no batch
+//! is lost or counted twice, no matter when the process is killed. A lock ensures that only one
+//! process writes to the folder at a time.
 
 mod lock;
 
@@ -19,7 +19,9 @@ use wavetank_process::StateHasher;
 use super::mistake::Mistake;
 
 /// Why results cannot be continued with another program.
-pub(super) const CHANGED: &str = "this program, or the one that it tests, was changed or built in another way, and may behave differently: name another folder with --output";
+pub(super) const CHANGED: &str = "this executable or the implementation under test was changed or built \
+                                  differently, so its behavior may differ: pass a different folder to \
+                                  --output";
 
 /// A digest of this program, which contains the built-in implementations, and of the files that
 /// the command lines of others name.
@@ -32,7 +34,7 @@ pub(super) fn build(programs: &[String]) -> Result<String, Mistake> {
     let files = words.map(PathBuf::from).filter(|path| path.is_file());
     let read = |path: PathBuf| fs::read(&path).map_err(|source| Mistake::unreadable(&path, &source));
     let this =
-        env::current_exe().map_err(|source| Mistake::unreadable(Path::new("this program"), &source))?;
+        env::current_exe().map_err(|source| Mistake::unreadable(Path::new("this executable"), &source))?;
     let all = iter::once(this).chain(files).map(read);
     Ok(digest(&all.collect::<Result<Vec<_>, _>>()?.concat()))
 }
@@ -69,7 +71,7 @@ pub(super) fn read<L: DeserializeOwned>(
         if line.last() != Some(&b'\n') {
             return Ok(whole);
         }
-        let parsed = serde_json::from_slice(&line).map_err(|error| format!("{name} is damaged: {error}"));
+        let parsed = serde_json::from_slice(&line).map_err(|error| format!("{name} is corrupted: {error}"));
         parsed.and_then(&mut add).map_err(|why| problem(folder, &why))?;
         whole += line.len() as u64;
     }

@@ -1,4 +1,4 @@
-//! Where the pages of the manual are. An installed command has none beside it.
+//! Builds links to the documentation, which is not installed with the executable.
 
 /// `repository` in the workspace's `Cargo.toml`, which `.ci/set_address` sets.
 const ADDRESS: &str = env!("CARGO_PKG_REPOSITORY");
@@ -11,7 +11,7 @@ pub(super) fn page(name: &str) -> String {
 fn page_at(address: &str, name: &str) -> String {
     // A link to the placeholder would lead nowhere.
     if address.starts_with("https://example.org/") {
-        return format!("the page docs/{name} in wavetank's repository");
+        return format!("docs/{name} in the wavetank repository");
     }
     format!("{address}/blob/v{}/docs/{name}", env!("CARGO_PKG_VERSION"))
 }

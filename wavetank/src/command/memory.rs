@@ -1,11 +1,12 @@
-//! Ends a command that needs too much memory, with a message and the exit code for "inconclusive".
+//! Terminates a command that uses too much memory, printing a message and exiting with the
+//! "inconclusive" code.
 //!
-//! The simulator limits the memory of random runs itself, because it knows their seeds. This module
-//! is for all other work, such as reading and checking files.
+//! The simulator enforces the memory limit for random runs, because it knows their seeds. This
+//! module covers all other work, such as reading and checking files.
 
 #![expect(
     clippy::disallowed_methods,
-    reason = "it looks from time to time, in real time, and no simulation sees it"
+    reason = "memory usage is polled in real time, outside of any simulation"
 )]
 
 use std::{
@@ -68,8 +69,8 @@ pub(super) fn watch(json: bool) {
 }
 
 fn end(excess: &str, json: bool) {
-    let advice = "give it less at a time, or set another limit with WAVETANK_MEMORY_MIB";
-    Mistake::with_advice(format!("{excess}, so nothing was decided"), advice).report();
+    let advice = "use a smaller input, or raise the limit with WAVETANK_MEMORY_MIB";
+    Mistake::with_advice(format!("{excess}, so there is no verdict"), advice).report();
     if json {
         let verdict = Verdict::Inconclusive(excess.to_owned());
         let line =

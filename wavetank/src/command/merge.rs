@@ -1,4 +1,4 @@
-//! `wavetank merge`: combines explorations from several computers into one summary.
+//! `wavetank merge`: merges explorations from several machines into one summary.
 
 use std::{
     path::{Path, PathBuf},
@@ -27,35 +27,35 @@ use super::{
     output::Output,
 };
 
-/// Combine explorations that were written to folders
+/// Merge the output folders of several explorations
 ///
-/// Each folder was written by `explore --output`, with different seeds. The summary is the same as that of a single exploration of all
-/// these seeds.
+/// Each folder must come from `explore --output`, and their seeds must not overlap. The summary is
+/// the same as if all the seeds had been run in a single exploration.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
-    "  wavetank explore --seeds 100000 --shard 1/2 --output one    on one machine\n",
-    "  wavetank explore --seeds 100000 --shard 2/2 --output two    on another\n",
-    "  wavetank merge one two                                      what both have found\n",
+    "  wavetank explore --seeds 100000 --shard 1/2 --output one    Run half on one machine\n",
+    "  wavetank explore --seeds 100000 --shard 2/2 --output two    Run the rest on another\n",
+    "  wavetank merge one two                                      Summarize both halves\n",
     "\n",
     exit_codes!()
 ))]
 pub(super) struct Arguments {
-    /// The folders
+    /// Output folders to merge
     #[arg(value_name = "FOLDER", required = true)]
     folders: Vec<PathBuf>,
-    /// The implementation that repeats and shrinks the failures [default: that of the folders]
+    /// Implementation used to replay and shrink failures [default: the one recorded in the folders]
     #[arg(long, value_name = "NAME", value_parser = implementation_parser())]
     implementation: Option<String>,
     #[command(flatten)]
     shrink_time: ShrinkTime,
-    /// The same as --shrink
+    /// Alias for --shrink
     #[arg(long, value_name = "TIME", value_parser = parse_limit, conflicts_with = "shrink")]
     until: Option<Duration>,
     /// Show how often each fault took effect and each check was exercised
     #[arg(long, short, conflicts_with = "json")]
     verbose: bool,
-    /// Write JSON lines: one for each group of failures, and the summary last
+    /// Print JSON lines: one per group of failures, and a final summary
     #[arg(long)]
     json: bool,
 }
@@ -80,10 +80,10 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
     let (mut summary, mut wall, mut next) = (Summary::default(), Duration::ZERO, 0);
     for (folder, stretch) in stretches {
         if stretch.implementation != implementation {
-            return Err(problem(folder, "this is the exploration of another implementation"));
+            return Err(problem(folder, "these results are for a different implementation"));
         }
         if stretch.summary.first_seed < next {
-            return Err(problem(folder, "some of its seeds are in another folder as well"));
+            return Err(problem(folder, "the seeds in this folder overlap with another folder"));
         }
         next = stretch.summary.first_seed.saturating_add(stretch.summary.runs());
         wall += stretch.wall;

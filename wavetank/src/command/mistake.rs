@@ -1,4 +1,4 @@
-//! Mistakes in the command's input: what happened, where, and what to do next.
+//! Errors reported by the command. Each one describes what went wrong, where, and what to do next.
 
 use std::{
     io::{self, Write as _},
@@ -22,7 +22,7 @@ use super::{
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Mistake {
     /// An exhaustive search needs to know what may happen.
-    #[error("{path} does not say what may happen")]
+    #[error("{path} has no `may` section")]
     NoScope { path: String },
     /// A scenario has a mistake, which includes its place.
     #[error("{0}")]
@@ -45,7 +45,7 @@ pub(super) enum Mistake {
 }
 
 /// Where files of runs come from.
-const SAVE: &str = "write a file of this kind with `wavetank replay SEED --save FILE`";
+const SAVE: &str = "create a saved run with `wavetank replay SEED --save FILE`";
 
 /// What to do with a file that was taken for something else.
 fn other_kind(mistake: &saved::Mistake, taken_for: FileKind) -> Option<&'static str> {
@@ -76,7 +76,7 @@ impl Mistake {
 
     /// The operating system does not report signals.
     pub(super) fn without_signals(source: &io::Error) -> Self {
-        Self::new(format!("cannot watch for interrupts: {}", plainly(source)))
+        Self::new(format!("cannot install signal handlers: {}", plainly(source)))
     }
 
     /// What happened and where, on one line, for the JSON output.
@@ -97,8 +97,8 @@ impl Mistake {
     fn advice(&self) -> Option<String> {
         let advice = match self {
             Self::NoScope { .. } => {
-                let scope = "a scope is a scenario with a part such as `may: (campaign: 2, put: 1)`";
-                return Some(format!("{scope}; {} describes it", manual::page("exhaustive.md")));
+                let scope = "a scope is a scenario with a section such as `may: (campaign: 2, put: 1)`";
+                return Some(format!("{scope}; see {}", manual::page("exhaustive.md")));
             }
             Self::Scenario(mistake) => other_kind(mistake, FileKind::Scenario),
             Self::Saved(mistake) => other_kind(mistake, FileKind::SavedRun).or(Some(SAVE)),

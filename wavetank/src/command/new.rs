@@ -1,4 +1,5 @@
-//! `wavetank new`: writes one of the example Rafts, for a user to replace piece by piece.
+//! `wavetank new`: creates an example Raft implementation that users can gradually replace with
+//! their own code.
 
 use std::{
     fs,
@@ -17,20 +18,22 @@ use super::{
 };
 use crate::files::io;
 
-/// Write a Raft that passes the exam, to replace piece by piece with your own
+/// Create a starter Raft implementation that passes the exam, which you can gradually replace with
+/// your own code
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
-    "  wavetank new python my-raft    200 lines, with elections and replication\n",
-    "  wavetank new js my-raft        also with snapshots, membership changes and reads\n",
+    "  wavetank new python my-raft    Create a 200-line Raft with elections and replication\n",
+    "  wavetank new js my-raft        Also include snapshots, membership changes and reads\n",
     "\n",
     exit_codes!()
 ))]
 pub(super) struct Arguments {
-    /// The language
+    /// Language of the implementation
     #[arg(value_enum)]
     language: Language,
-    /// The folder for raft.py or raft.js. It is created if necessary, and no file in it is replaced
+    /// Folder to write raft.py or raft.js to. The folder is created if needed, and existing files
+    /// are never overwritten
     folder: PathBuf,
 }
 
@@ -74,17 +77,17 @@ pub(super) fn new(Arguments { language, folder }: &Arguments, output: &mut Outpu
     fs::create_dir_all(folder).map_err(|source| Mistake::unwritable(folder, &source))?;
     io::create(&path, text).map_err(|source| match source.kind() {
         ErrorKind::AlreadyExists => Mistake::with_advice(
-            format!("{} exists already, and is not replaced", path.display()),
-            "name another folder",
+            format!("{} already exists and will not be overwritten", path.display()),
+            "choose a different folder",
         ),
         _ => Mistake::unwritable(&path, &source),
     })?;
 
     let program = format!("{interpreter} {}", quoted(&path.to_string_lossy()));
-    output.line(format_args!("wrote {}. Test it now, and after each change:", path.display()));
+    output.line(format_args!("wrote {}. Test it now and after each change:", path.display()));
     output.line(format_args!("  {} exam {}", implementations::command(), quoted(&program)));
     output.line(format_args!(
-        "For the lines that it reads and writes, see {}",
+        "For a description of its input and output, see {}",
         manual::page("any-language.md")
     ));
     Ok(Exit::Passed)

@@ -1,9 +1,9 @@
-//! Writes text to standard output and standard error. Nothing else writes to a terminal.
+//! Writes text to stdout and stderr. All terminal output goes through this module.
 //!
-//! Names and values come from files and may contain anything. Control characters, line breaks
-//! included, are therefore escaped; colours are added after that, and only on a terminal. If the
-//! reader closes the pipe, as `head` does, the remaining output is dropped and the exit code stays
-//! the same.
+//! Names and values come from input files and may contain arbitrary characters, so control
+//! characters, including line breaks, are escaped. Colors are added afterwards, and only when
+//! writing to a terminal. If the reader closes the pipe, as `head` does, the remaining output is
+//! discarded and the exit code is unaffected.
 
 use std::{
     fmt,

@@ -1,9 +1,10 @@
-//! Command lines of programs in other languages: which ones a file may start, and what was probably
-//! meant by one that does not work.
+//! Validates the command lines of external implementations. Decides which commands an input file
+//! may launch, and suggests corrections for commands that do not work.
 //!
-//! Scenarios, saved runs and explorations name the program in which they were found, and people
-//! attach them to bug reports. So a file starts only a program that lies below the current folder,
-//! alone or after its interpreter, and never through a shell. A folder that it names is not built.
+//! Scenarios, saved runs and exploration results record the implementation they came from, and
+//! people attach these files to bug reports. A file may therefore only launch an executable or
+//! script inside the current folder, either directly or through its interpreter, and never through
+//! a shell. If a file names a folder, that folder is not built.
 
 use std::{
     env, fs,
@@ -70,17 +71,17 @@ pub(super) enum Obstacle {
     Untrusted(&'static str),
 }
 
-const NEEDS_SHELL: Obstacle = Obstacle::Untrusted("it needs a shell, and a file never starts one");
-const OUTSIDE: Obstacle = Obstacle::Untrusted("a file starts only a program below the current folder");
-const FOLDER: Obstacle = Obstacle::Untrusted("it is a folder, and only one on the command line is built");
-const ITSELF: Obstacle = Obstacle::Untrusted("a file does not start itself");
-const NO_SWITCH: Obstacle = Obstacle::Untrusted("a file passes a program only switches, such as --batch=2");
+const NEEDS_SHELL: Obstacle = Obstacle::Untrusted("input files may not run commands that need a shell");
+const OUTSIDE: Obstacle = Obstacle::Untrusted("input files may only run programs inside the current folder");
+const FOLDER: Obstacle = Obstacle::Untrusted("folders are only built when given on the command line");
+const ITSELF: Obstacle = Obstacle::Untrusted("an input file may not execute itself");
+const NO_SWITCH: Obstacle = Obstacle::Untrusted("input files may only pass flags, such as --batch=2");
 const INTERPRETER_SWITCH: Obstacle =
-    Obstacle::Untrusted("a file passes an interpreter no switch before the script");
+    Obstacle::Untrusted("input files may not pass flags to an interpreter before the script");
 const NO_SCRIPT: Obstacle =
-    Obstacle::Untrusted("a file passes an interpreter only a script that has the usual ending, or `#!`");
+    Obstacle::Untrusted("input files may only run scripts that have the usual extension or a `#!` line");
 const UNKNOWN_INTERPRETER: Obstacle =
-    Obstacle::Untrusted("a file starts only a program below the current folder, or a well-known interpreter");
+    Obstacle::Untrusted("input files may only run known interpreters or programs inside the current folder");
 
 /// Whether `file` may start the program with this command line.
 ///
@@ -218,12 +219,14 @@ pub(super) fn advice(line: &str) -> String {
     let lacks_right = Path::new(&first).is_file() && !is_executable(Path::new(&first));
     match with_interpreter(line) {
         Some(line) if lacks_right || !is_marked(Path::new(&first)) => {
-            format!("name its interpreter too: {}", quoted(&line))
+            format!("include the script's interpreter in the command: {}", quoted(&line))
         }
         _ if lacks_right && is_plain_text(Path::new(&first)) => {
-            "it is a text without `#!`. Name a program, or a script after its interpreter: 'python3 ./raft.py'".to_owned()
+            "this is a text file without a `#!` line. Pass an executable, or an interpreter followed by a \
+             script: 'python3 ./raft.py'"
+                .to_owned()
         }
-        _ if lacks_right => format!("give it the right to execute: chmod +x {}", quoted(&first)),
-        _ => "the same words have to start it in a shell, where a path with a space needs quotes".to_owned(),
+        _ if lacks_right => format!("make the file executable: chmod +x {}", quoted(&first)),
+        _ => "check that the command works in a shell, and quote any path that contains spaces".to_owned(),
     }
 }

@@ -1,4 +1,5 @@
-//! Shows the progress of long work: as a bar on a terminal, otherwise as a line every few seconds.
+//! Reports the progress of long-running work. Shows a progress bar on a terminal, and prints a line
+//! every few seconds otherwise.
 
 use std::{
     io::{self, Write as _},
@@ -65,7 +66,7 @@ impl Progress {
             return format!("{so_far} {unit}, {found}");
         }
         if is_limit {
-            return format!("{so_far} of {whole} {unit} at most, {found}");
+            return format!("{so_far} of at most {whole} {unit}, {found}");
         }
         let left = render::duration(time_left(done, all, elapsed));
         format!("{so_far} of {whole} {unit}, {found}, {left} left")

@@ -98,7 +98,7 @@ pub(super) fn no_failure(
 
 /// Prints that a run was cut off before it was known whether there is something to `examine`.
 pub(super) fn cut_off(examine: &str, title: &str, reason: &str, json: bool, output: &mut Output) -> Exit {
-    let verdict = Verdict::Inconclusive(format!("{reason}, and the run has not ended"));
+    let verdict = Verdict::Inconclusive(format!("{reason} before the run finished"));
     no_failure(examine, title, &verdict, &[], json, output)
 }
 

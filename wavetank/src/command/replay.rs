@@ -1,4 +1,4 @@
-//! `wavetank replay`: repeats a run, and shows everything that is known about it.
+//! `wavetank replay`: replays a run and reports on it in detail.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -34,48 +34,48 @@ use super::{
     target::{GivenRun, Target},
 };
 
-/// Repeat one run, from its seed or from a file
+/// Replay a run from a seed or a file
 ///
-/// Shows the verdict. If a check failed, it also shows the invariant, and a shorter run that fails in the same way.
-/// To find one can take half a minute; `--trace` does without.
+/// Prints the verdict. If a check failed, also prints the violated invariant and a shrunk run that
+/// fails the same way. Shrinking can take half a minute, and is skipped with `--trace`.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
-    "  wavetank replay 17                       the verdict of seed 17\n",
-    "  wavetank replay 17 --trace | less        event by event\n",
-    "  wavetank replay 17 --html run.html       as a page for a browser\n",
-    "  wavetank replay 17 --save run.ron        into a file, which outlives changes of the code\n",
-    "  wavetank replay run.ron                  from a file; exit code 3 if it has become another run\n",
-    "  wavetank replay found/bug.ron            a scenario is a run like any other\n",
-    "  wavetank replay 17 --check-determinism   whether it is the same run every time\n",
+    "  wavetank replay 17                       Print the verdict for seed 17\n",
+    "  wavetank replay 17 --trace | less        Print every event\n",
+    "  wavetank replay 17 --html run.html       Write an HTML trace\n",
+    "  wavetank replay 17 --save run.ron        Save the run so you can replay it after code changes\n",
+    "  wavetank replay run.ron                  Replay a saved run (exits with 3 if it diverges)\n",
+    "  wavetank replay found/bug.ron            Replay a scenario\n",
+    "  wavetank replay 17 --check-determinism   Check that the run is deterministic\n",
     "\n",
     exit_codes!()
 ))]
 pub(super) struct Arguments {
     #[command(flatten)]
     given: GivenRun,
-    /// Write the whole trace
+    /// Print the full trace
     #[arg(long)]
     trace: bool,
-    /// Write JSON lines: the trace, with --trace, and the verdict last
+    /// Print JSON lines: the trace (with --trace), then the verdict
     #[arg(long)]
     json: bool,
-    /// Run it three times, once in another process, and compare the runs event by event
+    /// Run three times, once in a separate process, and compare the runs event by event
     #[arg(long)]
     check_determinism: bool,
-    /// End when standard input is closed, as the second process of --check-determinism does
+    /// Exit when stdin is closed (used by the subprocess of --check-determinism)
     #[arg(long, hide = true)]
     end_with_input: bool,
-    /// The time limit for finding a shorter run; 0 finds none [default: 30s]
+    /// Time limit for shrinking, or 0 to skip shrinking [default: 30s]
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]
     until: Option<Duration>,
-    /// Write the run as a page for a browser. An existing page is replaced
+    /// Write an HTML trace of the run, overwriting any existing HTML file
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     html: Option<PathBuf>,
-    /// Save the run to this file. An existing .ron file is replaced
+    /// Save the run to this file, overwriting any existing .ron file
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     save: Option<PathBuf>,
-    /// Write the clients' history, for `wavetank check`. An existing .jsonl file is replaced
+    /// Write the client history for `wavetank check`, overwriting any existing .jsonl file
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     history: Option<PathBuf>,
 }
@@ -167,7 +167,7 @@ pub(super) fn verdict_of(target: &Target, report: &Report, difference: Option<&V
     match (&report.verdict, target.missed_hash(report)) {
         (Verdict::Fail(_), _) | (_, None) => report.verdict.clone(),
         (verdict, Some(expected)) => Verdict::Inconclusive(format!(
-            "{}; by itself it came out as: {verdict}",
+            "{}. The replay's own result was: {verdict}",
             another_run(expected, report)
         )),
     }
@@ -185,8 +185,8 @@ fn draw(arguments: &Arguments, target: &Target, report: &Report, short: Option<&
 /// The message for a saved run whose replay was a different run.
 fn another_run(expected: &str, report: &Report) -> String {
     format!(
-        "this is not the run that was saved, so it says nothing about that one: its hash is {}, and the file \
-         expects {expected}; the file was changed, or the code was",
+        "the replay diverged from the recording, so its result does not apply to the saved run. The replay's \
+         hash is {}, but the file expects {expected}. Either the file or the code has changed",
         report.hash
     )
 }
@@ -250,9 +250,9 @@ impl Replayed<'_> {
             "operations    {answered} answered, {refused} refused, {abandoned} abandoned, {open} open"
         ));
         output.line(format_args!(
-            "seen          {}, {} of members, crashes that lost bytes: {}, messages refused: {}",
+            "seen          {}, {}, crashes with data loss: {}, messages refused: {}",
             render::count(elections, "election"),
-            render::count(changes, "change"),
+            render::count(changes, "membership change"),
             number(lossy_crashes),
             number(refused_messages)
         ));
@@ -260,14 +260,14 @@ impl Replayed<'_> {
             output.line(format_args!("saved to      {}", path.display()));
         }
         if let Some(path) = self.arguments.html.as_ref().filter(|_| self.is_drawn) {
-            output.line(format_args!("drawn in      {}", path.display()));
+            output.line(format_args!("HTML trace    {}", path.display()));
         }
         if self.deterministic == Some(true) {
             let runs = match implementations::known().is_program {
-                true => "three runs, one of them in a process of its own,",
+                true => "three runs, including one in a separate process,",
                 false => "two runs",
             };
-            output.line(format_args!("deterministic: {runs} agree in every event"));
+            output.line(format_args!("deterministic: {runs} produced identical events"));
         }
         render::warnings(output, &self.warnings);
         self.print_verdict(output);
@@ -288,7 +288,7 @@ impl Replayed<'_> {
         }
         if !self.arguments.trace {
             let command = self.arguments.given.command("replay");
-            output.hint(format_args!("the whole trace: {command} --trace"));
+            output.hint(format_args!("to see the full trace: {command} --trace"));
         }
     }
 
@@ -297,7 +297,7 @@ impl Replayed<'_> {
             Some(minimal) => {
                 output.lines(violation);
                 output.line("");
-                output.line("the shortest run found that fails in the same way:");
+                output.line("a shrunk run that fails the same way:");
                 let run = &self.arguments.given.target;
                 let longer = shrink::longer_command(
                     run,
@@ -307,7 +307,7 @@ impl Replayed<'_> {
                 shrink::print(minimal, &longer, output);
                 output.line("");
                 let command = self.arguments.given.command("shrink");
-                output.hint(format_args!("to keep this as a scenario: {command}"));
+                output.hint(format_args!("to save this as a scenario: {command}"));
             }
             None => output.lines(violation),
         }

@@ -1,4 +1,4 @@
-//! `wavetank run`: plays scenarios, and saved runs like them.
+//! `wavetank run`: runs scenarios and saved runs.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -38,32 +38,33 @@ use super::{
 
 /// Run scenarios
 ///
-/// A scenario is a file that says step by step what happens in a cluster, and what to expect. No other faults are injected. In a
-/// folder, all files are run whose names end with .ron. A step that is impossible, or has no effect, is an error in the file.
+/// A scenario is a file that describes, step by step, what happens in a cluster and what to expect.
+/// No other faults are injected. If you pass a folder, every .ron file in it is run. A step that is
+/// impossible or has no effect is reported as an error in the file.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
-    "  wavetank run found                                    all scenarios of a folder\n",
-    "  wavetank run found/bug.ron --trace                    one of them, event by event\n",
-    "  wavetank run found --html found.html                  all of them as a page for a browser\n",
-    "  wavetank run found --implementation ./my-raft         with another Raft than the files name\n",
+    "  wavetank run found                                    Run all scenarios in a folder\n",
+    "  wavetank run found/bug.ron --trace                    Run one scenario and print every event\n",
+    "  wavetank run found --html found.html                  Write an HTML report of all scenarios\n",
+    "  wavetank run found --implementation ./my-raft         Run them on a different implementation\n",
     "\n",
     exit_codes!()
 ))]
 pub(super) struct Arguments {
-    /// Scenarios, saved runs, or folders with them
+    /// Scenarios, saved runs, or folders that contain them
     #[arg(value_name = "FILE", required = true)]
     paths: Vec<PathBuf>,
-    /// The implementation to run [default: raft-core, or that of the file]
+    /// Implementation to run [default: the one named in the file, or raft-core]
     #[arg(long, value_name = "NAME", value_parser = implementation_parser())]
     implementation: Option<String>,
-    /// Write the traces
+    /// Print the trace of each run
     #[arg(long)]
     trace: bool,
-    /// Write the runs as a page for a browser. An existing page is replaced
+    /// Write an HTML report of the runs, overwriting any existing HTML file
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     html: Option<PathBuf>,
-    /// Write JSON lines: each scenario's trace, with --trace, and verdict, and the summary last
+    /// Print JSON lines: the trace (with --trace) and verdict of each scenario, then a summary
     #[arg(long)]
     json: bool,
 }
@@ -123,15 +124,15 @@ fn refuse_seed(paths: &[PathBuf], implementation: Option<&str>) -> Result<(), Mi
     let Some(seed) = path.to_str().and_then(seed).filter(|_| !path.exists()) else { return Ok(()) };
     let flag = implementation.map(|name| format!(" {}", implementations::flag(name))).unwrap_or_default();
     Err(Mistake::with_advice(
-        format!("there is no file {}, and `run` takes no seeds", path.display()),
-        format!("for the run of this seed: {} replay {seed}{flag}", implementations::command()),
+        format!("file {} does not exist, and `run` does not accept seeds", path.display()),
+        format!("to run this seed: {} replay {seed}{flag}", implementations::command()),
     ))
 }
 
 /// Writes the page with all scenarios that could be played.
 fn draw<'p>(path: &Path, all: &'p [PlayedFile], implementation: &str) -> Result<(), Mistake> {
     let drawings = all.iter().filter_map(PlayedFile::draw).collect::<Vec<_>>();
-    let title = |runs: &str| format!("{runs}, played by {implementation}");
+    let title = |runs: &str| format!("{runs}, run on {implementation}");
     let page = match &drawings[..] {
         [only] => page::page(&title(&only.name), &drawings),
         _ => {
@@ -161,7 +162,7 @@ impl Counts {
     }
 
     fn print(&self, played_by: &str, exit: Exit, arguments: &Arguments, output: &mut Output) {
-        let played_by = if played_by.is_empty() { String::new() } else { format!(" of {played_by}") };
+        let played_by = if played_by.is_empty() { String::new() } else { format!(" on {played_by}") };
         let scenarios = count(self.scenarios, "scenario");
         let [passed, failed, inconclusive, mistaken] =
             [self.passed, self.failed, self.inconclusive, self.mistaken].map(number);
@@ -169,7 +170,7 @@ impl Counts {
             "{scenarios}{played_by}: {passed} passed, {failed} failed, {inconclusive} inconclusive, {mistaken} with errors"
         ));
         if exit == Exit::Violation && !arguments.trace {
-            output.hint("see what happened with --trace");
+            output.hint("use --trace to see what happened");
         }
     }
 }
@@ -181,11 +182,9 @@ pub(super) fn scenario_files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Mistake>
         if path.is_dir() {
             let found = scenario::files_in(path).map_err(|source| Mistake::unreadable(path, &source))?;
             if found.is_empty() {
-                let problem =
-                    format!("there is no scenario in {}: no file there ends in .ron", path.display());
+                let problem = format!("no scenarios found in {}: it contains no .ron files", path.display());
                 let flag = implementations::flag(&path.to_string_lossy());
-                let advice =
-                    lab::has_go_files(path).then(|| format!("a lab's solution is named with {flag}"));
+                let advice = lab::has_go_files(path).then(|| format!("to test a lab solution, use {flag}"));
                 return Err(Mistake::Other { problem, advice });
             }
             files.extend(found);
@@ -302,17 +301,19 @@ impl PlayedFile {
         let why = match verdict {
             Verdict::Pass if passed_over.is_empty() && self.scenario().is_some_and(Scenario::is_scope) => {
                 let command = implementations::command();
-                format!(", but only its script; for every run: `{command} model-check {}`", self.file)
+                format!(" (script only); to check every run, use `{command} model-check {}`", self.file)
             }
             // Another implementation may still break it, such as the one in which this was found.
             Verdict::Pass if passed_over.is_empty() => {
                 match self.target.as_ref().zip(self.scenario().and_then(Scenario::breaks)) {
-                    Some((target, check)) => format!(": {} does not break {check}", target.implementation()),
+                    Some((target, check)) => {
+                        format!(": {} does not violate {check}", target.implementation())
+                    }
                     None => String::new(),
                 }
             }
             Verdict::Pass => {
-                format!(", passing over steps with nothing left to do: {}", passed_over.join(", "))
+                format!(", skipping steps that had nothing left to do: {}", passed_over.join(", "))
             }
             Verdict::Fail(violation) => format!(": {violation}"),
             Verdict::Inconclusive(reason) => format!(": {reason}"),

@@ -1,4 +1,5 @@
-//! `wavetank export`, also called `schedule`: writes scenarios for the maintainers of a Raft.
+//! `wavetank export` (alias `schedule`): exports scenarios for the maintainers of a Raft
+//! implementation.
 
 use std::{io::Write as _, path::PathBuf};
 
@@ -20,39 +21,40 @@ use crate::{
     files::io::MAX_RUN_BYTES,
 };
 
-/// Write scenarios for a bug report, or as tests of another project
+/// Export scenarios for a bug report or as tests for another project
 ///
-/// Plays each scenario, and writes what happens in numbered sentences, or as a test that runs without wavetank. If such a test
-/// cannot take a step, a warning names it. The result is then inconclusive, unless only restarts at the end are left out.
+/// Runs each scenario and prints what happened, either as a numbered list of steps or as a test
+/// that runs without wavetank. If the test cannot express a step, a warning names that step and the
+/// result is inconclusive, unless the only missing steps are restarts at the end.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
-    "  wavetank export found/bug.ron                       numbered sentences\n",
+    "  wavetank export found/bug.ron                       Print a numbered list of steps\n",
     "  wavetank export found/bug.ron --as etcd-raft --implementation raft-core\n",
-    "                                                      an interaction test of etcd's raft\n",
-    "  wavetank export found --as raft-rs > tests/bugs.rs  a Rust test for each scenario of the folder\n",
+    "                                                      Print an interaction test for etcd's raft\n",
+    "  wavetank export found --as raft-rs > tests/bugs.rs  Write a Rust test for each scenario\n",
     "\n",
     exit_codes!()
 ))]
 pub(super) struct Arguments {
-    /// Scenarios, or folders with them
+    /// Scenario files, or folders that contain them
     #[arg(value_name = "FILE", required = true)]
     paths: Vec<PathBuf>,
-    /// What to write
+    /// Output format
     #[arg(long = "as", value_name = "FORM", value_enum, default_value_t = Form::Sentences)]
     form: Form,
-    /// The implementation to run [default: raft-core, or that of the file]
+    /// Implementation to run [default: the one named in the file, or raft-core]
     #[arg(long, value_name = "NAME", value_parser = implementation_parser())]
     implementation: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Form {
-    /// Numbered sentences
+    /// A numbered list of steps in plain English
     Sentences,
-    /// A file for the folder `testdata` of etcd's raft
+    /// An interaction test for the `testdata` folder of etcd's raft
     EtcdRaft,
-    /// Tests of TiKV's crate `raft`
+    /// Tests for TiKV's `raft` crate
     RaftRs,
 }
 
@@ -77,7 +79,7 @@ pub(super) fn schedule(arguments: &Arguments, output: &mut Output) -> Result<Exi
     let paths = scenario_files(paths)?;
     if let (Form::EtcdRaft, [_, other, ..]) = (arguments.form, &paths[..]) {
         let other = other.display();
-        return Err(Mistake::new(format!("{other} needs an interaction file of its own: name one scenario")));
+        return Err(Mistake::new(format!("{other} needs its own interaction file: pass only one scenario")));
     }
     let mut schedules = Vec::new();
     for file in paths {
@@ -85,7 +87,7 @@ pub(super) fn schedule(arguments: &Arguments, output: &mut Output) -> Result<Exi
         let text = files::read_text(&file, MAX_RUN_BYTES)?;
         let target = Target::in_text(&path, &text, implementation, FileKind::Scenario)?;
         let Some(scenario) = target.scenario() else {
-            return Err(Mistake::new(format!("{path} is a saved run: `shrink` makes a scenario of it")));
+            return Err(Mistake::new(format!("{path} is a saved run, not a scenario: run `shrink` first")));
         };
         let schedule = Schedule::of(scenario, || target.subject()).map_err(Mistake::Scenario)?;
         if let Some(check) = schedule.missing_violation() {
@@ -94,14 +96,15 @@ pub(super) fn schedule(arguments: &Arguments, output: &mut Output) -> Result<Exi
             let advice = if is_alike {
                 ""
             } else {
-                "; to write its bug down, name the Raft that has it with --implementation"
+                "; to export the bug, select the affected implementation with --implementation"
             };
             _ = writeln!(anstream::stderr(), "{}: {check} is not violated here{advice}", target.name);
         }
         // What a test expects is what this implementation has done.
         if let Some(alike) = arguments.form.alike().filter(|alike| *alike != target.implementation()) {
             let doubt = format!(
-                ": {path}: the library may send other messages than {}. If the test fails, try --implementation {alike}",
+                ": {path}: the library may not send the same messages as {}. If the test fails, try \
+                 --implementation {alike}",
                 target.implementation()
             );
             _ = write_styled(&mut anstream::stderr(), OPEN, "warning", doubt);
@@ -125,7 +128,8 @@ pub(super) fn schedule(arguments: &Arguments, output: &mut Output) -> Result<Exi
     if gaps.iter().all(|gap| gap.is_harmless) {
         return Ok(Exit::Passed);
     }
-    let advice = ": such a test does not show what its scenario does. Take it as a draft, or leave out --as to get sentences for a bug report";
+    let advice = ": the test does not fully reproduce the scenario. Treat it as a draft, or omit --as to \
+                  get a list of steps for a bug report";
     _ = write_styled(&mut anstream::stderr(), OPEN, "inconclusive", advice);
     Ok(Exit::Inconclusive)
 }

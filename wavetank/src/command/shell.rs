@@ -1,4 +1,4 @@
-//! Words for the commands that messages suggest.
+//! Shell quoting for the commands suggested in messages.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! `wavetank shrink`: reduces a failing run to a minimal scenario.
+//! `wavetank shrink`: shrinks a failing run to a short scenario.
 
 use std::{
     io::{self, Write as _},
@@ -40,39 +40,41 @@ use super::{
     target::{GivenRun, Target},
 };
 
-/// Reduce a failing run to a minimal scenario
+/// Shrink a failing run to a short scenario
 ///
-/// Looks for the shortest run that fails in the same way, and writes it as a scenario: a few steps that can be read, and kept as
-/// a test. It goes on while it finds fewer steps, or as long as `--runs` or `--until` says. The result is the same on every
-/// machine, unless time or Ctrl-C ends it.
+/// Searches for a shorter run that fails the same way and saves it as a scenario: a few readable
+/// steps that you can keep as a test. The search continues as long as it makes progress, or until
+/// the limit set by `--runs` or `--until`. The result is the same on every machine, unless a time
+/// limit or Ctrl-C stops the search.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
-    "  wavetank shrink 17                        the minimal scenario of seed 17, written to found/\n",
-    "  wavetank shrink 17 --save two_votes.ron   written to this file, for `wavetank run two_votes.ron`\n",
-    "  wavetank shrink 17 --html short.html      also as a page for a browser\n",
-    "  wavetank shrink run.ron                   the same for a saved run or a scenario\n",
+    "  wavetank shrink 17                        Shrink seed 17 and save the scenario in found/\n",
+    "  wavetank shrink 17 --save two_votes.ron   Save it to this file, for use with `wavetank run`\n",
+    "  wavetank shrink 17 --html short.html      Also write an HTML trace\n",
+    "  wavetank shrink run.ron                   Shrink a saved run or a scenario\n",
     "\n",
-    "After five seconds, it shows the fewest steps so far. Ctrl-C ends it with these.\n",
+    "After five seconds, the best result so far is shown. Press Ctrl-C to stop and keep it.\n",
     "\n",
     exit_codes!()
 ))]
 pub(super) struct Arguments {
     #[command(flatten)]
     given: GivenRun,
-    /// About how many runs to try at most
+    /// Approximate maximum number of runs to try
     #[arg(long, value_name = "N", value_parser = parse_count, allow_negative_numbers = true)]
     runs: Option<u64>,
-    /// Stop after this time, as in 30s or 5m, with the shortest scenario so far
+    /// Stop after this much time (e.g. 30s, 5m) and keep the best scenario so far
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     until: Option<Duration>,
-    /// Write one line of JSON
+    /// Print the result as one line of JSON
     #[arg(long)]
     json: bool,
-    /// Write the scenario to this file. An existing .ron file is replaced [default: found/CHECK-SEED.ron]
+    /// Save the scenario to this file, overwriting any existing .ron file [default:
+    /// found/CHECK-SEED.ron]
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     save: Option<PathBuf>,
-    /// Write the scenario's run as a page for a browser. An existing page is replaced
+    /// Write an HTML trace of the scenario, overwriting any existing HTML file
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     html: Option<PathBuf>,
 }
@@ -172,7 +174,7 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         if let Some(steps) = shorter {
             let steps = count(steps as u64, "step");
             output.line(format_args!(
-                "an earlier scenario in that file fails the same way in {steps}, so it was kept"
+                "kept the existing scenario in that file, which fails the same way in {steps}"
             ));
         }
     }
@@ -196,24 +198,24 @@ fn print_unshrunk(
     }
     output.styled_lines(FAILED, violation);
     if is_wrong_from_the_start(target, whole) {
-        return output.line("there is nothing to shrink: the program fails before a leader is elected");
+        return output.line("nothing to shrink: the implementation fails before a leader is elected");
     }
     if let Some(reason) = ended {
-        return output.line(format_args!("the search ended early, before it had a scenario: {reason}"));
+        return output.line(format_args!("shrinking stopped before it found a scenario: {reason}"));
     }
     let is_chance = violation.check == names::LIVENESS;
     output.report(&report::paragraph(match is_chance {
         true => {
-            "this run cannot be shrunk: a shortened run recovers from its faults anew, and then it succeeds. So the failure depends on \
-             chance after the last fault"
+            "this run cannot be shrunk: a shortened run makes new random choices in the recovery phase, and \
+             then passes. The failure depends on random choices made after the last fault"
         }
-        false => "this run cannot be shrunk: played again from the list of its actions, it does not fail in the same way",
+        false => "this run cannot be shrunk: replaying its recorded actions does not reproduce the failure",
     }));
     let replay = arguments.given.command("replay");
-    output.hint(format_args!("the whole trace: {replay} --trace"));
+    output.hint(format_args!("to see the full trace: {replay} --trace"));
     if !is_chance {
         output.line(
-            "If the Raft reads a clock, or draws from more than its seed, this shows where two runs differ:",
+            "The implementation may read a clock or use unseeded randomness. To see where runs diverge:",
         );
         output.line(format_args!("  {replay} --check-determinism"));
     }
@@ -299,7 +301,7 @@ fn from_script(
     let mut next_preview = PREVIEW_INTERVAL;
     let show = &mut |shrink::Progress { runs, left, script, .. }: shrink::Progress<'_>| {
         let found =
-            format!("{} violates {}, now in {}", target.name, violation.check, count(left as u64, "step"));
+            format!("{} violates {}; shrunk to {}", target.name, violation.check, count(left as u64, "step"));
         let elapsed = stopwatch.elapsed();
         progress.update(runs, &found, elapsed);
         let is_due = shown == Shown::Previews && left < previewed_steps && next_preview <= elapsed;
@@ -325,8 +327,9 @@ fn from_script(
 
 /// The fewest steps so far, while the search goes on.
 fn preview(Script { cluster, steps }: &Script) -> String {
-    let cluster = cluster.settings().map(|settings| format!(", in a cluster {settings}")).unwrap_or_default();
-    let heading = report::wrapped_behind("", &format!("the fewest steps so far{cluster}:"));
+    let cluster =
+        cluster.settings().map(|settings| format!(", with cluster settings {settings}")).unwrap_or_default();
+    let heading = report::wrapped_behind("", &format!("best result so far{cluster}:"));
     let steps = steps.iter().map(|step| report::in_one_line(&format!("  {step}")));
     heading.into_iter().chain(steps).map(|line| line + "\n").collect()
 }
@@ -344,8 +347,7 @@ pub(super) fn print(minimal: &Minimal, longer: &str, output: &mut Output) {
     let before = minimal.found.notice_if_long(longer);
     let mut after = minimal.other_failures();
     if minimal.found.ended_early && before.is_empty() {
-        after
-            .push("the search ended early: with more time or runs, `shrink` may find fewer steps".to_owned());
+        after.push("shrinking stopped early: more time or runs may produce a shorter scenario".to_owned());
     }
     before.iter().for_each(|line| output.line(line));
     output.report(&minimal.report(report::MAX_LINES - CLOSING_LINES - before.len() - after.len()));
@@ -358,13 +360,13 @@ fn print_file(found: &Found, target: &Target, whole: &Report, path: Option<&Stri
     let done = number(whole.recording.len() as u64);
     let steps = count(found.steps() as u64, "step");
     output.line("");
-    output.line(format_args!("{steps}, found in {runs}. The whole run has {done} inputs"));
+    output.line(format_args!("shrunk to {steps} in {runs}. The original run has {done} inputs"));
     let Some(path) = path else { return };
     let command = |subcommand| implementations::to_play(subcommand, path, &target.implementation());
     match &found.scenario {
-        Some(_) => output.line(format_args!("to play it again: {}", command("run"))),
+        Some(_) => output.line(format_args!("to reproduce: {}", command("run"))),
         None => output.line(format_args!(
-            "no scenario can repeat this, so it is a saved run. To play it again: {}",
+            "this could not be expressed as a scenario, so it was written as a saved run. To reproduce: {}",
             command("replay")
         )),
     }

@@ -1,4 +1,4 @@
-//! Colours, named by what they mean.
+//! Terminal styles, named after their purpose.
 
 use std::{
     fmt,

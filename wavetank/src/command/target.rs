@@ -1,4 +1,4 @@
-//! The run that a subcommand repeats: that of a seed, a saved run or a scenario.
+//! Resolves the run that a subcommand operates on: a seed, a saved run or a scenario.
 
 use std::{io::Write as _, path::Path, sync::Arc};
 
@@ -33,10 +33,11 @@ use super::{
     mistake::Mistake,
 };
 
-/// Which run is meant.
+/// Selects the run to operate on.
 #[derive(Debug, Args)]
 pub(super) struct GivenRun {
-    /// A seed (17 or 0x11), a saved run or a scenario. A file named like a seed is written ./17
+    /// A seed (17 or 0x11), a saved run or a scenario. If a file name looks like a seed, write it
+    /// as ./17
     #[arg(value_name = "SEED|FILE", allow_negative_numbers = true)]
     pub(super) target: String,
     #[command(flatten)]
@@ -128,7 +129,7 @@ impl Target {
         };
         let in_file = |name: &str, problem: String, advice: &str| {
             let place = Place::find(text, Place::whole(text), name);
-            let invisible = invisible_in(name).map(|named| format!("in its name, {named}"));
+            let invisible = invisible_in(name).map(|named| format!("in the implementation name, {named}"));
             let advice = invisible.as_deref().unwrap_or(advice);
             let mistake = crate::files::mistake::Mistake::new(path, text, place, problem, advice);
             if kind == FileKind::Scenario { Mistake::Scenario(mistake) } else { Mistake::Saved(mistake) }
@@ -142,7 +143,7 @@ impl Target {
             if implementation.is_some() || !text.contains(name) {
                 return mistake;
             }
-            in_file(name, mistake.in_a_line(), "name another one with --implementation")
+            in_file(name, mistake.in_a_line(), "select a different implementation with --implementation")
         })?;
         Ok(Self { name: path.to_owned(), options, programs, source, known })
     }
@@ -176,7 +177,7 @@ impl Target {
         let report = self.play(Keep { recording: true, ..Keep::default() })?;
         if matches!(&report.verdict, Verdict::Fail(violation) if violation.check == names::EXPECTATION) {
             return Err(self.unlisted(
-                "fails by its own expectation, and only the violation of a check can be shrunk or explained",
+                "fails one of its own expectations, but only check violations can be shrunk or explained",
             ));
         }
         Ok(self.with_recording(report.recording))
@@ -189,14 +190,14 @@ impl Target {
     pub(super) fn assert_listable(&self) -> Result<(), Mistake> {
         match &self.source {
             Source::Scenario(scenario) if scenario.has_past() => {
-                Err(self.unlisted("begins with `given`, so its run cannot be saved, shrunk or explained"))
+                Err(self.unlisted("uses `given`, so its run cannot be saved, shrunk or explained"))
             }
             _ => Ok(()),
         }
     }
 
     fn unlisted(&self, problem: &str) -> Mistake {
-        let advice = "to see what happens in it, use `wavetank run FILE --trace`";
+        let advice = "to see what happens, use `wavetank run FILE --trace`";
         Mistake::with_advice(format!("{} {problem}", self.name), advice)
     }
 
@@ -276,7 +277,7 @@ impl Target {
 fn named_by<'s>(scenario: &'s Scenario, known: &Implementations) -> Option<&'s str> {
     let (name, path) = (scenario.implementation()?, scenario.path());
     if scenario.is_named_by_comment() && !known.can_play(Path::new(path), name) {
-        let notice = format!("{path} was found in {name}, but {} plays it", implementations::usual());
+        let notice = format!("{path} was found with {name}, but will run on {}", implementations::usual());
         // If standard error is closed, the results still name the implementation.
         _ = writeln!(anstream::stderr(), "{}", printable(&notice));
         return None;
@@ -289,9 +290,9 @@ fn read(text: &str) -> Result<String, Mistake> {
     // `-` is standard input.
     if text != "-" && !path.exists() {
         return Err(Mistake::with_advice(
-            format!("`{text}` is neither a seed nor a file that exists"),
-            "a seed is a number from 0 to 18446744073709551615, in decimal or as 0x1F; \
-             a file is a scenario, or one written with `wavetank replay SEED --save FILE`",
+            format!("`{text}` is neither a seed nor an existing file"),
+            "expected a seed from 0 to 18446744073709551615, in decimal or hex (0x1F), a scenario file, \
+             or a run saved with `wavetank replay SEED --save FILE`",
         ));
     }
     files::read_text(path, MAX_RUN_BYTES)

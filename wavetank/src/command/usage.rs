@@ -1,4 +1,4 @@
-//! Reads the arguments, and adds to clap's errors what was probably meant.
+//! Parses the command line and adds suggestions to clap's error messages.
 
 use std::{ffi::OsString, path::Path};
 
@@ -44,7 +44,7 @@ pub(super) fn read<A: Parser>(words: &[OsString]) -> Result<A, Error> {
             return Error::raw(error.kind(), hint + "\n");
         }
         let Some(line) = with_quoted_program::<A>(words, &error) else { return error };
-        let hint = format!("a program and its arguments are one word, in quotes: {line}");
+        let hint = format!("quote the command and its arguments as a single argument: {line}");
         if error.kind() != ErrorKind::UnknownArgument {
             return Error::raw(ErrorKind::ValueValidation, hint + "\n");
         }
@@ -61,7 +61,7 @@ fn tip(command: &Command, words: &[OsString], error: &Error) -> Option<String> {
     let subcommand = words.iter().skip(1).find_map(|word| command.find_subcommand(word))?;
     match error.kind() {
         ErrorKind::InvalidValue if option == "only" => Some(format!(
-            "an exam names the questions that fail, and this lists all: {} exam --until 0 --json",
+            "the exam prints the names of failing questions. To list all questions: {} exam --until 0 --json",
             implementations::command()
         )),
         ErrorKind::UnknownArgument if error.get(ContextKind::SuggestedArg).is_none() => {
@@ -73,7 +73,7 @@ fn tip(command: &Command, words: &[OsString], error: &Error) -> Option<String> {
 
 /// Names another subcommand that has a similar option, and where the options of this one are listed.
 fn for_unknown_option(command: &Command, subcommand: &Command, option: &str) -> String {
-    let help = format!("`{} --help` lists the options of this subcommand", subcommand.get_name());
+    let help = format!("see `{} --help` for the options of this subcommand", subcommand.get_name());
     let similar = command.get_subcommands().find_map(|other| {
         let options = other.get_arguments().filter(|known| !known.is_hide_set());
         let similar =
@@ -96,7 +96,7 @@ fn for_missing_word(words: &[OsString], error: &Error) -> Option<String> {
     };
     match (error.kind(), &words[..]) {
         (ErrorKind::InvalidSubcommand, [first, ..]) => {
-            Some(format!("the subcommand is missing. Try: {}", line(&[&[subcommand_for(first)?], &words])))
+            Some(format!("missing subcommand. Try: {}", line(&[&[subcommand_for(first)?], &words])))
         }
         (ErrorKind::InvalidValue, ["explore", number, rest @ ..])
             if *number == invalid && input::seed(number).is_some() =>
@@ -104,12 +104,12 @@ fn for_missing_word(words: &[OsString], error: &Error) -> Option<String> {
             let many = line(&[&["explore", "--seeds", number], rest]);
             let one = line(&[&["replay", number]]);
             Some(format!(
-                "a number needs an option. For {number} runs: {many}\nfor the run of seed {number}: {one}"
+                "unexpected number. To run {number} seeds: {many}\nTo run only seed {number}: {one}"
             ))
         }
         (ErrorKind::MissingRequiredArgument, ["diff", run, ..]) if !run.starts_with('-') => {
             let other = line(&[&words, &["--with", "raft-core"]]);
-            Some(format!("`diff` needs a second run, or a second implementation: {other}"))
+            Some(format!("`diff` needs a second run or a second implementation. Try: {other}"))
         }
         _ => None,
     }

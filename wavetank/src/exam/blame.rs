@@ -1,8 +1,8 @@
-//! Decides which failed question is most likely the cause of all others.
+//! Picks the failed question that most likely points to the root cause of the other failures.
 //!
-//! One bug fails many questions. Some only suffer from it while they set their scene: these are *stopped*.
-//! Among the others, a broken invariant comes before a failed expectation, and a simple question before
-//! one that builds on it.
+//! A single bug can fail many questions. Some questions hit the bug during their setup steps; these
+//! are reported as *stopped*. Among the rest, an invariant violation ranks above a failed
+//! expectation, and a simple question ranks above one that builds on it.
 
 use std::collections::BTreeMap;
 

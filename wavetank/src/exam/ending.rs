@@ -1,8 +1,10 @@
-//! What follows the table of an exam: warnings, a line for each failure, one failure in full, the verdict
-//! and the next command. The most important part comes last, where it is seen first on a terminal.
+//! Formats the exam output that follows the table: warnings, one line per failure, one detailed
+//! failure report, the verdict, and a suggested command. The most important information is printed
+//! last, where it is most visible in a terminal.
 //!
-//! Invariant: unless it is verbose, a whole exam has at most [`MAX_LINES`] lines with its table, and
-//! [`MAX_LINES_OF_A_PASS`] if it passes. The explanation takes its room first, and the lists get the rest.
+//! Invariant: except in verbose mode, the whole exam output, including the table, takes at most
+//! [`MAX_LINES`] lines, or [`MAX_LINES_OF_A_PASS`] if the exam passes. Space is allocated to the
+//! detailed report first, and the lists use what remains.
 
 use wavetank_sim::checking::{checks::Violation, names};
 
@@ -90,7 +92,7 @@ impl Ending<'_> {
     /// Explains the result in the table that may look like a failure.
     fn legend(&self) -> Option<Line> {
         let is_needed = self.table.answers.iter().any(|answer| answer.reason(Open::NotReached).is_some());
-        let meaning = "the Raft took another course than the question needs, which is no failure";
+        let meaning = "the test's precondition was not met; this is not a failure";
         is_needed.then(|| Line::plain(format!("({}: {meaning})", Open::NotReached.words())))
     }
 
@@ -121,16 +123,16 @@ impl Ending<'_> {
         let question = &answer.question;
         let title = match breaks_its_rule {
             // Without these words, the rule reads like what has happened.
-            true => format!("{}: the rule is: {}", question.name(), question.rule()),
+            true => format!("{}: broken rule: {}", question.name(), question.rule()),
             // The rule of the question would mislead.
-            false => format!("{}, in the question {}", violation.check, question.name()),
+            false => format!("{} in question {}", violation.check, question.name()),
         };
         // If several questions fit, it is not known whose bug this is.
         let is_only =
             breaks_its_rule && self.table.failures.iter().filter(|failure| failure.is_own).count() == 1;
         let seen = question.scenario.seen().iter().filter(|_| is_only);
         let seen = seen.take(if self.table.detail == Detail::Verbose { usize::MAX } else { 1 });
-        let seen = seen.flat_map(|seen| report::paragraph(&format!("a bug like this was in {seen}")));
+        let seen = seen.flat_map(|seen| report::paragraph(&format!("a similar bug was found in {seen}")));
         let seen = seen.collect::<Vec<_>>();
 
         let account = Account::of(violation.clone(), answer.trace.clone(), answer.events);
@@ -140,7 +142,7 @@ impl Ending<'_> {
         Explanation {
             title,
             report: [report, seen].concat(),
-            command: format!("to see every event: {command}"),
+            command: format!("to see the full trace: {command}"),
         }
     }
 
@@ -150,15 +152,15 @@ impl Ending<'_> {
         let mut lines = Vec::new();
         let reason = |open| answers.iter().find_map(|answer| answer.reason(open));
         if let Some(why) = reason(Open::Endless) {
-            let remark = format!(": its servers answer each other without end: {}", report::shortened(why));
+            let remark = format!(": the servers exchange messages in a loop: {}", report::shortened(why));
             lines.push(Line::new(Tone::Open, Open::Endless.words(), remark));
-            lines.push(Line::hint("repeat a message only after a while"));
+            lines.push(Line::hint("wait before resending a message"));
         }
         if let Some(why) = reason(Open::NotAsked) {
             lines.push(Line::new(Tone::Open, Open::NotAsked.words(), format!(": {why}")));
         }
         if let Some(answer) = answers.iter().find(|answer| answer.is_unrepeatable) {
-            let remark = format!(": {} is not the same run twice", answer.question.name());
+            let remark = format!(": running {} twice gave different results", answer.question.name());
             lines.push(Line::new(Tone::Failed, "not deterministic", remark));
             lines.extend(determinism::CAUSES.lines().map(Line::plain));
         }
@@ -201,7 +203,7 @@ impl Ending<'_> {
         let room = room.saturating_sub(heading.len());
         // A blind spot may be the reason for all failures, so warnings get up to half of the room.
         let warnings = self.warnings_within(room.saturating_sub(others.len()).max(room / 2));
-        let left_out = |count| Line::plain(format!("  and {count} more, which --verbose lists"));
+        let left_out = |count| Line::plain(format!("  and {count} more (use --verbose to list them)"));
         let others = first_of(others.iter().map(report::fitting).collect(), room - warnings.len(), left_out);
         [warnings, heading.to_vec(), others].concat()
     }
@@ -257,7 +259,7 @@ impl Ending<'_> {
         let mut lines =
             first_of(brief.iter().map(report::fitting).collect(), room.saturating_sub(1), left_out);
         if 0 < room {
-            lines.push(Line::hint("--verbose explains these warnings"));
+            lines.push(Line::hint("use --verbose for details on these warnings"));
         }
         lines
     }

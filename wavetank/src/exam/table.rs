@@ -1,4 +1,4 @@
-//! The table of an exam: a row for each chapter, or for each question.
+//! Formats the exam results as a table, with one row per chapter or per question.
 
 use std::fmt;
 
@@ -152,9 +152,11 @@ impl<'a> Table<'a> {
             }
             Grade::Failed(violation) if self.has_own_bug(answer) => (
                 Tone::Failed,
-                format!(" (by another check, so perhaps not by this rule: {})", violation.check),
+                format!(" (a different check failed, so this rule may not be broken: {})", violation.check),
             ),
-            Grade::Failed(violation) => (Tone::Failed, format!(" (by another bug: {})", violation.check)),
+            Grade::Failed(violation) => {
+                (Tone::Failed, format!(" (caused by a different bug: {})", violation.check))
+            }
             // The reason is the same for many questions, and is printed once.
             Grade::Open(Open::Endless | Open::NotAsked, _) => (Tone::Open, String::new()),
             Grade::Open(Open::NotReached | Open::NotSupported, why) => (Tone::Open, format!(" ({why})")),

@@ -1,4 +1,4 @@
-//! What is done to the servers of a scenario, in terms that any Raft library has.
+//! Describes the actions in a scenario in terms that apply to any Raft library.
 
 use std::collections::BTreeMap;
 

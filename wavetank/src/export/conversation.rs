@@ -1,4 +1,5 @@
-//! Makes a list of acts short. A *conversation* is a row of acts in which messages arrive or are lost.
+//! Condenses a list of acts. A *conversation* is a sequence of consecutive acts that deliver or
+//! drop messages.
 
 use wavetank_sim::cluster::event::Loss;
 

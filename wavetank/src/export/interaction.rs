@@ -1,10 +1,10 @@
-//! Scenarios as interaction files of etcd's raft, which stand in its folder `testdata`.
+//! Exports scenarios as interaction tests for the `testdata` folder of etcd's raft.
 //!
-//! The library's test environment has no restarts, reads, pauses, disk faults or `recover`, and it
-//! delivers all messages of one type to a server at once. So a file ends with the last step of the
-//! scenario that it can express whole, and [expects](expectation) the state after that step. A server
-//! that is down, or cut off, is one whose messages are dropped. Restarts at the very end give only a
-//! warning.
+//! The library's test environment does not support restarts, reads, pauses, disk faults or
+//! `recover`, and it delivers all messages of one type to a server in a single batch. The exported
+//! test therefore ends at the last step that it can fully express, and [asserts](expectation) the
+//! state after that step. A crashed or partitioned server is modeled by dropping its messages.
+//! Restarts at the very end of a scenario only produce a warning.
 
 mod expectation;
 
@@ -48,7 +48,7 @@ impl Schedule {
                 // Not even the beginning can be expressed, so there is nothing to expect.
                 Err(obstacle) if obstacle.step == 0 => {
                     let explanation =
-                        format!("the test cannot begin as the scenario does: {}", self.sentence(obstacle));
+                        format!("the test cannot reproduce the initial state: {}", self.sentence(obstacle));
                     return Written { text: commented("#", &explanation), gaps: vec![self.gap(explanation)] };
                 }
                 Err(obstacle) => {
@@ -60,15 +60,15 @@ impl Schedule {
         let mut gaps = self.differences();
         if let Some(obstacle) = first_obstacle {
             let sentence = self.sentence(obstacle);
-            writer.comment(&format!("The scenario goes on, but this is not possible here: {sentence}."));
+            writer.comment(&format!("The scenario continues with an unsupported step: {sentence}."));
             let explanation = format!(
-                "the test ends after step {steps} of the script, since it cannot do this: {sentence}"
+                "the test ends after step {steps} of the script because it cannot express this: {sentence}"
             );
             gaps.push(Gap { is_harmless: self.only_restarts_after(steps), ..self.gap(explanation) });
         } else if let Some(violation) = &self.violation {
-            writer.comment(&format!("Wrong: {}", violation.message));
+            writer.comment(&format!("Violation: {}", violation.message));
             let explanation =
-                "the test expects the wrong state that this implementation has reached".to_owned();
+                "the test asserts the incorrect state that this implementation reached".to_owned();
             gaps.push(self.gap(explanation));
         }
         let expected = expectation::of(&self.states[steps], &self.commands, &writer.have_got_snapshot);
@@ -94,13 +94,13 @@ impl Schedule {
             self.scenario.cluster().max_message_bytes != ScenarioCluster::default().max_message_bytes;
         if self.has_tuning() || limits_messages {
             gaps.push(
-                self.gap("the test cannot have the cluster's `tuning` or `max_message_bytes`".to_owned()),
+                self.gap("the test cannot apply the cluster's `tuning` or `max_message_bytes`".to_owned()),
             );
         }
         if self.scenario.breaks() == Some(names::PROMISES) {
             gaps.push(
                 self.gap(
-                    "the test cannot see whether a message leaves before its write is durable".to_owned(),
+                    "the test cannot detect a message that is sent before its write is durable".to_owned(),
                 ),
             );
         }
@@ -114,7 +114,8 @@ impl Schedule {
             is_of_election && !leads && commit(&pair[0]) < commit(&pair[1])
         });
         if learns_in_election {
-            let explanation = "a server learns of a commit in an election. In etcd's raft none does, so the test may fail there \
+            let explanation = "a server learns of a commit during an election. This never happens in etcd's \
+                               raft, so the test may fail there \
                                (https://github.com/etcd-io/etcd/issues/12359)";
             gaps.push(Gap { is_harmless: true, ..self.gap(explanation.to_owned()) });
         }

@@ -1,4 +1,4 @@
-//! Plays a scenario step by step, and finds out from its trace what was done to the servers.
+//! Runs a scenario step by step and extracts the actions applied to the servers from its trace.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,10 +44,10 @@ pub(super) fn hear(scenario: &Scenario, subject: Subject<'_>) -> Result<Heard, M
     let lease = settings.check_quorum.then(|| settings.tick * settings.election_timeout_ticks);
     let mut listener = Listener { lease, ..Listener::default() };
     if scenario.has_past() {
-        listener.push(0, Act::Other, "the disks are not empty at the beginning");
+        listener.push(0, Act::Other, "the servers start with data on their disks");
     }
     if settings.by_hand.is_some() {
-        listener.push(0, Act::Other, "disks answer and timers fire only when the scenario says so");
+        listener.push(0, Act::Other, "disk requests and timers are scheduled manually by the scenario");
     }
     listener.catch_up(player.cluster());
     listener.note_states(player.cluster());
@@ -113,7 +113,7 @@ impl Listener {
                 Step::Recover => self.push(event, Act::Recover, ""),
                 // Elsewhere, a server has written everything before its next act.
                 Step::Together(steps) if steps.iter().any(ends_a_server) => {
-                    self.push(event, Act::Other, "the server ends before its disk has answered");
+                    self.push(event, Act::Other, "the server goes down before its disk request completes");
                 }
                 Step::Slow(server, time) => {
                     let server = if let Server::Number(number) = server {
@@ -124,7 +124,7 @@ impl Listener {
                     self.push(
                         event,
                         Act::Other,
-                        &format!("each request to the disk of {server} takes {time} from now on"),
+                        &format!("from now on, each disk request on {server} takes {time}"),
                     );
                 }
                 // The trace has their actions, or the messages and timers that they decide about.
@@ -404,7 +404,7 @@ impl Listener {
             }
         }
         let is_early = loss.is_none() && !self.started.contains(&to);
-        let remark = if is_early { " (it is still starting, and may ignore this)" } else { "" };
+        let remark = if is_early { " (the receiver is still starting and may ignore this)" } else { "" };
         let words = format!("{}{remark}", message.words);
         let under_way = Letter { from, to, kind, sent, ended: None };
         // The cluster does not keep what is lost when it is sent.
@@ -421,7 +421,11 @@ impl Listener {
             (None, _) if matches!(kind, Kind::Snapshot | Kind::ChunkReply) => (),
             (None, Some(_)) => (),
             (None, None) => {
-                self.push(event.event, Act::Other, &format!("{to} gets once more from {from}: {words}"));
+                self.push(
+                    event.event,
+                    Act::Other,
+                    &format!("{to} receives a duplicate from {from}: {words}"),
+                );
             }
         }
     }
@@ -430,7 +434,7 @@ impl Listener {
     fn campaign(&mut self, event: &Event, number: u64, server: NodeId) {
         self.end_leases(event);
         let campaign = Action::Order { server, control: Control::Campaign };
-        self.push(number, Act::Do(campaign), &format!("the election timer of {server} fires"));
+        self.push(number, Act::Do(campaign), &format!("the election timer on {server} fires"));
     }
 
     /// Before an election: notes which servers have not heard from a leader for so long that they vote.

@@ -1,4 +1,4 @@
-//! Scenarios as tests of TiKV's crate `raft`.
+//! Exports scenarios as tests for TiKV's `raft` crate.
 
 use std::collections::BTreeSet;
 
@@ -62,14 +62,14 @@ impl Schedule {
                 };
                 body += &format!("cluster.{call};{remark}\n");
             } else {
-                body += &commented("//", &format!("Not possible here: {sentence}."));
-                gaps.push(self.gap(format!("the test cannot do this: {sentence}")));
+                body += &commented("//", &format!("Unsupported step: {sentence}."));
+                gaps.push(self.gap(format!("the test cannot express this: {sentence}")));
             }
         }
         // One is enough to know that the test is a draft.
         gaps.truncate(1);
         if self.has_tuning() {
-            gaps.push(self.gap("the test cannot have the cluster's `tuning`".to_owned()));
+            gaps.push(self.gap("the test cannot apply the cluster's `tuning`".to_owned()));
         }
         body += "cluster.work();\n";
         let mut attribute = String::new();
@@ -81,7 +81,7 @@ impl Schedule {
                 match violation.about.panic.as_ref().map(|panic| &*panic.message).or(asserted) {
                     Some(expected) => attribute = format!("#[should_panic(expected = {expected:?})]\n"),
                     None => {
-                        body += &commented("//", &format!("Wrong here, without an assertion: {violation}"));
+                        body += &commented("//", &format!("No assertion covers this violation: {violation}"));
                         gaps.push(self.gap(format!("the test has no assertion for {}", violation.check)));
                     }
                 }

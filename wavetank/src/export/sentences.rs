@@ -1,4 +1,4 @@
-//! A scenario as numbered sentences, for a bug report.
+//! Exports a scenario as a numbered list of steps for a bug report.
 
 use wavetank_process::raft_core::NodeId;
 
@@ -17,14 +17,14 @@ impl Schedule {
         let spares =
             (1..=self.scenario.cluster().servers()).filter_map(NodeId::new).filter(is_spare).collect();
         for (kind, servers) in
-            [("voters", &members.incoming), ("learners", &members.learners), ("no members yet", &spares)]
+            [("voters", &members.incoming), ("learners", &members.learners), ("not yet members", &spares)]
         {
             let names = servers.iter().map(NodeId::to_string).collect::<Vec<_>>();
             if !names.is_empty() {
                 text += &format!("{kind}: {}\n", names.join(", "));
             }
         }
-        text += "t1: term 1, 1@2: the entry of term 1 at index 2\n\n";
+        text += "t1 = term 1; 1@2 = the entry with term 1 at index 2\n\n";
         for (number, done) in (1..).zip(conversation::settled(&self.acts, &self.letters)) {
             text += &format!("{number}. {}.{}\n", capitalised(self.sentence(&done)), new_leaders(&done));
         }
@@ -38,27 +38,27 @@ impl Schedule {
     pub(super) fn sentence(&self, Done { act, words, .. }: &Done) -> String {
         match act {
             Act::Do(_) | Act::Other => words.clone(),
-            Act::Propose(server, command) => format!("{server} gets the command {command:?}"),
-            Act::Read(server) => format!("{server} is asked for a read"),
+            Act::Propose(server, command) => format!("{server} receives the command {command:?}"),
+            Act::Read(server) => format!("{server} receives a read request"),
             Act::Ignore(server, command) => {
-                format!("{server} gets the command {command:?}, and does not propose it")
+                format!("{server} receives the command {command:?} but does not propose it")
             }
             Act::Deliver(number) => {
                 let Letter { from, to, .. } = self.letters[*number];
-                format!("{to} gets from {from}: {words}")
+                format!("{to} receives from {from}: {words}")
             }
             Act::Lose(number, _) => {
                 let Letter { from, to, .. } = self.letters[*number];
-                format!("{to} does not get from {from}: {words}")
+                format!("{to} does not receive from {from}: {words}")
             }
-            Act::Settle => "all messages arrive, and all answers".to_owned(),
+            Act::Settle => "all messages and their replies are delivered".to_owned(),
             Act::Beat(server) => format!("{server} sends heartbeats"),
             Act::Miss(server) => format!("{server} has not heard from a leader for an election timeout"),
             Act::Cut(links) => {
                 let arrows = links.iter().map(|(from, to)| format!("{from} → {to}")).collect::<Vec<_>>();
                 format!("links are cut: {}", arrows.join(", "))
             }
-            Act::StepDown(server) => format!("{server} has not heard from a majority, and steps down"),
+            Act::StepDown(server) => format!("{server} has not heard from a majority and steps down"),
             Act::Compact(server, index) => format!("{server} discards its log up to index {}", index.0),
             Act::Recover => "all faults are healed, and time passes".to_owned(),
         }
@@ -67,7 +67,7 @@ impl Schedule {
 
 /// Sentences that name the servers which lead after an act, each with a space before it.
 pub(super) fn new_leaders(done: &Done) -> String {
-    done.leaders.iter().map(|(server, term)| format!(" {server} leads term {}.", term.0)).collect()
+    done.leaders.iter().map(|(server, term)| format!(" {server} is the leader in term {}.", term.0)).collect()
 }
 
 /// A sentence with a capital letter, unless it begins with the name of a server.

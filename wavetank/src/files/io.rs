@@ -1,5 +1,4 @@
-//! Reads and writes text files. There is a limit on the size, and a file is written whole or not at
-//! all.
+//! Reads and writes text files. Reads are limited in size, and writes are atomic.
 
 use std::{
     fs::{self, File},
@@ -33,7 +32,7 @@ pub(crate) fn read_bytes(path: &Path, most: u64) -> io::Result<Vec<u8>> {
         File::open(path)?.take(most + 1).read_to_end(&mut bytes)?;
     }
     if most < bytes.len() as u64 {
-        let problem = format!("it has more than {} MiB", most >> 20);
+        let problem = format!("the file is larger than {} MiB", most >> 20);
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, problem));
     }
     Ok(bytes)

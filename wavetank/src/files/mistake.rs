@@ -1,4 +1,5 @@
-//! A mistake in a scenario or a saved run: what is wrong, where, and what was expected.
+//! Errors in scenarios and saved runs. Each error describes the problem, its location, and what was
+//! expected.
 
 mod wording;
 mod brackets;
@@ -88,16 +89,16 @@ impl Place {
     }
 }
 
-/// Why a file could not be used, in plain words where there are some.
+/// Describes an I/O error in plain language, without the OS error number.
 pub fn plainly(error: &io::Error) -> String {
     match error.kind() {
-        io::ErrorKind::NotFound => "there is no such file or directory".to_owned(),
-        io::ErrorKind::IsADirectory => "it is a directory".to_owned(),
-        io::ErrorKind::PermissionDenied => "permission is denied".to_owned(),
-        io::ErrorKind::AlreadyExists => "there is a file of this name, where a folder is needed".to_owned(),
-        io::ErrorKind::NotADirectory => "a part of the path is a file, and no folder".to_owned(),
-        io::ErrorKind::ReadOnlyFilesystem => "nothing can be written there: it is read-only".to_owned(),
-        io::ErrorKind::InvalidFilename => "no file can have this name".to_owned(),
+        io::ErrorKind::NotFound => "no such file or directory".to_owned(),
+        io::ErrorKind::IsADirectory => "the path is a directory".to_owned(),
+        io::ErrorKind::PermissionDenied => "permission denied".to_owned(),
+        io::ErrorKind::AlreadyExists => "expected a directory, but a file with this name exists".to_owned(),
+        io::ErrorKind::NotADirectory => "a component of the path is not a directory".to_owned(),
+        io::ErrorKind::ReadOnlyFilesystem => "the file system is read-only".to_owned(),
+        io::ErrorKind::InvalidFilename => "invalid file name".to_owned(),
         // The error number is of no use to most users.
         _ => {
             let words = error.to_string();
@@ -128,7 +129,7 @@ const MAX_SHOWN_BYTES: usize = 10_000;
 /// The most characters of a message. Messages may repeat names from the file, of any length.
 const MAX_WORDS: usize = 1_000;
 
-/// What is wrong with a file.
+/// An error in a scenario or saved run, with its location in the file.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Mistake {
     path: String,
@@ -153,7 +154,7 @@ pub(crate) enum Cause {
 impl std::error::Error for Mistake {}
 
 impl fmt::Debug for Mistake {
-    /// The message, so that `unwrap` and `?` in a test print it.
+    /// Formats the error message, so that `unwrap` and `?` print it readably in tests.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
     }
@@ -208,22 +209,22 @@ impl Mistake {
         Self { label: format!("{}; {more}", self.label), ..self }
     }
 
-    /// The file.
+    /// Returns the path of the file.
     pub fn path(&self) -> &str {
         &self.path
     }
 
-    /// The whole text of the file.
+    /// Returns the full contents of the file.
     pub fn source(&self) -> &str {
         &self.source
     }
 
-    /// The line of the mistake, from 1.
+    /// Returns the line number of the error, starting at 1.
     pub fn line(&self) -> usize {
         1 + self.before().matches('\n').count()
     }
 
-    /// The first column of the mistake, from 1.
+    /// Returns the column where the error begins, starting at 1.
     pub fn column(&self) -> usize {
         1 + self.before().chars().rev().take_while(|&c| c != '\n').count()
     }
@@ -232,18 +233,18 @@ impl Mistake {
         self.source.get(..self.place.start).unwrap_or_default()
     }
 
-    /// The wrong text.
+    /// Returns the text that caused the error.
     pub fn text(&self) -> &str {
         self.place.text(&self.source)
     }
 
-    /// What is wrong.
+    /// Returns a description of the problem.
     pub fn problem(&self) -> &str {
         &self.title
     }
 
-    /// What is the case there, or what was expected; empty if [`problem`](Self::problem) says
-    /// enough.
+    /// Returns details on what was found or expected. The string is empty if there is nothing to
+    /// add to [`problem`](Self::problem).
     pub fn expected(&self) -> &str {
         &self.label
     }
@@ -256,7 +257,7 @@ impl Mistake {
         Place { start, end }
     }
 
-    /// The report, with or without colours.
+    /// Renders the error as a diagnostic, in color if `colours` is `true`.
     pub fn render(&self, colours: bool) -> String {
         let [path, title, label] = [&self.path, &self.title, &self.label].map(|text| printable(text));
         let Place { start, end } = self.lines();

@@ -1,10 +1,14 @@
-//! An HTML page that shows runs: servers side by side, time downwards, messages as arrows. It is a
-//! single file, and works without a network.
+//! Renders runs as an HTML trace. Servers appear side by side, time flows downwards, and messages
+//! are drawn as arrows. The result is a single file that works offline.
 //!
-//! The page contains the events as JSON, in the format of `--json`. The scripts beside this file do
-//! the rest. Read them in this order: `history.js` computes the state of every server at each
-//! event; `lanes.js` draws the visible part; `servers.js` shows the servers at one moment;
-//! `table.js` lists many runs; `page.js` has the controls.
+//! The file embeds the events as JSON, in the same format as `--json`, and the scripts in `page/`
+//! render them. Read the scripts in this order:
+//!
+//! 1. `history.js` computes the state of every server at each event.
+//! 2. `lanes.js` draws the visible part of the trace.
+//! 3. `servers.js` shows the state of the servers at the selected event.
+//! 4. `table.js` lists multiple runs.
+//! 5. `page.js` implements the controls.
 
 use serde::Serialize;
 use serde_json::Value;
@@ -21,20 +25,20 @@ use wavetank_sim::{
 
 use super::scenario::{Pieces, Scenario};
 
-/// A run to be drawn.
+/// A run to render in an HTML trace.
 #[derive(Clone, Debug)]
 pub struct Drawing<'a> {
     /// The run's title, such as `seed 17 of raft-core`.
     pub name: String,
     /// The run's verdict.
     pub verdict: Verdict,
-    /// The members at the beginning.
+    /// The initial cluster membership.
     pub members: Members,
-    /// All events.
+    /// All events of the run.
     pub trace: &'a [Event],
-    /// The script that was played, if there was one.
+    /// The scenario that produced the run, if any.
     pub scenario: Option<&'a Scenario>,
-    /// The command that repeats the run.
+    /// The command that reproduces the run.
     pub command: String,
 }
 
@@ -48,16 +52,16 @@ pub(crate) struct Row<'a> {
     pub(crate) drawing: Drawing<'a>,
 }
 
-/// One of two runs that differ, for a page with both.
+/// One side of a comparison between two runs.
 #[derive(Debug)]
 pub struct Side<'a> {
     /// The run's title.
     pub name: &'a str,
-    /// The run's events, in the format of `--json`.
+    /// The run's events, in the same format as `--json`.
     pub trace: &'a [Value],
-    /// The first event that differs; `None` if the run had already ended.
+    /// The first event that differs, or `None` if this run had already ended.
     pub parts_at: Option<u64>,
-    /// What holds at that event, and not in the other run.
+    /// A description of how this run differs from the other one at that event.
     pub knows: String,
 }
 
@@ -171,7 +175,7 @@ fn path<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<&'t Event> {
     path
 }
 
-/// A page with these runs. It opens with the first one.
+/// Renders the runs as an HTML trace that initially shows the first run.
 pub fn page(title: &str, runs: &[Drawing<'_>]) -> String {
     fill(title, &runs.iter().map(DrawnRun::from).collect::<Vec<_>>())
 }
@@ -187,7 +191,7 @@ pub(crate) fn with_table(title: &str, rows: &[Row<'_>]) -> String {
     fill(title, &runs.collect::<Vec<_>>())
 }
 
-/// A page with two runs side by side, from their first difference on.
+/// Renders two runs side by side as an HTML trace, starting at their first difference.
 pub fn side_by_side(title: &str, sides: &[Side<'_>; 2]) -> String {
     fill(title, &sides.each_ref().map(DrawnRun::from))
 }

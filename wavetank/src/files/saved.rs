@@ -1,9 +1,10 @@
-//! Saved runs: a configuration, the actions that were applied to the cluster, and the fingerprint
-//! of the run.
+//! Saved runs. A saved run consists of a configuration, the actions that were applied to the
+//! cluster, and a hash of the run.
 //!
-//! A seed gives another run as soon as the code that makes random choices changes. A saved run does
-//! not depend on that code: it holds the [actions](Entry) themselves, each with its cause. So it
-//! can be replayed on a changed implementation, as far as the causes still occur:
+//! A seed produces a different run whenever the code that makes random choices changes. A saved run
+//! does not depend on that code, because it stores the [actions](Entry) themselves, each with its
+//! cause. It can therefore be replayed on a modified implementation, as long as those causes still
+//! occur:
 //! ```
 //! use wavetank::{implementation, run::Keep, saved::SavedRun, swarm::RunOptions};
 //! # use wavetank::{choices::{Choices, Random}, run::{self, Subject}};
@@ -19,9 +20,9 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! Later versions only add settings, and each version reads all earlier files. A setting that a file
-//! lacks has its default, or the value that it had before it became a setting. An unknown setting is
-//! refused.
+//! New versions of wavetank only add settings, so every version can read files from earlier
+//! versions. A setting that is missing from a file takes its default, or the value that was in
+//! effect before the setting was introduced. Unknown settings are rejected.
 
 use ron::ser::PrettyConfig;
 use serde::{Deserialize, Serialize};
@@ -37,11 +38,11 @@ pub use crate::files::mistake::Mistake;
 
 use crate::files::mistake::Place;
 
-/// A run in a file.
+/// A recorded run that can be stored in a file and replayed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SavedRun {
-    /// The run's fingerprint when it was saved. Without one, any run is accepted.
+    /// The hash of the run when it was saved. If `None`, any replay is considered a match.
     #[serde(default)]
     pub hash: Option<String>,
     /// The run's configuration.
@@ -58,31 +59,33 @@ pub(crate) const HEADER: &str =
     "// A run that wavetank has saved. To see it again: wavetank replay THIS_FILE --trace\n";
 
 impl SavedRun {
-    /// Saves a run with these options. Its report must contain the [recording](Keep::recording).
+    /// Creates a saved run from a run's options and report. The report must include the
+    /// [recording](Keep::recording).
     pub fn of(options: RunOptions, report: &Report) -> Self {
         Self { hash: Some(report.hash.to_string()), options, done: report.recording.clone() }
     }
 
-    /// Parses a saved run; `path` is the name that mistakes show.
+    /// Parses a saved run. `path` is the file name shown in error messages.
     ///
     /// # Errors
-    /// When the text is not a saved run, or the run's configuration cannot run.
+    /// Returns an error if the text is not a saved run, or if its configuration is invalid.
     pub fn parse(path: &str, text: &str) -> Result<Self, Mistake> {
         let whole = Place::whole(text);
-        let title = "this cannot be read as a saved run";
+        let title = "cannot parse this file as a saved run";
         let saved: Self =
             ron::from_str(text).map_err(|error| Mistake::syntax(path, text, whole, title, &error))?;
         saved.validate().map_err(|unrunnable| {
             let place = Place::find(text, whole, &format!("{}:", unrunnable.name()));
-            Mistake::new(path, text, place, "this run cannot be run", unrunnable.to_string())
+            Mistake::new(path, text, place, "invalid saved run", unrunnable.to_string())
         })?;
         Ok(saved)
     }
 
-    /// The text of the file, with one action a line.
+    /// Serializes the run, with one action per line.
     ///
     /// # Panics
-    /// Never: names, numbers and texts can always be written.
+    /// Never panics in practice, because a run contains only names, numbers and strings, which can
+    /// always be serialized.
     pub fn to_text(&self) -> String {
         let Self { hash, options, done } = self;
         let head = Self { hash: hash.clone(), options: options.clone(), done: Vec::new() };
@@ -93,48 +96,52 @@ impl SavedRun {
         format!("{HEADER}{}\n", head.replace("done: []", &format!("done: [\n{lines}    ]")))
     }
 
-    /// Replays the actions. The caller looks up the implementations that the options name.
+    /// Replays the recorded actions. The caller is responsible for looking up the implementations
+    /// named in the options.
     ///
     /// # Errors
-    /// When the saved configuration cannot run.
+    /// Returns an error if the saved configuration is invalid.
     ///
     /// # Panics
-    /// When `subject` has no implementation.
+    /// Panics if `subject` contains no implementation.
     pub fn replay(&self, subject: Subject<'_>, keep: Keep) -> Result<Report, Unrunnable> {
         self.validate()?;
         Ok(run::play(&self.options, subject, &self.done, keep))
     }
 
-    /// Whether a report is of the same run, event for event. Without a saved fingerprint, every
-    /// report is.
+    /// Returns `true` if `report` matches the saved run, event for event. Always returns `true` if
+    /// no hash was saved.
     pub fn is(&self, report: &Report) -> bool {
         self.hash.as_ref().is_none_or(|hash| *hash == report.hash.to_string())
     }
 
-    /// Whether the saved configuration can run.
+    /// Checks that the saved configuration can be run.
     ///
     /// # Errors
-    /// When an option is not valid.
+    /// Returns an error if an option is invalid.
     pub fn validate(&self) -> Result<(), Unrunnable> {
         if self.options.programs.is_empty() {
-            return Err(Unrunnable::new("programs", "names no implementation; expected at least one"));
+            return Err(Unrunnable::new("programs", "is empty; expected at least one implementation"));
         }
         if self.done.is_empty() {
-            return Err(Unrunnable::new("done", "is empty; expected at least one thing that was done"));
+            return Err(Unrunnable::new("done", "is empty; expected at least one action"));
         }
         let event = self.done.iter().map(|entry| entry.event).max().unwrap_or_default();
         if MAX_EVENT < event {
             return Err(Unrunnable::new(
                 "done",
-                format!("has the event {event}; expected {MAX_EVENT} at most"),
+                format!("refers to event {event}; expected at most {MAX_EVENT}"),
             ));
         }
         if MAX_CLOCK < self.done.iter().map(|entry| entry.clock).fold(0, u64::saturating_add) {
-            return Err(Unrunnable::new("done", "takes more than a century; expected shorter clocks"));
+            return Err(Unrunnable::new(
+                "done",
+                "spans more than a century; expected smaller `clock` values",
+            ));
         }
         let mut mistakes = self.done.iter().filter_map(|entry| entry.action.validate().err());
         if let Some(mistake) = mistakes.next() {
-            return Err(Unrunnable::new("done", format!("brings options that make no sense: {mistake}")));
+            return Err(Unrunnable::new("done", format!("contains invalid options: {mistake}")));
         }
         self.options.validate()
     }

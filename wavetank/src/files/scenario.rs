@@ -1,4 +1,5 @@
-//! Reads scenario files. [The public module](crate::scenario) describes their language.
+//! Parses scenario files. See [the public module](crate::scenario) for a description of the
+//! language.
 
 pub(crate) mod given;
 pub(crate) mod text;
@@ -26,7 +27,7 @@ use super::{
     mistake::{Mistake, Place},
 };
 
-/// A scenario that was read and validated.
+/// A parsed and validated scenario.
 #[derive(Clone, Debug)]
 pub struct Scenario {
     name: String,
@@ -86,17 +87,17 @@ struct ScenarioFile<'a> {
 }
 
 impl Scenario {
-    /// The name of the scenario's file, without the extension.
+    /// Returns the scenario's file name without the extension.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// What the scenario shows.
+    /// Returns the description of what the scenario demonstrates.
     pub fn story(&self) -> &str {
         &self.story
     }
 
-    /// The implementation in which the scenario was found, if the file names one.
+    /// Returns the implementation that the scenario was found with, if the file names one.
     pub fn implementation(&self) -> Option<&str> {
         self.implementation.as_deref().or(self.implementation_in_comment.as_deref())
     }
@@ -112,28 +113,29 @@ impl Scenario {
         &mut self.cluster
     }
 
-    /// The text of the scenario's file.
+    /// Returns the contents of the scenario file.
     pub fn source(&self) -> &str {
         &self.source
     }
 
-    /// The settings of the scenario's cluster that differ from the defaults, as text.
+    /// Returns the cluster settings that differ from the defaults, formatted as text.
     pub fn settings(&self) -> Option<String> {
         self.cluster.settings()
     }
 
-    /// The check that failed when the scenario was written, if the scenario shows a bug.
+    /// Returns the check that failed when the scenario was written, if the scenario reproduces a
+    /// bug.
     pub fn breaks(&self) -> Option<&str> {
         self.breaks.as_ref().map(|(check, _)| check.as_str())
     }
 
-    /// Where the mistake was seen that the scenario looks for: implementations that have made it, or
-    /// papers that warn of it, each with a link.
+    /// Returns references for the bug that this scenario tests for: implementations that had it, or
+    /// papers that warn about it. Each entry includes a link.
     pub fn seen(&self) -> &[String] {
         &self.seen
     }
 
-    /// The members at the beginning.
+    /// Returns the initial cluster membership.
     pub fn founding_members(&self) -> Members {
         self.cluster.cluster_options().founding_members()
     }
@@ -195,7 +197,7 @@ impl Scenario {
         Pieces { script, then, end: up_to(self.source.len()) }
     }
 
-    /// The steps of the script.
+    /// Returns an iterator over the steps of the script.
     pub fn steps(&self) -> impl Iterator<Item = &Step> {
         self.script.iter().map(|scripted| &scripted.step)
     }
@@ -212,10 +214,10 @@ pub(crate) struct Pieces<'s> {
     end: &'s str,
 }
 
-/// The scenario files in a folder, sorted by name.
+/// Returns the scenario files in a folder, sorted by name.
 ///
 /// # Errors
-/// When the folder cannot be read.
+/// Returns an error if the folder cannot be read.
 pub fn files_in(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
     let paths = fs::read_dir(folder)?.map(|entry| entry.map(|entry| entry.path()));
     let mut paths = paths.collect::<std::io::Result<Vec<_>>>()?;
@@ -227,7 +229,8 @@ pub fn files_in(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
 /// Reads a scenario file.
 ///
 /// # Errors
-/// When the file cannot be read or contains a mistake; the mistake says where.
+/// Returns an error if the file cannot be read or is invalid. The error includes the location of
+/// the problem.
 pub fn load(path: &Path) -> Result<Scenario, Mistake> {
     load_script(path)?.with_expectation()
 }
@@ -245,7 +248,7 @@ pub(crate) fn load_script(path: &Path) -> Result<Scenario, Mistake> {
 fn with_example(source: &str, mistake: Mistake) -> Mistake {
     let first_word = source.split(|letter: char| !letter.is_alphanumeric() && letter != '_').next();
     match first_word.and_then(Step::example) {
-        Some(example) => mistake.with(&format!("write it like `{example}`")),
+        Some(example) => mistake.with(&format!("example: `{example}`")),
         None => mistake,
     }
 }
@@ -257,10 +260,10 @@ fn implementation_in_comment(source: &str) -> Option<String> {
     (!name.contains(", ")).then(|| name.to_owned())
 }
 
-/// Parses a scenario; `path` is the name that mistakes show.
+/// Parses a scenario. `path` is the file name shown in error messages.
 ///
 /// # Errors
-/// When the text contains a mistake.
+/// Returns an error if the text is not a valid scenario.
 pub fn parse(path: &str, source: &str) -> Result<Scenario, Mistake> {
     parse_script(path, source)?.with_expectation()
 }
@@ -269,8 +272,7 @@ pub fn parse(path: &str, source: &str) -> Result<Scenario, Mistake> {
 pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake> {
     let options = language();
     let whole = Place::whole(source);
-    let mistake =
-        |place, error| Mistake::syntax(path, source, place, "this cannot be read as a scenario", &error);
+    let mistake = |place, error| Mistake::syntax(path, source, place, "cannot parse this scenario", &error);
     let file: ScenarioFile<'_> = options.from_str(source).map_err(|error| mistake(whole, error))?;
     let mut given = Vec::with_capacity(file.given.len());
     for raw in file.given {

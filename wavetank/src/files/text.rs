@@ -1,5 +1,5 @@
-//! Decodes text files as people, editors and shells save them: in UTF-8 or UTF-16, with or without
-//! a byte order mark, and with any line endings.
+//! Decodes text files in the encodings that editors and shells commonly produce: UTF-8 or UTF-16,
+//! with or without a byte order mark, and with any line endings.
 
 use std::io;
 
@@ -37,12 +37,12 @@ fn utf8(bytes: Vec<u8>, mark: usize) -> io::Result<String> {
             let valid = error.utf8_error().valid_up_to();
             let bytes = error.as_bytes();
             if let Some((_, name)) = PACKED.iter().find(|(begin, _)| bytes.starts_with(begin)) {
-                return Err(no_text(format!("it is compressed with {name}: unpack it first")));
+                return Err(no_text(format!("the file is compressed with {name}: decompress it first")));
             }
             let line = bytes[..valid].iter().filter(|byte| **byte == b'\n').count() + 1;
             let byte = valid + 1;
             Err(no_text(format!(
-                "its byte {byte} is not UTF-8 (line {line}): if it is a text, save it as UTF-8"
+                "invalid UTF-8 at byte {byte} (line {line}): if this is a text file, save it as UTF-8"
             )))
         }
     }
@@ -52,7 +52,7 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> io::Result<String> {
     let (units, rest) = bytes.as_chunks::<2>();
     let text: Result<String, _> = char::decode_utf16(units.iter().map(|pair| unit(*pair))).collect();
     let text = text.ok().filter(|_| rest.is_empty());
-    text.ok_or_else(|| no_text("it begins like a text in UTF-16, and is none: save it as UTF-8".to_owned()))
+    text.ok_or_else(|| no_text("the file appears to be invalid UTF-16: save it as UTF-8".to_owned()))
 }
 
 fn no_text(problem: String) -> io::Error {

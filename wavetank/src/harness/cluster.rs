@@ -1,7 +1,8 @@
-//! A cluster that a test drives step by step, with loops and assertions of its own between the steps.
+//! A cluster that a test drives step by step, so that it can use its own loops and assertions
+//! between steps.
 //!
-//! Each method takes a [`Step`] of scenarios. When a step fails, all steps so far are played again as a
-//! scenario, so the report and its file are those of any other scenario.
+//! Each method executes a scenario [`Step`]. When a step fails, all steps so far are replayed as a
+//! scenario, which produces the same report and file as any other failing scenario.
 
 use std::time::Duration;
 
@@ -21,8 +22,8 @@ use wavetank_sim::{
 use super::{Failure, Harness, Place, Playable, Run, run};
 use crate::{files::scenario::Scenario, play};
 
-/// A cluster in which only the steps of a test happen. Messages wait until a step delivers them or lets
-/// time pass. Servers are numbered from 1.
+/// A cluster that is driven step by step from a test. Nothing happens between steps: messages stay
+/// queued until a step delivers them or advances time. Servers are numbered from 1.
 ///
 /// ```
 /// # use wavetank_raft_core::RaftCore as MyRaft;
@@ -38,8 +39,8 @@ use crate::{files::scenario::Scenario, play};
 /// ```
 ///
 /// # Panics
-/// Every step panics with the usual report if a check finds a violation, and with the reason if the step
-/// cannot be taken.
+/// Each step method panics with a failure report if a check finds a violation. It also panics,
+/// giving the reason, if the step cannot be executed.
 #[derive(Debug)]
 pub struct TestCluster {
     harness: Harness,
@@ -49,19 +50,21 @@ pub struct TestCluster {
 }
 
 impl Harness {
-    /// Starts a cluster of this many voters and one client, which the test then drives step by step.
+    /// Starts a cluster with the given number of voters and one client, for the test to drive step
+    /// by step.
     ///
     /// # Panics
-    /// When there are not 1 to 9 voters, or a server violates a check as it starts.
+    /// Panics if `voters` is not between 1 and 9, or if a server fails a check during startup.
     #[track_caller]
     pub fn cluster(&self, voters: u64) -> TestCluster {
         self.cluster_of(ScenarioCluster { voters, ..ScenarioCluster::default() })
     }
 
-    /// Like [`cluster`](Self::cluster), with other settings, such as learners or more clients.
+    /// Like [`cluster`](Self::cluster), but with custom settings, such as learners or additional
+    /// clients.
     ///
     /// # Panics
-    /// When the settings are invalid, or a server violates a check as it starts.
+    /// Panics if the settings are invalid, or if a server fails a check during startup.
     #[track_caller]
     pub fn cluster_of(&self, settings: ScenarioCluster) -> TestCluster {
         let empty = Scenario::of_steps(&settings, "").map_err(|mistake| Failure::Script(Box::new(mistake)));
@@ -80,96 +83,101 @@ impl Harness {
     }
 }
 
-/// Steps.
+/// Methods that execute steps.
 impl TestCluster {
-    /// Takes any step of scenarios.
+    /// Executes an arbitrary scenario step.
     #[track_caller]
     pub fn step(&mut self, step: Step) -> &mut Self {
         let alone = Script { steps: vec![step], cluster: self.script.cluster.clone() };
         self.take_all(Scenario::of_script(&alone))
     }
 
-    /// Takes steps that are written as in a scenario file: `"hold(to: n2), settle, expect(waiting(c1))"`.
+    /// Executes steps written in scenario file syntax, such as
+    /// `"hold(to: n2), settle, expect(waiting(c1))"`.
     #[track_caller]
     pub fn steps(&mut self, steps: &str) -> &mut Self {
         self.take_all(Scenario::of_steps(&self.script.cluster, steps))
     }
 
-    /// A server campaigns until it leads, in a Raft of any design. What it sends as the leader waits.
+    /// Makes a server campaign until it becomes leader. This works with any Raft design. Messages
+    /// that the server sends as leader stay queued.
     #[track_caller]
     pub fn elect(&mut self, server: u64) -> &mut Self {
         self.step(Step::Elect { server: Server::Number(server), by: Vec::new(), even_if_refused: false })
     }
 
-    /// A server starts an election, which it may lose.
+    /// Makes a server start an election, which it may lose.
     #[track_caller]
     pub fn campaign(&mut self, server: u64) -> &mut Self {
         self.step(Step::Campaign(Server::Number(server)))
     }
 
-    /// Delivers all messages, and those that they cause. No time passes.
+    /// Delivers all queued messages, including any that are sent in response, without advancing
+    /// time.
     #[track_caller]
     pub fn settle(&mut self) -> &mut Self {
         self.step(Step::Settle)
     }
 
-    /// Delivers the messages that wait on one link.
+    /// Delivers the queued messages from one server to another.
     #[track_caller]
     pub fn deliver(&mut self, from: u64, to: u64) -> &mut Self {
         let end = |server| Some(EndpointName::Server(Server::Number(server)));
         self.step(Step::Deliver(Messages { from: end(from), to: end(to), ..Messages::default() }))
     }
 
-    /// Lets time pass. Messages arrive, and timers fire.
+    /// Advances time by the given duration, delivering messages and firing timers.
     #[track_caller]
     pub fn run_for(&mut self, time: Duration) -> &mut Self {
         self.step(Step::RunFor(Span::from_nanos(time.as_nanos().try_into().unwrap_or(u64::MAX))))
     }
 
-    /// Cuts all links between these servers and the others.
+    /// Cuts all links between the given servers and the rest of the cluster.
     #[track_caller]
     pub fn partition(&mut self, servers: &[u64]) -> &mut Self {
         self.step(Step::Partition(vec![servers.iter().copied().map(Server::Number).collect()]))
     }
 
-    /// Mends every link.
+    /// Restores all network links.
     #[track_caller]
     pub fn heal(&mut self) -> &mut Self {
         self.step(Step::Heal)
     }
 
-    /// Ends a server's process. What it has written stays, synced or not.
+    /// Crashes a server's process. All data that it wrote is kept, whether or not it was synced.
     #[track_caller]
     pub fn crash(&mut self, server: u64) -> &mut Self {
         self.step(Step::Crash(Server::Number(server)))
     }
 
-    /// Ends a server's process, and loses what it has not synced.
+    /// Simulates a power loss on a server. Its process crashes, and all unsynced data is lost.
     #[track_caller]
     pub fn lose_power(&mut self, server: u64) -> &mut Self {
         self.step(Step::LosePower(Server::Number(server), Fates::from(Fate::Lost)))
     }
 
-    /// Starts a server that is down.
+    /// Restarts a server that is down.
     #[track_caller]
     pub fn restart(&mut self, server: u64) -> &mut Self {
         self.step(Step::Restart(Server::Number(server)))
     }
 
-    /// The first client sends a write to the leader. The request waits like any message.
+    /// Sends a write from the first client to the leader. The request is queued like any other
+    /// message.
     #[track_caller]
     pub fn put(&mut self, key: &str, value: &str) -> &mut Self {
         self.step(Step::Put(operation(key, Some(value))))
     }
 
-    /// The first client sends a read to the leader. The request waits like any message.
+    /// Sends a read from the first client to the leader. The request is queued like any other
+    /// message.
     #[track_caller]
     pub fn get(&mut self, key: &str) -> &mut Self {
         self.step(Step::Get(operation(key, None)))
     }
 
-    /// Heals all faults, and checks that the cluster recovers, as at the end of a random run. Nothing can
-    /// follow.
+    /// Heals all faults and checks that the cluster recovers, just like at the end of a random run.
+    /// This ends the run, so no further steps are possible.
     #[track_caller]
     pub fn recover(mut self) -> Run {
         self.script.steps.push(Step::Recover);
@@ -185,7 +193,7 @@ impl TestCluster {
         let has_undescribed = |player: &Player| 0 < player.cluster().tally().undescribed_messages;
         let had_undescribed = has_undescribed(&self.player);
         for step in steps.steps() {
-            assert!(*step != Step::Recover, "`recover` ends a run: call the method `recover` for it");
+            assert!(*step != Step::Recover, "`recover` ends the run; call the `recover` method instead");
             self.script.steps.push(step.clone());
             self.player.announce(step, step.to_string());
             let is_taken = play::take_in_test(&mut self.player, step).is_ok();
@@ -216,27 +224,29 @@ impl TestCluster {
     fn fail(&self) -> ! {
         self.played_again();
         panic!(
-            "the last step failed, and passed when all steps were played again: something in the implementation \
-             is decided outside the simulator\n{}",
+            "the last step failed, but passed when all steps were replayed: the implementation depends on \
+             something outside the simulator\n{}",
             self.trace()
         );
     }
 }
 
-/// The state of the cluster.
+/// Methods that inspect the cluster.
 impl TestCluster {
-    /// The leader of the latest term that has one.
+    /// Returns the current leader. If there are several, returns the one with the highest term.
     pub fn leader(&self) -> Option<u64> {
         let cluster = self.player.cluster();
         cluster.leader().map(|leader| cluster.servers()[leader].id.number())
     }
 
-    /// The role, term, vote and indexes of a server. `None` if it is down, or there is no such server.
+    /// Returns the role, term, vote and indexes of a server, or `None` if the server is down or
+    /// does not exist.
     pub fn server(&self, server: u64) -> Option<Observation> {
         self.player.cluster().servers().iter().find(|each| each.id.number() == server)?.observation
     }
 
-    /// The answer to the first client's last request, as traces show it. `None` if it has none.
+    /// Returns the response to the first client's most recent request, formatted as in a trace, or
+    /// `None` if there is no response.
     pub fn answer(&self) -> Option<String> {
         let cluster = self.player.cluster();
         let first = (0 < cluster.clients()).then(|| cluster.client(0))?;
@@ -244,17 +254,18 @@ impl TestCluster {
         cluster.recorder().answer(answer).ok()
     }
 
-    /// What has happened so far, as [`Run::trace`] shows it.
+    /// Returns the trace so far, in the same format as [`Run::trace`].
     pub fn trace(&self) -> String {
         run::trace(self.player.cluster().trace())
     }
 
-    /// The steps and messages so far, as [`Run::messages`] shows them.
+    /// Returns the steps and messages so far, in the same format as [`Run::messages`].
     pub fn messages(&self) -> String {
         run::messages(self.player.cluster().trace())
     }
 
-    /// The simulator's own cluster, which shows everything else: disks, messages in flight, members.
+    /// Returns the underlying simulated cluster, which gives access to disks, in-flight messages,
+    /// membership and all other state.
     pub fn simulated(&self) -> &Cluster {
         self.player.cluster()
     }

@@ -1,8 +1,8 @@
-//! What the runs of a test have tested, and what they could not.
+//! Determines which checks and faults were covered by the runs of a test.
 //!
-//! A check that was never exercised, or a fault that never took effect, is *idle*. That fails a test,
-//! unless the test allows it, or a [trial](wavetank_sim::trial) shows that the implementation lacks the
-//! feature for it.
+//! A check that was never exercised, or a fault that never took effect, is *idle*. An idle check or
+//! fault fails the test, unless the test allows it or a [trial](wavetank_sim::trial) shows that the
+//! implementation lacks the required feature.
 
 use wavetank_process::LastingFault;
 use wavetank_sim::{
@@ -41,10 +41,10 @@ impl Coverage {
         let mut parts = Vec::new();
         if !self.lacking.is_empty() {
             let features = self.lacking.iter().map(Feature::to_string).collect::<Vec<_>>();
-            parts.push(format!("it has no {}", features.join(", no ")));
+            parts.push(format!("no support for {}", features.join(" or ")));
         }
         if !self.inapplicable.is_empty() {
-            parts.push(format!("no rule of {} applied", self.inapplicable.join(" or ")));
+            parts.push(format!("none of the {} rules applied", self.inapplicable.join(" or ")));
         }
         (!parts.is_empty()).then(|| parts.join("; "))
     }
@@ -122,7 +122,7 @@ impl Harness {
         let unknown = self.idle.iter().filter(|name| !known.contains(&name.as_str()));
         let warning = |name: &String| {
             format!(
-                "warning: allow_idle({name:?}) names no check and no fault: {}",
+                "warning: allow_idle({name:?}) does not match any check or fault: {}",
                 mistake::choice(name, &known)
             )
         };

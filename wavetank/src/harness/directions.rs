@@ -39,9 +39,9 @@ pub(super) enum Directions {
     Scenario(PathBuf),
 }
 
-/// The value of an environment variable is not valid.
+/// An error indicating that an environment variable has an invalid value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the environment variable {variable} is {value:?}; expected a whole number, as in {variable}=16")]
+#[error("the environment variable {variable} is {value:?}; expected an integer, such as {variable}=16")]
 pub struct DirectionError {
     /// The variable's name.
     pub variable: &'static str,

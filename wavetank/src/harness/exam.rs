@@ -1,4 +1,4 @@
-//! The exam as a test.
+//! Runs the exam from a test.
 
 use std::io::{self, Write as _};
 
@@ -8,13 +8,13 @@ use super::{Directions, Failure, Harness, Place};
 use crate::exam::{Candidate, Detail, Ending, ExamOutcome, Supervisor, Table, catalogue};
 
 impl Harness {
-    /// Tests the implementation against known bugs of other Rafts, with a short scenario for each, and
-    /// prints the results. This is the subcommand `exam` of the `wavetank` command, without its random
-    /// runs: [`run`](Self::run) has them.
+    /// Tests the implementation for bugs that are known from other Raft implementations, using a
+    /// short scenario for each bug, and prints the results. This is equivalent to `wavetank exam`
+    /// without the random runs. Use [`run`](Self::run) for those.
     ///
     /// # Panics
-    /// When the implementation has one of these bugs or sends messages without end, or no question could
-    /// be decided.
+    /// Panics if the implementation has one of these bugs or sends messages in an endless loop, or
+    /// if none of the test cases was conclusive.
     #[track_caller]
     pub fn exam(&self) {
         if let Err(failure) = self.take_exam(&Place::here()) {
@@ -31,7 +31,7 @@ impl Harness {
         // Only the command can ask a single question.
         let ask_again = |options: &str| {
             let command = place.subcommand(&format!("exam {options}"));
-            if cfg!(feature = "cli") { command } else { format!("{command}, with the feature `cli`") }
+            if cfg!(feature = "cli") { command } else { format!("{command} (requires the `cli` feature)") }
         };
         let table = Table::of(&answers, &*self.program, Detail::Chapters, &ask_again);
         let ending = Ending {

@@ -1,4 +1,4 @@
-//! Tests that try every run of a small scope.
+//! Bounded model checking from a test.
 
 use std::{
     io::{self, Write as _},
@@ -22,9 +22,9 @@ use crate::{
 };
 
 impl Harness {
-    /// Tries every run of a [scope](crate::scenario): a scenario whose `may` says what can happen after
-    /// its script. If this test passes, no run of the scope violates a check. The path counts from the
-    /// package of the test.
+    /// Model checks a [scope](crate::scenario), which is a scenario with a `may` section that lists
+    /// what can happen after the script. Every possible run is tried, so if the test passes, no run
+    /// within the scope violates a check. The path is relative to the test's package.
     ///
     /// ```
     /// # use wavetank_raft_core::RaftCore as MyRaft;
@@ -36,8 +36,8 @@ impl Harness {
     /// ```
     ///
     /// # Panics
-    /// When a run violates a check, or the file cannot be searched; the message is that of
-    /// [`try_exhaustive`](Self::try_exhaustive)'s failure.
+    /// Panics if a run violates a check, or if the file cannot be model checked. The panic message
+    /// is the failure that [`try_exhaustive`](Self::try_exhaustive) would return.
     #[track_caller]
     pub fn exhaustive(&self, scope: impl AsRef<Path>) -> Searched {
         match self.search(scope.as_ref(), Place::here()) {
@@ -46,10 +46,10 @@ impl Harness {
         }
     }
 
-    /// Like [`exhaustive`](Self::exhaustive), but returns the failure.
+    /// Like [`exhaustive`](Self::exhaustive), but returns the failure instead of panicking.
     ///
     /// # Errors
-    /// When a run violates a check, or the file cannot be searched.
+    /// Returns an error if a run violates a check, or if the file cannot be model checked.
     #[track_caller]
     pub fn try_exhaustive(&self, scope: impl AsRef<Path>) -> Result<Searched, Failure> {
         self.search(scope.as_ref(), Place::here())
@@ -88,7 +88,7 @@ impl Harness {
     /// Turns the shortest way to a violation into a scenario.
     fn found(&self, scope: &Scenario, searched: Searched, place: Place) -> Failure {
         let Ending::Violation { violation, recording } = searched.ending else {
-            unreachable!("it was found that there is a violation")
+            unreachable!("only called when the search found a violation")
         };
         let options = scope.run_options(vec![self.program.name().to_owned()]);
         let limit = directions::shrink_effort().unwrap_or_default().limit(&Cutoff::NEVER);

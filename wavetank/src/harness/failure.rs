@@ -1,4 +1,4 @@
-//! Why a test failed: what happened, where, and what to do next.
+//! Test failures. Each one reports what happened, where it happened, and what to do next.
 
 use std::{
     collections::BTreeMap,
@@ -32,79 +32,83 @@ use crate::{
     search::Unsearched,
 };
 
-/// Why a test failed.
+/// The reason a test failed.
 #[derive(thiserror::Error)]
 pub enum Failure {
-    /// A run failed, or was inconclusive.
+    /// A run failed or was inconclusive.
     #[error("{0}")]
     Run(Box<FailedRun>),
-    /// A scenario beside the test violates an invariant.
+    /// One of the test's saved scenarios violates an invariant.
     #[error("{0}")]
     Scenario(Box<BrokenScenario>),
-    /// A scenario beside the test cannot be read, or can no longer be played.
+    /// One of the test's saved scenarios could not be read, or can no longer be run.
     #[error(
-        "{0}\nPerhaps the code has changed since it was written down. If it shows nothing any more, remove the file."
+        "{0}\nThe code may have changed since this scenario was saved. If the scenario is no longer useful, \
+         delete the file."
     )]
     Mistake(Box<Mistake>),
-    /// A script that the test plays cannot be read, or one of its steps cannot be taken.
+    /// A script passed to the test could not be read, or one of its steps could not be executed.
     #[error("{0}")]
     Script(Box<Mistake>),
-    /// A scenario beside the test was inconclusive.
-    #[error("{}: {reason}\nThis proves nothing, so it does not pass. If such runs are acceptable, allow them with `allow_inconclusive`.", path.display())]
+    /// One of the test's saved scenarios was inconclusive.
+    #[error("{}: {reason}\nAn inconclusive run does not count as a pass. To accept such runs, use \
+             `allow_inconclusive`.", path.display())]
     Unjudged {
-        /// The scenario's file.
+        /// The path to the scenario file.
         path: PathBuf,
-        /// Why the run was inconclusive.
+        /// The reason the run was inconclusive.
         reason: String,
     },
-    /// A scope cannot be searched.
-    #[error("{} cannot be searched: {reason}", path.display())]
+    /// A scope could not be model checked.
+    #[error("cannot model-check {}: {reason}", path.display())]
     Unsearched {
-        /// The file.
+        /// The path to the scope file.
         path: PathBuf,
-        /// Why it cannot be searched.
+        /// The reason model checking could not start.
         reason: Unsearched,
     },
-    /// The folder with the test's scenarios cannot be read.
-    #[error("the scenarios in {} cannot be read: {reason}", folder.display())]
+    /// The test's scenario directory could not be read.
+    #[error("cannot read the scenarios in {}: {reason}", folder.display())]
     Folder {
-        /// The folder.
+        /// The path to the directory.
         folder: PathBuf,
-        /// Why the folder cannot be read.
+        /// The reason the directory could not be read.
         reason: String,
     },
-    /// The environment names a scenario that is not there.
+    /// The scenario specified by `WAVETANK_SCENARIO` does not exist.
     #[error(
-        "there is no scenario {}; a path that does not begin with `/` counts from the test's package, {}",
+        "scenario {} not found; relative paths are resolved from the test's package directory, {}",
         path.display(),
         folder.display()
     )]
     NoScenario {
-        /// The file.
+        /// The path that was specified.
         path: PathBuf,
-        /// Where the test runs.
+        /// The test's working directory.
         folder: PathBuf,
     },
-    /// The environment asks for a subcommand of `wavetank`, and it failed.
-    #[error("`{words}` has shown a failure, or could not be done: see its output above")]
+    /// A `wavetank` subcommand requested through the environment failed.
+    #[error("`{words}` found a failure or could not be completed; see the output above")]
     Command {
-        /// What was asked.
+        /// The subcommand and its arguments.
         words: String,
     },
-    /// The environment asks for a subcommand of `wavetank`, but the feature `cli` is off.
-    #[error("`{words}` is for the `wavetank` command. A test has it if `wavetank` has the feature `cli`.")]
+    /// A `wavetank` subcommand was requested through the environment, but the `cli` feature is
+    /// disabled.
+    #[error("`{words}` is a `wavetank` subcommand. To run it from a test, enable wavetank's `cli` feature.")]
     NoCommand {
-        /// What was asked.
+        /// The subcommand and its arguments.
         words: String,
     },
-    /// The same seed gave two different runs.
+    /// The same seed produced two different runs.
     #[error(
-        "seed {seed} is not the same run twice: it had the fingerprint {first}, and then {second}.\n\
-         Something in the program is decided outside the simulator, so no failure of it could be run again. The usual \
-         reasons: the order of a HashMap or HashSet, the time of day, a random number of the program's own, a static, \
-         a thread. Use a BTreeMap, count ticks, and let the simulator supply election timeouts.\n\
-         With the feature `cli` of `wavetank`, WAVETANK='replay {seed} --check-determinism' before `cargo test` shows the first event that \
-         differs."
+        "seed {seed} is not deterministic: two runs produced the fingerprints {first} and {second}.\n\
+         The implementation depends on something outside the simulator, so its failures cannot be \
+         reproduced. Common causes are HashMap or HashSet iteration order, the system clock, a separate \
+         random number generator, statics, and threads. Use a BTreeMap, count ticks, and let the simulator \
+         supply election timeouts.\n\
+         To find the first event that differs, enable wavetank's `cli` feature and run `cargo test` with \
+         WAVETANK='replay {seed} --check-determinism'."
     )]
     NotRepeatable {
         /// The seed.
@@ -114,44 +118,44 @@ pub enum Failure {
         /// The fingerprint of the second run.
         second: Fingerprint,
     },
-    /// A check was never exercised, or a fault never took effect, in any run.
+    /// A check was not exercised in any run, or a fault did not take effect in any run.
     #[error("{}", idle(checks, faults, *runs))]
     Idle {
         /// Checks that were never exercised.
         checks: Vec<String>,
         /// Faults that never took effect.
         faults: Vec<String>,
-        /// How many runs there were.
+        /// The number of runs.
         runs: u64,
     },
-    /// Every single run was inconclusive.
+    /// All runs were inconclusive.
     #[error(
-        "all {runs} runs were inconclusive: no run reached a verdict.\n\
-         Narrow `allow_inconclusive`, or replay a seed to see why."
+        "all {runs} runs were inconclusive, so nothing was verified.\n\
+         Make `allow_inconclusive` more specific, or replay a seed to see the reason."
     )]
     NothingJudged {
-        /// How many runs.
+        /// The number of runs.
         runs: u64,
     },
-    /// There is nothing to run.
-    #[error("there are no seeds to run in {seeds:?}; expected at least one, as in `seeds(0..200)`")]
+    /// The seed range is empty.
+    #[error("the seed range {seeds:?} is empty; expected at least one seed, as in `seeds(0..200)`")]
     NoSeeds {
-        /// The seeds.
+        /// The empty range.
         seeds: Range<u64>,
     },
     /// A configuration is invalid, or the fault model allows an invalid one.
-    #[error("there can be no such run: {0}")]
+    #[error("invalid run configuration: {0}")]
     Unrunnable(#[from] Unrunnable),
-    /// The environment asks for something that cannot be understood.
+    /// An environment variable has an invalid value.
     #[error("{0}")]
     Directions(#[from] DirectionError),
-    /// The run ended before the event at which the environment asks to stop in a debugger.
+    /// The run ended before reaching the breakpoint set by `WAVETANK_BREAK`.
     #[error("{0}")]
     Break(#[from] BreakError),
 }
 
 impl fmt::Debug for Failure {
-    /// The report, so that `unwrap` and `?` in a test print it.
+    /// Formats the full report, so that `unwrap` and `?` print it in a test.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
     }
@@ -170,8 +174,8 @@ fn idle(checks: &[String], faults: &[String], runs: u64) -> String {
     }
     let name = checks.iter().chain(faults).next().map_or("", String::as_str);
     text + &format!(
-        "Run more seeds, leave the fault out of the fault model, give the program an auditor if checks of \
-         durability are idle,\nor say that it may be so: `allow_idle(\"{name}\")`."
+        "Run more seeds, remove the fault from the fault model, or add an auditor if the durability checks \
+         were not exercised.\nIf this is expected, use `allow_idle(\"{name}\")`."
     )
 }
 
@@ -179,8 +183,8 @@ fn idle(checks: &[String], faults: &[String], runs: u64) -> String {
 fn idle_reason(check: &str) -> Option<&'static str> {
     Some(match check {
         names::CONFIGURATION_SAFETY => {
-            "no members changed. If the Raft has neither PreVote nor CheckQuorum, its adapter declares \
-             `RemovedServer::SwitchedOff` in its `semantics`"
+            "no membership change occurred. If the implementation has neither PreVote nor CheckQuorum, \
+             declare `RemovedServer::SwitchedOff` in the adapter's `semantics`"
         }
         names::PRE_VOTE_QUORUM => "no server campaigned after a pre-vote",
         names::SNAPSHOT_DURABILITY => "no snapshot was taken",
@@ -191,7 +195,7 @@ fn idle_reason(check: &str) -> Option<&'static str> {
 /// How many lines below the report of a whole run say what to do next.
 const NEXT_LINES: usize = 6;
 
-/// A run that failed or was inconclusive, with everything that is known about it.
+/// The details of a failed or inconclusive run.
 #[derive(Debug)]
 pub struct FailedRun {
     /// The implementation's name.
@@ -200,41 +204,41 @@ pub struct FailedRun {
     pub seed: u64,
     /// The run's configuration.
     pub options: RunOptions,
-    /// How the run ended, with its whole trace.
+    /// The result of the run, including its full trace.
     pub report: Report,
-    /// Where the configuration and the seed come from.
+    /// The source of the configuration and the seed.
     pub origin: Origin,
-    /// The test.
+    /// The location and name of the test.
     pub place: Place,
-    /// The minimal scenario, if one was found.
+    /// The shrunk scenario, if shrinking produced one.
     pub short: Option<MinimalScenario>,
-    /// The file with the trace.
+    /// The text trace file.
     pub trace_file: WrittenFile,
-    /// The HTML page that shows the run.
+    /// The HTML trace file.
     pub page_file: WrittenFile,
 }
 
 /// A shrunk run.
 #[derive(Debug)]
 pub struct MinimalScenario {
-    /// The shortest run that was found, and the scenario for it.
+    /// The shrunk run and the scenario that reproduces it.
     pub found: Found,
-    /// What happens in this run.
+    /// A description of what happens in the shrunk run.
     pub account: Account,
-    /// The file with the scenario.
+    /// The scenario file.
     pub file: WrittenFile,
 }
 
-/// A scenario from an earlier failure that still fails, or fails again.
+/// A scenario saved from an earlier failure that still fails, or has started failing again.
 #[derive(Debug)]
 pub struct BrokenScenario {
     /// The implementation's name.
     pub program: String,
-    /// The scenario's file.
+    /// The path to the scenario file.
     pub path: PathBuf,
-    /// What happens in this scenario.
+    /// A description of what happens in the scenario.
     pub account: Account,
-    /// The test.
+    /// The location and name of the test.
     pub place: Place,
 }
 
@@ -245,7 +249,7 @@ impl fmt::Display for BrokenScenario {
         writeln!(f, "{program} violates {} in {}", account.violation.check, path.display())?;
         write_lines(f, &report::steps(account, None, report::MAX_LINES))?;
         // proptest puts a full stop after the message, which must not become part of the command.
-        writeln!(f, "\nrun it again   {}", place.scenario_command(path))
+        writeln!(f, "\nto reproduce   {}", place.scenario_command(path))
     }
 }
 
@@ -253,20 +257,21 @@ fn write_lines(f: &mut fmt::Formatter<'_>, lines: &[report::Line]) -> fmt::Resul
     lines.iter().try_for_each(|line| writeln!(f, "{line}"))
 }
 
-/// Where the configuration and the seed of a run come from.
+/// The source of a run's configuration and seed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// An exploration found it; the seed determines the configuration and the choices.
+    /// The run was found by exploring seeds. The seed determines the configuration and all random
+    /// choices.
     Explored {
-        /// How many runs the exploration had.
+        /// The number of runs in the exploration.
         runs: u64,
-        /// How many of them failed, by check.
+        /// The number of failed runs for each check.
         kinds: BTreeMap<String, u64>,
-        /// The first seed in which each check found a violation.
+        /// The first failing seed for each check.
         first: BTreeMap<String, u64>,
     },
-    /// The environment or a command named the seed, which determines the configuration and the
-    /// choices.
+    /// The seed was specified by an environment variable or a command. It determines the
+    /// configuration and all random choices.
     Replayed,
     /// The caller supplied the configuration and the seed.
     Given,
@@ -281,9 +286,9 @@ pub enum WrittenFile {
     Written(PathBuf),
     /// The file could not be written.
     Failed {
-        /// The path to which it should have been written.
+        /// The intended path of the file.
         path: PathBuf,
-        /// Why the file could not be written.
+        /// The reason the write failed.
         reason: String,
     },
 }
@@ -309,7 +314,7 @@ impl WrittenFile {
 }
 
 impl FailedRun {
-    /// The violation, unless the run was inconclusive.
+    /// Returns the violation, or `None` if the run was inconclusive.
     pub fn violation(&self) -> Option<&Violation> {
         match &self.report.verdict {
             Verdict::Fail(violation) => Some(violation),
@@ -317,11 +322,11 @@ impl FailedRun {
         }
     }
 
-    /// The command that repeats the run and shows its trace.
+    /// Returns the command that replays the run and prints its trace.
     pub fn replay_command(&self) -> String {
         match self.origin {
             Origin::Explored { .. } | Origin::Replayed => self.place.replay_command(self.seed),
-            Origin::Given => format!("call `run_one` with the same configuration and the seed {}", self.seed),
+            Origin::Given => format!("call `run_one` with the same configuration and seed {}", self.seed),
         }
     }
 
@@ -365,7 +370,7 @@ impl FailedRun {
                 format!("wavetank refuses to run seed {seed} of {program}")
             }
             Verdict::Fail(violation) => format!("seed {seed} of {program} violates {}", violation.check),
-            Verdict::Inconclusive(_) => format!("seed {seed} of {program} could not be judged"),
+            Verdict::Inconclusive(_) => format!("seed {seed} of {program} was inconclusive"),
         }
     }
 
@@ -377,33 +382,33 @@ impl FailedRun {
 
     fn write_next(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let line = self.place.line;
-        writeln!(f, "\nthe test       {}:{}", line.file(), line.line())?;
+        writeln!(f, "\ntest           {}:{}", line.file(), line.line())?;
         if let Origin::Explored { runs, kinds, first } = &self.origin
             && !kinds.is_empty()
         {
             let kinds = kinds.iter().map(|(check, seeds)| match first.get(check) {
-                Some(first) if kinds.len() > 1 => format!("{check} in {seeds} (as in seed {first})"),
+                Some(first) if kinds.len() > 1 => format!("{check} in {seeds} (e.g. seed {first})"),
                 _ => format!("{check} in {seeds}"),
             });
-            writeln!(f, "what failed    {} of {runs} seeds", kinds.collect::<Vec<_>>().join(", "))?;
+            writeln!(f, "failures       {} of {runs} seeds", kinds.collect::<Vec<_>>().join(", "))?;
         }
-        self.trace_file.tell(f, "whole trace")?;
-        self.page_file.tell(f, "as a page")?;
+        self.trace_file.tell(f, "full trace")?;
+        self.page_file.tell(f, "HTML trace")?;
         let command = self.replay_command();
         let Some(MinimalScenario { file, found, .. }) = &self.short else {
-            return write!(f, "run it again   {command}");
+            return write!(f, "to reproduce   {command}");
         };
-        file.tell(f, "the scenario")?;
+        file.tell(f, "scenario")?;
         if found.ended_early && !found.is_long() {
-            writeln!(f, "ended early    to look longer for fewer steps: {}", self.longer_command())?;
+            writeln!(f, "shrink more    shrinking stopped early; run: {}", self.longer_command())?;
         }
         match file {
             WrittenFile::Written(path) => {
                 // proptest puts a full stop after the message.
                 let end = if self.origin == Origin::Given { "\n" } else { "" };
-                write!(f, "run it again   {}{end}", self.place.scenario_command(from_here(path)))
+                write!(f, "to reproduce   {}{end}", self.place.scenario_command(from_here(path)))
             }
-            WrittenFile::Failed { .. } | WrittenFile::None => write!(f, "run it again   {command}"),
+            WrittenFile::Failed { .. } | WrittenFile::None => write!(f, "to reproduce   {command}"),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The place of a test in the source. It determines the command that repeats the test, and the
-//! names of the files about it.
+//! The source location of a test, which is used to build the command that reruns the test and to
+//! name its output files.
 
 use std::{
     env,
@@ -11,14 +11,15 @@ use std::{
 use super::directions::COMMAND;
 use super::directions::{SCENARIO, SEED};
 
-/// A test: its place in the source, and its name if that is known.
+/// The source location of a test, and its name if known.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
     /// The line that runs the harness.
     pub line: &'static Location<'static>,
-    /// The test's name. The test runner gives it to the test's thread; the main thread has none.
+    /// The test's name, taken from the thread name set by the test runner. This is `None` on the
+    /// main thread.
     pub test: Option<String>,
-    /// The package, from Cargo's environment.
+    /// The package name, taken from Cargo's environment variables.
     pub package: Option<String>,
 }
 
@@ -33,12 +34,12 @@ impl Place {
         }
     }
 
-    /// The command that runs one seed of this test again and shows its trace.
+    /// Returns the command that reruns this test with a single seed and prints the trace.
     pub fn replay_command(&self, seed: u64) -> String {
         format!("{SEED}={seed} {}", self.command())
     }
 
-    /// The command that plays a scenario in this test and shows its trace.
+    /// Returns the command that runs a scenario in this test and prints the trace.
     pub fn scenario_command(&self, path: &Path) -> String {
         format!("{SCENARIO}={} {}", path.display(), self.command())
     }

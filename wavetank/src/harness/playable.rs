@@ -1,4 +1,4 @@
-//! The forms in which a test can pass a script.
+//! Conversions from the types that a test can pass as a script.
 
 use std::path::{Path, PathBuf};
 
@@ -12,15 +12,16 @@ use crate::{
     play::Skipping,
 };
 
-/// What [`Harness::play`](super::Harness::play) plays. These convert into it:
+/// A script accepted by [`Harness::play`](super::Harness::play). It can be created from any of the
+/// following:
 ///
-/// | value | is |
+/// | value | interpreted as |
 /// |---|---|
-/// | a `Path`, or a string that ends with `.ron` | a [scenario](crate::scenario) file, counted from the test's package |
-/// | a string that begins with `Scenario` | the text of such a file |
-/// | any other string | steps as a file has them, such as `"elect(server: n1), settle"`, for three voters and one client |
-/// | a `Vec` or an array of [`Step`]s | steps for the same cluster |
-/// | a [`Script`] or a [`Scenario`] | steps with their cluster |
+/// | a `Path`, or a string that ends with `.ron` | the path to a [scenario](crate::scenario) file, relative to the test's package |
+/// | a string that starts with `Scenario` | the contents of a scenario file |
+/// | any other string | steps in scenario syntax, such as `"elect(server: n1), settle"`, for three voters and one client |
+/// | a `Vec` or an array of [`Step`]s | steps for three voters and one client |
+/// | a [`Script`] or a [`Scenario`] | steps together with their cluster settings |
 #[derive(Clone, Debug)]
 pub struct Playable {
     pub(super) scenario: Result<Scenario, Mistake>,

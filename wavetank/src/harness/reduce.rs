@@ -1,5 +1,5 @@
-//! From a failing seed to its [`Failure`]: the run is repeated with its trace, shrunk, and written to
-//! files.
+//! Turns a failing seed into a [`Failure`]: reruns it with tracing enabled, shrinks the run, and
+//! writes the results to files.
 
 use std::{
     cell::RefCell,
@@ -104,7 +104,7 @@ impl Harness {
             let check = &violation.check;
             let how_long = match effort {
                 Effort::Usual => String::new(),
-                Effort::For(time) => format!(", for {} seconds at most", time.as_secs()),
+                Effort::For(time) => format!(" for up to {} seconds", time.as_secs()),
             };
             eprintln!("seed {seed} of {name} violates {check}; shrinking it{how_long}");
             let limit = effort.limit(&Cutoff::NEVER);
@@ -163,7 +163,7 @@ impl Harness {
                 next_line += PROGRESS_INTERVAL;
                 let name = self.program.name();
                 announce(&format!(
-                    "{name} violates {}, now in {left} steps, after {runs} runs",
+                    "{name} violates {}; shrunk to {left} steps after {runs} runs",
                     violation.check
                 ));
             }

@@ -1,7 +1,7 @@
-//! A run that a test has played, and its trace as a text for snapshot tests.
+//! A completed run, and its trace formatted for snapshot tests.
 //!
-//! A snapshot should change only if the implementation does. So these texts have nothing that is the
-//! simulator's own business: no numbers of events, no coverage points, and no log lines.
+//! A snapshot should change only when the implementation changes. The formatted traces therefore
+//! omit details that are specific to the simulator: event numbers, coverage points and log lines.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ use wavetank_sim::{
 
 use crate::files::scenario::Scenario;
 
-/// A run that has passed all checks. [`Harness::play`](super::Harness::play) and
-/// [`Harness::replay`](super::Harness::replay) return it.
+/// A run that passed all checks. Returned by [`Harness::play`](super::Harness::play) and
+/// [`Harness::replay`](super::Harness::replay).
 #[derive(Clone, Debug)]
 pub struct Run {
     name: String,
@@ -31,27 +31,28 @@ impl Run {
         Self { name: format!("seed-{seed}"), story: format!("The run of seed {seed}."), events }
     }
 
-    /// The name of the scenario's file, without the extension.
+    /// Returns the scenario's file name, without the extension.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// What the scenario shows, on one line.
+    /// Returns the scenario's description as a single line.
     pub fn story(&self) -> &str {
         &self.story
     }
 
-    /// What happened, with the time: steps, messages, faults, and changes of servers and their disks.
+    /// Returns a timestamped trace of the steps, messages, faults, and changes to server and disk
+    /// state.
     pub fn trace(&self) -> String {
         trace(&self.events)
     }
 
-    /// Only the steps, and the messages that arrived or were lost.
+    /// Returns a trace that contains only the steps and the messages that were delivered or lost.
     pub fn messages(&self) -> String {
         messages(&self.events)
     }
 
-    /// Everything that happened, as data.
+    /// Returns all events of the run as structured data.
     pub fn events(&self) -> &[Event] {
         &self.events
     }
@@ -87,9 +88,10 @@ pub(super) fn messages(events: &[Event]) -> String {
     events.iter().filter_map(line).collect()
 }
 
-/// Plays each scenario in a folder, and compares its [trace](crate::harness::Run::trace) with a golden
-/// one. The golden traces are snapshots of [insta](https://insta.rs), which the test's crate must depend
-/// on. They are in the folder `snapshots` beside that of the scenarios.
+/// Runs every scenario in a directory and compares its [trace](crate::harness::Run::trace) with a
+/// golden trace. Golden traces are stored as [insta](https://insta.rs) snapshots, so the test's
+/// crate must depend on insta. They are kept in a `snapshots` directory next to the scenario
+/// directory.
 ///
 /// ```no_run
 /// # use wavetank_raft_core::RaftCore as MyRaft;
@@ -98,7 +100,8 @@ pub(super) fn messages(events: &[Event]) -> String {
 /// ```
 ///
 /// # Panics
-/// When a trace differs, and like [`Harness::play_folder`](crate::harness::Harness::play_folder).
+/// Panics if a trace differs from its snapshot, or if
+/// [`Harness::play_folder`](crate::harness::Harness::play_folder) panics.
 #[macro_export]
 macro_rules! assert_golden_traces {
     ($harness:expr, $folder:expr $(,)?) => {{

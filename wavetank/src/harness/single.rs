@@ -1,7 +1,7 @@
-//! Tests of a single run: a scenario, a seed, or a configuration that the test has chosen.
+//! Tests that consist of a single run: a scenario, a seed, or a configuration supplied by the test.
 //!
-//! These runs have everything that was set on the [`Harness`]. One run cannot exercise every check, so
-//! nothing counts as idle.
+//! These runs use all the settings of the [`Harness`]. A single run cannot exercise every check, so
+//! unexercised checks and faults do not fail the test.
 
 use std::{cell::RefCell, collections::BTreeSet, path::Path};
 
@@ -44,8 +44,9 @@ fn passed<T>(result: Result<T, Failure>) -> T {
 }
 
 impl Harness {
-    /// Plays a script with all checks, and returns its run. The script is a file, a text or steps: see
-    /// [`Playable`]. It need not expect anything.
+    /// Runs a script with all checks enabled, and returns the completed run. The script can be a
+    /// file, a string or a list of steps; see [`Playable`]. It does not have to contain any
+    /// expectations.
     ///
     /// ```
     /// # use wavetank_raft_core::RaftCore as MyRaft;
@@ -54,21 +55,24 @@ impl Harness {
     /// assert!(run.messages().contains("n1 → n2  RequestVote"));
     /// ```
     ///
-    /// If the test's [fault model](Self::faults) excludes the default of a setting, such as `pre_vote`, the
-    /// cluster gets the nearest value that the model has. If a server cannot be told to campaign, time
-    /// passes for it alone until it does.
+    /// If the test's [fault model](Self::faults) excludes the default value of a setting such as
+    /// `pre_vote`, the cluster uses the closest value that the model allows. If a server does not
+    /// support campaigning on request, time is advanced for that server alone until it starts an
+    /// election.
     ///
     /// # Panics
-    /// When [`try_play`](Self::try_play) fails; the message is that of its failure.
+    /// Panics if [`try_play`](Self::try_play) would return an error, using that error as the
+    /// message.
     #[track_caller]
     pub fn play(&self, script: impl Into<Playable>) -> Run {
         passed(self.try_play(script))
     }
 
-    /// Like [`play`](Self::play), but returns the failure.
+    /// Like [`play`](Self::play), but returns the failure instead of panicking.
     ///
     /// # Errors
-    /// When a check or an expectation fails, the run is inconclusive, or the script has a mistake.
+    /// Returns an error if a check or an expectation fails, the run is inconclusive, or the script
+    /// is invalid.
     #[track_caller]
     pub fn try_play(&self, script: impl Into<Playable>) -> Result<Run, Failure> {
         let place = Place::here();
@@ -76,11 +80,12 @@ impl Harness {
         self.play_script(script.into(), &place, false)
     }
 
-    /// Plays each scenario file in a folder, in the order of their names.
-    /// [`assert_golden_traces!`](crate::assert_golden_traces) also compares their traces.
+    /// Runs every scenario file in a directory, sorted by file name. To also compare the traces
+    /// with snapshots, use [`assert_golden_traces!`](crate::assert_golden_traces).
     ///
     /// # Panics
-    /// When the folder has no scenario, and like [`play`](Self::play).
+    /// Panics if the directory contains no scenarios, or if [`play`](Self::play) panics for any of
+    /// them.
     #[track_caller]
     pub fn play_folder(&self, folder: impl AsRef<Path>) -> Vec<Run> {
         let folder = folder.as_ref();
@@ -89,7 +94,7 @@ impl Harness {
             scenario::files_in(folder).map_err(|error| unread(crate::files::mistake::plainly(&error)));
         let paths = passed(paths);
         if paths.is_empty() {
-            return passed(Err(unread("it has no file that ends with .ron".to_owned())));
+            return passed(Err(unread("the directory contains no .ron files".to_owned())));
         }
         let mut runs = Vec::new();
         for path in paths {
@@ -98,20 +103,22 @@ impl Harness {
         runs
     }
 
-    /// Runs one seed of this test with all checks, and returns its run. A seed may stand for another run
-    /// in another version of wavetank or of the implementation; a scenario keeps its meaning.
+    /// Runs a single seed with all checks enabled, and returns the completed run. The same seed may
+    /// produce a different run after wavetank or the implementation changes, whereas a scenario
+    /// keeps its meaning.
     ///
     /// # Panics
-    /// When [`try_replay`](Self::try_replay) fails; the message is that of its failure.
+    /// Panics if [`try_replay`](Self::try_replay) would return an error, using that error as the
+    /// message.
     #[track_caller]
     pub fn replay(&self, seed: u64) -> Run {
         passed(self.try_replay(seed))
     }
 
-    /// Like [`replay`](Self::replay), but returns the failure.
+    /// Like [`replay`](Self::replay), but returns the failure instead of panicking.
     ///
     /// # Errors
-    /// When the run fails or is inconclusive, or the fault model is invalid.
+    /// Returns an error if the run fails or is inconclusive, or if the fault model is invalid.
     #[track_caller]
     pub fn try_replay(&self, seed: u64) -> Result<Run, Failure> {
         let place = Place::here();
@@ -122,12 +129,12 @@ impl Harness {
         Ok(Run::of_seed(seed, report.trace))
     }
 
-    /// Runs one configuration of your own, for example from a proptest strategy. `seed` determines
-    /// the random choices in the run. If the implementation has no membership changes, the run has none
-    /// either.
+    /// Runs a configuration that you supply, for example one generated by a proptest strategy.
+    /// `seed` determines the random choices made during the run. Membership changes are disabled if
+    /// the implementation does not support them.
     ///
     /// # Errors
-    /// When the run fails, is inconclusive, or cannot be run.
+    /// Returns an error if the run fails, is inconclusive, or cannot be started.
     #[track_caller]
     pub fn run_one(&self, options: &RunOptions, seed: u64) -> Result<Report, Failure> {
         let place = Place::here();

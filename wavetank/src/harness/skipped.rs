@@ -1,6 +1,8 @@
-//! Notices when most steps of a test's generated scripts are skipped. Such a test passes, and tests little.
+//! Detects when most steps in a test's generated scripts are skipped. Such a test passes, but
+//! provides little coverage.
 //!
-//! Only elections and requests count. Most other steps can be taken even in a cluster that does nothing.
+//! Only elections and client requests are counted, because most other steps succeed even in a
+//! cluster that does nothing.
 
 use std::{cell::RefCell, collections::BTreeMap};
 
@@ -41,8 +43,10 @@ pub(super) fn count(implementation: &str, script: &Scenario, skipped: &[usize]) 
         }
         steps.is_over = true;
         Some(format!(
-            "warning: most generated steps were skipped in {implementation}: {skipped} of {all} elections and requests\n  \
-             These scripts test little. To see whether it elects a leader, play \"elect(server: n1), settle\"."
+            "warning: most generated steps were skipped in {implementation}: {skipped} of {all} elections \
+             and requests\n  \
+             These scripts provide little coverage. To check that a leader can be elected, play \
+             \"elect(server: n1), settle\"."
         ))
     })
 }

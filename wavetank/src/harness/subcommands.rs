@@ -1,12 +1,12 @@
-//! The subcommands of `wavetank` for what a [`Harness`] tests.
+//! Runs `wavetank` subcommands on the implementation that a [`Harness`] tests.
 
 #[cfg(feature = "cli")]
 use super::{Arc, Path, env};
 use super::{Failure, Harness, Place, Summary};
 
 impl Harness {
-    /// Runs the `wavetank` command for what this harness tests, with all its subcommands. A `main`
-    /// needs nothing else:
+    /// Runs the `wavetank` command-line interface, with all of its subcommands, on this harness's
+    /// implementation. This can be the entire body of `main`:
     ///
     /// ```no_run
     /// # use wavetank_raft_core::RaftCore as MyRaft;
@@ -39,7 +39,7 @@ impl Harness {
     pub(super) fn run_subcommand(&self, words: String, place: &Place) -> Result<Summary, Failure> {
         #[cfg(feature = "cli")]
         return {
-            eprintln!("here `wavetank VERB` stands for: {}", place.subcommand("VERB"));
+            eprintln!("in the output below, `wavetank VERB` means: {}", place.subcommand("VERB"));
             match crate::command::run_words(self.implementations("wavetank".to_owned(), false), &words) {
                 true => Ok(Summary::default()),
                 false => Err(Failure::Command { words }),

@@ -1,5 +1,5 @@
-//! What is found when a failing run is [shrunk](crate::shrink): a scenario, and an account of what happens
-//! in it.
+//! The result of [shrinking](crate::shrink) a failing run: a scenario, and a description of what
+//! happens in it.
 
 use std::{collections::BTreeSet, ops::ControlFlow};
 
@@ -35,38 +35,39 @@ const MAX_READABLE_STEPS: usize = 50;
 /// The progress of the search for a scenario.
 #[derive(Clone, Copy, Debug)]
 pub struct Stage {
-    /// How many runs there have been.
+    /// The number of runs so far.
     pub runs: u64,
-    /// How many inputs or steps are left.
+    /// The number of inputs or steps that remain.
     pub left: usize,
 }
 
 /// A failing run after shrinking.
 #[derive(Clone, Debug)]
 pub struct Found {
-    /// The inputs that the failure needs.
+    /// The inputs required to reproduce the failure.
     pub shrunk: Shrunk,
     /// A scenario that fails the same check, if one was found.
     pub scenario: Option<Scenario>,
-    /// How many runs the search took.
+    /// The number of runs used by the search.
     pub runs: u64,
-    /// Whether the search was interrupted, or had used up its runs. Then there may be a shorter scenario.
+    /// Whether the search was interrupted or ran out of budget. If so, a shorter scenario may
+    /// exist.
     pub ended_early: bool,
 }
 
-/// What happens in a shrunk run.
+/// A description of what happens in a shrunk run.
 #[derive(Clone, Debug)]
 pub struct Account {
     /// The violation.
     pub violation: Violation,
-    /// How the violation came about: steps, and below each its consequences.
+    /// The steps that led to the violation, each followed by its effects.
     pub lines: Vec<String>,
-    /// How many events there were.
+    /// The number of events in the run.
     pub events: u64,
-    /// All events.
+    /// All events of the run.
     pub trace: Vec<Event>,
-    /// The [faults](Found::needed_faults) without which the check finds nothing, in words, as far as
-    /// they are known.
+    /// Descriptions of the [faults](Found::needed_faults) that are known to be required for the
+    /// violation.
     pub needs: Vec<String>,
 }
 
@@ -79,13 +80,13 @@ impl Found {
         Self { runs: shrunk.runs, shrunk, scenario, ended_early }
     }
 
-    /// The members at the beginning.
+    /// Returns the initial members of the cluster.
     pub fn founding_members(&self) -> Members {
         let founding = self.scenario.as_ref().map(Scenario::founding_members);
         founding.unwrap_or_else(|| self.shrunk.options.tank.founding_members())
     }
 
-    /// The number of steps, or of inputs if there is no scenario.
+    /// Returns the number of steps, or the number of inputs if there is no scenario.
     pub fn steps(&self) -> usize {
         let script = self.scenario.as_ref().map(|scenario| scenario.script.len() + scenario.then.len());
         script.unwrap_or(self.shrunk.done.len())
@@ -103,12 +104,12 @@ impl Found {
         }
         let steps = self.steps();
         vec![
-            format!("this still has {steps} steps, which may hide the cause. For fewer:"),
+            format!("the run still has {steps} steps, which may obscure the cause. To shrink it further:"),
             format!("  {command}"),
         ]
     }
 
-    /// Repeats the shrunk run and describes what happens, in about `most` lines at most.
+    /// Replays the shrunk run and describes what happens, using up to roughly `most` lines.
     pub fn describe(&self, subject: Subject<'_>, most: usize) -> Option<Account> {
         let (verdict, trace, events) = match &self.scenario {
             Some(scenario) => {
@@ -147,16 +148,17 @@ impl Account {
         Self { violation, lines, events, trace, needs: Vec::new() }
     }
 
-    /// The heading above the lines of this account. `settings` are those of the cluster.
+    /// Returns the heading to print above the steps. `settings` describes the cluster settings.
     pub fn heading(&self, settings: Option<String>) -> String {
-        let cluster = settings.map(|settings| format!(", in a cluster {settings}")).unwrap_or_default();
+        let cluster =
+            settings.map(|settings| format!(", with cluster settings {settings}")).unwrap_or_default();
         format!("steps to reproduce{cluster}:")
     }
 }
 
-/// Shrinks a run that violates this check, in about `budget` runs at most. `go_on` is called with
-/// the progress, and may end the search with the best result so far. Returns `None` if playing the
-/// recording does not violate the check.
+/// Shrinks a run that violates `check`, using up to roughly `budget` runs. `go_on` receives
+/// progress updates and can stop the search, in which case the best result so far is returned.
+/// Returns `None` if replaying the recording does not violate the check.
 pub fn find<'a>(
     options: &RunOptions,
     subject: impl Fn() -> Subject<'a> + Sync,
@@ -171,16 +173,17 @@ pub fn find<'a>(
 }
 
 impl Scenario {
-    /// [`possible_for`](Self::possible_for) with the built-in correct implementation, if that
-    /// supports these clients' operations.
+    /// Calls [`possible_for`](Self::possible_for) with the built-in reference implementation,
+    /// provided that it supports the clients' operations.
     #[must_use]
     pub fn possible_for_core(&self, subject: Subject<'_>) -> Self {
         let core = [implementation::built_in().remove(0)];
         self.possible_for(Subject { programs: &core, ..subject })
     }
 
-    /// Finds the first step of a [found](find) scenario that this implementation cannot take, and
-    /// moves this step and all later ones to `then`. An election at its end may be lost.
+    /// Finds the first step of a [shrunk](find) scenario that the given implementation cannot
+    /// execute, and moves that step and all later steps to `then`. If the scenario ends with an
+    /// election, that election is allowed to fail.
     #[must_use]
     pub fn possible_for(&self, subject: Subject<'_>) -> Self {
         let Ok(mut player) = player(self, subject, Keep::default()) else { return self.clone() };
@@ -228,7 +231,7 @@ fn summarize(violation: &Violation, trace: &[Event]) -> String {
             What::State { server, before: Some(before), now, .. }
                 if now.role == Role::Leader && before.role != Role::Leader =>
             {
-                sentences.push(format!("{server} leads {}", now.term));
+                sentences.push(format!("{server} becomes leader in {}", now.term));
             }
             What::Done { action: Action::Skew { .. } | Action::Order { .. }, .. } => (),
             what @ What::Done { .. } => sentences.push(what.to_string()),

@@ -1,7 +1,7 @@
-//! When the search for a shorter run ends.
+//! Limits how long shrinking runs.
 //!
-//! By default that is after an amount of work, so a busy computer gives the same report as an idle one.
-//! A user may choose a time instead.
+//! By default, the limit is a fixed work budget, so a busy machine produces the same report as an
+//! idle one. Users can set a time limit instead.
 
 use std::{
     sync::{Arc, OnceLock},

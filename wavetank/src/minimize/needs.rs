@@ -1,7 +1,7 @@
-//! Which faults of a shrunk run decide: without them, the check finds nothing.
+//! Determines which faults in a shrunk run are required to trigger the violation.
 //!
-//! Shrinking leaves out what is not needed, but its time may have run out before everything was
-//! tried. So each fault is left out once more.
+//! Shrinking removes unnecessary faults, but it may run out of time before it has tried them all.
+//! This module therefore tries removing each fault again.
 
 use std::ops::ControlFlow;
 
@@ -18,8 +18,9 @@ use super::{Account, Found};
 const MAX_TRIED: usize = 8;
 
 impl Found {
-    /// The faults without which this violation does not happen, in words. That takes a run for each
-    /// fault. `go_on` may end the search, with the faults that are known by then.
+    /// Returns descriptions of the faults that are required to trigger the violation. This takes
+    /// one run per fault. `go_on` can stop the search, in which case the faults found so far are
+    /// returned.
     pub fn needed_faults<'a>(
         &self,
         account: &Account,

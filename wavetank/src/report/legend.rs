@@ -1,4 +1,4 @@
-//! Explains this project's own words, as far as a report uses them.
+//! Builds the legend of a report, which explains the step names and notation that appear in it.
 
 use wavetank_sim::{
     checking::{checks::Violation, invariants},
@@ -14,10 +14,10 @@ struct Word {
 }
 
 const WORDS: [Word; 13] = [
-    Word { is_in: |step| matches!(step, Step::Elect { .. }), meaning: "elect: it campaigns until it leads" },
+    Word { is_in: |step| matches!(step, Step::Elect { .. }), meaning: "elect: campaign until elected" },
     Word {
         is_in: |step| matches!(step, Step::Elect { by, .. } if !by.is_empty()),
-        meaning: "by: only these hear it",
+        meaning: "by: only these servers hear from the candidate",
     },
     Word {
         is_in: |step| matches!(step, Step::RunAmong { .. }),
@@ -25,7 +25,7 @@ const WORDS: [Word; 13] = [
     },
     Word {
         is_in: |step| matches!(step, Step::SettleAmong(_)),
-        meaning: "settle_among: only messages between these servers arrive",
+        meaning: "settle_among: deliver only the messages between these servers",
     },
     Word {
         is_in: |step| matches!(step, Step::Stall(..)),
@@ -33,29 +33,30 @@ const WORDS: [Word; 13] = [
     },
     Word {
         is_in: |step| matches!(step, Step::Complete(..)),
-        meaning: "complete(n1, 2): the second open request to the disk of n1 is done",
+        meaning: "complete(n1, 2): n1's disk completes its second pending request",
     },
     Word { is_in: |step| matches!(step, Step::Drop(_)), meaning: "drop: these messages are lost" },
     Word {
         is_in: |step| matches!(step, Step::Redeliver(_)),
-        meaning: "redeliver: an old message arrives, perhaps again",
+        meaning: "redeliver: deliver an old message, possibly a second time",
     },
-    Word { is_in: |step| step.all().into_iter().any(has_nth), meaning: "nth: 2: the second such message" },
+    Word { is_in: |step| step.all().into_iter().any(has_nth), meaning: "nth: 2: the 2nd matching message" },
     Word {
         is_in: |step| step.all().into_iter().filter_map(messages).any(|messages| messages.nth_last.is_some()),
-        meaning: "nth_last: 1: the one that was sent last",
+        meaning: "nth_last: 1: the most recent matching message",
     },
-    Word { is_in: |step| matches!(step, Step::Skew { .. }), meaning: "skew: only this server's clock moves" },
+    Word { is_in: |step| matches!(step, Step::Skew { .. }), meaning: "skew: move only this server's clock" },
     Word { is_in: |step| matches!(step, Step::Wake(_)), meaning: "wake: the server's next timer fires" },
     Word {
         is_in: |step| matches!(step, Step::Recover),
-        meaning: "recover: messages in flight are lost, all faults end, and clients have to be served again",
+        meaning: "recover: in-flight messages are lost, all faults heal, and the cluster must serve clients \
+                  again",
     },
 ];
 
 /// How traces write entries and times, and what that means.
 const NOTATIONS: [(&str, &str); 3] = [
-    ("@", "1@2: the entry of term 1 at index 2"),
+    ("@", "1@2: the entry with term 1 at index 2"),
     ("0@0", "0@0: no entry"),
     (" election timeouts after ", "a timer should fire after 1 to 2 election timeouts"),
 ];
@@ -75,7 +76,7 @@ pub(super) fn of<'l, 't: 'l>(
     let mut meanings = Vec::new();
     // What `settle_among` means also explains `settle`.
     if steps.contains(&&Step::Settle) && !steps.iter().any(|step| matches!(step, Step::SettleAmong(_))) {
-        meanings.push("settle: all messages arrive");
+        meanings.push("settle: deliver all messages");
     }
     for Word { is_in, meaning } in WORDS {
         if steps.iter().copied().any(is_in) {

@@ -1,4 +1,4 @@
-//! A line of a report, and what it means. The command turns that into colours.
+//! A report line and its tone, which the command-line tool maps to a color.
 
 use std::fmt;
 

@@ -1,6 +1,7 @@
-//! Describes a whole run in two lines: its cluster, and its faults.
+//! Summarizes a run in two lines: one for the cluster and one for the faults.
 //!
-//! A Raft may ignore any setting, and not every fault has a counter. So both lines go by the trace.
+//! An implementation may ignore any setting, and not every fault has a counter, so both lines rely
+//! on the trace.
 
 use wavetank_process::{MessageKind, Role};
 use wavetank_sim::{
@@ -66,9 +67,9 @@ fn faults(Report { faults, trace, .. }: &Report) -> String {
         _ => false,
     };
     match (lost, trace.iter().any(is_fault)) {
-        (0, false) => "no fault was injected".to_owned(),
-        (0, true) => "the trace shows its faults".to_owned(),
+        (0, false) => "no faults were injected".to_owned(),
+        (0, true) => "see the trace for injected faults".to_owned(),
         (_, false) => format!("{} lost", counted(lost, "message")),
-        (_, true) => format!("{} lost; the trace shows its other faults", counted(lost, "message")),
+        (_, true) => format!("{} lost; see the trace for other faults", counted(lost, "message")),
     }
 }

@@ -1,7 +1,7 @@
-//! The warning that an implementation leaves out a kind of message, or a promise, that checks need.
+//! Warns if an implementation never reports a message kind or promise that the checks rely on.
 //!
-//! A [trial](wavetank_sim::random::trial) finds this out. So it costs the runs nothing, and does not
-//! depend on how many there are, or on the size of their clusters.
+//! This is detected in a separate [trial](wavetank_sim::random::trial), so it adds no overhead to
+//! the runs and does not depend on the number of runs or the cluster size.
 
 use serde::Serialize;
 use wavetank_sim::{
@@ -32,16 +32,17 @@ struct Explained {
 impl Explained {
     fn of(spot: BlindSpot, is_program: bool) -> Self {
         let (missing, message) = match spot {
-            BlindSpot::Vote => ("vote", "no message says that it grants a vote"),
+            BlindSpot::Vote => ("vote", "no message is marked as granting a vote"),
             BlindSpot::Acknowledgement => {
-                ("acknowledgement", "no message says which entries it acknowledges")
+                ("acknowledgement", "no message reports which entries it acknowledges")
             }
-            BlindSpot::LeaderMessage => ("leader_message", "no message is known as a leader's"),
-            BlindSpot::ReplyToLeader => ("reply_to_leader", "no message is known as a reply to a leader"),
+            BlindSpot::LeaderMessage => ("leader_message", "no message is marked as coming from a leader"),
+            BlindSpot::ReplyToLeader => ("reply_to_leader", "no message is marked as a reply to a leader"),
         };
         let advice = match spot {
             BlindSpot::Vote if is_program => {
-                "add `votes_for` (in Go: `VotesFor`) to a granted vote. If it is there, the leader got no vote"
+                "add `votes_for` (in Go: `VotesFor`) to messages that grant a vote. If it is already set, \
+                 the leader received no votes"
             }
             BlindSpot::Vote => "describe a granted vote with `Promise::Vote`, or a `Tag` with `votes_for`",
             BlindSpot::Acknowledgement if is_program => {
@@ -51,7 +52,7 @@ impl Explained {
                 "describe a reply that accepts entries with `Promise::Holds`, or a `Tag` with `holds`"
             }
             BlindSpot::LeaderMessage => {
-                "name a leader's messages `AppendEntries`, or `Heartbeat` if they never have entries"
+                "name the leader's messages `AppendEntries`, or `Heartbeat` if they never carry entries"
             }
             BlindSpot::ReplyToLeader => "name these replies `AppendEntriesReply` or `HeartbeatReply`",
         };
@@ -87,11 +88,16 @@ impl BlindSpots {
         if self.spots.is_empty() {
             return Vec::new();
         }
-        let headline =
-            format!(": {} commits, but the checks cannot read all its messages", self.implementation);
+        let headline = format!(
+            ": {} commits entries, but the checks cannot interpret all of its messages",
+            self.implementation
+        );
         let mut lines = vec![Line::new(Tone::Open, "warning", headline)];
         for Explained { message, checks, advice, .. } in &self.spots {
-            lines.extend(report::indented(&format!("{message}, which blinds {}", checks.join(", "))));
+            lines.extend(report::indented(&format!(
+                "{message}, which limits these checks: {}",
+                checks.join(", ")
+            )));
             lines.push(Line::plain(format!("    {advice}")));
         }
         lines.push(Line::EMPTY);

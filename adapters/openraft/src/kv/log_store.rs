@@ -1,8 +1,8 @@
-//! Keeps the log, the vote and the commit index in one file, to which records are appended.
+//! Stores the log, vote and commit index in a single append-only file.
 //!
-//! A record says what was done: for example, that an entry was appended, or that the log was
-//! truncated after an entry. All records in order give the log. When entries are purged, the others
-//! are written to a new file, which then replaces the old one.
+//! Each record describes one operation, such as appending an entry or truncating the log. Replaying
+//! the records in order reconstructs the log. When entries are purged, the remaining entries are
+//! written to a new file that then replaces the old one.
 
 use std::{
     collections::BTreeMap,
@@ -173,10 +173,10 @@ impl Log {
 }
 
 impl LogStore {
-    /// Opens the log in this folder, or creates one.
+    /// Opens the log in the given directory, or creates a new one.
     ///
     /// # Errors
-    /// When the files cannot be opened.
+    /// Returns an error if the files cannot be opened.
     pub fn open(folder: &Path) -> io::Result<Self> {
         fs::create_dir_all(folder)?;
         let mut rest = match fs::read(log_file(folder)) {
@@ -230,7 +230,7 @@ impl RaftLogStorage<Types> for LogStore {
         self.log().write_durably(Record::Vote(*vote))
     }
 
-    /// A power loss may remove the commit index. Then the next leader sends it again.
+    /// The commit index may be lost in a power loss, in which case the next leader sends it again.
     async fn save_committed(&mut self, committed: Option<LogId<LeaderId>>) -> io::Result<()> {
         self.log().write(vec![Record::Committed(committed)])
     }
@@ -239,8 +239,8 @@ impl RaftLogStorage<Types> for LogStore {
         Ok(self.log().state.committed)
     }
 
-    /// Returns before the entries are durable. Entries that are appended before the next flush
-    /// become durable together with them.
+    /// Returns before the entries are durable. They become durable on the next flush, along with
+    /// any other entries appended before then.
     async fn append<I>(&mut self, entries: I, flushed: IOFlushed<Types>) -> io::Result<()>
     where
         I: IntoIterator<Item = LogEntry> + OptionalSend,

@@ -54,7 +54,7 @@ impl MachineState {
 }
 
 impl StateMachine {
-    /// Creates a state machine that has applied nothing yet. It keeps its snapshots in this folder.
+    /// Creates an empty state machine that stores its snapshots in the given directory.
     pub fn open(folder: &Path) -> Self {
         let (kv, members) = (Kv::default(), StoredMembership::default());
         Self(Arc::new(Mutex::new(MachineState { folder: folder.to_owned(), kv, applied: None, members })))
@@ -70,7 +70,7 @@ impl StateMachine {
         self.state().snapshot()
     }
 
-    /// The value of a key.
+    /// Returns the value of a key, if it exists.
     pub fn value(&self, key: &str) -> Option<String> {
         self.state().kv.value(key).map(str::to_owned)
     }

@@ -1,9 +1,10 @@
-//! Tests a log store and a state machine of openraft together.
+//! Tests an openraft log store and state machine together.
 //!
-//! The test does with them what openraft does on a server. It appends entries and applies those that
-//! are committed. It takes snapshots and purges the entries in them, and it installs the snapshot of
-//! a leader. After a power loss it begins as openraft does. Then it applies the rest of the log, as
-//! the only server of a cluster would. So every acknowledged entry must show in the state machine.
+//! The test uses them the way openraft does on a server. It appends entries, applies the committed
+//! ones, takes snapshots, purges the entries they cover, and installs snapshots from a leader.
+//! After a power loss, it runs openraft's startup procedure and then applies the rest of the log,
+//! as a single-server cluster would. Every acknowledged entry must then be reflected in the state
+//! machine.
 
 use std::{collections::BTreeSet, env, fs, io, marker::PhantomData, mem, path::Path, process};
 
@@ -25,12 +26,12 @@ use crate::types::LeaderId;
 /// How many keys are written.
 const KEYS: u64 = 5;
 
-/// Tests a log store and a state machine of openraft, as they are.
+/// Tests an unmodified openraft log store and state machine against power loss.
 ///
-/// - `open` opens both in a folder, or makes new ones there.
-/// - `command` makes the command that writes a value under a key. Its first argument is a number
-///   that no other command has, for state machines that know a request by its id.
-/// - `read` returns the value of a key in the state machine, if there is one.
+/// - `open` opens both in the given directory, or creates new ones there.
+/// - `command` creates a command that sets a key to a value. Its first argument is a unique number,
+///   for state machines that identify requests by id.
+/// - `read` returns the value of a key in the state machine, if it exists.
 ///
 /// ```no_run
 /// use wavetank_openraft::{kv::{Command, LogStore, StateMachine}, power_loss_with_state_machine};
@@ -142,7 +143,7 @@ async fn take_snapshot<C: UsualTypes, S: RaftStateMachine<C>>(
     machine: &mut S,
 ) -> io::Result<SmSnapshotOf<C, S>> {
     let builder = machine.try_create_snapshot_builder(true).await;
-    builder.ok_or_else(|| io::Error::other("a snapshot that is needed was refused"))?.build_snapshot().await
+    builder.ok_or_else(|| io::Error::other("a required snapshot was refused"))?.build_snapshot().await
 }
 
 impl<C, L, S, V, O, K, R> ServerUnderTest<(C, L, S, V), O, K, R>
@@ -165,7 +166,7 @@ where
         let mut server: Server<C, L, S> =
             Server { runtime, log, machine, vote, purged, ids: Vec::new(), held: Vec::new() };
         let applied = server.runtime.block_on(async {
-            note_call("the application of the log");
+            note_call("the replay of the log");
             apply_log(&mut server.log, &mut server.machine).await
         });
         let wrong = |error: io::Error| ReadError::Wrong(error.to_string());
@@ -178,7 +179,7 @@ where
     async fn open(&self, folder: &Path) -> io::Result<(L, S)> {
         note_call("`open`");
         let (mut log, mut machine) = (self.open)(folder).await?;
-        note_call("`StorageHelper::get_initial_state`, with which openraft begins");
+        note_call("`StorageHelper::get_initial_state`, which openraft calls on startup");
         let mut helper = StorageHelper::<C, _, _>::new(&mut log, &mut machine).with_id(1);
         helper.get_initial_state().await.map_err(io::Error::other)?;
         Ok((log, machine))
@@ -368,7 +369,7 @@ async fn apply_log<C: UsualTypes, L: RaftLogStorage<C>, S: RaftStateMachine<C>>(
     if applied < purged {
         let [purged, applied] =
             [purged, applied].map(|id| id.map_or("no entry".to_owned(), |id| format!("entry {}", id.index)));
-        let wrong = format!("the log is purged up to {purged}, and {applied} is the last one applied");
+        let wrong = format!("the log is purged up to {purged}, but the last applied is {applied}");
         return Err(io::Error::other(wrong));
     }
     let [first, unapplied, end] = [purged, applied, last].map(|id| id.map_or(0, |id| id.index + 1));

@@ -1,5 +1,5 @@
-//! Channels that hold the latest value. They replace those of tokio, which wake their receivers in
-//! an order that depends on the thread's random generator.
+//! Watch channels, which hold only the latest value. They replace tokio's watch channels, which
+//! wake receivers in an order that depends on a thread-local random number generator.
 
 use std::{
     future::poll_fn,
@@ -12,7 +12,7 @@ use openraft_rt::{OptionalSend, OptionalSync, RecvError, WatchReceiver, WatchSen
 
 use super::lock;
 
-/// The type by which openraft selects these channels.
+/// The type that openraft uses to select this channel implementation.
 #[derive(Debug)]
 pub struct Watch;
 
@@ -32,11 +32,11 @@ struct Ends {
     waiting: Vec<Waker>,
 }
 
-/// A sender.
+/// The sending half of a watch channel.
 #[derive(Debug)]
 pub struct Sender<T>(Arc<Channel<T>>);
 
-/// A receiver, and the last version that it has seen.
+/// The receiving half of a watch channel. It tracks the last version it has seen.
 #[derive(Debug)]
 pub struct Receiver<T>(Arc<Channel<T>>, u64);
 

@@ -1,5 +1,5 @@
-//! Programs whose name is not their command line. The command builds a folder somewhere in a cache,
-//! and reports and files should name the folder.
+//! Maps program names to command lines. The CLI builds a source directory into a cache, but reports
+//! and saved files should refer to the directory rather than to the cached executable.
 
 use std::{
     collections::BTreeMap,
@@ -9,12 +9,12 @@ use std::{
 /// Command lines, by the names that stand for them.
 static ALIASES: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
 
-/// From now on, the program of this name is started with this command line.
+/// Registers `line` as the command line that starts the program called `name`.
 pub fn start_as(name: &str, line: &str) {
     ALIASES.lock().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned(), line.to_owned());
 }
 
-/// The command line that starts the program of this name.
+/// Returns the command line that starts the program called `name`.
 pub fn command_line(name: &str) -> String {
     let aliases = ALIASES.lock().unwrap_or_else(PoisonError::into_inner);
     aliases.get(name).map_or(name, String::as_str).to_owned()

@@ -1,8 +1,9 @@
-//! Starts a program in a process group of its own, and ends all processes of that group.
+//! Starts a program in its own process group, and kills every process in that group when done.
 //!
-//! Invariant: no group outlives this process, however it ends. No code of ours runs after `kill -9`.
-//! So each group has a guard: a shell that reads a pipe whose other end only this process holds.
-//! When the system closes that end, the guard kills its group.
+//! Invariant: a group never outlives this process, no matter how this process exits. Since no
+//! cleanup code runs after `kill -9`, each group has a guard: a shell that reads from a pipe whose
+//! write end is held only by this process. When the operating system closes that end, the guard
+//! kills its group.
 
 use std::{
     io,
@@ -27,7 +28,7 @@ const GUARD: &str = "read -r line; kill -s KILL 0";
 /// How many groups there are.
 static GROUPS: AtomicUsize = AtomicUsize::new(0);
 
-/// Whether any thread has a process of a program.
+/// Returns `true` if a program's subprocess is running for any thread.
 pub fn is_any_running() -> bool {
     0 < GROUPS.load(Ordering::Relaxed)
 }

@@ -1,7 +1,8 @@
-//! Turns what a program writes to its standard error into log lines of a trace.
+//! Turns a program's standard error into log lines in the trace.
 //!
-//! A program prints before it answers, so these lines belong to the server and the event of that answer.
-//! They are kept only while a trace is, and nothing but the trace gets them.
+//! A program prints its logs before it answers, so the lines are attributed to the server and event
+//! of that answer. They are collected only while a trace is being recorded, and are not used
+//! anywhere else.
 
 use std::mem;
 
@@ -59,9 +60,9 @@ impl ServerLog {
             log(&line);
         }
         if MAX_BYTES_OF_SERVER < self.logged_bytes {
-            log("(further lines are left out until this server restarts)");
+            log("(further output is omitted until this server restarts)");
         } else if is_cut || lines.next().is_some() {
-            log("(further lines of this event are left out)");
+            log("(further output for this event is omitted)");
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The standard streams of a program. No wait for them is without a limit, and no line is.
+//! Reads and writes a program's standard streams. Every wait has a timeout, and every line has a
+//! maximum length.
 
 use std::{
     io::{self, BufRead as _, ErrorKind, Read as _, Write as _},

@@ -1,4 +1,4 @@
-//! Which command lines need a shell, and what the shell is told.
+//! Decides whether a command line needs a shell, and builds the script that the shell runs.
 
 /// Characters that a shell would not pass on as they are.
 const SPECIAL: &str = "$`;&|<>(){}[]*?~#!\n";
@@ -6,8 +6,8 @@ const SPECIAL: &str = "$`;&|<>(){}[]*?~#!\n";
 /// What joins or groups commands.
 const OPERATORS: [&str; 6] = [";", "&&", "|", "\n", "(", "{"];
 
-/// The words of a command line that only names a program and its arguments. `None` if it may need a
-/// shell, for a variable, a redirection or the like.
+/// Splits a command line that consists only of an executable and its arguments. Returns `None` if
+/// the line may need a shell, for example to expand a variable or redirect a stream.
 pub fn plain_words(line: &str) -> Option<Vec<String>> {
     if line.contains(|letter| SPECIAL.contains(letter)) || has_prefix(line) {
         return None;

@@ -1,9 +1,10 @@
-//! Counts the instructions and allocations of an operation, for `raft-core` and for TiKV's `raft`
-//! crate. They are the same in every run, however busy the machine is.
+//! Counts the instructions and allocations per operation for `raft-core` and TiKV's `raft` crate.
+//! The counts are reproducible regardless of machine load.
 //!
-//! An allocator that wraps the system's one counts allocations. Callgrind, a tool of
-//! [valgrind](https://valgrind.org), counts instructions from outside. It runs this program twice,
-//! and the second time the operation is repeated more often. The difference is its cost.
+//! Allocations are counted by a wrapper around the system allocator. Instructions are counted
+//! externally by Callgrind, a [valgrind](https://valgrind.org) tool. The benchmark runs under
+//! Callgrind twice, with more iterations the second time, and the cost of the operation is derived
+//! from the difference.
 
 use std::{env, process::Command};
 

@@ -1,4 +1,4 @@
-//! What can be wrong with a collection, and how it is said.
+//! The kinds of violation that a collection can have, and the message for each kind.
 
 use super::Prefix;
 use crate::{
@@ -101,7 +101,7 @@ impl Fault {
             let event = prefix.returned(shown_by);
             match prefix.operation(shown_by).action {
                 Access::Add(_) => format!("the {add} of {element} had been acknowledged at event {event}"),
-                _ => format!("{} had found {element} at event {event}", client(shown_by)),
+                _ => format!("{} had already seen {element} at event {event}", client(shown_by)),
             }
         };
         match *self {
@@ -111,7 +111,7 @@ impl Fault {
                 let name = names.one(element);
                 let cause = match adds.find(|&(position, _)| prefix.has_failed(position)) {
                     Some((_, operation)) => format!("its {add} failed at event {}", operation.failed),
-                    None => format!("nobody had {added} {name}"),
+                    None => format!("no client had {added} {name}"),
                 };
                 format!("{} found {name} in {collection}, but {cause}.", client(by))
             }
@@ -126,7 +126,7 @@ impl Fault {
                         client(by)
                     )
                 };
-                format!("{found}, but it was {added} once.")
+                format!("{found}, but it was only {added} once.")
             }
             Self::Lost { by, element, shown_by, ref others } => {
                 let others = match others.as_slice() {
@@ -141,17 +141,18 @@ impl Fault {
                 let [one, other] = elements.map(|element| names.one(element));
                 let [first, second] = reads.map(client);
                 if shape == Shape::List {
-                    format!("{first} found {one} in {collection} at the place where {second} found {other}.")
+                    format!("{first} found {one} in {collection} at the index where {second} found {other}.")
                 } else {
                     format!(
-                        "{first} found {one} without {other} in {collection}, and {second} {other} without {one}."
+                        "{first} found {one} but not {other} in {collection}, while {second} found {other} \
+                         but not {one}."
                     )
                 }
             }
             Self::Overtaken { by, element, shown_by, early, absent_for: _ } => {
                 let is_found =
                     matches!(&prefix.operation(by).action, Access::Read(all) if all.contains(&element));
-                let relation = if is_found { "ahead of" } else { "without" };
+                let relation = if is_found { "ahead of" } else { "but not" };
                 let before = was_there(element, shown_by);
                 let [early, element] = [early, element].map(|element| names.one(element));
                 let found = format!("{} found {early} {relation} {element} in {collection}", client(by));
@@ -165,7 +166,7 @@ impl Fault {
             }
             Self::NotEmpty { by, ref held } => {
                 let (element, why) = stayed(prefix, names, held, was_there);
-                format!("{} found {collection} empty while {element} was in it: {why}.", client(by))
+                format!("{} found {collection} empty while it still contained {element}: {why}.", client(by))
             }
         }
     }

@@ -1,10 +1,11 @@
-//! Checks sets and lists that only grow.
+//! Checks grow-only sets and lists.
 //!
-//! Each read has all that the shorter reads have. So the reads, sorted by length, show the order of
-//! all adds: first the elements of the shortest read, then this read, then the further elements of
-//! the next one, and last those that no read has. A list also shows the order between two reads; in
-//! a set it does not matter. Each operation takes effect as early as this order and its invocation
-//! allow. If that is too late for one, no order exists.
+//! Every read must contain all the elements of every shorter read. Sorting the reads by length
+//! therefore reveals the order of the adds: first the elements of the shortest read, then that read
+//! itself, then the additional elements of the next read, and finally the elements that no read
+//! returned. A list also reveals the order of the adds between two reads; for a set, that order
+//! does not matter. Each operation is scheduled as early as this order and its invocation allow. If
+//! that is too late for any operation, no valid order exists.
 
 use super::{Fault, Prefix, Schedule};
 use crate::{

@@ -1,8 +1,9 @@
-//! Lets the [oracle] confirm a fault, however long the history is.
+//! Lets the [oracle] confirm a violation, regardless of the length of the history.
 //!
-//! An order that explains a history also explains what is left of it when all but a few elements
-//! are ignored: their operations are dropped, and reads no longer show them. So if no order explains
-//! this projection, none explains the history.
+//! The history is projected onto a few elements: operations on all other elements are dropped, and
+//! those elements are removed from the results of reads. Any order that is valid for the history is
+//! also valid for the projection. So if the projection has no valid order, neither does the
+//! history.
 
 use std::collections::BTreeSet;
 

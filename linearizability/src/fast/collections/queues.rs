@@ -1,14 +1,14 @@
-//! Checks queues into which every element is put only once.
+//! Checks queues in which each element is enqueued only once.
 //!
-//! If all operations are answered, only four things can be wrong (Henzinger and others 2013): an
-//! element was never enqueued, is dequeued twice, overtakes another one, or the queue is called
-//! empty while it certainly has an element.
+//! If every operation has a response, there are only four kinds of violation (Henzinger et al.
+//! 2013): a dequeued element was never enqueued, an element is dequeued twice, an element overtakes
+//! another one, or the queue is reported as empty while it must contain an element.
 //!
-//! An enqueue without an answer took effect if its element was dequeued; otherwise no order needs
-//! it. A dequeue without an answer may have taken one of the *missing* elements: those that were
-//! acknowledged, and that no answer returned. The earlier such an element was acknowledged, the
-//! earlier it is in the way of others. So the first missing element gets the first such dequeue,
-//! and so on.
+//! An enqueue with no response took effect if its element was dequeued; otherwise it can be left
+//! out of the order. A dequeue with no response may have removed one of the *missing* elements,
+//! which are those that were acknowledged but never returned by a dequeue. The earlier a missing
+//! element was acknowledged, the earlier it blocks the elements behind it. The first missing
+//! element is therefore assigned to the first such dequeue, and so on.
 
 use super::{Fault, Prefix, Schedule};
 use crate::{

@@ -1,9 +1,9 @@
-//! Turns a `:drain`, which takes all elements of a queue, into dequeues: one for each element, and
-//! one that finds the queue empty.
+//! Expands a `:drain`, which removes all elements from a queue, into individual dequeues: one per
+//! element, plus one that finds the queue empty.
 //!
-//! If nothing else happens during a drain, and its elements are no set, its dequeues follow one
-//! another. Otherwise it is unknown when each of them took effect. Then each lasts as long as the
-//! drain, with a client of its own.
+//! If no other event occurs during the drain and its elements are not given as a set, the dequeues
+//! run sequentially. Otherwise there is no way to know when each one took effect, so each dequeue
+//! gets its own client and spans the whole drain.
 
 use std::vec;
 
@@ -59,7 +59,8 @@ impl Drains {
                 }
                 if reading.nil_is_unknown && event.kind == "ok" && *elements == NIL {
                     return Err(ReadProblem::expected(
-                        "the elements that were drained: if `nil` means that they are unknown, there may be any number",
+                        "the drained elements; if `nil` means unknown, this drain may have removed any \
+                         number of them",
                     ));
                 }
                 let has_order = !matches!(elements, Value::Set(_));
@@ -94,8 +95,8 @@ impl Drains {
             }
         };
         if event.kind == "invoke" {
-            let unknown =
-                "a `:drain` that ends with `:ok` or `:fail`: this one may have taken any number of elements";
+            let unknown = "a `:drain` that ends with `:ok` or `:fail`; this one may have removed any number of \
+                 elements";
             let drain = self.coming.next().flatten().ok_or_else(|| ReadProblem::expected(unknown))?;
             self.open.insert(event.process.clone(), drain);
             let begun = if drain.is_in_order { 1 } else { drain.dequeues };
@@ -129,7 +130,7 @@ fn taken<'e, 'a>(event: &'e JepsenEvent<'a>) -> Result<&'e [Value<'a>], ReadProb
     match key_and_elements(event).1 {
         elements if event.kind != "ok" || *elements == NIL => Ok(&[]),
         Value::Vector(elements) | Value::Group(elements) | Value::Set(elements) => Ok(elements),
-        _ => Err(ReadProblem::expected("the elements that were drained, as in `[1 2]`")),
+        _ => Err(ReadProblem::expected("the drained elements, such as `[1 2]`")),
     }
 }
 

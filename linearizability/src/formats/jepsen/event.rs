@@ -1,4 +1,4 @@
-//! An event in one of Jepsen's formats.
+//! Represents a single event in any of Jepsen's formats.
 
 use std::{borrow::Cow, collections::BTreeMap};
 
@@ -44,7 +44,7 @@ impl Process {
             Ok(number) => Ok(Self::Number(number)),
             Err(_) if name == "nemesis" => Ok(Self::Nemesis),
             Err(_) if is_name && name != "nil" => Ok(Self::Name(name.to_owned())),
-            Err(_) => Err(ReadProblem::expected("a process: a number or a name")),
+            Err(_) => Err(ReadProblem::expected("a process number or name")),
         }
     }
 
@@ -52,7 +52,7 @@ impl Process {
         match self {
             Self::Number(number) => format!("process {number}"),
             Self::Name(name) => name.clone(),
-            Self::Nemesis => unreachable!("the nemesis is no client"),
+            Self::Nemesis => unreachable!("the nemesis is not a client"),
             Self::Helper(process, _) => format!("part of a drain by {}", process.name()),
         }
     }
@@ -72,7 +72,7 @@ impl<'a> JepsenEvent<'a> {
         let mut take = |name: &str| entries.get_mut(name).map(|value| std::mem::replace(value, NIL));
         let process = take("process").ok_or_else(|| {
             ReadProblem::expected(match is_result {
-                true => "a history, such as `history.edn`: these are the results of its checkers",
+                true => "a history such as `history.edn`, but this file contains checker results",
                 false => "a `:process`",
             })
         })?;
@@ -81,7 +81,7 @@ impl<'a> JepsenEvent<'a> {
             Some(Value::Keyword(keyword)) => Ok(keyword),
             // JSON has texts instead of keywords.
             Some(Value::Text(text)) => Ok(text.strip_prefix(':').unwrap_or(&text).to_owned().into()),
-            _ => Err(ReadProblem::Syntax { expected: format!("a `:{key}` with a keyword") }),
+            _ => Err(ReadProblem::Syntax { expected: format!("a `:{key}` whose value is a keyword") }),
         };
         let (kind, function) = (keyword("type")?, keyword("f")?);
         let time_ns = match take("time") {

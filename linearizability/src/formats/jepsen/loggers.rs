@@ -1,8 +1,9 @@
-//! Tells which lines of a log can have events.
+//! Determines which lines of a log may contain events.
 //!
-//! Jepsen's checkers, exceptions and the tested programs quote operations, and some print words that
-//! look like an event. So only the loggers that write events are read. A line without a logger
-//! continues the one above.
+//! Operations are also quoted by Jepsen's checkers, in exceptions and by the system under test, and
+//! some of that output looks like an event. For this reason, only lines from the loggers that
+//! record events are parsed. A line with no logger is treated as a continuation of the previous
+//! line.
 
 use super::{
     super::{

@@ -1,4 +1,4 @@
-//! The operations of locks, sets and queues.
+//! Converts Jepsen events into operations on locks, sets and queues.
 
 use std::collections::BTreeSet;
 
@@ -57,7 +57,7 @@ impl Meaning for LockEvents {
         match &*event.function {
             "acquire" => Ok(mutex::Input::Acquire(key)),
             "release" => Ok(mutex::Input::Release(key)),
-            _ => Err(ReadProblem::expected("`:acquire` or `:release`, as of a lock")),
+            _ => Err(ReadProblem::expected("a lock operation: `:acquire` or `:release`")),
         }
     }
 
@@ -95,7 +95,7 @@ impl Meaning for SetEvents {
             "read" => set::Input::Elements,
             _ => {
                 return Err(ReadProblem::expected(
-                    "`:add V`, `:remove V`, `:contains V` or `:read nil`, as of a set",
+                    "a set operation: `:add V`, `:remove V`, `:contains V` or `:read nil`",
                 ));
             }
         };
@@ -141,7 +141,9 @@ impl Meaning for SetEvents {
                 (!self.reading.nil_is_unknown).then(|| set::Output::Elements(BTreeSet::new()))
             }
             (set::Input::Elements, _) => {
-                return Err(ReadProblem::expected("all elements, as in `#{1 2}`; counters are not judged"));
+                return Err(ReadProblem::expected(
+                    "all elements, as in `#{1 2}`; counters are not supported",
+                ));
             }
         })
     }
@@ -162,7 +164,7 @@ impl Meaning for QueueEvents {
         match &*event.function {
             "enqueue" => Ok(queue::Input::Enqueue(key, element(event.key_and_value().1)?)),
             "dequeue" => Ok(queue::Input::Dequeue(key)),
-            _ => Err(ReadProblem::expected("`:enqueue V`, `:dequeue nil` or `:drain nil`, as of a queue")),
+            _ => Err(ReadProblem::expected("`:enqueue V`, `:dequeue nil` or `:drain nil` for a queue")),
         }
     }
 

@@ -1,4 +1,4 @@
-//! Builds a history from events, for any kind of object.
+//! Builds a history from Jepsen events, independently of the object type.
 
 use std::collections::BTreeMap;
 
@@ -119,7 +119,7 @@ impl<M: Meaning> Recorder<M> {
                 self.note(event);
                 return Ok(());
             }
-            return Err(ReadProblem::expected("the end of an operation that this process has open"));
+            return Err(ReadProblem::expected("this event to end an open operation of the same process"));
         };
         let (id, input) = (operation.id, &operation.input);
         let output = match &*event.kind {

@@ -1,4 +1,5 @@
-//! The operations of registers and texts: `:read`, `:write`, `:cas`, `:get`, `:put` and `:append`.
+//! Converts Jepsen events into operations on registers and strings: `:read`, `:write`, `:cas`,
+//! `:get`, `:put` and `:append`.
 
 use super::{
     super::{
@@ -47,7 +48,7 @@ fn command(event: &JepsenEvent<'_>) -> Result<Command, ReadProblem> {
             Ok(Command::Cas { key, expected, value: held(to)? })
         }
         ("txn", _) => Err(ReadProblem::expected(
-            "operations on one object each; transactions (`:txn`) are judged by tools of another kind, such as Elle",
+            "single-object operations; to check transactions (`:txn`), use a different tool, such as Elle",
         )),
         _ => Err(ReadProblem::expected(
             "`:read nil`, `:write V`, `:cas [V V]`, `:get nil`, `:put \"V\"` or `:append \"V\"`",
@@ -62,7 +63,7 @@ fn held(event: &JepsenEvent<'_>, value: &Value<'_>) -> Result<String, ReadProble
     }
     match value {
         Value::Text(text) => Ok(text.clone()),
-        _ => Err(ReadProblem::expected("a value that is a string")),
+        _ => Err(ReadProblem::expected("a string value")),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Finds the events in a text.
+//! Scans the contents of a file for events.
 
 use super::{
     super::{
@@ -69,7 +69,7 @@ fn hides_event(line: &str) -> bool {
 /// The descriptions of what is left out of a log.
 const NO_EVENT: &str = "a line without an event";
 const COMMENT: &str = "a comment";
-const OTHER_MAP: &str = "a map that is no event";
+const OTHER_MAP: &str = "a map that is not an event";
 
 /// Reads a text from its beginning to its end.
 struct Scanner<'a, 'c> {
@@ -104,7 +104,7 @@ impl<'a> Scanner<'a, '_> {
                 }
                 Ok(None) if rest.is_empty() && is_cut_off(self.text) => return Ok(()),
                 Ok(None) => {
-                    let expected = format!("a map or the end, `{end}`");
+                    let expected = format!("a map or the closing `{end}`");
                     return Err(self.error(ReadProblem::Syntax { expected }));
                 }
                 Err(_) if rest.is_empty() && is_cut_off(self.text) && is_last_event(self.rest) => {

@@ -1,4 +1,4 @@
-//! Recognizes the beginnings of events and maps, and reads maps in EDN or JSON.
+//! Detects where events and maps start, and parses maps written in EDN or JSON.
 
 use std::{borrow::Cow, collections::BTreeMap};
 

@@ -1,4 +1,4 @@
-//! Recognizes the workloads of Maelstrom and Jepsen that no specification here describes.
+//! Detects Maelstrom and Jepsen workloads that none of this crate's specifications can check.
 
 use super::{
     super::{Contents, ReadError, ReadProblem},
@@ -9,10 +9,10 @@ use super::{
 /// Why an operation with this function cannot be checked.
 fn obstacle(function: &str) -> Option<&'static str> {
     Some(match function {
-        "broadcast" => "Maelstrom's broadcast workload, whose messages need only arrive eventually",
-        "echo" => "Maelstrom's echo workload, which has no state",
-        "generate" => "a workload of unique ids, which have no order",
-        "send" | "poll" | "assign" | "subscribe" => "a Kafka workload, whose polls may lag",
+        "broadcast" => "Maelstrom's broadcast workload, which only requires eventual delivery",
+        "echo" => "Maelstrom's echo workload, which is stateless",
+        "generate" => "a unique-id workload, whose ids are unordered",
+        "send" | "poll" | "assign" | "subscribe" => "a Kafka workload, in which polls may lag behind",
         _ => return None,
     })
 }
@@ -26,8 +26,8 @@ pub(super) fn refusal(text: &str) -> Option<ReadError> {
         let Some(workload) = obstacle(&event.function).filter(|_| is_request) else { return Ok(()) };
         is_found = true;
         let expected = format!(
-            "operations on registers, texts, locks, sets or queues; `:{}` belongs to {workload}: \
-             that is not linearizability, so use the workload's own checker",
+            "operations on registers, strings, locks, sets or queues; `:{}` belongs to {workload}. \
+             That workload does not test linearizability, so use its own checker",
             event.function
         );
         Err(ReadProblem::Syntax { expected })

@@ -1,7 +1,7 @@
-//! Reads a text that only grows as the list of the pieces that were appended.
+//! Interprets an append-only string as a list of the pieces that were appended to it.
 //!
-//! This is possible if each text that was read can be cut into these pieces in one way at most. With
-//! the pieces `1,` and `12,` that is always so; with `1`, `2` and `12` it is not.
+//! This works if there is at most one way to split each string that was read into those pieces. For
+//! example, the pieces `1,` and `12,` are always unambiguous, but `1`, `2` and `12` are not.
 
 use super::{Command, Reply};
 use crate::{

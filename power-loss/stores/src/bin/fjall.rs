@@ -1,13 +1,15 @@
-//! Fjall, with `PersistMode::SyncAll` after each write. `PersistMode::Buffer` is unsafe.
+//! Tests Fjall with `PersistMode::SyncAll` after each write. The unsafe setting is
+//! `PersistMode::Buffer`.
 //!
-//! No report was found for either of these bugs:
+//! We found no existing report for either of these bugs:
 //!
-//! - The last record of the journal is written in part when the power fails before its sync. Fjall
-//!   then refuses to open, with `JournalRecovery(ChecksumMismatch)`. Its source describes a recovery
-//!   mode that would discard such a record, but nothing uses it.
-//!   Zeros in place of one sector of the last record have the same effect.
-//! - A process that is killed while it creates a store leaves files that can never be opened: "File
-//!   exists". Remove them. `redb.rs` has a command that kills a program at that moment.
+//! - If power is lost before the last journal record is synced, the record may be partially
+//!   written. Fjall then refuses to open, returning `JournalRecovery(ChecksumMismatch)`. Its source
+//!   code describes a recovery mode that would discard such a record, but that mode is never used.
+//!   Zeroing one sector of the last record has the same effect.
+//! - If a process is killed while creating a store, it leaves behind files that can never be opened
+//!   ("File exists") and must be deleted. See `redb.rs` for a command that kills a process at that
+//!   point.
 
 use std::{path::Path, process::ExitCode};
 

@@ -1,9 +1,9 @@
-//! jammdb, with its default options.
+//! Tests jammdb with its default options.
 //!
-//! jammdb promises ACID transactions. A commit writes pages, then the page that refers to them, and
-//! then syncs once. If only the last page survives, the store panics at each start: "Did not find
-//! freelist page". A copy of the file with the other pages as they were before the commit shows it.
-//! No report was found.
+//! jammdb claims to provide ACID transactions. A commit writes its pages, then writes the page that
+//! references them, and then syncs once. If only that last page survives, the store panics on every
+//! start with "Did not find freelist page". To reproduce this, copy the file and revert the other
+//! pages to their contents before the commit. We found no existing report of this bug.
 
 use std::{path::Path, process::ExitCode};
 

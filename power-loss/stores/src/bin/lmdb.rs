@@ -1,4 +1,4 @@
-//! LMDB by `heed`, with its default flags. `MDB_NOSYNC` is unsafe.
+//! Tests LMDB through `heed` with its default flags. The unsafe setting is `MDB_NOSYNC`.
 
 use std::{path::Path, process::ExitCode};
 

@@ -1,14 +1,15 @@
-//! redb, with `Durability::Immediate`, its default. `Durability::None` is unsafe.
+//! Tests redb with its default, `Durability::Immediate`. The unsafe setting is `Durability::None`.
 //!
-//! redb is "crash-safe by default". But a process that is killed while it creates a store leaves a
-//! file that can never be opened: "Not a redb database: magic number mismatch". Remove it. This
-//! kills a program at its first sync:
+//! redb is documented as "crash-safe by default". However, if a process is killed while creating a
+//! store, it leaves behind a file that can never be opened ("Not a redb database: magic number
+//! mismatch") and must be deleted. The following command kills a process at its first sync:
 //!
 //! ```text
 //! $ strace -f -e inject=fsync,fdatasync:signal=KILL:when=1 PROGRAM
 //! ```
 //!
-//! [A review](https://github.com/cberner/redb/pull/1359) of a feature mentions it.
+//! The problem is mentioned in [the review](https://github.com/cberner/redb/pull/1359) of a redb
+//! feature.
 
 use std::{path::Path, process::ExitCode};
 

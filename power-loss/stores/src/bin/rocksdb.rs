@@ -1,4 +1,5 @@
-//! RocksDB, with `WriteOptions::sync`. Without it, which is the default, writes are unsafe.
+//! Tests RocksDB with `WriteOptions::sync` enabled. The unsafe setting leaves it disabled, which is
+//! RocksDB's default.
 
 use std::{path::Path, process::ExitCode};
 

@@ -1,8 +1,10 @@
-//! sled, with `flush` after each write. Without it, writes are synced every half second.
+//! Tests sled with a `flush` after each write. Without the `flush`, sled syncs writes every half
+//! second.
 //!
-//! After `flush` "it is guaranteed that all previous writes will be recovered if the system
-//! crashes". On Linux it calls `sync_file_range`, which does not write the length of the file. This
-//! is [known](https://github.com/spacejam/sled/issues/1452).
+//! According to sled's documentation, after `flush` "it is guaranteed that all previous writes will
+//! be recovered if the system crashes". On Linux, however, `flush` calls `sync_file_range`, which
+//! does not persist the file's length. This is a [known
+//! bug](https://github.com/spacejam/sled/issues/1452).
 
 use std::{path::Path, process::ExitCode};
 

@@ -1,5 +1,6 @@
-//! SQLite, by default with a write-ahead log and `synchronous=FULL`. `synchronous=OFF` is unsafe.
-//! `JOURNAL=delete` uses a rollback journal with `synchronous=EXTRA`.
+//! Tests SQLite, by default with a write-ahead log and `synchronous=FULL`. The unsafe setting is
+//! `synchronous=OFF`. Set `JOURNAL=delete` to use a rollback journal with `synchronous=EXTRA`
+//! instead.
 
 use std::{path::Path, process::ExitCode};
 

@@ -1,12 +1,16 @@
-//! The part of `mutants` that is built in the scratch copy. It explores the sources from which it was
-//! built with one of their bugs.
+//! The part of `mutants` that is built in the scratch copy. It enables one of the bugs compiled
+//! into that copy and runs random simulations against it.
 //!
-//! - `explorer BUG SEEDS FIRST FINDS` runs at most so many seeds from the first one on, until so many have
-//!   failed. It prints one line of JSON: how far it came, and what it found.
-//! - `explorer shrink BUG SEEDS ENOUGH` shrinks the first run that fails among these seeds, with the
-//!   usual work, or until `ENOUGH` steps are left. Then it plays the result without the bug.
-//! - `explorer shrink-on-tokio BUG SEEDS ENOUGH` does the same with the core as a task of tokio.
-//! - `explorer shrink-program MUTANT CORRECT SEEDS ENOUGH` does the same with two command lines.
+//! - `explorer BUG SEEDS FIRST FINDS` runs up to `SEEDS` seeds starting at `FIRST`, and stops after
+//!   `FINDS` failures. It prints one line of JSON with the number of seeds run and the first
+//!   violation found.
+//! - `explorer shrink BUG SEEDS ENOUGH` shrinks the first failing run among these seeds, until the
+//!   default budget is exhausted or only `ENOUGH` steps remain. It then replays the result with the
+//!   bug disabled.
+//! - `explorer shrink-on-tokio BUG SEEDS ENOUGH` does the same with the core running as a tokio
+//!   task.
+//! - `explorer shrink-program MUTANT CORRECT SEEDS ENOUGH` does the same for an external
+//!   implementation, given the command lines of the mutant and the correct version.
 
 #[path = "../database.rs"]
 mod database;

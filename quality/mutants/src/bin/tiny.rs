@@ -1,5 +1,5 @@
-//! The `wavetank` command for `examples/tiny-raft`. It is built in the scratch copy, and has the bug that
-//! the environment variable `MISTAKE` names.
+//! The `wavetank` command for `examples/tiny-raft`. It is built in the scratch copy, and the
+//! `MISTAKE` environment variable selects the bug to enable.
 
 // The adapter is written for a test of that crate.
 extern crate self as tiny_raft;

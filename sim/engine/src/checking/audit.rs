@@ -1,7 +1,7 @@
-//! Reads what a disk really holds, independently of the implementation that wrote it.
+//! Reads the actual contents of a disk, independently of the implementation that wrote them.
 //!
-//! The checks rely on what an [`Auditor`] reads on the disk, and not on what an implementation
-//! reports. [`LogAudit`] is the auditor of the ready-made write-ahead log.
+//! The checks rely on the state that an [`Auditor`] reads from disk, rather than the state that the
+//! implementation reports. [`LogAudit`] is the auditor for the built-in write-ahead log.
 
 mod wal;
 
@@ -20,20 +20,20 @@ use crate::{
 
 pub use wal::{LogAudit, payload_digest};
 
-/// The content of files at some moment, by name.
+/// The contents of a set of files at a point in time, keyed by file name.
 pub trait Images {
-    /// The content of a file; empty if there is no such file.
+    /// Returns the contents of a file, or an empty slice if the file does not exist.
     fn image(&self, file: &FileName) -> &[u8];
 
-    /// Whether this file may have changed since the auditor was last called.
+    /// Returns `true` if the file may have changed since the auditor was last called.
     fn may_have_changed(&self, _file: &FileName) -> bool {
         true
     }
 
-    /// A disk with these files, on which an implementation can be started.
+    /// Creates a disk containing these files, from which an implementation can be started.
     fn disk(&self) -> SectorDisk;
 
-    /// The process that has written these files, if it still runs.
+    /// Returns the process that wrote these files, if it is still running.
     fn program(&self) -> Option<&dyn Process> {
         None
     }
@@ -57,124 +57,127 @@ impl Images for BTreeMap<FileName, Vec<u8>> {
     }
 }
 
-/// Reads the files of a log store. A log store with another format needs its own auditor.
+/// Reads the files of a log store. Each on-disk format needs its own auditor.
 pub trait Auditor: Send {
-    /// Whether the content of this file matters.
+    /// Returns `true` if the auditor needs the contents of this file.
     fn reads(&self, file: &FileName) -> bool;
 
-    /// Continues to read. Everything on which the state depends must still be there, unchanged.
-    /// This holds because the caller passes only durable images, and a store does not overwrite
-    /// data that it still needs.
+    /// Resumes reading from where the previous call stopped. All data that the current state
+    /// depends on must still be present and unchanged. This is guaranteed because the caller only
+    /// passes durable images, and a store never overwrites data that it still needs.
     fn advance(&mut self, images: &dyn Images) -> Advance;
 
-    /// Whether these bytes are a record that was written completely, but cannot be read, so that
-    /// the log ends there.
+    /// Returns `true` if these bytes are a fully written record that cannot be read back, which
+    /// means that the log ends at this record.
     fn is_unreadable(&self, _file: &FileName, _offset: u64, _bytes: &[u8]) -> bool {
         false
     }
 
-    /// What is wrong with a record that [is unreadable](Self::is_unreadable), if the auditor can tell.
+    /// Describes why a record [is unreadable](Self::is_unreadable), if the auditor can determine
+    /// the cause.
     fn flaw(&self, _record: &[u8]) -> Option<String> {
         None
     }
 
-    /// Whether a process could start from these files.
+    /// Checks that a process could start from these files.
     ///
     /// # Errors
-    /// Why the process could not start.
+    /// Returns an error with the reason if the process could not start.
     fn try_start(&self, _images: &dyn Images) -> Result<(), String> {
         Ok(())
     }
 
-    /// The range of offsets at which the log holds what was written last. Corruption in this range
-    /// looks like a torn tail. A process that starts must notice any corruption before this range,
-    /// if the corrupted data matters.
+    /// Returns the offset range of the most recently written part of the log. Corruption in this
+    /// range is indistinguishable from a torn write. On startup, a process must detect any
+    /// corruption before this range that affects data it needs.
     ///
-    /// Random runs corrupt every file of the disk, but only at offsets outside this range. `None`
-    /// if a process might not notice some corruption. Then random runs corrupt nothing.
+    /// Random runs may corrupt any file on the disk, but only at offsets outside this range. Return
+    /// `None` if the process cannot reliably detect corruption. In that case, random runs do not
+    /// corrupt any data.
     fn unproven(&self) -> Option<Range<u64>> {
         None
     }
 
-    /// The state that has been read so far.
+    /// Returns the state read so far.
     fn state(&self) -> &DurableState;
 
-    /// The changes of members among the entries that were removed from the beginning of the log, by
-    /// their indexes. A server may apply and compact an entry in one event.
+    /// Returns the membership changes that were removed from the log by compaction, keyed by index.
+    /// This is needed because a server may apply and compact an entry in a single event.
     fn compacted_changes(&self) -> Option<&BTreeMap<LogIndex, ConfChange>> {
         None
     }
 
-    /// Why the files were not read, if that is a limit of wavetank and no bug.
+    /// Returns the reason why the files could not be read, if the cause is a wavetank limitation
+    /// rather than a bug.
     fn unsupported(&self) -> Option<&str> {
         None
     }
 
-    /// An auditor of the same kind that has read nothing.
+    /// Creates a new auditor of the same kind that has not read anything yet.
     fn fresh(&self) -> Box<dyn Auditor>;
 
-    /// A copy that has read the same. `None` if there can be none.
+    /// Returns a copy of this auditor with the same state, or `None` if it cannot be copied.
     fn fork(&self) -> Option<Box<dyn Auditor>> {
         None
     }
 }
 
-/// What an auditor has read since its last call.
+/// The changes that an auditor found since it was last called.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Advance {
-    /// How many writes of the store were read.
+    /// The number of log store writes that were read.
     pub frames: u64,
-    /// The lowest index of the entries that were read before and are gone now, because they were
-    /// replaced by different entries or cut off.
+    /// The lowest index at which a previously read entry was overwritten or truncated.
     pub truncated_to: Option<LogIndex>,
-    /// Why the files cannot be read at all, if this is an error of the implementation.
+    /// The reason why the files are unreadable, if this is caused by a bug in the implementation.
     pub illegible: Option<String>,
 }
 
-/// The state that a server would find if it restarted now.
+/// The state that a server would recover if it restarted now.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct DurableState {
     /// The latest term.
     pub term: Term,
-    /// The vote in the latest term.
+    /// The vote cast in the latest term.
     pub vote: Option<NodeId>,
-    /// The last commit index written.
+    /// The most recently written commit index.
     pub commit: LogIndex,
-    /// The latest snapshot that the log names.
+    /// The latest snapshot that the log refers to.
     pub snapshot: Option<AuditSnapshot>,
-    /// The entry before the first one of the log. Everything up to here is covered by the snapshot.
+    /// The entry immediately before the first log entry. The snapshot covers all entries up to and
+    /// including this one.
     pub base: EntryId,
     /// The entries after the base, in order.
     pub log: Vec<AuditEntry>,
-    /// The changes of members among the entries of the log, by their indexes.
+    /// The membership changes in the log, keyed by index.
     pub changes: BTreeMap<LogIndex, ConfChange>,
 }
 
-/// A snapshot as an auditor finds it.
+/// A snapshot, as read by an auditor.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AuditSnapshot {
     /// The last entry that the snapshot covers.
     pub last: EntryId,
-    /// Whether the file of the snapshot is complete and undamaged.
+    /// Whether the snapshot file is complete and free of corruption.
     pub is_whole: bool,
-    /// The members when the last covered entry is applied.
+    /// The membership as of the last entry that the snapshot covers.
     pub members: Arc<Members>,
 }
 
 impl DurableState {
-    /// The last entry, or the [base](Self::base).
+    /// Returns the ID of the last entry, or the [base](Self::base) if the log is empty.
     pub fn last(&self) -> EntryId {
         let index = LogIndex(self.base.index.0 + self.log.len() as u64);
         self.log.last().map_or(self.base, |entry| EntryId { term: entry.term, index })
     }
 
-    /// The entry with this index, if it is in the log.
+    /// Returns the entry at `index`, if it is in the log.
     pub fn entry(&self, index: LogIndex) -> Option<AuditEntry> {
         let place = usize::try_from(index.0.checked_sub(self.base.index.0 + 1)?).ok()?;
         self.log.get(place).copied()
     }
 
-    /// The term of the entry with this index, if the log or its base has it.
+    /// Returns the term of the entry at `index`, if that entry is in the log or is its base.
     pub fn term_at(&self, index: LogIndex) -> Option<Term> {
         if index == self.base.index {
             Some(self.base.term)
@@ -183,31 +186,31 @@ impl DurableState {
         }
     }
 
-    /// Whether the entry `id` is in the log, or is the base of the log.
+    /// Returns `true` if the entry `id` is in the log or is its base.
     pub fn contains(&self, id: EntryId) -> bool {
         self.term_at(id.index) == Some(id.term)
     }
 
-    /// Whether the log no longer holds this index, and a whole snapshot covers it.
+    /// Returns `true` if `index` is no longer in the log but is covered by an intact snapshot.
     pub fn covers(&self, index: LogIndex) -> bool {
         let covered = |snapshot: &AuditSnapshot| snapshot.is_whole && index <= snapshot.last.index;
         index <= self.base.index && self.snapshot.as_ref().is_some_and(covered)
     }
 
-    /// Whether this entry is in the log or covered by a snapshot. A covered entry cannot be
-    /// compared, except for the term of the last one before the log.
+    /// Returns `true` if this entry is in the log or is covered by a snapshot. Entries covered by a
+    /// snapshot cannot be compared, except for the term of the base entry.
     pub fn holds(&self, index: LogIndex, entry: AuditEntry) -> bool {
         let at_base = index != self.base.index || entry.term == self.base.term;
         self.entry(index) == Some(entry) || (self.covers(index) && at_base)
     }
 }
 
-/// The part of an entry that an auditor keeps, to compare entries.
+/// The parts of an entry that an auditor stores in order to compare entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct AuditEntry {
     /// The term of the leader that created the entry.
     pub term: Term,
-    /// A digest of the entry's payload, see [`payload_digest`].
+    /// A digest of the entry's payload. See [`payload_digest`].
     pub digest: u64,
 }
 

@@ -1,30 +1,32 @@
-//! The checks: each compares every run with one invariant, after every event.
+//! Invariant checks. Each check verifies one invariant after every event of a run.
 //!
-//! The simulator passes [facts](Fact) to a check, one at a time. Each fact is about one server, but
-//! the check may look at the whole [cluster](ObservedServer) at that moment. The check also reports
-//! whether it was *exercised*, that is, whether the fact could have been a violation. A check that
-//! was never exercised has proved nothing. The counters of a run show this.
+//! The simulator passes [facts](Fact) to a check one at a time. Each fact concerns a single server,
+//! but the check can inspect the current state of the whole [cluster](ObservedServer). The check
+//! also reports whether it was *exercised*, meaning that the fact could have violated the
+//! invariant. A check that was never exercised proves nothing, so each run counts how often this
+//! happened.
 //!
-//! Built-in checks share identifiers with the implementations, but no logic. They [count
-//! quorums](crate::members) themselves, and read the configurations from the logs. An [independent
-//! reader](crate::audit) reads the disk for them. So one bug cannot affect both an implementation
-//! and the check that should find it. Only without such a reader do the checks use the members that
-//! an implementation reports.
+//! The built-in checks share identifier types with the implementations, but no logic. They [count
+//! quorums](crate::members) themselves and derive configurations from the logs, which they access
+//! through an [independent reader](crate::audit). As a result, a single bug cannot affect both an
+//! implementation and the check that is meant to catch it. The checks only fall back to the
+//! membership reported by the implementation if no such reader is available.
 //!
-//! Some checks look at steps, not outcomes: which votes elected a leader, where a term came from,
-//! why a leader committed. The chain of accidents in Figure 8 is seldom complete in a random run.
-//! But its wrong step, committing an entry of an earlier term by counting, happens in almost every
-//! run of an implementation with that bug.
+//! Some checks verify individual steps rather than outcomes, such as which votes elected a leader,
+//! where a term came from, or why a leader committed an entry. For example, a random run rarely
+//! produces the full sequence of failures in Figure 8. However, an implementation with that bug
+//! takes the incorrect step (committing an entry from an earlier term by counting replicas) in
+//! almost every run.
 //!
-//! For a check of your own, implement [`Check`] and pass it to the simulator. To add a built-in
-//! check, implement `BuiltIn` in a file beside the others, and add a line to [`built_in`], and its name to
-//! [`names`]. To prove that the check fires,
-//! add a Raft that violates the invariant to `wavetank/tests/seeds/broken.rs`.
-//! `UPDATE_GOLDEN=1 cargo test --test tidy` then lists the check in `docs/checks.md`.
+//! To write a custom check, implement [`Check`] and pass it to the simulator. To add a built-in
+//! check, implement `BuiltIn` in a new file next to the others, register it in [`built_in`], and
+//! add its name to [`names`]. To show that the check fires, add a Raft that violates the invariant
+//! to `wavetank/tests/seeds/broken.rs`. Then run `UPDATE_GOLDEN=1 cargo test --test tidy` to list
+//! the check in `docs/checks.md`.
 //!
-//! A check runs only when there is a fact. For a time limit, compare [`ObservedServer::clock`] when the
-//! leader sends a heartbeat, as `step_down.rs` does. Before a check demands progress, ask whether a
-//! correct leader without a quorum could make it.
+//! Checks only run in response to facts. To enforce a time limit, read [`ObservedServer::clock`]
+//! when the leader sends a heartbeat, as `step_down.rs` does. Before writing a check that requires
+//! progress, consider whether a correct leader could make that progress without a quorum.
 
 mod configurations;
 mod appended;
@@ -126,54 +128,56 @@ fn leader_of(term: Term, cluster: &[ObservedServer]) -> Option<NodeId> {
     cluster.iter().find(|server| server.led.contains(&term)).map(|server| server.id)
 }
 
-/// Something that has just happened on a server.
+/// Something that just happened on a server.
 #[derive(Clone, Copy, Debug)]
 pub enum Fact<'a> {
-    /// The state of the process before and after an event. Both are of the same incarnation.
+    /// The state of the process before and after an event. Both states belong to the same
+    /// incarnation.
     Observed {
-        /// Before the event.
+        /// The state before the event.
         before: &'a Observation,
-        /// After the event.
+        /// The state after the event.
         now: &'a Observation,
     },
-    /// The process has recovered, and this is its first state in this incarnation.
+    /// The process finished recovery. This is its first state in the new incarnation.
     Recovered {
-        /// The state.
+        /// The recovered state.
         now: &'a Observation,
-        /// The log of the process, if the implementation can show it.
+        /// The recovered log, if the implementation exposes it.
         log: Option<&'a LogSlice>,
     },
-    /// A message from a peer has arrived, and the process handles it now.
+    /// The process is about to handle a message from a peer.
     Received {
         /// The sender.
         from: NodeId,
         /// The description of the message.
         message: &'a Description,
     },
-    /// The process sends a message.
+    /// The process is sending a message.
     Sent {
         /// The receiver.
         to: NodeId,
         /// The description of the message.
         message: &'a Description,
     },
-    /// The process has handed something to its disk.
+    /// The process submitted a write to its disk.
     Wrote {
-        /// If the process has replaced entries, the last index before them.
+        /// If the write replaced existing entries, the index of the last entry that was kept.
         kept: Option<LogIndex>,
     },
-    /// More of the server's state is durable now.
+    /// More of the server's state became durable.
     Persisted,
-    /// The server has crashed, and what is left on its disk is known.
+    /// The server crashed, and the surviving contents of its disk are known.
     Crashed,
 }
 
-/// The kinds of [facts](Fact). Observations are divided by whether they show a change.
+/// The kind of a [`Fact`]. Observations are split into two kinds, depending on whether the state
+/// changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FactKind {
-    /// [`Fact::Observed`] with a change.
+    /// A [`Fact::Observed`] in which the state changed.
     Changed,
-    /// [`Fact::Observed`] without a change.
+    /// A [`Fact::Observed`] in which the state did not change.
     Unchanged,
     /// [`Fact::Recovered`].
     Recovered,
@@ -205,39 +209,40 @@ impl FactKind {
 /// The result of a check for one fact.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Finding {
-    /// The fact does not concern this check.
+    /// The fact is not relevant to this check.
     Unconcerned,
-    /// The invariant holds trivially: there was nothing to compare with.
+    /// The invariant holds trivially because there was nothing to compare.
     Trivial,
-    /// The invariant holds, and could have been violated.
+    /// The invariant holds, and this fact could have violated it.
     Holds,
     /// The invariant is violated.
     Violated(Box<ViolationDetails>),
 }
 
-/// How an invariant is violated.
+/// The details of an invariant violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ViolationDetails {
-    /// What was found, in a sentence that names servers, terms and indexes.
+    /// A one-sentence description that names the servers, terms and indexes involved.
     pub message: String,
-    /// The servers, terms and indexes concerned. The server and the term of the fact itself are
-    /// added later.
+    /// The servers, terms and indexes involved. The server and term of the fact itself are added
+    /// later.
     pub about: About,
 }
 
 impl Finding {
-    /// A violation, with a message that names servers, terms and indexes.
+    /// Creates a violation. The message should name the servers, terms and indexes involved.
     pub fn violated(message: impl Into<String>) -> Self {
         Self::Violated(Box::new(ViolationDetails { message: message.into(), about: About::default() }))
     }
 
-    /// Adds servers that the violation is about. The explanation then says what happened to them.
+    /// Marks these servers as involved in the violation, so that the explanation includes their
+    /// events.
     #[must_use]
     pub fn with(self, servers: impl IntoIterator<Item = NodeId>) -> Self {
         self.about(|about| about.servers(servers))
     }
 
-    /// Adds places in the log to what the violation is about.
+    /// Marks these log indexes as involved in the violation.
     #[must_use]
     pub fn at(self, indexes: impl IntoIterator<Item = LogIndex>) -> Self {
         self.about(|about| about.indexes(indexes))
@@ -249,7 +254,7 @@ impl Finding {
         self.about(|about| about.terms(terms))
     }
 
-    /// Says that the violation breaks this [rule](RULES), which a correct Raft may break on purpose.
+    /// Attributes the violation to a [rule](RULES) that a correct Raft may deliberately break.
     #[must_use]
     pub fn breaks(self, rule: &str) -> Self {
         debug_assert!(RULES.iter().any(|known| known.name == rule), "there is no rule {rule}");
@@ -270,7 +275,7 @@ impl Finding {
     }
 }
 
-/// The servers, terms and indexes that something is about.
+/// The servers, terms and indexes involved in a violation or an event.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct About {
@@ -278,41 +283,45 @@ pub struct About {
     pub servers: BTreeSet<NodeId>,
     /// The terms.
     pub terms: BTreeSet<Term>,
-    /// The places in the log.
+    /// The log indexes.
     pub indexes: BTreeSet<LogIndex>,
-    /// The client whose last request is concerned.
+    /// The client whose latest request is involved.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client: Option<ClientId>,
-    /// The state of the servers at the violation, in words. Servers in the same state share a line.
+    /// A description of each server's state at the time of the violation. Servers in the same state
+    /// share a line.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub state: Vec<String>,
-    /// The [rule](crate::invariants) that is broken, if an implementation may break it on purpose.
+    /// The [rule](crate::invariants) that was broken, if it is one that implementations may
+    /// deliberately break.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rule: Option<String>,
-    /// The part of the check's invariant that is broken, if it has several and this one is no rule.
+    /// The violated part of the invariant, if the invariant has several parts and this one is not a
+    /// rule.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clause: Option<Box<str>>,
-    /// The message or the answer that has broken the invariant. It never arrives, so no trace shows it.
+    /// The message or client response that violated the invariant. It is never delivered, so it
+    /// does not appear in the trace.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sent: Option<String>,
-    /// The panic of a process, if its place in the source is known.
+    /// The panic that caused the violation, if its source location is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub panic: Option<Box<Panicked>>,
-    /// Whether a program has found the violation itself, and has ended with it. Then `clause` is its
-    /// whole invariant.
+    /// Whether an external implementation detected the violation itself and exited. If so, `clause`
+    /// contains the entire invariant.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_self_reported: bool,
 }
 
-/// A panic, or the crash of a program in another language.
+/// A panic, or a crash of an implementation written in another language.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Panicked {
-    /// What the process said.
+    /// The panic message.
     pub message: String,
-    /// The place in its source.
+    /// The source location of the panic.
     pub place: String,
-    /// Whether the process is a program in another language.
+    /// Whether the implementation is written in another language.
     pub is_program: bool,
 }
 
@@ -331,7 +340,7 @@ impl About {
         self
     }
 
-    /// Adds these places in the log.
+    /// Adds these log indexes.
     #[must_use]
     pub fn indexes(mut self, indexes: impl IntoIterator<Item = LogIndex>) -> Self {
         self.indexes.extend(indexes);
@@ -371,78 +380,81 @@ impl Fact<'_> {
     }
 }
 
-/// Makes one check for one run.
+/// A factory that creates a new instance of a check for each run.
 pub type MakeCheck = Arc<dyn Fn() -> Box<dyn Check> + Send + Sync>;
 
-/// Compares a run with an invariant.
+/// Verifies an invariant during a run.
 pub trait Check: Send {
-    /// The name of the check; for a property in Figure 3 of the Raft paper, the property's name.
+    /// Returns the name of the check. Checks for the properties in Figure 3 of the Raft paper are
+    /// named after the property.
     fn name(&self) -> &'static str;
 
-    /// What must always hold, and which source says so. This text is shown with every violation.
+    /// Returns a description of the invariant and its source. This text is shown with every
+    /// violation.
     fn invariant(&self) -> Option<&'static str> {
         None
     }
 
-    /// Whether the check wants facts of this kind. The simulator calls this function once. Every
-    /// event has several facts, so runs are faster if a check takes only those that concern it.
+    /// Returns `true` if the check should receive facts of this kind. The simulator calls this
+    /// method once. Every event produces several facts, so runs are faster if a check only
+    /// subscribes to the kinds it needs.
     fn wants(&self, kind: FactKind) -> bool {
         _ = kind;
         true
     }
 
-    /// Whether the check wants [unchanged](FactKind::Unchanged) states even if the simulator has found
-    /// nothing new in the server's log since the last one. So it is after most events.
+    /// Returns `true` if the check should receive [unchanged](FactKind::Unchanged) states even when
+    /// the server's log has not changed since the previous observation. This is the case after most
+    /// events.
     fn wants_idle_servers(&self) -> bool {
         true
     }
 
-    /// Looks at a fact about the server at `position` of the cluster. Not all servers need
-    /// be [members](ObservedServer::members).
+    /// Checks a fact about the server at `position` in `cluster`. The slice may include servers
+    /// that are not [members](ObservedServer::members).
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding;
 
-    /// Looks at an answer that the server at `position` of the cluster has given to a client.
+    /// Checks a response that the server at `position` in `cluster` sent to a client.
     fn check_answer(&mut self, answer: &Answer<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         _ = (answer, position, cluster);
         Finding::Unconcerned
     }
 
-    /// A copy that remembers the same. `None` if there can be none. With copies, failures are reduced
-    /// faster: what many runs have in common is run only once.
+    /// Returns a copy of this check with the same state, or `None` if it cannot be copied. Copying
+    /// speeds up shrinking, because a prefix shared by many runs only has to be executed once.
     fn fork(&self) -> Option<Box<dyn Check>> {
         None
     }
 
-    /// Adds everything that the check remembers, for [exhaustive searches](crate::exhaustive).
-    /// Returns `false` if it cannot, which is the default. A check that remembers nothing returns
-    /// `true`.
+    /// Hashes the state of the check for [model checking](crate::exhaustive). Returns `false` if
+    /// this is not supported, which is the default. A stateless check should return `true`.
     fn hash_state(&self, state: &mut StateHasher) -> bool {
         _ = state;
         false
     }
 }
 
-/// The answer of a server to the last request of a client. Refusals are not shown.
+/// A server's response to a client's latest request. Rejections are not passed to checks.
 #[non_exhaustive]
 pub struct Answer<'a> {
-    /// The id of the request; the same for all attempts.
+    /// The request ID, which is the same for all attempts.
     pub id: RequestId,
-    /// The request, encoded.
+    /// The encoded request.
     pub request: &'a Bytes,
-    /// The answer, encoded.
+    /// The encoded response.
     pub reply: &'a Bytes,
-    /// The highest commit index of any server when the client sent the request for the first time.
+    /// The highest commit index on any server when the client first sent the request.
     pub committed: LogIndex,
     /// The highest index that any leader had applied by then. Clients may have been told of it.
     pub(crate) applied_by_leader: LogIndex,
-    /// The configurations that were in force on any server when the client first sent the request.
+    /// The configurations that were in effect on any server when the client first sent the request.
     pub members: &'a [Arc<Members>],
-    /// Whether the server can have heard from a given other server, directly or through others,
-    /// since the client first sent the request.
+    /// Returns `true` if this server could have heard from the given server, directly or
+    /// indirectly, since the client first sent the request.
     pub has_heard: &'a dyn Fn(NodeId) -> bool,
-    /// Like `has_heard`, but the time begins one longest election timeout before the request.
+    /// Like `has_heard`, but the window starts one maximum election timeout before the request.
     pub has_heard_lately: &'a dyn Fn(NodeId) -> bool,
-    /// The state of the server after the answer.
+    /// The state of the server after it responded.
     pub now: &'a Observation,
 }
 
@@ -457,7 +469,7 @@ impl fmt::Debug for Answer<'_> {
     }
 }
 
-/// All built-in checks of a cluster's inner state.
+/// Creates all built-in checks that inspect the internal state of a cluster.
 pub fn built_in() -> Vec<Box<dyn Check>> {
     vec![
         Box::new(ElectionSafety::default()),
@@ -482,7 +494,7 @@ pub fn built_in() -> Vec<Box<dyn Check>> {
     ]
 }
 
-/// A built-in check. All of them can be copied. See [`Check`] for what each part means.
+/// A built-in check. All built-in checks can be copied. See [`Check`] for the meaning of each item.
 #[doc(hidden)]
 pub trait BuiltIn: Clone + Hash + Send + 'static {
     const NAME: &'static str;
@@ -531,18 +543,18 @@ impl<C: BuiltIn> Check for C {
     }
 }
 
-/// How often a check ran, and how often it was exercised.
+/// Counts how often a check ran and how often it was exercised.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CheckCounters {
-    /// How often the check looked at a fact that concerns it.
+    /// The number of relevant facts that the check evaluated.
     pub evaluations: u64,
-    /// How often such a fact could have violated the invariant.
+    /// The number of those facts that could have violated the invariant.
     pub non_trivial: u64,
 }
 
 impl CheckCounters {
-    /// Adds another run's counters.
+    /// Adds the counters from another run.
     pub fn add(&mut self, other: Self) {
         let Self { evaluations, non_trivial } = other;
         self.evaluations += evaluations;
@@ -568,40 +580,40 @@ impl CheckCounters {
     }
 }
 
-/// An invariant is violated.
+/// A violation of an invariant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
     /// The check that found the violation.
     pub check: String,
     /// The event after which the violation was found.
     pub event: u64,
-    /// What was found.
+    /// A description of the violation.
     pub message: String,
-    /// The servers, terms and indexes that the violation is about.
+    /// The servers, terms and indexes involved.
     pub about: About,
 }
 
 impl Violation {
-    /// A violation that is about no server in particular.
+    /// Creates a violation that does not involve any particular server.
     pub fn new(check: &str, event: u64, message: String) -> Self {
         Self { check: check.to_owned(), event, message, about: About::default() }
     }
 
-    /// Adds the message between servers that has broken the invariant.
+    /// Attaches the peer message that violated the invariant.
     #[doc(hidden)]
     pub fn add_sent(&mut self, sent: String) {
         self.message += &sent_line(&sent);
         self.about.sent = Some(sent);
     }
 
-    /// What was found, without the [message that was sent](About::sent).
+    /// Returns the description of the violation without the [offending message](About::sent).
     pub fn finding(&self) -> &str {
         let line = self.about.sent.as_deref().map(sent_line).unwrap_or_default();
         self.message.strip_suffix(&line).unwrap_or(&self.message)
     }
 }
 
-/// Begins the line of a violation's message that has the message with which a server broke the rule.
+/// The prefix of the line in a violation's description that shows the offending message.
 pub const SENT: &str = "with this message: ";
 
 fn sent_line(sent: &str) -> String {
@@ -613,7 +625,7 @@ impl fmt::Display for Violation {
         write!(f, "{} violated at event {}: {}", self.check, self.event, self.message)?;
         // This check finds that something does not happen, so the state is all there is to see.
         if self.check == names::LIVENESS && !self.about.state.is_empty() {
-            f.write_str("\nin the end:")?;
+            f.write_str("\nfinal state:")?;
             self.about.state.iter().try_for_each(|line| write!(f, "\n  {line}"))?;
         }
         Ok(())

@@ -1,7 +1,7 @@
-//! The invariant of each check, with its source.
+//! The invariant that each check verifies, with a reference to its source.
 //!
-//! "Paper" is "In Search of an Understandable Consensus Algorithm (Extended Version)",
-//! "dissertation" is "Consensus: Bridging Theory and Practice".
+//! "Paper" refers to "In Search of an Understandable Consensus Algorithm (Extended Version)", and
+//! "dissertation" refers to "Consensus: Bridging Theory and Practice".
 
 use super::checks::{Violation, built_in};
 pub use super::rules::{RULES, Rule, Warnings, declaration, depends_on_design, find};
@@ -11,27 +11,33 @@ use crate::checking::names;
 const OTHERS: &[(&str, &str)] = &[
     (
         names::LINEARIZABILITY,
-        "all answers fit one order, in which each operation takes effect between its request and its answer (paper, §8).",
+        "all responses are consistent with a single order in which each operation takes effect between its \
+         request and its response (paper, §8).",
     ),
     (
         names::LIVENESS,
-        "once all faults are healed, a leader is elected, every client is answered and all logs agree. Members change on request. A leader transfers its leadership on request, and is replaced when it crashes (paper, §5.2; dissertation, §3.10, §4).",
+        "once all faults are healed, a leader is elected, every client gets a response and all logs \
+         converge. Requested membership changes and leadership transfers complete, and a crashed leader is \
+         replaced (paper, §5.2; dissertation, §3.10, §4).",
     ),
     (
         names::OBSERVATION,
-        "`observe` shows what the Raft has in memory, and the disk is never ahead of that. If this fails, `observe` is wrong.",
+        "`observe` returns the Raft's in-memory state, and the disk is never ahead of that state. A \
+         violation indicates a bug in `observe`.",
     ),
     (names::IMPOSSIBLE_MESSAGE, "no server sends a message that a correct server could not send."),
     (
         names::PANIC,
-        "a process does not panic, and a program in another language gives valid answers, whatever they receive.",
+        "no input causes a process to panic, or an implementation in another language to return an invalid \
+         response.",
     ),
-    (names::LIVELOCK, "a process does not stay busy so long that virtual time stands still."),
-    (names::FLOOD, "a server sends no faster than the others can receive."),
-    (names::HALT, "a process halts only if its disk fails, or after an operator error."),
+    (names::LIVELOCK, "a process never stays busy for so long that virtual time stops advancing."),
+    (names::FLOOD, "a server does not send messages faster than its peers can receive them."),
+    (names::HALT, "a process only halts after a disk failure or an operator error."),
     (
         names::OPERATOR_MISTAKE,
-        "a server refuses to serve after an operator error, if its implementation declares that it notices this error (`Semantics::notices`).",
+        "after an operator error, a server refuses to serve if its implementation declares that it detects \
+         that error (`Semantics::notices`).",
     ),
 ];
 
@@ -59,7 +65,7 @@ fn all() -> impl Iterator<Item = (&'static str, &'static str)> {
     checks.chain(OTHERS.iter().copied())
 }
 
-/// The built-in checks.
+/// Returns the names of the built-in checks.
 pub fn checks() -> impl Iterator<Item = &'static str> {
     all().map(|(check, _)| check)
 }
@@ -70,13 +76,13 @@ pub(crate) fn is_excused(check: &str) -> bool {
     !LOSSES.contains(&check) && of(check).is_some()
 }
 
-/// The invariant of a built-in check; `None` for other checks.
+/// Returns the invariant of a built-in check, or `None` for any other check.
 pub fn of(check: &str) -> Option<&'static str> {
     all().find(|(name, _)| *name == check).map(|(_, invariant)| invariant)
 }
 
-/// The part of its check's invariant that a violation breaks, or else the whole invariant. `None` for a check
-/// that is not built in.
+/// Returns the part of the invariant that was violated, falling back to the check's whole
+/// invariant. Returns `None` if the check is not built in.
 pub fn broken_by(violation: &Violation) -> Option<String> {
     let Violation { check, about, .. } = violation;
     let source = SOURCES.iter().find(|(name, _)| name == check).map(|(_, source)| source);

@@ -1,8 +1,8 @@
-//! The members of a cluster (§4), as the checks work them out.
+//! Cluster membership (§4), as computed by the checks.
 //!
-//! The checks have their own, simple code for this. With the implementations they share only the
-//! format in which the log holds a change, and not the code that interprets the change. So if an
-//! implementation handles a change wrongly, the checks notice.
+//! The checks use their own simple membership logic. They share the log format of a membership
+//! change with the implementations, but not the code that interprets it. This allows them to detect
+//! an implementation that handles a change incorrectly.
 
 use std::{collections::BTreeSet, fmt};
 
@@ -13,23 +13,24 @@ use crate::environment::order::inserted;
 /// A set of servers.
 pub type Servers = BTreeSet<NodeId>;
 
-/// The members of a cluster at some index of its log.
+/// The membership of a cluster at a given log index.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Members {
-    /// The voters. In a joint configuration, the new voters.
+    /// The voters, or the new voters in a joint configuration.
     pub incoming: Servers,
-    /// In a joint configuration, the old voters, whose majority is needed as well. Otherwise empty.
+    /// The old voters in a joint configuration, of which a majority is also required. Empty if the
+    /// configuration is not joint.
     pub outgoing: Servers,
-    /// The servers that get the log and have no vote.
+    /// The servers that replicate the log but do not vote.
     pub learners: Servers,
     /// Old voters that become learners when the joint configuration ends.
     pub learners_next: Servers,
-    /// Whether a joint configuration ends without another request.
+    /// Whether the cluster leaves the joint configuration automatically.
     pub leaves_by_itself: bool,
 }
 
 impl Members {
-    /// The members when a cluster begins.
+    /// Creates the initial membership of a cluster.
     pub fn founding(
         voters: impl IntoIterator<Item = NodeId>,
         learners: impl IntoIterator<Item = NodeId>,
@@ -37,23 +38,23 @@ impl Members {
         Self { incoming: inserted(voters), learners: inserted(learners), ..Self::default() }
     }
 
-    /// Whether decisions need two majorities.
+    /// Returns `true` if this is a joint configuration, in which decisions require two majorities.
     pub fn is_joint(&self) -> bool {
         !self.outgoing.is_empty()
     }
 
-    /// Whether a server is a voter, old or new.
+    /// Returns `true` if the server is an old or a new voter.
     pub fn votes(&self, id: NodeId) -> bool {
         self.incoming.contains(&id) || self.outgoing.contains(&id)
     }
 
-    /// Whether a server is a member, with or without a vote.
+    /// Returns `true` if the server is a voter or a learner.
     pub fn contains(&self, id: NodeId) -> bool {
         self.votes(id) || self.learners.contains(&id)
     }
 
-    /// Whether the servers for which `agrees` holds can decide. In a joint configuration, this
-    /// takes a majority of the old voters and one of the new.
+    /// Returns `true` if the servers for which `agrees` returns `true` form a quorum. A joint
+    /// configuration requires a majority of both the old and the new voters.
     pub fn is_quorum(&self, agrees: impl Fn(NodeId) -> bool) -> bool {
         self.halves().all(|half| half.len() < 2 * half.iter().filter(|id| agrees(**id)).count())
     }
@@ -84,9 +85,9 @@ impl Members {
         self.is_quorum(|voter| voter == id)
     }
 
-    /// Whether every quorum of one configuration shares a server with every quorum of the other
-    /// (§4.1, §4.3). This holds if each configuration has a set of voters such that majorities of
-    /// the two sets always overlap.
+    /// Returns `true` if every quorum of this configuration overlaps with every quorum of `other`
+    /// (§4.1, §4.3). This is the case if there is a voter set in each configuration such that
+    /// majorities of the two sets always overlap.
     pub fn must_meet(&self, other: &Self) -> bool {
         let majority = |half: &Servers| half.len() / 2 + 1;
         self.halves().any(|ours| {
@@ -99,7 +100,8 @@ impl Members {
         std::iter::once(&self.incoming).chain(self.is_joint().then_some(&self.outgoing))
     }
 
-    /// The members after a change. `None` if the change does not fit, and so has no effect.
+    /// Returns the membership after applying `change`, or `None` if the change is invalid for this
+    /// configuration and therefore has no effect.
     pub fn after(&self, change: &ConfChange) -> Option<Self> {
         let ConfChange { transition, changes, context: _ } = change;
         match (transition, changes.len(), self.is_joint()) {
@@ -149,7 +151,7 @@ impl Members {
         (!members.incoming.is_empty()).then_some(members)
     }
 
-    /// Whether an implementation reports the same members.
+    /// Returns `true` if the configuration reported by an implementation has the same members.
     pub fn are(&self, reported: &Configuration) -> bool {
         let half = |half: &Servers, reported: &Majority| half.iter().eq(reported.voters());
         let outgoing = match reported.voters().outgoing() {
@@ -200,7 +202,7 @@ impl fmt::Display for Members {
     }
 }
 
-/// Servers in a row, with spaces between them.
+/// Formats server IDs as a space-separated list.
 pub fn listed<'a>(ids: impl IntoIterator<Item = &'a NodeId>) -> String {
     ids.into_iter().map(NodeId::to_string).collect::<Vec<_>>().join(" ")
 }

@@ -1,7 +1,7 @@
-//! The names of the built-in checks, as [violations](super::checks::Violation) have them.
+//! The names of the built-in checks, as they appear in [violations](super::checks::Violation).
 //!
-//! Checks of users have names too, so a name is a string and no enum. Code that treats one check in a special
-//! way names it by its constant.
+//! Names are strings rather than an enum because user-defined checks have names too. Code that
+//! special-cases a check should refer to it by its constant.
 
 #![expect(missing_docs, reason = "`invariants` says what each check demands")]
 
@@ -45,13 +45,14 @@ pub const UNSUPPORTED: &str = "Unsupported";
 // A run is not the same twice.
 pub const DETERMINISM: &str = "Determinism";
 
-/// Whether this check judges what clients are answered. A wrong clock makes it fail a correct lease.
+/// Returns `true` if this check verifies the responses sent to clients. With a faulty clock, even a
+/// correct lease implementation can fail such a check.
 #[doc(hidden)]
 pub fn is_about_answers(check: &str) -> bool {
     matches!(check, FRESH_ANSWERS | LINEARIZABILITY)
 }
 
-/// If this check finds that a quorum is missing: the kind of replies that a server counts for it.
+/// If this check detects a missing quorum, returns the kind of reply that counts toward the quorum.
 #[doc(hidden)]
 pub fn counted_reply(check: &str) -> Option<MessageKind> {
     match check {
@@ -62,7 +63,8 @@ pub fn counted_reply(check: &str) -> Option<MessageKind> {
     }
 }
 
-/// Whether this check finds that something does not happen. No single event is to blame then.
+/// Returns `true` if this check detects a lack of progress, which cannot be attributed to a single
+/// event.
 #[doc(hidden)]
 pub fn is_about_inaction(check: &str) -> bool {
     matches!(check, LIVENESS | CATCH_UP | EXPECTATION)
@@ -73,8 +75,8 @@ pub(crate) fn is_about_time(check: &str) -> bool {
     matches!(check, STEP_DOWN | CATCH_UP | PRE_VOTE_QUORUM)
 }
 
-/// Whether this check compares a server with its own past or its own disk. At which index they differ is
-/// then often chance.
+/// Returns `true` if this check compares a server with its own earlier state or its own disk. For
+/// these checks, the index at which the mismatch occurs is often incidental.
 #[doc(hidden)]
 pub fn is_about_one_server(check: &str) -> bool {
     [MONOTONIC, RECOVERY, SNAPSHOT_DURABILITY].contains(&check)

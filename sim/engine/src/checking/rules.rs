@@ -1,18 +1,18 @@
-//! Rules that a correct Raft may break on purpose.
+//! Rules that a correct Raft implementation may deliberately break.
 //!
-//! Every Raft must have the properties of Figure 3 of the Raft paper, and must count quorums
-//! correctly. Other invariants are stricter than safety needs: they find bugs early, or protect
-//! speed instead of safety. Some sound designs break such an invariant. Each such invariant is a
-//! [rule](RULES) with a name. To break a rule, an adapter
-//! [declares](wavetank_process::Semantics::deviations) it with a reason, or a test
-//! [allows](crate::implementation::deviating) it. The check still finds every other violation, and
-//! reports count how often the rule was broken.
+//! Every implementation must satisfy the properties in Figure 3 of the Raft paper and must count
+//! quorums correctly. Other invariants are stricter than safety requires: they catch bugs early, or
+//! they protect performance rather than safety. Because some sound designs break these invariants,
+//! each one is a named [rule](RULES). To opt out of a rule, either
+//! [declare](wavetank_process::Semantics::deviations) the deviation in the adapter, with a reason,
+//! or [allow](crate::implementation::deviating) it in a test. The check still detects all other
+//! violations, and reports show how often the rule was broken.
 //!
-//! Some rules describe one design among several, so they fail a run only if the implementation
-//! [declares](declaration) that design. Without the declaration, the checks still watch the part of
-//! the rule that holds in every design. A run that breaks it passes with a [warning](Warnings).
-//! A few rules belong to no such design, and fail a run only if they are
-//! [enforced](wavetank_process::Declaration::enforces) by name.
+//! Some rules are specific to one design, so they only fail a run if the implementation
+//! [declares](declaration) that design. Without the declaration, the checks still verify the part
+//! of the rule that applies to every design, and a run that breaks it passes with a
+//! [warning](Warnings). A few rules are not tied to any such design, and only fail a run if they
+//! are [enforced](wavetank_process::Declaration::enforces) by name.
 
 use std::collections::BTreeSet;
 
@@ -20,14 +20,14 @@ use wavetank_process::Semantics;
 
 use crate::checking::{checks::ObservedServer, names};
 
-/// A rule that a correct Raft may break on purpose.
+/// A rule that a correct Raft implementation may deliberately break.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rule {
     /// The name of the rule.
     pub name: &'static str,
-    /// The check to which the rule belongs.
+    /// The name of the check that verifies this rule.
     pub check: &'static str,
-    /// The rule in a sentence.
+    /// A one-sentence description of the rule.
     pub text: &'static str,
 }
 
@@ -43,125 +43,128 @@ const fn rule(name: &'static str, check: &'static str, text: &'static str) -> Ru
     Rule { name, check, text }
 }
 
-/// Every rule.
+/// All rules.
 pub const RULES: [Rule; 23] = [
     rule("vote-kept", names::MONOTONIC, "A server keeps its vote until the term ends."),
     rule(
         "committed-kept",
         names::MONOTONIC,
-        "A server never rewrites an entry that it knows to be committed.",
+        "A server never overwrites an entry that it knows is committed.",
     ),
-    rule("vote-durable", names::VOTES, "A crash does not take back a vote that was sent."),
+    rule("vote-durable", names::VOTES, "Once a vote has been sent, it survives a crash."),
     rule(
         "written-before-sent",
         names::PROMISES,
-        "What a message promises is durable before the message leaves.",
+        "A server persists the state that a message promises before sending the message.",
     ),
     rule(
         "term-by-election",
         names::TERM_ORIGIN,
-        "A server enters a term only after a server has campaigned in it.",
+        "A server only enters a term after some server has started an election in that term.",
     ),
     rule(
         "pre-vote-majority",
         names::PRE_VOTE_QUORUM,
-        "After a pre-vote, a server campaigns only if a majority granted it.",
+        "After a pre-vote, a server only starts an election if a majority granted the pre-vote.",
     ),
     rule(
         "pre-vote-log-compared",
         names::PRE_VOTE_QUORUM,
-        "A server grants no pre-vote to a log behind its own.",
+        "A server does not grant a pre-vote to a candidate whose log is behind its own.",
     ),
     rule(
         "leadership-kept",
         names::STEP_DOWN,
-        "A leader that hears from a quorum does not step down, unless its disk hangs.",
+        "A leader that is in contact with a quorum does not step down unless its disk hangs.",
     ),
     rule(
         "deaf-leader-steps-down",
         names::STEP_DOWN,
-        "With CheckQuorum, a leader that does not hear from a quorum steps down.",
+        "With CheckQuorum, a leader steps down when it loses contact with a quorum.",
     ),
     rule(
         "heard-leader-followed",
         names::STEP_DOWN,
-        "A server that hears from its leader does not campaign, unless it is told to.",
+        "A server that is in contact with its leader does not start an election unless asked to.",
     ),
     rule(
         "pre-vote-withheld",
         names::STEP_DOWN,
-        "With CheckQuorum, a server that hears from its leader grants no pre-vote.",
+        "With CheckQuorum, a server that is in contact with its leader does not grant pre-votes.",
     ),
     rule(
         "vote-request-ignored",
         names::STEP_DOWN,
-        "With CheckQuorum, a server that hears from its leader follows only a candidate told to campaign.",
+        "With CheckQuorum, a server that is in contact with its leader ignores vote requests, unless the \
+         candidate was asked to campaign.",
     ),
     rule(
         "own-term-committed",
         names::COMMIT_TERM,
-        "A leader commits entries by counting replicas only if they are of its own term.",
+        "A leader only commits entries by counting replicas if they are from its current term.",
     ),
     rule(
         "committed-on-majority",
         names::COMMIT_DURABILITY,
-        "A committed entry is on the disks of a majority.",
+        "A committed entry is durable on a majority of servers.",
     ),
     rule(
         "committed-by-new-members",
         names::COMMIT_DURABILITY,
-        "A membership change that counts when it is appended needs a majority of the new members to commit.",
+        "If membership changes take effect on append, committing one requires a majority of the new members.",
     ),
     rule(
         "one-change-at-a-time",
         names::CONFIGURATION_SAFETY,
-        "Voters change only after the previous change of voters is committed.",
+        "A leader only changes the set of voters after the previous such change has been committed.",
     ),
     rule(
         "answer-current",
         names::FRESH_ANSWERS,
-        "A server answers only after it has applied everything that was committed when the client asked.",
+        "Before replying to a client, a server applies every entry that was committed when the request was \
+         sent.",
     ),
     rule(
         "answer-confirmed",
         names::FRESH_ANSWERS,
-        "A server answers only after it has heard from a majority since the client asked.",
+        "A server only replies to a client if it has heard from a majority since the request was sent.",
     ),
     rule(
         "answer-recent",
         names::FRESH_ANSWERS,
-        "Even with a lease, a server answers only if it has heard from a majority within an election timeout before the client asked.",
+        "Even with a lease, a server only replies to a client if it heard from a majority no more than one \
+         election timeout before the request was sent.",
     ),
     rule(
         "laggard-served",
         names::CATCH_UP,
-        "A leader sends entries or a snapshot to each lagging follower that replies.",
+        "A leader sends entries or a snapshot to every lagging follower that responds.",
     ),
     rule(
         "old-reply-ignored",
         names::CATCH_UP,
-        "A leader ignores the replies to its messages of an earlier term.",
+        "A leader ignores replies to messages that it sent in an earlier term.",
     ),
     rule(
         "snapshot-needed",
         names::CATCH_UP,
-        "A leader does not keep sending snapshots to a follower that needs none.",
+        "A leader does not keep sending snapshots to a follower that does not need one.",
     ),
     rule(
         "request-answered",
         names::LIVENESS,
-        "While nothing fails, a leader answers or refuses every request.",
+        "In the absence of faults, a leader either answers or rejects every request.",
     ),
 ];
 
-/// Finds a rule by its name.
+/// Looks up a rule by name.
 ///
 /// # Errors
-/// When there is no such rule.
+/// Returns an error if no rule has this name.
 pub fn find(name: &str) -> Result<&'static Rule, String> {
     RULES.iter().find(|rule| rule.name == name).ok_or_else(|| {
         let names = RULES.map(|rule| rule.name).join(", ");
-        format!("there is no rule {name:?}; there are: {names}")
+        format!("unknown rule {name:?}; available rules: {names}")
     })
 }
 
@@ -209,14 +212,15 @@ fn needs_enforcing(rule: &str) -> bool {
     matches!(rule, "pre-vote-log-compared" | "pre-vote-withheld" | "vote-request-ignored")
 }
 
-/// The field of [`Semantics`] without which breaking this rule is only a warning. `None` if no field
-/// decides about the rule.
+/// Returns the name of the [`Semantics`] field that makes this rule mandatory, or `None` if no
+/// field controls the rule. Unless that field is set, breaking the rule only produces a warning.
 pub fn declaration(rule: &str) -> Option<&'static str> {
     DemandingField::of(rule).map(DemandingField::field)
 }
 
-/// Whether all rules of this check need a declaration or a design that many correct Rafts lack. Such
-/// a check may have nothing to apply, however many runs there are.
+/// Returns `true` if every rule of this check depends on a declaration or a design that many
+/// correct implementations do not have. Such a check may never be exercised, regardless of the
+/// number of runs.
 pub fn depends_on_design(check: &str) -> bool {
     matches!(check, names::STEP_DOWN | names::FRESH_ANSWERS | names::CATCH_UP)
 }
@@ -262,7 +266,7 @@ impl<'a> Consequence<'a> {
     }
 }
 
-/// The rules that a run has broken, and that the implementation neither demands nor deviates from.
+/// The rules broken during a run that the implementation has neither opted into nor opted out of.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Warnings {
     /// Whether each of the [`RULES`] was broken.
@@ -276,7 +280,7 @@ impl Warnings {
         }
     }
 
-    /// The names of the rules.
+    /// Returns the names of the broken rules.
     pub fn rules(self) -> impl Iterator<Item = &'static str> {
         let broken = RULES.into_iter().zip(self.is_broken).filter(|(_, is_broken)| *is_broken);
         broken.map(|(rule, _)| rule.name)

@@ -1,15 +1,16 @@
-//! Everything that can be done to a cluster, as data.
+//! The operations that can be performed on a cluster, represented as data.
 //!
-//! The fault injector, scenarios and recorded runs change a cluster only by an [`Action`], which
-//! [`Cluster::apply`](crate::cluster::Cluster::apply) carries out. Events from the event queue are
-//! recorded as actions too, so a list of actions describes a whole run.
+//! The fault injector, scenarios and recordings only modify a cluster by passing an [`Action`] to
+//! [`Cluster::apply`](crate::cluster::Cluster::apply). Events from the event queue are also
+//! recorded as actions, so a list of actions describes an entire run.
 //!
-//! To add an action, add a variant. The compiler then names each place that has to know it: how it is
-//! validated, carried out, recorded and traced, and which step of a script it is. So none of these matches
-//! has an arm for all other actions.
+//! To add an action, add a variant. The compiler will then point out the code that must validate,
+//! execute, record and trace it, and map it to a scenario step. For this reason, none of those
+//! matches has a wildcard arm.
 //!
-//! A fault that lasts has to end when all faults are healed. For the network, [`Action::MendAll`] and
-//! [`Action::SetNetwork`] do that. For a server, see `run/recovery.rs`.
+//! A persistent fault must be cleared when all faults are healed. For network faults,
+//! [`Action::MendAll`] and [`Action::SetNetwork`] do this. For server faults, see
+//! `run/recovery.rs`.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -30,113 +31,113 @@ pub use crate::language::WrongStart;
 #[doc(hidden)]
 pub use crate::compat::action::*;
 
-/// Something that is done to a cluster from outside.
+/// An external operation on a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Action {
-    /// Delivers a message now, even if it is due later.
+    /// Delivers a message immediately, even if it is not due yet.
     Deliver(MessageId),
-    /// Delivers an old message between servers: the last one on this link that is in flight and was
-    /// sent in `event` or earlier. While a [recording](crate::cluster::Entry) is played, a message
-    /// stays in flight after it has arrived.
+    /// Delivers an old message between servers. This selects the latest in-flight message on the
+    /// link that was sent in or before `event`. During [replay](crate::cluster::Entry), messages
+    /// remain in flight after they have been delivered.
     DeliverOld {
         /// The sender.
         from: NodeId,
         /// The receiver.
         to: NodeId,
-        /// The latest event that may have sent the message.
+        /// The latest event in which the message may have been sent.
         event: u64,
     },
-    /// Delivers a message between servers once more, even if it has arrived or was lost. This needs
-    /// [kept messages](crate::cluster::Keep::messages).
+    /// Delivers a message between servers again, even if it was already delivered or lost. Requires
+    /// that [messages are kept](crate::cluster::Keep::messages).
     Redeliver(MessageId),
-    /// Lets a server's disk answer a request.
+    /// Completes a pending request to a server's disk.
     Answer {
         /// The server.
         server: NodeId,
         /// The request.
         request: DiskRequestId,
     },
-    /// Fires the timer that a server's process has set.
+    /// Fires the timer set by a server's process.
     Wake(NodeId),
 
-    /// Starts a server, for the first time or again. It recovers from its disk.
+    /// Starts or restarts a server, which then recovers its state from disk.
     Start(NodeId),
-    /// Installs another version of the implementation on a server that is down.
+    /// Installs a different version of the implementation on a server that is down.
     ChangeVersion {
         /// The server.
         server: NodeId,
-        /// The version, from 1.
+        /// The version number, starting at 1.
         version: u64,
     },
-    /// Ends a server's process. Every completed write stays in the page cache.
+    /// Kills a server's process. Completed writes remain in the page cache.
     Crash(NodeId),
-    /// Stops a server in an orderly way: its process finishes its operations on files, and closes
-    /// them. Then it ends. Writes of a log that does not block are dropped, as in a crash.
+    /// Shuts down a server gracefully. The process finishes its file operations, closes its files
+    /// and exits. Pending writes of a non-blocking log are dropped, as in a crash.
     Stop(NodeId),
-    /// Cuts the power of a server. Each unsynced sector is kept, lost or torn.
+    /// Cuts power to a server. Each unsynced sector is kept, lost or torn.
     LosePower {
         /// The server.
         server: NodeId,
-        /// What becomes of the unsynced sectors; `None` to choose at random for each.
+        /// The outcome for the unsynced sectors, or `None` to choose randomly for each sector.
         fate: Option<Fates>,
     },
-    /// Loses a member permanently. It must be down or halted, and can never be started again. A
-    /// second member cannot be lost before the first is removed. The other members must be a
-    /// quorum.
+    /// Marks a member as permanently lost, so that it can never be restarted. The member must be
+    /// down or halted, and the remaining members must form a quorum. A second member cannot be lost
+    /// until the first has been removed.
     Abandon(NodeId),
-    /// Notes that a voter has a lasting fault from now on, so that [demands](Demand) concern only the
-    /// others. They must be a quorum without all such servers.
+    /// Marks a voter as having a persistent fault, so that [liveness requirements](Demand) only
+    /// apply to the other servers. The servers without such a fault must form a quorum.
     KeepFault {
         /// The server.
         server: NodeId,
         /// The fault.
         fault: LastingFault,
     },
-    /// Copies a server's disk, as a process that started now would find it. Only the latest copy of
+    /// Backs up a server's disk as a newly started process would see it. Only the latest backup of
     /// each disk is kept.
     BackUp(NodeId),
-    /// Makes an operator's mistake with a server that is down. The mistake takes effect when the
-    /// server starts.
+    /// Injects an operator error into a server that is down. The error takes effect when the server
+    /// starts.
     Mistake {
         /// The server.
         server: NodeId,
-        /// The mistake.
+        /// The operator error.
         mistake: WrongStart,
     },
-    /// Corrects an operator's mistake: a server that is down gets its own disk and founding members
-    /// back. This is impossible once the server has taken part in the cluster after the mistake.
+    /// Reverts an operator error by restoring the original disk and initial membership of a server
+    /// that is down. This fails if the server has participated in the cluster since the error.
     Correct(NodeId),
-    /// Pauses a server's process. It gets no input, and its timers do not fire.
+    /// Pauses a server's process. While paused, it receives no input and its timers do not fire.
     Pause(NodeId),
-    /// Holds the next thread of a server's process that comes to a place, until the process is resumed. Its
-    /// other threads go on.
+    /// Suspends the next thread of a server's process that reaches `place`, until the process is
+    /// resumed. Other threads keep running.
     Preempt {
         /// The server.
         server: NodeId,
-        /// The implementation's name of a lock or a send in its code.
+        /// The name that the implementation gives to a lock or send operation in its code.
         place: String,
     },
-    /// Resumes a paused process, and ends its preemptions. Inputs that have arrived in the meantime reach the
-    /// process now.
+    /// Resumes a paused process and any preempted threads. Inputs that arrived in the meantime are
+    /// delivered immediately.
     Resume(NodeId),
-    /// Gives a server's process an order of its operator.
+    /// Sends an operator request to a server's process.
     Order {
         /// The server.
         server: NodeId,
-        /// The order.
+        /// The request.
         control: Control,
     },
-    /// Moves a server's clock forward, and changes its rate.
+    /// Moves a server's clock forward and changes its rate.
     Skew {
         /// The server.
         server: NodeId,
-        /// How far the clock jumps ahead.
+        /// The amount by which the clock jumps forward.
         forward: Span,
-        /// How many parts per million the clock gains from now on, or loses if negative.
+        /// The new clock drift in parts per million. A negative value makes the clock run slow.
         ppm: i64,
     },
-    /// Changes how a server's disk behaves.
+    /// Changes the options of a server's disk.
     SetDisk {
         /// The server.
         server: NodeId,
@@ -150,145 +151,149 @@ pub enum Action {
         /// The fault.
         fault: DiskFault,
     },
-    /// Mends a server's disk: it has free space, and no operation fails any more. Damaged data
-    /// stays damaged.
+    /// Repairs a server's disk, so that it has free space and operations no longer fail. Corrupted
+    /// data is not restored.
     MendDisk(NodeId),
-    /// Lets a server's disk carry out only this many more requests, until the server restarts.
+    /// Makes a server's disk hang after the given number of requests, until the server restarts.
     Stall {
         /// The server.
         server: NodeId,
-        /// The number of requests.
+        /// The number of requests to complete before hanging.
         after: u64,
     },
-    /// Makes a server's state machine busy, from when it next has entries to apply. Only a cluster
-    /// with a limit for that has [busy state machines](wavetank_process::Tuning::max_busy_ticks).
+    /// Makes a server's state machine busy the next time it has entries to apply. The cluster must
+    /// be configured with a limit for [busy state
+    /// machines](wavetank_process::Tuning::max_busy_ticks).
     Busy {
         /// The server.
         server: NodeId,
-        /// For how many ticks: from 1 up to the limit.
+        /// The duration in ticks, from 1 to the configured limit.
         ticks: u64,
     },
 
-    /// Cuts the link from one server to another, also for messages that are in flight.
+    /// Cuts the link from one server to another. This also affects messages that are already in
+    /// flight.
     Cut {
         /// The sender on this link.
         from: NodeId,
         /// The receiver on this link.
         to: NodeId,
     },
-    /// Mends the link from one server to another.
+    /// Restores the link from one server to another.
     Mend {
         /// The sender on this link.
         from: NodeId,
         /// The receiver on this link.
         to: NodeId,
     },
-    /// Heals the network: mends every link.
+    /// Heals the network by restoring all links.
     MendAll,
-    /// Changes how the network behaves.
+    /// Changes the network options.
     SetNetwork(NetworkOptions),
     /// Drops a message.
     Drop(MessageId),
-    /// Duplicates a message between servers. The copy is due at the same moment.
+    /// Duplicates a message between servers. The copy is due at the same time as the original.
     Duplicate(MessageId),
     /// Holds a message back until it is released.
     Hold(MessageId),
-    /// Releases a message that is held. If it was due in the meantime, it arrives now.
+    /// Releases a held message. If the message is overdue, it is delivered immediately.
     Release(MessageId),
     /// Delays a message.
     Delay {
         /// The message.
         message: MessageId,
-        /// How much later the message arrives.
+        /// The additional delay.
         by: Span,
     },
 
-    /// Delivers all messages, and those sent in response, until only held messages are left. Disks
-    /// answer at once, clocks stand still, and a message that cannot arrive is lost.
+    /// Delivers all messages, including any sent in response, until only held messages remain. Disk
+    /// requests complete immediately, clocks do not advance, and undeliverable messages are
+    /// dropped.
     Settle,
-    /// Like [`Settle`](Self::Settle), but only for messages among these servers and all clients.
-    /// Messages from and to other servers wait, and while time stands still, their disks as well.
+    /// Like [`Settle`](Self::Settle), but only delivers messages among the given servers and all
+    /// clients. Messages to or from other servers stay in flight. While time is stopped, the disk
+    /// requests of other servers also stay pending.
     SettleAmong(Vec<NodeId>),
 
-    /// Adds a client, which begins at once.
+    /// Adds a client, which starts immediately.
     AddClient(ClientOptions),
-    /// Stops all clients from beginning new operations.
+    /// Prevents all clients from starting new operations.
     StopClients,
     /// Makes a client send a command to a server. The client stops waiting for its previous
     /// operation.
     Ask {
         /// The client.
         client: ClientId,
-        /// The command, encoded as in a request.
+        /// The command, in the same encoding as in a request.
         command: Bytes,
         /// The server.
         to: NodeId,
     },
-    /// Makes a client send its open request once more.
+    /// Makes a client resend its pending request.
     Retry {
         /// The client.
         client: ClientId,
         /// The server.
         to: NodeId,
     },
-    /// Makes a client stop waiting for an answer.
+    /// Makes a client stop waiting for a response.
     GiveUp(ClientId),
 
-    /// Checks liveness: if the cluster does not meet this demand, the run fails.
+    /// Checks liveness. The run fails if the cluster does not meet the given requirement.
     Claim(Demand),
 }
 
-/// Identifies a request to a disk: by the event in which the server made the request, and by its
-/// place among the requests of that event.
+/// Identifies a disk request by the event in which it was issued and its position among the
+/// requests of that event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "DiskAsked")]
 pub struct DiskRequestId {
-    /// The event in which the request was made.
+    /// The event in which the request was issued.
     pub event: u64,
-    /// How many requests the server had made before in the same event.
+    /// The number of requests that the server issued earlier in the same event.
     pub nth: u32,
 }
 
-/// What a cluster must have achieved some time after all faults have been healed.
+/// A liveness requirement that a cluster must meet some time after all faults have been healed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Demand {
-    /// Every client has its answer, and there is a leader.
+    /// Every client has received a response, and there is a leader.
     Answers,
-    /// Every member is up and has applied the whole log of the leader, and no joint configuration
-    /// is about to end by itself.
+    /// Every member is up and has applied the leader's entire log, and the cluster is not about to
+    /// leave a joint configuration automatically.
     Agreement,
-    /// As in [`Agreement`](Self::Agreement). Also, there is no joint configuration, and no member
-    /// is permanently lost.
+    /// Like [`Agreement`](Self::Agreement), but also requires that the configuration is not joint
+    /// and that no member is permanently lost.
     Settlement,
-    /// The client that was added last has got all its answers, and the members are in
-    /// [agreement](Self::Agreement), except one that is switched off.
+    /// The most recently added client has received all its responses, and the members are in
+    /// [agreement](Self::Agreement), except for one that is shut down.
     Service,
     /// This server has been added or removed, and the members are in [agreement](Self::Agreement).
     Membership {
         /// The server.
         server: NodeId,
-        /// Whether the server must be a member now, or must not.
+        /// Whether the server must be a member (`true`) or must not be one (`false`).
         belongs: bool,
     },
-    /// All members have applied the log up to this index. Clients may go on writing.
+    /// All members have applied the log up to this index. Clients may continue to write.
     Applied(LogIndex),
-    /// This server leads.
+    /// The given server is the leader.
     Leadership(NodeId),
     /// There is a leader.
     Leader,
-    /// No more than this many leaders have been elected since the run began.
+    /// At most the given number of leaders have been elected since the start of the run.
     Rest {
         /// The number of elections.
         elections: u64,
     },
-    /// The leader of this term has answered or refused the requests that the last clients have sent
-    /// once, or it is deposed.
+    /// The leader of this term has either been deposed, or has answered or rejected each request
+    /// that the most recently added clients sent without retrying.
     Replies(Term),
 }
 
 impl Action {
-    /// The servers that this action acts on.
+    /// Returns the servers that this action affects.
     pub fn servers(&self) -> Vec<NodeId> {
         match *self {
             Self::Cut { from, to } | Self::Mend { from, to } => vec![from, to],
@@ -389,104 +394,106 @@ impl Action {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Effect {
-    /// The action was carried out, and there is nothing more to report.
+    /// The action succeeded and has no further result.
     Done,
-    /// A server crashed. The report says what the crash did to the server's disk.
+    /// A server crashed. The report describes the effect on its disk.
     Crashed(CrashReport),
-    /// A process resumed, and this many inputs or threads had waited for that.
+    /// A process resumed.
     Resumed {
-        /// The number of inputs and threads.
+        /// The number of inputs and threads that were waiting for the process to resume.
         waited: u64,
     },
-    /// The process refused the order, for this reason.
+    /// The process rejected the operator request for the given reason.
     Refused(String),
 }
 
-/// Why an action could not be done. Then nothing has changed, with two exceptions: a message may be
-/// lost, and [`NeverSettles`](Self::NeverSettles) comes after many deliveries.
+/// The reason why an action could not be performed. A failed action leaves the cluster unchanged,
+/// with two exceptions: a message may be lost, and [`NeverSettles`](Self::NeverSettles) is only
+/// returned after many deliveries.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "each says in its message what it means")]
 pub enum Impossible {
-    #[error("a violation has ended the run")]
+    #[error("the run has already ended with a violation")]
     Over,
-    #[error("there is no {0}")]
+    #[error("{0} does not exist")]
     NoSuch(Endpoint),
-    #[error("it is running")]
+    #[error("the server is running")]
     Running,
-    #[error("it is permanently lost")]
+    #[error("the server is permanently lost")]
     Abandoned,
     #[error(
-        "it cannot be abandoned: it is no member, another member is permanently lost, or the others are no quorum without it"
+        "the server cannot be abandoned: it is not a member, another member is permanently lost, or the \
+         remaining members do not form a quorum"
     )]
     Needed,
-    #[error("a member is permanently lost, and after this change the others would be no quorum without it")]
+    #[error("a member is permanently lost, and the remaining members would lack a quorum after this change")]
     LeavesNoQuorum,
-    #[error("there is no version {0} of its program for it to start with")]
+    #[error("version {0} of the implementation is not available for this server")]
     NoSuchVersion(u64),
-    #[error("it is not running")]
+    #[error("the server is not running")]
     NotRunning,
-    #[error("it is down already")]
+    #[error("the server is already down")]
     DownAlready,
-    #[error("there is no copy of its disk")]
+    #[error("the server's disk has not been backed up")]
     NoBackup,
-    #[error("nothing would be different")]
+    #[error("this operator error would have no effect")]
     NoMistake,
-    #[error("it has had no operator error")]
+    #[error("the server has no operator error to correct")]
     NoMistakeMade,
-    #[error("it has taken part since the error, and its own disk lacks what it has promised")]
+    #[error("the server has made promises since the operator error that are missing from its original disk")]
     HasTakenPart,
-    #[error("it is not paused")]
+    #[error("the server is not paused")]
     NotPaused,
-    #[error("its clock runs so already")]
+    #[error("the server's clock already runs at this rate")]
     ClockRunsSo,
-    #[error("such a clock stands still, or is more than twice as fast as time")]
+    #[error("the clock would stop, or would run more than twice as fast as virtual time")]
     NoSuchClock,
-    #[error("its disk has this fault already")]
+    #[error("the server's disk already has this fault")]
     FaultInForce,
     #[error(
-        "nothing was written later that proves what stands there: damaged, it would pass for a torn tail"
+        "no later write proves that this data was durable, so corrupting it would look like a torn write"
     )]
     Unproven,
-    #[error("no state machine is ever busy in this cluster, unless `tuning` has `max_busy_ticks`")]
+    #[error("state machines can only be made busy if `max_busy_ticks` is set in `tuning`")]
     NeverBusy,
-    #[error("a state machine of this cluster is busy for 1 to {most} ticks")]
+    #[error("a state machine in this cluster can only be busy for 1 to {most} ticks")]
     #[expect(missing_docs, reason = "the message says it")]
     BusyFor { most: u64 },
-    #[error("its disk is not full, and nothing is to fail there")]
+    #[error("the server's disk is not full and has no pending failures")]
     DiskWell,
-    #[error("its disk was not asked that, or has answered")]
+    #[error("the disk request does not exist or has already completed")]
     NotAsked,
-    #[error("its disk has not answered what it was asked before about the same file")]
+    #[error("an earlier disk request for the same file has not completed yet")]
     NotItsTurn,
-    #[error("there is no such link, or it is cut already")]
+    #[error("the link does not exist or is already cut")]
     NoLinkToCut,
-    #[error("every link is whole")]
+    #[error("no links are cut")]
     AllWhole,
-    #[error("it is gone")]
+    #[error("the message is no longer in flight")]
     Gone,
-    #[error("it is held back")]
+    #[error("the message is being held")]
     Held,
-    #[error("it is not held back")]
+    #[error("the message is not being held")]
     NotHeld,
-    #[error("it is lost, for its link is cut")]
+    #[error("the message was lost because its link is cut")]
     LinkCut,
-    #[error("it is lost, for its receiver is down")]
+    #[error("the message was lost because its receiver is down")]
     ReceiverDown,
-    #[error("a client's connection repeats nothing: with two copies of a request no refusal would be final")]
+    #[error("client messages cannot be duplicated: a rejection would not be final if a copy could arrive")]
     OfClient,
-    #[error("after {0} deliveries there are still messages")]
+    #[error("messages are still in flight after {0} deliveries")]
     NeverSettles(u64),
-    #[error("the client has no open request")]
+    #[error("the client has no pending request")]
     NothingOpen,
-    #[error("this is no command: {0}")]
+    #[error("invalid command: {0}")]
     NoCommand(String),
-    #[error("it saves nothing yet, so it cannot restart")]
+    #[error("the server cannot restart because its implementation does not persist state yet")]
     SavesNothing,
-    #[error("it is still starting, or has no threads that can be held, as a Raft in Go has")]
+    #[error("the server is still starting, or has no preemptible threads (as a Raft written in Go does)")]
     NotPreemptible,
 }
 
-/// The result of an action, or why it could not be done.
+/// The result of an action, or the reason why it could not be performed.
 pub type Applied = Result<Effect, Impossible>;
 
 /// `Ok` if something could be done, and otherwise this error.

@@ -1,8 +1,10 @@
-//! What a server can know when it answers a client, for the checks of [`Answer`]s.
+//! Tracks what a server could have known when it responded to a client, for use by checks that
+//! inspect [`Answer`]s.
 //!
-//! Each server and each message has a vector clock: for every server, how many requests the clients
-//! had sent when that server last influenced it, directly or through other servers. The clocks show
-//! which servers can have influenced an answer after its request was sent.
+//! Every server and every message carries a vector clock. For each server, the clock stores the
+//! number of client requests that had been sent when that server last influenced the owner of the
+//! clock, directly or indirectly. This identifies the servers that could have influenced a response
+//! after its request was sent.
 
 use std::{hash::Hash, sync::Arc};
 

@@ -1,4 +1,4 @@
-//! Carries out actions. Every fault and every order of an operator comes through here.
+//! Executes actions. All faults and operator requests go through this module.
 
 use wavetank_process::{Control, Input, branches, raft_core::NodeId};
 
@@ -12,10 +12,10 @@ use crate::{
 };
 
 impl Cluster {
-    /// Carries out an action.
+    /// Applies an action to the cluster.
     ///
     /// # Errors
-    /// When the action is impossible.
+    /// Returns an error if the action is not possible in the current state.
     pub fn apply(&mut self, action: Action) -> Applied {
         possible(self.world.violation.is_none(), Impossible::Over)?;
         self.record_choices();

@@ -1,5 +1,5 @@
-//! What reports have to know of a cluster, and what its events do not show. It is the first event of a
-//! trace, so that a trace is all that a report needs.
+//! Information about a cluster that reports need but that events do not contain. It is stored in
+//! the first event of a trace, so that a report can be generated from the trace alone.
 
 use wavetank_process::{ClientId, Observation, Vocabulary, raft_core::NodeId};
 
@@ -8,50 +8,51 @@ use crate::{
     environment::time::{Span, Time},
 };
 
-/// See the [module's page](self).
+/// See the [module documentation](self).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Backdrop {
-    /// How many servers there are.
+    /// The number of servers.
     pub servers: u64,
-    /// The shortest election timeout.
+    /// The minimum election timeout.
     pub election_timeout: Span,
-    /// That of the first implementation.
+    /// The vocabulary of the first implementation.
     pub vocabulary: Vocabulary,
-    /// How the run has ended. `None` while it goes on, and if its last events were scheduled manually.
+    /// The final state of the run. `None` if the run is still in progress or its last events were
+    /// scheduled manually.
     pub end: Option<End>,
 }
 
-/// A cluster after the last event of its run.
+/// The state of a cluster after the last event of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct End {
-    /// The virtual time. The last event of the trace may be long before it.
+    /// The final virtual time, which may be much later than the last event in the trace.
     pub time: Time,
-    /// When the next event would have been due.
+    /// The time at which the next event would have been due.
     pub next_event: Option<Time>,
-    /// The servers that run, and have no fault.
+    /// The servers that are running and have no faults.
     pub healthy: Vec<HealthyServer>,
-    /// The clients whose last answer was a refusal.
+    /// The clients whose last response was a rejection.
     pub refused: Vec<ClientId>,
 }
 
-/// A server of which progress can be expected.
+/// A server that is expected to make progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct HealthyServer {
     /// The server.
     pub id: NodeId,
-    /// What its process shows.
+    /// The state reported by the server's process.
     pub state: Observation,
-    /// The configuration that is in force on it.
+    /// The configuration in effect on the server.
     pub members: Members,
-    /// What is on its disk; `None` without an auditor.
+    /// The durable state of the server, or `None` if there is no auditor.
     pub durable: Option<DurableState>,
 }
 
 impl Backdrop {
-    /// Which server is which, if the implementation numbers them in its own way.
+    /// Describes how server names map to the implementation's IDs, if it uses its own numbering.
     pub fn server_numbers(&self) -> Option<String> {
         let numbered =
             |id: u64| format!("n{id} is {}{}", if id == 1 { "server " } else { "" }, id % self.servers);

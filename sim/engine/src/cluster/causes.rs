@@ -1,4 +1,4 @@
-//! The events of a trace that a violation rests on.
+//! Finds the events in a trace that led to a violation.
 
 use litemap::LiteMap;
 use wavetank_process::{
@@ -13,14 +13,14 @@ use super::{
 use crate::checking::{checks::Violation, names};
 
 impl Violation {
-    /// The events that led to this violation at the end of a trace: what happened on the servers
-    /// that the violation is about, the messages that reached these servers, and in the same way
-    /// what had led the senders to send these messages.
+    /// Returns the events that led to this violation, which must be at the end of `trace`. These
+    /// are the events on the servers involved, the messages that those servers received and,
+    /// recursively, the events that caused those messages to be sent.
     pub fn leading_to<'t>(&self, trace: &'t [Event]) -> Vec<&'t Event> {
         self.causes(trace).into_iter().map(|place| &trace[place]).collect()
     }
 
-    /// The positions of these events in the trace.
+    /// Returns the positions in `trace` of the events that led to this violation.
     #[doc(hidden)]
     pub fn causes(&self, trace: &[Event]) -> Vec<usize> {
         // The position in the trace up to which each server matters.

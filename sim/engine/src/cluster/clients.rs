@@ -1,4 +1,4 @@
-//! The clients of a simulated cluster: when they act, and what they send and receive.
+//! Schedules the clients of a simulated cluster and handles their requests and responses.
 
 use bytes::Bytes;
 use linearizability::OperationId;
@@ -40,12 +40,12 @@ impl Cluster {
         self.reschedule_client(place);
     }
 
-    /// A client.
+    /// Returns the client at the given position.
     pub fn client(&self, place: usize) -> &Client {
         &self.clients[place].client
     }
 
-    /// How many clients there are.
+    /// Returns the number of clients.
     pub fn clients(&self) -> usize {
         self.clients.len()
     }

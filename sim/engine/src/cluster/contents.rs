@@ -1,8 +1,8 @@
-//! How the state machines of two servers differ, in words.
+//! Describes how the state machines of two servers differ.
 //!
-//! Checks compare digests, which say only that two states differ. So while a trace is kept, the
-//! state of the first server that reaches an index is also kept in words, and compared with the
-//! states of the servers that reach this index later.
+//! The checks compare digests, which only reveal that two states differ. When a trace is kept, this
+//! module also stores a textual form of the state of the first server to reach each index, and
+//! compares it with the states of servers that reach that index later.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
-//! Copies of clusters. A copy goes on exactly like its original, if the same is done to both.
+//! Copying of clusters. Given the same actions, a copy behaves exactly like the original.
 //!
-//! In this way, what many runs have in common is run only once: an [exhaustive
-//! search](crate::exhaustive) goes on from each state in every way.
+//! This allows a prefix shared by many runs to be executed only once. For example, [model
+//! checking](crate::exhaustive) explores every possible continuation of each state.
 
 use std::sync::Arc;
 
@@ -13,21 +13,21 @@ use crate::{
     environment::{choices::Choices, shared::Shared},
 };
 
-/// Why a cluster cannot be copied.
+/// The reason why a cluster cannot be copied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Uncopied {
     /// See [`Process::fork`](wavetank_process::Process::fork).
-    #[error("the process of {0} cannot be copied, or not now")]
+    #[error("the process on {0} cannot be copied, at least in its current state")]
     Process(NodeId),
     /// See [`Auditor::fork`](crate::audit::Auditor::fork).
-    #[error("the auditor of {0} cannot be copied")]
+    #[error("the auditor for {0} cannot be copied")]
     Auditor(NodeId),
     /// See [`Check::fork`](crate::checks::Check::fork).
     #[error("the check {0} cannot be copied")]
     Check(&'static str),
     /// See [`Recorder::fork`](crate::client::Recorder::fork).
-    #[error("the record of the clients cannot be copied")]
+    #[error("the client history recorder cannot be copied")]
     Recorder,
 }
 
@@ -41,13 +41,14 @@ enum Copied {
 }
 
 impl Cluster {
-    /// A copy of a cluster in which nothing happens except what is [played](Self::play).
+    /// Copies a manually scheduled cluster, which only runs the actions passed to
+    /// [`play`](Self::play).
     ///
     /// # Errors
-    /// When a part of the cluster cannot be copied.
+    /// Returns an error if any part of the cluster cannot be copied.
     ///
     /// # Panics
-    /// When other things happen in the cluster.
+    /// Panics if the cluster is not manually scheduled.
     pub fn fork(&self) -> Result<Self, Uncopied> {
         self.copy(Copied::All)
     }
@@ -71,7 +72,7 @@ impl Cluster {
 
 impl World {
     fn copy(&self, copied: Copied) -> Result<Self, Uncopied> {
-        assert!(self.is_manual, "only a cluster in which a recording is played can be copied");
+        assert!(self.is_manual, "only a cluster that is replaying a recording can be copied");
         let is_whole = copied == Copied::All;
         let server = |server: &ObservedServer| match is_whole {
             true => server.fork().ok_or(Uncopied::Auditor(server.id)),

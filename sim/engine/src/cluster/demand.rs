@@ -1,4 +1,4 @@
-//! Liveness: what a cluster must achieve after all faults have been healed.
+//! Liveness requirements that a cluster must meet after all faults have been healed.
 
 use std::fmt;
 
@@ -21,7 +21,7 @@ use crate::{
 type Tell<'a, T> = &'a dyn Fn(fmt::Arguments<'_>) -> T;
 
 impl Cluster {
-    /// What the cluster still lacks to meet a demand, or `None` if the demand is met.
+    /// Describes why the cluster does not meet a requirement yet, or returns `None` if it does.
     pub fn missing(&self, demand: Demand) -> Option<String> {
         self.lacks(demand, &|words| words.to_string())
     }
@@ -39,18 +39,18 @@ impl Cluster {
             Demand::Agreement => self.disagreement(false, tell),
             Demand::Settlement => {
                 let joint = self.stays_joint();
-                let joint = joint.then(|| tell(format_args!("a joint configuration has not been left")));
+                let joint = joint.then(|| tell(format_args!("the configuration is still joint")));
                 let lost = || {
                     let server = self.lost_member()?;
-                    Some(tell(format_args!("{server} is permanently lost, and still a member")))
+                    Some(tell(format_args!("{server} is permanently lost but is still a member")))
                 };
                 joint.or_else(lost).or_else(|| self.disagreement(false, tell))
             }
             Demand::Service => self.unserved(tell).or_else(|| self.disagreement(true, tell)),
             Demand::Membership { server, belongs } => {
-                let wanted = if belongs { "become a member" } else { "be removed" };
+                let wanted = if belongs { "added" } else { "removed" };
                 let unchanged = (!self.is_changed(server, belongs)).then(|| {
-                    tell(format_args!("{server} was to {wanted}, and the leader knows nothing of it"))
+                    tell(format_args!("the leader's configuration does not show {server} as {wanted}"))
                 });
                 unchanged.or_else(|| self.disagreement(false, tell))
             }
@@ -62,15 +62,11 @@ impl Cluster {
                         && server.observation.is_none_or(|shown| shown.applied < index)
                 })?;
                 let applied = late.observation.map_or_else(Default::default, |shown| shown.applied);
-                Some(tell(format_args!("{} has applied {applied}, and was to catch up to {index}", late.id)))
+                Some(tell(format_args!("{} has applied up to index {applied} instead of {index}", late.id)))
             }
             Demand::Leadership(server) => {
                 let leads = checks::leader(self.servers()).is_some_and(|leader| leader.id == server);
-                (!leads).then(|| {
-                    tell(format_args!(
-                        "{server} does not lead, although it was the target of a leadership transfer"
-                    ))
-                })
+                (!leads).then(|| tell(format_args!("the leadership transfer to {server} has not completed")))
             }
             Demand::Leader => self.no_leader(tell),
             Demand::Replies(term) => {
@@ -80,9 +76,9 @@ impl Cluster {
             Demand::Rest { elections } => {
                 (elections < self.world.tally.elections).then(|| match self.last_leaders() {
                     Some([(before, lost), (now, won)]) => tell(format_args!(
-                        "leaders keep being deposed: {lost} led {before}, and {won} was elected for {now}"
+                        "leaders keep being deposed: {lost} was leader in {before}, then {won} in {now}"
                     )),
-                    None => tell(format_args!("leaders keep being elected")),
+                    None => tell(format_args!("new leaders keep being elected")),
                 })
             }
         }
@@ -118,7 +114,7 @@ impl Cluster {
                 excused.filter_map(|server| Some(format!("{} {}", server.id, self.excuse(server.id)?)));
             let excuse = match excuses.collect::<Vec<_>>().join(" and ") {
                 none if none.is_empty() => "all faults were healed long ago".to_owned(),
-                excuses => format!("only {excuses}, and the others are a quorum"),
+                excuses => format!("only {excuses}, and the remaining servers form a quorum"),
             };
             let about = About {
                 rule: rule.map(str::to_owned),
@@ -184,13 +180,14 @@ impl Cluster {
     /// A line for each process that has halted, with its reason.
     fn halts(&self) -> String {
         let halted = self.simulated.iter().filter_map(|server| match server.status() {
-            Status::Halted { reason } => Some(format!("\n{} has halted. It says: \"{reason}\"", server.id())),
+            Status::Halted { reason } => Some(format!("\n{} halted with: \"{reason}\"", server.id())),
             _ => None,
         });
         halted.collect()
     }
 
-    /// A member that is down. After a phase with faults, only permanently lost members are down.
+    /// Returns a member that is down, if any. After a fault phase, only permanently lost members
+    /// are down.
     pub fn member_switched_off(&self) -> Option<NodeId> {
         let members = self.world.latest_members();
         let mut servers = self.servers().iter().zip(&*self.simulated);
@@ -204,16 +201,18 @@ impl Cluster {
         let server = &self.simulated[server];
         let is_off = *server.status() == Status::Down;
         let fault = server.lasting_fault.map(|fault| fault.to_string());
-        fault.or_else(|| is_off.then(|| "is switched off".to_owned()))
+        fault.or_else(|| is_off.then(|| "is shut down".to_owned()))
     }
 
-    /// Whether the leader is in a joint configuration that does not end by itself.
+    /// Returns `true` if the leader is in a joint configuration that it will not leave
+    /// automatically.
     pub fn stays_joint(&self) -> bool {
         let members = checks::leader(self.servers()).map(ObservedServer::members);
         members.is_some_and(|members| members.is_joint() && !members.leaves_by_itself)
     }
 
-    /// Whether all members hold the log of a leader that may wait for a command.
+    /// Returns `true` if the leader may be waiting for a command and all members have its entire
+    /// log.
     pub fn lacks_command(&self) -> bool {
         let Some((leader, Observation { last, .. })) = self.idle_leader() else { return false };
         let mut members = self.servers().iter().filter(|server| leader.members().contains(server.id));
@@ -239,7 +238,7 @@ impl Cluster {
     }
 
     fn unanswered<T>(&self, tell: Tell<'_, T>) -> Option<T> {
-        Some(tell(format_args!("{} still waits for an answer", self.waiting_client()?.id())))
+        Some(tell(format_args!("{} is still waiting for a response", self.waiting_client()?.id())))
     }
 
     fn waiting_client(&self) -> Option<&Client> {
@@ -274,11 +273,11 @@ impl Cluster {
     fn disagreement<T>(&self, some_off: bool, tell: Tell<'_, T>) -> Option<T> {
         let leader = checks::leader(self.servers());
         let Some((leader, target)) = leader.and_then(|leader| Some((leader, leader.observation?))) else {
-            return self.no_leader(tell).or_else(|| Some(tell(format_args!("the leader shows nothing"))));
+            return self.no_leader(tell).or_else(|| Some(tell(format_args!("the leader reports no state"))));
         };
         let members = leader.members();
         if members.is_joint() && members.leaves_by_itself {
-            return Some(tell(format_args!("the joint configuration of {members} has not ended")));
+            return Some(tell(format_args!("the cluster is still in the joint configuration ({members})")));
         }
         let server = self.behind(some_off)?;
         let id = server.id;
@@ -287,13 +286,13 @@ impl Cluster {
         Some(if last != target.last {
             let leader = leader.id;
             tell(format_args!(
-                "the log of {id} ends at {last}, and that of the leader {leader} at {}",
+                "{id}'s log ends at {last}, but the log of leader {leader} ends at {}",
                 target.last
             ))
         } else if commit < last.index {
-            tell(format_args!("{id} has the whole log, to {last}, but has committed only {commit}"))
+            tell(format_args!("{id} has the entire log up to {last}, but its commit index is only {commit}"))
         } else {
-            tell(format_args!("{id} has committed {commit}, but has applied only {applied}"))
+            tell(format_args!("{id} has commit index {commit}, but its applied index is only {applied}"))
         })
     }
 
@@ -313,19 +312,19 @@ impl Cluster {
 /// The part of the invariant of liveness that a demand stands for.
 fn clause(demand: Demand) -> &'static str {
     match demand {
-        Demand::Answers => "once all faults are healed, a leader is elected, and every client is answered",
+        Demand::Answers => "once all faults are healed, a leader is elected and every client gets a response",
         Demand::Leader => "a majority of the voters elects a leader",
         Demand::Service => "a majority serves clients, and each running member applies the leader's log",
         Demand::Agreement | Demand::Applied(_) => {
             "once all faults are healed, all members apply the leader's log"
         }
         Demand::Settlement => {
-            "once all faults are healed, membership changes end, and all apply the same log"
+            "once all faults are healed, membership changes complete and all members apply the same log"
         }
-        Demand::Membership { .. } => "members change on request, and all of them apply the leader's log",
-        Demand::Leadership(_) => "a leader transfers its leadership on request",
-        Demand::Replies(_) => "a leader answers or refuses every request",
-        Demand::Rest { .. } => "while nothing fails, a leader keeps leading",
+        Demand::Membership { .. } => "membership changes complete, and all members apply the leader's log",
+        Demand::Leadership(_) => "a requested leadership transfer completes",
+        Demand::Replies(_) => "a leader either answers or rejects every request",
+        Demand::Rest { .. } => "in the absence of faults, the leader does not change",
     }
 }
 
@@ -335,7 +334,7 @@ fn unserved<T>(Port { client, was_refused_late, .. }: &Port, tell: Tell<'_, T>) 
     if let Some(server) = client.only() {
         if *was_refused_late {
             return Some(tell(format_args!(
-                "{server} refused a request of {id} only after an election timeout"
+                "{server} took an election timeout to reject a request from {id}"
             )));
         }
         return unreplied(client, tell);
@@ -344,13 +343,13 @@ fn unserved<T>(Port { client, was_refused_late, .. }: &Port, tell: Tell<'_, T>) 
     if !client.is_done() {
         let ended = counts.acknowledged + counts.abandoned + counts.refused;
         return Some(match ended {
-            0 => tell(format_args!("{id} has finished none of its operations")),
-            _ => tell(format_args!("{id} has finished only {ended} of its operations")),
+            0 => tell(format_args!("{id} has not completed any of its operations")),
+            _ => tell(format_args!("{id} has completed only {ended} of its operations")),
         });
     }
     (0 < counts.abandoned + counts.refused).then(|| {
         tell(format_args!(
-            "{id} got no answer to {} requests and was refused {} times",
+            "{id} received no response to {} requests and was rejected {} times",
             counts.abandoned, counts.refused
         ))
     })
@@ -362,7 +361,7 @@ fn unreplied<T>(client: &Client, tell: Tell<'_, T>) -> Option<T> {
     let is_unanswered = !client.is_done() || 0 < client.counts().abandoned;
     is_unanswered.then(|| {
         tell(format_args!(
-            "{server} has neither answered nor refused a request that {} sent once",
+            "{server} neither answered nor rejected a request that {} sent without retrying",
             client.id()
         ))
     })

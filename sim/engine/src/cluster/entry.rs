@@ -1,32 +1,33 @@
-//! An action in a recorded run.
+//! A single action in a recorded run.
 
 use serde::{Deserialize, Serialize};
 
 use super::action::Action;
 
-/// The highest event number that a recording may have. Higher numbers are left for events that
-/// happen after the recording was played.
+/// The highest event number allowed in a recording. Higher numbers are reserved for events that
+/// occur after the recording has been replayed.
 pub const MAX_EVENT: u64 = 1 << 44;
 
-/// Events with this number or a higher one were not in the run that was recorded. Only saved runs that
-/// an earlier version has shrunk have them.
+/// The first event number used for events that were not part of the original run. Such events only
+/// appear in saved runs that were shrunk by an earlier version.
 pub const FIRST_ADDED: u64 = 1 << 40;
 
-/// An action in a run.
+/// A single action in a recorded run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Entry {
     /// The number of events before this action.
     pub event: u64,
-    /// How far the clock of the action's server had moved since the last entry about this server,
-    /// in nanoseconds.
+    /// The number of nanoseconds that the server's clock advanced since the previous entry for the
+    /// same server.
     #[serde(default)]
     pub clock: u64,
     /// The action.
     pub action: Action,
-    /// What the processes and disks concerned chose until the next entry: election timeouts, the
-    /// fates of sectors, and the order of inputs that had waited. After the end of the faults
-    /// ([`Action::StopClients`]), this is the seed of the recovery phase, 0 if there is none.
+    /// The random choices made by the affected processes and disks before the next entry: election
+    /// timeouts, the outcome for each unsynced sector, and the order of queued inputs. For the
+    /// entry that ends the fault phase ([`Action::StopClients`]), this is the seed of the recovery
+    /// phase, or 0 if there is none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub choices: Vec<u64>,
 }

@@ -1,9 +1,9 @@
-//! What happened in a run, as data. Traces as text or JSON, and the explanation of a violation, are
-//! made from this data.
+//! The events of a run, represented as data. Text traces, JSON traces and the explanations of
+//! violations are all generated from these events.
 //!
-//! Every run has a fingerprint, even if its events are not kept. The fingerprint is a hash of 128
-//! bits over everything that reaches a process or a client, and over the resulting states. Two runs
-//! with the same fingerprint are the same run.
+//! Every run has a fingerprint, even if its events are not kept. The fingerprint is a 128-bit hash
+//! of all inputs to processes and clients, and of the resulting states. Two runs with the same
+//! fingerprint are identical.
 
 use std::{fmt, sync::Arc};
 
@@ -32,7 +32,8 @@ use crate::{
     language::Step,
 };
 
-/// Begins the end of a line about a server whose clock is wrong. Traces in JSON have the clock only there.
+/// The prefix of the note appended to a trace line when the server's clock is skewed. In JSON
+/// traces, this note is the only place where the local time appears.
 pub const OWN_CLOCK: &str = " (by its own clock at ";
 
 /// The [operations](What::File) that have failed. For blocking code, `wavetank_fs` gives the last two names.
@@ -41,46 +42,46 @@ pub(crate) const FAILED_WRITE: &str = "failed_write";
 pub(crate) const FAILED_SYNC: &str = "failed_sync";
 const FAILED_WRITE_BACK: &str = "failed_write_back";
 
-/// Something that happened.
+/// A single entry in a trace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// The number of the event. Several things that happen in one event share this number.
+    /// The event number. Trace entries that belong to the same event share this number.
     pub event: u64,
-    /// When it happened.
+    /// The virtual time of the event.
     pub time: Time,
-    /// The event that caused this, if it was another one. For a message that arrives, this is the
-    /// event in which the message was sent.
+    /// The earlier event that caused this one, if any. For a message delivery, this is the event in
+    /// which the message was sent.
     pub cause: Option<u64>,
-    /// What happened.
+    /// The details of the event.
     pub what: What,
 }
 
-/// What happened.
+/// The details of an event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum What {
-    /// The run begins. This is for reports: text and JSON do not have it.
+    /// The run started. This is only used by reports, and is omitted from text and JSON traces.
     #[doc(hidden)]
     Opened {
         #[serde(skip)]
         backdrop: Arc<Backdrop>,
     },
-    /// A remark in a scenario about the steps that follow.
+    /// A scenario comment that describes the following steps.
     Remark {
         /// The text of the remark.
         #[serde(skip)]
         words: String,
     },
-    /// A step begins, whose [heading](Self::Step) is the next event. This is for code that reads a trace:
-    /// text and JSON have only the heading.
+    /// A step started. The next event is its [heading](Self::Step). This variant is for code that
+    /// reads a trace; text and JSON traces only contain the heading.
     Begun {
         /// The step.
         #[serde(skip)]
         step: Arc<Step>,
     },
-    /// A step of a scenario, as a heading.
+    /// The heading for a scenario step.
     Step {
-        /// The line, as the scenario's file has it.
+        /// The step as written in the scenario file.
         #[serde(skip)]
         words: String,
     },
@@ -94,21 +95,21 @@ pub enum What {
         /// The reason.
         reason: Loss,
     },
-    /// The role, term, vote, leader or commit index of a process has changed.
+    /// The role, term, vote, leader or commit index of a process changed.
     State {
         /// The server.
         server: NodeId,
-        /// The state before, if the process was up.
+        /// The previous state, if the process was running.
         #[serde(skip)]
         before: Option<Observation>,
-        /// The state now.
+        /// The new state.
         #[serde(flatten)]
         now: Observation,
-        /// What the server's own clock shows, if that is not the virtual time.
+        /// The server's local time, if it differs from virtual time.
         #[serde(skip)]
         clock: Option<Time>,
     },
-    /// The members have changed, according to the entries that a server has applied.
+    /// The membership changed as a result of entries that a server applied.
     Members {
         /// The server.
         server: NodeId,
@@ -116,14 +117,14 @@ pub enum What {
         #[serde(serialize_with = "members_in_json")]
         members: Arc<Members>,
     },
-    /// A process has reached a rare branch of its code.
+    /// A process reached a coverage point.
     Reached {
         /// The server.
         server: NodeId,
-        /// The branch.
+        /// The name of the coverage point.
         branch: &'static str,
     },
-    /// A process has logged a line.
+    /// A process logged a line.
     Logged {
         /// The server.
         server: NodeId,
@@ -131,7 +132,7 @@ pub enum What {
         #[serde(flatten)]
         line: logging::Line,
     },
-    /// More of a server's state is durable.
+    /// More of a server's state became durable.
     Durable {
         /// The server.
         server: NodeId,
@@ -139,102 +140,102 @@ pub enum What {
         term: Term,
         /// The durable vote.
         vote: Option<NodeId>,
-        /// The entry before the first one of the durable log.
+        /// The entry immediately before the first entry in the durable log.
         base: EntryId,
         /// The last entry of the durable log.
         last: EntryId,
     },
-    /// The log of a server has changed.
+    /// A server's log changed.
     Entries {
         /// The server.
         server: NodeId,
-        /// Whether this is the log that a loss of power would leave. Otherwise it is the log in the
-        /// memory of the process.
+        /// Whether this is the log that would survive a power loss, rather than the in-memory log.
         durable: bool,
-        /// The entry before the first one of the log.
+        /// The entry immediately before the first entry in the log.
         base: EntryId,
-        /// The last index up to which the log has not changed.
+        /// The index of the last unchanged entry.
         kept: LogIndex,
         /// The entries after the index `kept`.
         entries: Vec<EntryWords>,
-        /// Whether the server has created these entries itself, as a leader. All other entries come
-        /// with a message, and the trace shows them there.
+        /// Whether the server created these entries as leader. All other entries arrive in a
+        /// message, and the trace shows them as part of that message.
         #[serde(skip)]
         is_own: bool,
     },
-    /// Blocking code has carried out an operation on its files, or any request to a disk has failed.
+    /// Blocking code performed a file operation, or a disk request of any kind failed.
     File {
         /// The server.
         server: NodeId,
         /// The operation.
         operation: &'static str,
-        /// The file or folder.
+        /// The file or directory.
         file: String,
-        /// The operation in words.
+        /// A description of the operation.
         #[serde(skip)]
         words: String,
     },
-    /// An action on the cluster: a fault, the end of one, or an order of an operator.
+    /// An action was applied to the cluster: a fault was injected or healed, or an operator made a
+    /// request.
     Done {
         /// The action.
         action: Action,
         /// The immediate result of the action.
         effect: Effect,
     },
-    /// A process has refused a message or an order.
+    /// A process rejected a message or an operator request.
     Refused {
         /// The server.
         server: NodeId,
-        /// The sender of the message; `None` for an order of the operator.
+        /// The sender of the message, or `None` for an operator request.
         from: Option<NodeId>,
-        /// The reason that the process gives.
+        /// The reason given by the process.
         reason: String,
     },
-    /// A thread of a process is held, until the process is resumed.
+    /// A thread was suspended until its process is resumed.
     Preempted {
         /// The server.
         server: NodeId,
-        /// The name of the place, as the action has it.
+        /// The name of the preemption point, as given in the action.
         place: String,
-        /// Where that is in the source.
+        /// The source location of the preemption point.
         before: String,
     },
-    /// A process has halted.
+    /// A process halted.
     Halted {
         /// The server.
         server: NodeId,
-        /// The reason that the process gives.
+        /// The reason given by the process.
         reason: String,
     },
-    /// A client has stopped waiting for an operation.
+    /// A client stopped waiting for an operation.
     GaveUp {
         /// The client.
         client: Endpoint,
-        /// Whether every attempt was refused, so that the operation certainly had no effect.
+        /// Whether every attempt was rejected, which guarantees that the operation had no effect.
         refused: bool,
     },
     /// A check found a violation.
     Violation {
         /// The check.
         check: String,
-        /// What the check found.
+        /// A description of the violation.
         message: String,
     },
 }
 
-/// An entry of a log.
+/// A log entry as shown in a trace.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct EntryWords {
     /// The term of the leader that created the entry.
     pub term: Term,
-    /// The content of the entry, in words. Empty if the trace has shown the content before, when
-    /// the entry was new in memory.
+    /// A description of the entry's contents. Empty if the trace already showed them when the entry
+    /// was appended in memory.
     #[serde(skip_serializing_if = "String::is_empty", serialize_with = "without_quotes")]
     pub words: String,
 }
 
 impl EntryWords {
-    /// Whether the entry has the command of a client, as far as its content is shown.
+    /// Returns `true` if the description shows that the entry contains a client command.
     #[doc(hidden)]
     pub fn is_command(&self) -> bool {
         command(&self.words).is_some()
@@ -258,34 +259,34 @@ pub struct Message {
     pub from: Endpoint,
     /// The receiver.
     pub to: Endpoint,
-    /// The type of the message: the name in the Raft paper, `Request` or `Reply` for clients, or
-    /// `?` if the sender's implementation does not say.
+    /// The message type. This is the name used in the Raft paper, `Request` or `Reply` for client
+    /// messages, or `?` if the sender's implementation does not provide one.
     pub message: &'static str,
     /// The term that the message carries.
     pub term: Option<Term>,
-    /// The content of the message, in words.
+    /// A description of the message's contents.
     #[serde(skip)]
     pub words: String,
 }
 
 impl Message {
-    /// The kind that the message's name stands for.
+    /// Returns the kind that corresponds to the message's type name.
     pub fn known_kind(&self) -> MessageKind {
         MessageKind::of(self.message)
     }
 }
 
-/// Why a message was lost.
+/// The reason why a message was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Loss {
-    /// The network lost the message at random.
+    /// The network randomly dropped the message.
     Lost,
     /// The link was cut when the message was sent.
     Cut,
     /// The link was cut when the message was due.
     CutUnderWay,
-    /// The link already carried as many messages as it can.
+    /// The link's queue was full.
     QueueFull,
     /// The receiver was down.
     ReceiverDown,
@@ -324,7 +325,7 @@ impl Serialize for Event {
 }
 
 impl Event {
-    /// The step whose heading is at this position of a trace.
+    /// Returns the step whose heading is at the given position in `trace`.
     pub fn step_at(trace: &[Self], heading: usize) -> Option<&Step> {
         match &trace.get(heading.checked_sub(1)?)?.what {
             What::Begun { step } => Some(step),
@@ -332,7 +333,8 @@ impl Event {
         }
     }
 
-    /// What reports have to know of the cluster of a trace. A trace that no run has made lacks it.
+    /// Returns the cluster information that reports need, or `None` if the trace was not produced
+    /// by a run.
     #[doc(hidden)]
     pub fn backdrop(trace: &[Self]) -> Option<&Backdrop> {
         match &trace.first()?.what {
@@ -341,8 +343,8 @@ impl Event {
         }
     }
 
-    /// The line of a text trace. It begins with the event's number, at which a
-    /// [debugger](crate::limits::debugger) can stop.
+    /// Formats the event as a line in a text trace. The line starts with the event number, which
+    /// can be used to stop in a [debugger](crate::limits::debugger).
     pub fn numbered(&self) -> String {
         match self.what {
             What::Remark { .. } | What::Step { .. } => printable(&self.to_string()).into_owned(),
@@ -402,7 +404,7 @@ impl fmt::Display for What {
             Self::File { server, words, .. } => write!(f, "{server} {words}"),
             Self::Done { action, effect } => write_done(f, action, effect),
             Self::Refused { server, from: Some(from), reason } => {
-                write!(f, "{server} refuses a message of {from}: {reason}")
+                write!(f, "{server} rejects a message from {from}: {reason}")
             }
             Self::Refused { server, from: None, reason } => write!(f, "{server} refuses: {reason}"),
             Self::Preempted { server, before, .. } => write!(f, "{server} is preempted before {before}"),
@@ -419,13 +421,13 @@ impl fmt::Display for What {
 }
 
 impl What {
-    /// Whether this is a log line that a short explanation leaves out, because its level is below a
-    /// warning.
+    /// Returns `true` if this is a log line below the warning level. Short explanations omit such
+    /// lines.
     pub fn is_chatter(&self) -> bool {
         matches!(self, Self::Logged { line, .. } if logging::Level::Warn < line.level)
     }
 
-    /// Whether this is an operation on a file that has failed.
+    /// Returns `true` if this is a failed file operation.
     #[doc(hidden)]
     pub fn is_disk_failure(&self) -> bool {
         matches!(
@@ -434,23 +436,24 @@ impl What {
         )
     }
 
-    /// Whether this has a line of its own in a text trace. Entries that came with a message have
-    /// none.
+    /// Returns `true` if this event has its own line in a text trace. Entries received in a message
+    /// do not.
     pub fn has_line(&self) -> bool {
         !matches!(self, Self::Entries { is_own: false, .. }) && self.is_in_json()
     }
 
-    /// Whether a trace in JSON has this.
+    /// Returns `true` if this event is included in JSON traces.
     pub fn is_in_json(&self) -> bool {
         !matches!(self, Self::Opened { .. } | Self::Begun { .. })
     }
 
-    /// The two events with which a step begins. `words` is the step as its author has written it.
+    /// Creates the two events that mark the start of a step. `words` is the step as originally
+    /// written.
     pub fn beginning_of(step: &Step, words: String) -> [Self; 2] {
         [Self::Begun { step: Arc::new(step.clone()) }, Self::Step { words }]
     }
 
-    /// The servers, terms and indexes that this event concerns.
+    /// Returns the servers, terms and indexes involved in this event.
     pub fn about(&self) -> About {
         match self {
             Self::Message(message) | Self::Lost { message, .. } => {
@@ -487,7 +490,7 @@ impl Loss {
         match self {
             Self::Lost => "lost".to_owned(),
             Self::Cut => "the link is cut".to_owned(),
-            Self::CutUnderWay => "the link was cut under way".to_owned(),
+            Self::CutUnderWay => "the link was cut in transit".to_owned(),
             Self::QueueFull => "the queue is full".to_owned(),
             Self::ReceiverDown => format!("{receiver} is down"),
             Self::Dropped => "dropped".to_owned(),
@@ -548,22 +551,22 @@ fn write_done(f: &mut fmt::Formatter<'_>, action: &Action, effect: &Effect) -> f
     match action {
         Action::Start(server) => write!(f, "{server} restarts"),
         Action::ChangeVersion { server, version } => {
-            write!(f, "{server} gets version {version} of its program")
+            write!(f, "{server} switches to version {version} of its implementation")
         }
         Action::Crash(server) => write_crash(f, *server, "crashes", effect),
         Action::Stop(server) => write_crash(f, *server, "stops", effect),
         Action::LosePower { server, .. } => write_crash(f, *server, "loses power", effect),
         Action::Abandon(server) => write!(f, "{server} is permanently lost"),
         Action::KeepFault { server, fault } => write!(f, "{server} {fault} from now on"),
-        Action::BackUp(server) => write!(f, "the disk of {server} is copied"),
+        Action::BackUp(server) => write!(f, "the disk of {server} is backed up"),
         Action::Mistake { server, mistake } => write_mistake(f, *server, mistake),
-        Action::Correct(server) => write!(f, "{server} gets its own disk and founding members back"),
+        Action::Correct(server) => write!(f, "{server} gets its original disk and initial members back"),
         Action::Pause(server) => write!(f, "{server} pauses"),
         Action::Preempt { server, place } => write!(f, "{server} will be preempted at {place}"),
         Action::Resume(server) => write!(f, "{server} resumes"),
         Action::Order { server, control } => match control {
             Control::Campaign => write!(f, "{server} is told to campaign"),
-            Control::Transfer(to) => write!(f, "{server} is told to hand its leadership to {to}"),
+            Control::Transfer(to) => write!(f, "{server} is told to transfer leadership to {to}"),
             Control::Change(change) => write!(f, "{server} is told to {change}"),
             Control::ForgetLeader => write!(f, "{server} is told to forget its leader"),
             Control::Unreachable(peer) => write!(f, "{server} is told that {peer} is unreachable"),
@@ -573,7 +576,7 @@ fn write_done(f: &mut fmt::Formatter<'_>, action: &Action, effect: &Effect) -> f
         Action::Skew { server, forward, ppm } => write_skew(f, *server, *forward, *ppm),
         Action::BreakDisk { server, fault } => write_disk_fault(f, *server, *fault),
         Action::Stall { server, after: 0 } => {
-            write!(f, "the disk of {server} does nothing any more, until {server} restarts")
+            write!(f, "the disk of {server} hangs until {server} restarts")
         }
         Action::Stall { server, after } => {
             write!(
@@ -584,10 +587,10 @@ fn write_done(f: &mut fmt::Formatter<'_>, action: &Action, effect: &Effect) -> f
         Action::Busy { server, ticks } => {
             write!(f, "the state machine of {server} will be busy for {ticks} ticks")
         }
-        Action::MendDisk(server) => write!(f, "the disk of {server} is mended"),
+        Action::MendDisk(server) => write!(f, "the disk of {server} is repaired"),
         Action::Cut { from, to } => write!(f, "{from} ⇥ {to}: cut"),
-        Action::Mend { from, to } => write!(f, "{from} → {to}: mended"),
-        Action::MendAll => f.write_str("every link is whole"),
+        Action::Mend { from, to } => write!(f, "{from} → {to}: restored"),
+        Action::MendAll => f.write_str("all links are restored"),
         // Of other actions, the trace shows only the effects, or nothing.
         Action::Deliver(_)
         | Action::DeliverOld { .. }
@@ -618,7 +621,7 @@ fn write_crash(f: &mut fmt::Formatter<'_>, server: NodeId, how: &str, effect: &E
         return Ok(());
     };
     for (count, thing, fate) in [
-        (writes_abandoned, "write", "never done"),
+        (writes_abandoned, "write", "never completed"),
         (bytes_lost, "unsynced byte", "lost"),
         (sectors_torn, "sector", "torn"),
     ] {
@@ -633,10 +636,10 @@ fn write_crash(f: &mut fmt::Formatter<'_>, server: NodeId, how: &str, effect: &E
 fn write_mistake(f: &mut fmt::Formatter<'_>, server: NodeId, mistake: &WrongStart) -> fmt::Result {
     match mistake {
         WrongStart::EmptyDisk => write!(f, "{server} gets an empty disk by mistake"),
-        WrongStart::OldDisk => write!(f, "{server} gets the old copy of its disk by mistake"),
-        WrongStart::DiskOf(other) => write!(f, "{server} gets a copy of the disk of {other} by mistake"),
+        WrongStart::OldDisk => write!(f, "{server} gets an old backup of its disk by mistake"),
+        WrongStart::DiskOf(other) => write!(f, "{server} gets a copy of {other}'s disk by mistake"),
         WrongStart::Founders(founders) => {
-            write!(f, "{server} is told by mistake that the cluster began with {}", listed(founders))
+            write!(f, "{server} is misconfigured with the initial members {}", listed(founders))
         }
     }
 }
@@ -644,25 +647,25 @@ fn write_mistake(f: &mut fmt::Formatter<'_>, server: NodeId, mistake: &WrongStar
 fn write_skew(f: &mut fmt::Formatter<'_>, server: NodeId, forward: Span, ppm: i64) -> fmt::Result {
     write!(f, "the clock of {server} ")?;
     if forward != Span::ZERO {
-        write!(f, "is put forward by {forward} and ")?;
+        write!(f, "jumps forward by {forward} and ")?;
     }
     match ppm {
-        0 => f.write_str("keeps time"),
-        1.. => write!(f, "gains {ppm} parts in a million"),
-        _ => write!(f, "loses {} parts in a million", ppm.unsigned_abs()),
+        0 => f.write_str("runs at normal speed"),
+        1.. => write!(f, "runs {ppm} ppm fast"),
+        _ => write!(f, "runs {} ppm slow", ppm.unsigned_abs()),
     }
 }
 
 fn write_disk_fault(f: &mut fmt::Formatter<'_>, server: NodeId, fault: DiskFault) -> fmt::Result {
     write!(f, "the disk of {server} ")?;
     match fault {
-        DiskFault::Fail(DiskOperation::Read) => f.write_str("fails at its next read"),
-        DiskFault::Fail(DiskOperation::Write) => f.write_str("fails at its next write"),
-        DiskFault::Fail(DiskOperation::Sync) => f.write_str("fails at its next sync"),
-        DiskFault::Fail(DiskOperation::WriteBack) => f.write_str("fails to write data back by itself"),
+        DiskFault::Fail(DiskOperation::Read) => f.write_str("will fail its next read"),
+        DiskFault::Fail(DiskOperation::Write) => f.write_str("will fail its next write"),
+        DiskFault::Fail(DiskOperation::Sync) => f.write_str("will fail its next sync"),
+        DiskFault::Fail(DiskOperation::WriteBack) => f.write_str("fails a background writeback"),
         DiskFault::Full => f.write_str("is full"),
         DiskFault::Tear { bytes } => {
-            write!(f, "tears its last write behind {bytes} bytes when the power fails")
+            write!(f, "will tear its last write after {bytes} bytes on power loss")
         }
         DiskFault::Rot(Damage::Bit(byte)) => write!(f, "has a flipped bit in byte {byte}"),
         DiskFault::Rot(Damage::Sector(sector)) => write!(f, "has lost sector {sector}"),

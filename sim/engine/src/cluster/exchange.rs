@@ -1,4 +1,4 @@
-//! Says which two messages go back and forth, when servers answer each other without end.
+//! Identifies the two messages being exchanged when servers reply to each other in an endless loop.
 
 use litemap::LiteMap;
 
@@ -34,7 +34,7 @@ impl Arrivals {
         let Arrival { from, to, kind } =
             self.most_frequent(|arrival| !MessageKind::of(arrival.kind).is_reply())?;
         let reply = self.most_frequent(|arrival| (arrival.from, arrival.to) == (to, from))?;
-        Some(format!("again and again, {from} sends {to} {kind}, and {to} answers with {}", reply.kind))
+        Some(format!("{from} keeps sending {kind} to {to}, and {to} keeps replying with {}", reply.kind))
     }
 
     fn most_frequent(&self, fits: impl Fn(&Arrival) -> bool) -> Option<Arrival> {

@@ -1,4 +1,5 @@
-//! An implementation under test: how to boot it, and how to read its messages and its disk.
+//! Defines how the simulator starts an implementation under test and reads its messages and its
+//! disk.
 
 mod past;
 mod derived;
@@ -28,61 +29,63 @@ pub(super) use past::with_founding_entry;
 #[doc(hidden)]
 pub use crate::compat::implementation::*;
 
-/// An implementation that servers can run. A cluster may mix several.
+/// An implementation that servers can run. A cluster may mix several implementations.
 pub trait Implementation: Send + Sync {
-    /// The name in traces and on the command line.
+    /// Returns the name used in traces and on the command line.
     fn name(&self) -> &str;
 
-    /// Boots a process, whose clock has a tick of this length.
+    /// Starts a process. `tick` is the duration of one clock tick.
     fn boot(&self, boot: Boot, tick: Span) -> Box<dyn Process>;
 
-    /// Describes a message, or returns `None` if it cannot be read.
+    /// Describes a message, or returns `None` if it cannot be decoded.
     fn describe(&self, bytes: &[u8]) -> Option<Description>;
 
-    /// A message in one line.
+    /// Formats a message as a single line.
     fn render(&self, bytes: &[u8]) -> String;
 
-    /// A command in the log, in words.
+    /// Formats a command from the log for display.
     fn render_command(&self, command: &[u8]) -> String {
         format!("({} bytes)", command.len())
     }
 
-    /// The files of a server with this state, by name. `None` if the implementation cannot start
-    /// from a given state.
+    /// Returns the files of a server in the given state, keyed by name. Returns `None` if the
+    /// implementation does not support starting from a given state.
     fn files(&self, past: &Recovered) -> Option<BTreeMap<FileName, Vec<u8>>> {
         let _ = past;
         None
     }
 
-    /// How a server's disk is read for the checks.
+    /// Returns the method that the checks use to read a server's disk.
     fn audit(&self) -> Audit;
 
-    /// Whether disk errors are reported to the implementation. If not, random runs inject none.
+    /// Returns `true` if disk errors are reported to the implementation. Otherwise, random runs do
+    /// not inject any.
     fn handles_disk_errors(&self) -> bool {
         true
     }
 
-    /// Whether failed syncs are reported to the implementation. To blocking code they are, although
-    /// no other disk error is.
+    /// Returns `true` if sync failures are reported to the implementation. Blocking code receives
+    /// sync failures, but no other disk errors.
     fn hears_of_failed_syncs(&self) -> bool {
         self.handles_disk_errors()
     }
 
-    /// Whether the state machine keeps its state on disk, as a [`Database`]. Random runs then also stop
-    /// servers in an orderly way.
+    /// Returns `true` if the state machine stores its state on disk, like a [`Database`]. If so,
+    /// random runs also shut servers down gracefully.
     fn keeps_state(&self) -> bool {
         false
     }
 
-    /// Whether the implementation knows every [request of an operator](wavetank_process::Control),
-    /// even if it refuses some. If not, random runs ask only for transfers of the leadership and
-    /// changes of members.
+    /// Returns `true` if the implementation understands every [operator
+    /// request](wavetank_process::Control), even if it rejects some. Otherwise, random runs only
+    /// request leadership transfers and membership changes.
     fn takes_requests(&self) -> bool {
         false
     }
 
-    /// What the implementation declares about itself. The functions below read it, and may be
-    /// implemented instead. Callers ask [`declared`](#method.declared), which heeds both.
+    /// Returns the properties that the implementation declares about itself. The methods below read
+    /// from this declaration by default, and can be overridden instead. Callers should use
+    /// [`declared`](#method.declared), which takes both into account.
     fn declaration(&self) -> &Declaration {
         static NOTHING: LazyLock<Declaration> = LazyLock::new(Declaration::default);
         &NOTHING
@@ -124,8 +127,8 @@ pub trait Implementation: Send + Sync {
         self.declaration().moments
     }
 
-    /// See [`Semantics::removed_leader_stays`]. If this is `false`, the Raft option of the same
-    /// name decides, and random runs choose its value.
+    /// See [`Semantics::removed_leader_stays`]. If this returns `false`, the Raft option with the
+    /// same name applies, and random runs choose its value.
     fn removed_leader_stays(&self) -> bool {
         self.declaration().semantics.removed_leader_stays
     }
@@ -135,21 +138,21 @@ pub trait Implementation: Send + Sync {
         self.declaration().semantics.steps_down_as_etcd
     }
 
-    /// The versions with which a server may start next, after it has run this one. There is only
-    /// one version, unless the implementation is [upgraded](upgrade).
+    /// Returns the versions that a server can start with after running `version`. There is only one
+    /// version unless the implementation was created with [`upgrade`].
     fn next_versions(&self, version: u64) -> RangeInclusive<u64> {
         version..=version
     }
 
-    /// The implementation in this version. It also reads the disk and the messages of that version.
-    /// `None` if there is only one version.
+    /// Returns the given version of the implementation, which is also used to read that version's
+    /// disk and messages. Returns `None` if there is only one version.
     fn version(&self, _version: u64) -> Option<Arc<dyn Implementation>> {
         None
     }
 }
 
 impl dyn Implementation + '_ {
-    /// Everything that the implementation declares, in whichever of the trait's functions.
+    /// Returns the complete declaration, including values from overridden trait methods.
     pub fn declared(&self) -> Declaration {
         let mut declared = self.declaration().clone();
         declared.members_change = self.members_change();
@@ -162,21 +165,21 @@ impl dyn Implementation + '_ {
     }
 }
 
-/// How the disk of an implementation is read for the checks.
+/// The method that the checks use to read an implementation's disk.
 #[expect(missing_debug_implementations, reason = "auditors have none")]
 pub enum Audit {
-    /// By an auditor that shares no code with the implementation.
+    /// Use an auditor that shares no code with the implementation.
     By(Box<dyn Auditor>),
-    /// By the implementation itself: it is started on a copy of the disk, and shows the state that
-    /// it recovers. If it reads its files wrongly, this goes unnoticed.
+    /// Start the implementation on a copy of the disk and inspect the state that it recovers. Bugs
+    /// in the way it reads its own files are not detected.
     ByItself,
-    /// Not at all. Then the checks of durability have nothing to compare, and their counters say
-    /// so.
+    /// Do not read the disk. The durability checks then have nothing to compare, which is visible
+    /// in their counters.
     No,
 }
 
 impl Audit {
-    /// The auditor of the built-in log.
+    /// Returns the auditor for the built-in log.
     pub fn of_log() -> Self {
         Self::By(Box::new(LogAudit::new("log".into())))
     }
@@ -278,13 +281,15 @@ impl<A: Adapter, L: LogStore, S: StateMachine> ReplicaImplementation<A, L, S> {
     }
 }
 
-/// A Raft implementation with the built-in key-value store over the built-in write-ahead log.
+/// Combines a Raft implementation with the built-in key-value store and the built-in write-ahead
+/// log.
 pub fn replica<A: Adapter>() -> Arc<dyn Implementation> {
     Arc::new(ReplicaImplementation::<A, WalStore, Kv>::new(A::NAME, Audit::of_log).enduring())
 }
 
-/// A Raft in another language, which runs as a program of its own, with the built-in key-value
-/// store over the built-in log. The name of the implementation is the command line of this program.
+/// Combines a Raft written in another language, which runs as a subprocess, with the built-in
+/// key-value store and the built-in log. The command line is used as the name of the
+/// implementation.
 pub fn piped(command: &str) -> Arc<dyn Implementation> {
     Arc::new(
         ReplicaImplementation::<wavetank_pipe::Piped, WalStore, Kv>::new(command, Audit::of_log).enduring(),
@@ -293,8 +298,8 @@ pub fn piped(command: &str) -> Arc<dyn Implementation> {
 
 pub use wavetank_pipe::cannot_start;
 
-/// Whether a name that no known implementation has is taken as the command line of a program. Of an
-/// implementation, ask [`Declaration::is_program`].
+/// Returns `true` if `name` is treated as a command line when it does not match a known
+/// implementation. To check an existing implementation, use [`Declaration::is_program`].
 pub fn is_piped(name: &str) -> bool {
     name.contains('/')
 }
@@ -305,27 +310,26 @@ fn command_words<S: StateMachine>(framed: &[u8]) -> Option<String> {
     Some(format!("{} #{} {}", id.client, id.sequence, S::render(command)))
 }
 
-/// A replica made of your own parts.
+/// Builds a replica from a custom adapter, log store and state machine.
 pub fn custom_replica<A: Adapter, L: LogStore, S: StateMachine>(
     audit: fn() -> Audit,
 ) -> Arc<dyn Implementation> {
     Arc::new(ReplicaImplementation::<A, L, S>::new(A::NAME, audit))
 }
 
-/// A log store under test, below a Raft that is known to be correct, with the built-in key-value
-/// store.
+/// Creates an implementation for testing a log store, using a known-correct Raft and the built-in
+/// key-value store.
 pub fn storage<S: Storage>() -> Arc<dyn Implementation> {
     Arc::new(ReplicaImplementation::<RaftCore, Blocking<S>, Kv>::new(S::NAME, || Audit::ByItself))
 }
 
-/// A state machine that keeps its state on disk, above a Raft that is known to be correct and the
-/// built-in log.
+/// Creates an implementation for testing an on-disk state machine, using a known-correct Raft and
+/// the built-in log.
 pub fn database<D: Database>() -> Arc<dyn Implementation> {
     Arc::new(ReplicaImplementation::<RaftCore, WalStore, OnDisk<D>>::new(D::NAME, Audit::of_log))
 }
 
-/// A Raft implementation that keeps its log itself, in files of its own, with the built-in
-/// key-value store.
+/// Combines a Raft implementation that manages its own log files with the built-in key-value store.
 pub fn with_own_log<A: Adapter>() -> Arc<dyn Implementation> {
     Arc::new(ReplicaImplementation::<A, Blocking<NoStorage>, Kv>::new(A::NAME, || Audit::ByItself).enduring())
 }
@@ -374,7 +378,7 @@ impl<S: Server> Implementation for ServerImplementation<S> {
     }
 }
 
-/// A server with storage and a protocol of its own, in files of its own.
+/// Creates an implementation from a server that has its own storage, files and protocol.
 pub fn server<S: Server>() -> Arc<dyn Implementation> {
     let mut declaration = Declaration::default();
     declaration.members_change = S::MEMBERS_CHANGE;
@@ -385,15 +389,15 @@ pub fn server<S: Server>() -> Arc<dyn Implementation> {
     Arc::new(ServerImplementation::<S> { declaration, server: PhantomData })
 }
 
-/// The implementations that come with the simulator.
+/// Returns the implementations that ship with the simulator.
 ///
-/// A new one is an `Adapter`, or a `Server` if it has its own storage, in a crate below `adapters/`.
-/// It also needs:
+/// To add one, create a crate under `adapters/` that implements `Adapter`, or `Server` if it has
+/// its own storage. Then add:
 ///
-/// - the crate as member and dependency in the workspace's `Cargo.toml`;
+/// - the crate as a member and a dependency in the workspace's `Cargo.toml`;
 /// - a feature in `sim/engine/Cargo.toml`, `sim/Cargo.toml` and `wavetank/Cargo.toml`;
 /// - its runs in `wavetank/tests/seeds/random.rs` and `wavetank/tests/golden/hashes.txt`;
-/// - in `wavetank/tests/scenarios.rs`, what it does differently.
+/// - any differences in its behavior in `wavetank/tests/scenarios.rs`.
 pub fn built_in() -> Vec<Arc<dyn Implementation>> {
     vec![
         replica::<RaftCore>(),
@@ -404,25 +408,26 @@ pub fn built_in() -> Vec<Arc<dyn Implementation>> {
     ]
 }
 
-/// There is no implementation of this name.
+/// The error returned when no implementation has the requested name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("there is no implementation named {name:?}; there are: {}", known.join(", "))]
+#[error("unknown implementation {name:?}; available implementations: {}", known.join(", "))]
 pub struct UnknownImplementation {
     /// The unknown name.
     pub name: String,
-    /// The names that exist.
+    /// The names of the available implementations.
     pub known: Vec<String>,
 }
 
-/// Finds implementations by name.
+/// Looks up implementations by name.
 ///
 /// # Errors
-/// When there is no implementation of one of these names.
+/// Returns an error if any of the names is unknown.
 pub fn find(names: &[String]) -> Result<Vec<Arc<dyn Implementation>>, UnknownImplementation> {
     find_among(&built_in(), names)
 }
 
-/// Finds implementations by name among the `known` ones, and [programs](piped) in other languages.
+/// Looks up implementations by name in `known`. A name can also be the [command line](piped) of an
+/// implementation in another language.
 pub fn find_among(
     known: &[Arc<dyn Implementation>],
     names: &[String],

@@ -1,5 +1,5 @@
-//! Manual scheduling: time stands still, and nothing happens except single actions and their immediate
-//! consequences.
+//! Manual scheduling. Time is stopped, and the cluster only runs individual actions and their
+//! immediate effects.
 
 use wavetank_process::raft_core::NodeId;
 
@@ -10,8 +10,8 @@ use crate::{
 };
 
 impl Cluster {
-    /// Stops the time. Messages stay in flight until an action delivers them. Those that are held,
-    /// or whose link is cut, never arrive.
+    /// Stops virtual time. Messages stay in flight until an action delivers them. Messages that are
+    /// held, or whose link is cut, are never delivered.
     pub fn stop_time(&mut self) {
         self.record_choices();
         self.world.is_manual = true;

@@ -1,4 +1,4 @@
-//! Who is a member of the cluster, and which servers are permanently lost.
+//! Tracks the members of the cluster and the servers that are permanently lost.
 
 use wavetank_process::{
     LastingFault,
@@ -12,7 +12,7 @@ use crate::{
 };
 
 impl Cluster {
-    /// The members according to the server that has applied the most entries.
+    /// Returns the membership as seen by the server with the highest applied index.
     #[doc(hidden)]
     pub fn latest_members(&self) -> &Members {
         self.world.latest_members()

@@ -1,4 +1,4 @@
-//! Messages in flight: they arrive, are lost, or are changed by an action.
+//! Delivers and drops in-flight messages, and applies actions to them.
 
 use wavetank_process::{Input, raft_core::NodeId};
 
@@ -173,8 +173,8 @@ impl Cluster {
         Ok(Effect::Done)
     }
 
-    /// The last message in flight on this link that was sent in this event or earlier. If messages
-    /// keep their order, the first one.
+    /// Returns the latest in-flight message on this link that was sent in or before `event`. If the
+    /// network preserves message order, returns the earliest one instead.
     pub fn old_message(&self, from: NodeId, to: NodeId, event: u64) -> Option<MessageId> {
         let network = &self.world.network;
         let mut sent = network.on_link(from.into(), to.into()).filter(|message| message.id.event <= event);

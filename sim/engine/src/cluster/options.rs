@@ -1,4 +1,4 @@
-//! How a simulated cluster is set up.
+//! Configuration for a simulated cluster.
 
 use serde::{Deserialize, Serialize};
 use wavetank_process::{LastingFault, RaftOptions, raft_core::NodeId};
@@ -8,37 +8,39 @@ use crate::{
     environment::{client::ClientOptions, disk::DiskOptions, network::NetworkOptions, time::Span},
 };
 
-/// How a simulated cluster is set up. If any value changes, the same seed gives another run.
+/// Configuration for a simulated cluster. Changing any value causes the same seed to produce a
+/// different run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[serde(rename = "TankOptions")]
 pub struct ClusterOptions {
-    /// The number of voters at the start: n1 and up.
+    /// The initial number of voters, which are numbered from n1.
     pub voters: u64,
-    /// The number of learners at the start, numbered after the voters.
+    /// The initial number of learners, which are numbered after the voters.
     pub learners: u64,
-    /// The number of further servers, which run but are no members until a change adds them.
+    /// The number of spare servers. These run from the start, but are not members until a
+    /// membership change adds them.
     pub spares: u64,
-    /// The settings of Raft on every server.
+    /// The Raft settings used by every server.
     pub raft: RaftOptions,
-    /// The length of a tick, by the server's own clock.
+    /// The duration of a tick, measured by the server's local clock.
     pub tick: Span,
-    /// How fast the clock of each server runs, in parts per million: negative is slow. Clocks that
-    /// are not listed are exact.
+    /// The clock drift of each server in parts per million. A negative value makes the clock run
+    /// slow. Servers that are not listed have no drift.
     pub drift_ppm: Vec<i64>,
-    /// How the network behaves.
+    /// The network options.
     pub network: NetworkOptions,
-    /// How the disks behave.
+    /// The disk options.
     pub disk: DiskOptions,
     /// The clients.
     pub clients: Vec<ClientOptions>,
-    /// The fault that a minority of the servers has at the end of the recovery phase.
+    /// A persistent fault that affects a minority of the servers at the end of the recovery phase.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lasting_fault: Option<LastingFault>,
 }
 
 impl Default for ClusterOptions {
-    /// Three servers with a tick of 10 ms, without network faults and without clients.
+    /// Returns options for three servers with a 10 ms tick, no network faults and no clients.
     fn default() -> Self {
         Self {
             voters: 3,
@@ -56,7 +58,8 @@ impl Default for ClusterOptions {
 }
 
 impl ClusterOptions {
-    /// An upper bound for randomized election timeouts. Each timeout is at least a tick shorter.
+    /// Returns an upper bound for randomized election timeouts. Every timeout is at least one tick
+    /// shorter.
     pub fn longest_election_timeout(&self) -> Span {
         self.tick * (2 * self.raft.election_timeout_ticks)
     }
@@ -71,19 +74,19 @@ impl ClusterOptions {
         self
     }
 
-    /// Whether a violation of this check counts only if all clocks advance together: leaders may
-    /// answer reads by a lease. If the clocks of some servers run ahead of the others, an answer
-    /// may be wrong in any implementation.
+    /// Returns `true` if a violation of this check is only meaningful when all clocks advance
+    /// together, because leaders may serve lease-based reads. If some clocks run ahead of the
+    /// others, even a correct implementation can return a wrong response.
     pub fn needs_equal_clocks(&self, check: &str) -> bool {
         self.raft.tuning.lease_margin_ticks.is_some() && names::is_about_answers(check)
     }
 
-    /// How many servers there are.
+    /// Returns the total number of servers.
     pub fn servers(&self) -> u64 {
         self.voters.saturating_add(self.learners).saturating_add(self.spares)
     }
 
-    /// The members when the cluster begins.
+    /// Returns the initial membership of the cluster.
     pub fn founding_members(&self) -> Members {
         Members::founding(self.voter_ids(), self.learner_ids())
     }

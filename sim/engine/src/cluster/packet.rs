@@ -1,44 +1,44 @@
-//! What travels on the network.
+//! The data sent over the simulated network.
 
 use bytes::Bytes;
 use wavetank_process::{Description, MessageKind, Outcome, RequestId};
 
 use crate::environment::client::Recorder;
 
-/// What travels on the network.
+/// The payload of a network packet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Parcel {
     /// A message between servers.
     Peer(Bytes),
     /// A client's request.
     Request {
-        /// The id of the request, the same for all attempts.
+        /// The request ID, which is the same for all attempts.
         id: RequestId,
         /// The request.
         bytes: Bytes,
     },
-    /// The answer to a client's request.
+    /// The response to a client's request.
     Reply {
-        /// The request answered.
+        /// The ID of the request.
         id: RequestId,
-        /// The answer.
+        /// The response.
         outcome: Outcome,
     },
 }
 
-/// What travels on the network, with its description.
+/// A network payload together with its description.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Packet {
-    /// The content.
+    /// The payload.
     pub parcel: Parcel,
-    /// The description of a message between servers, for the checks. `None` for other messages, or
-    /// if the sender's implementation cannot describe this one.
+    /// The description of a message between servers, which is used by the checks. `None` for client
+    /// messages, or if the sender's implementation cannot describe the message.
     pub description: Option<Description>,
 }
 
 impl Packet {
-    /// The type of the message: the name in the Raft paper, `Request` or `Reply` for clients, or
-    /// `?` if the sender's implementation does not say.
+    /// Returns the message type. This is the name used in the Raft paper, `Request` or `Reply` for
+    /// client messages, or `?` if the sender's implementation does not provide one.
     pub fn kind(&self) -> &'static str {
         match &self.parcel {
             Parcel::Peer(_) => self.description.as_ref().map_or("?", |description| description.kind),
@@ -47,7 +47,7 @@ impl Packet {
         }
     }
 
-    /// The kind that this name stands for.
+    /// Returns the kind that corresponds to the message's type name.
     pub fn known_kind(&self) -> MessageKind {
         MessageKind::of(self.kind())
     }

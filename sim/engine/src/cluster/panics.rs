@@ -1,5 +1,5 @@
-//! Catches panics inside a process, with their message and place. Such a panic is a finding, and
-//! does not crash the simulator.
+//! Catches panics in a simulated process, along with their message and location. Such a panic is
+//! reported as a violation instead of crashing the simulator.
 
 use std::{
     any::Any,
@@ -59,7 +59,7 @@ impl Panic {
             Self::OfProgram { words, .. } => format!("{who} runs {words}"),
             Self::Removed(CommittedRemoved { report: words, .. })
             | Self::Reported(FailedCheck { message: words, .. }) => format!("{who}: {words}"),
-            Self::Unsupported(words) => format!("this is a limit of wavetank, and no bug: {who} {words}"),
+            Self::Unsupported(words) => format!("this is a wavetank limitation, not a bug: {who} {words}"),
         }
     }
 
@@ -109,13 +109,14 @@ impl Panic {
         let words = words.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
         Self::InRust {
             words: words.unwrap_or("a panic without a message").to_owned(),
-            place: location.map_or_else(|| "an unknown place".to_owned(), ToString::to_string),
+            place: location.map_or_else(|| "an unknown location".to_owned(), ToString::to_string),
         }
     }
 }
 
 impl Violation {
-    /// Whether a process has ended with this violation. Then its state is the one before its last input.
+    /// Returns `true` if this violation terminated a process. In that case, the recorded state of
+    /// the process is the one from before its last input.
     #[doc(hidden)]
     #[must_use]
     pub fn ends_process(&self) -> bool {

@@ -1,16 +1,16 @@
-//! One value for each server of a cluster, found by the server's id.
+//! A collection with one value per server, indexed by server ID.
 //!
-//! Public functions take a server's position instead: n1 has position 0.
+//! Public functions identify a server by its position instead, where n1 has position 0.
 
 use std::ops::{Deref, DerefMut, Index, IndexMut};
 
 use wavetank_process::raft_core::NodeId;
 
-/// See the [module's page](self).
+/// See the [module documentation](self).
 #[derive(Clone, Debug, Default)]
 pub(super) struct PerServer<T>(Vec<T>);
 
-/// The position of a server, which need not exist.
+/// Returns the position that corresponds to a server ID. The server does not have to exist.
 pub fn position(server: NodeId) -> usize {
     usize::try_from(server.number() - 1).unwrap_or(usize::MAX)
 }

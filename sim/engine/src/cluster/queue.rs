@@ -1,5 +1,5 @@
-//! The events to come, by time. If several are due at the same moment, their order is chosen at
-//! random when this moment comes.
+//! The queue of pending events, ordered by time. If several events are due at the same time, their
+//! order is chosen randomly when that time is reached.
 
 use std::{
     cmp::{Ordering, Reverse},

@@ -1,10 +1,10 @@
-//! A recording: a run as a list of actions on its servers and clients. This module makes
-//! recordings, and plays them again.
+//! Records and replays runs. A recording is the list of actions applied to the servers and clients
+//! during a run.
 //!
-//! A recording needs no event queue and no common time. Each [`Entry`] identifies a message or disk
-//! request by the event that caused it, and says how far the clock of the server concerned has
-//! moved. So every process gets the same inputs again. Entries can be left out: then neither they
-//! nor their consequences happen.
+//! Replaying a recording requires neither an event queue nor a shared clock. Each [`Entry`]
+//! identifies a message or disk request by the event that caused it, and stores how far the
+//! affected server's clock advanced. This ensures that every process receives the same inputs
+//! again. If an entry is omitted, neither the entry nor its effects occur.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -54,10 +54,11 @@ impl Cluster {
 
 /// Playing.
 impl Cluster {
-    /// A cluster in which nothing happens except what is [played](Self::play). Its servers are off.
+    /// Creates a manually scheduled cluster, which only runs the actions passed to
+    /// [`play`](Self::play). All servers are initially down.
     ///
     /// # Panics
-    /// When there is no implementation, or no voter.
+    /// Panics if there are no implementations or no voters.
     pub fn listed(
         recorder: Box<dyn Recorder>,
         options: ClusterOptions,
@@ -72,7 +73,7 @@ impl Cluster {
         cluster
     }
 
-    /// What the clock of a server showed when something last happened to the server.
+    /// Returns a server's local time at the last action that affected it.
     #[doc(hidden)]
     pub fn last_clock(&self, server: NodeId) -> Span {
         Span::from_nanos(self.simulated[server].recorded_clock.0)
@@ -126,10 +127,12 @@ impl Cluster {
         self.choose_new_latencies();
     }
 
-    /// Carries out an entry of a recording. [`Action::Skew`] only moves the server's clock forward.
+    /// Replays one entry of a recording. For [`Action::Skew`], this only moves the server's clock
+    /// forward.
     ///
     /// # Errors
-    /// When the action is impossible, because the event that caused it has not happened.
+    /// Returns an error if the action is not possible because the event that caused it did not
+    /// occur.
     pub fn play(&mut self, entry: &Entry) -> Applied {
         let Entry { event, clock, action, choices } = entry;
         let forward = if let Action::Skew { forward, .. } = action { Some(forward.as_nanos()) } else { None };

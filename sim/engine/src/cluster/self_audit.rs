@@ -1,14 +1,14 @@
-//! Reads a disk by starting the server's own implementation on a copy, and looking at the state
-//! that this process recovers.
+//! Reads a disk by starting the server's own implementation on a copy of it and inspecting the
+//! recovered state.
 //!
-//! So a log store needs no [`Auditor`] of its own. Before and after every file operation that
-//! removes something, the simulator also tries whether the process could start again if it were
+//! This means that a log store does not need its own [`Auditor`]. Before and after every file
+//! operation that removes data, the simulator also checks that the process could restart if it were
 //! killed at that point.
 //!
-//! If the process has [digests of its log](Process::log_digest), only new entries are read.
+//! If the process provides [log digests](Process::log_digest), only new entries are read.
 //!
-//! This reader is not independent. If an implementation writes its files correctly and reads them
-//! wrongly, the checks see the wrong state.
+//! This reader is not independent of the implementation. If the implementation writes its files
+//! correctly but reads them incorrectly, the checks see the wrong state.
 
 use std::{
     cell::RefCell,
@@ -127,7 +127,7 @@ impl SelfAudit {
         let is_continuation = new.is_some();
         let log = new.or_else(|| process.log());
         let log =
-            log.ok_or_else(|| Unread::illegible("it does not show its log, which takes `Adapter::log`"))?;
+            log.ok_or_else(|| Unread::illegible("it does not expose its log; implement `Adapter::log`"))?;
         let digest = process.log_digest(log.last().index);
         Ok(Reading { state: state_of(process, &log)?, is_continuation, digest })
     }
@@ -167,7 +167,7 @@ fn start(process: &mut dyn Process, disk: &mut SectorDisk, files: &Rc<RefCell<Fi
     let mut inputs = VecDeque::from([Input::Start]);
     let mut outputs = Vec::new();
     while simulated::enter(files, || process.observe()).is_none() {
-        let input = inputs.pop_front().ok_or_else(|| Unread::illegible("it waits for ever"))?;
+        let input = inputs.pop_front().ok_or_else(|| Unread::illegible("it hangs during startup"))?;
         let mut process_choices = Mildest;
         let mut context = Context::new(LocalTime(0), &mut outputs, &mut process_choices);
         caught(|| handle(process, input, files, &mut context))?;
@@ -197,7 +197,7 @@ fn caught<T>(act: impl FnOnce() -> T) -> Result<T, Unread> {
 
 /// The state that a process shows, with this log, in the form that auditors use.
 fn state_of(process: &dyn Process, log: &LogSlice) -> Result<DurableState, Unread> {
-    let found = process.observe().ok_or_else(|| Unread::illegible("it shows nothing"))?;
+    let found = process.observe().ok_or_else(|| Unread::illegible("it does not report any state"))?;
     let change = |(EntryId { index, .. }, entry): (EntryId, &raft_core::Entry)| match &entry.payload {
         Payload::ConfChange(change) => Some((index, (**change).clone())),
         Payload::Noop | Payload::Command(_) => None,

@@ -1,4 +1,4 @@
-//! One server: its process, its disk and its clock, and everything that happens to them.
+//! A single simulated server with its process, disk and clock.
 
 mod audit;
 mod failures;
@@ -57,24 +57,24 @@ use crate::{
     },
 };
 
-/// The state of a server.
+/// The status of a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Status {
-    /// The server's process runs.
+    /// The server's process is running.
     Up,
-    /// The server's process is paused, and inputs wait.
+    /// The server's process is paused, and its inputs are queued.
     Paused,
-    /// The server is off.
+    /// The server is down.
     Down,
     /// The server's process has halted.
     Halted {
-        /// The reason that the process gave.
+        /// The reason given by the process.
         reason: String,
     },
 }
 
 impl Status {
-    /// Whether messages still reach the process, now or when it resumes.
+    /// Returns `true` if the process can still receive messages, either now or when it resumes.
     pub fn hears(&self) -> bool {
         matches!(self, Self::Up | Self::Paused)
     }
@@ -177,7 +177,7 @@ impl SimulatedServer {
         let declared = Rc::new(program.declared());
         for rule in declared.semantics.deviations.keys() {
             if let Err(unknown) = invariants::find(rule) {
-                panic!("{} declares that it breaks a rule, but {unknown}", program.name());
+                panic!("{} declares an invalid deviation: {unknown}", program.name());
             }
         }
         Self {

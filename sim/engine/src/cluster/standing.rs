@@ -1,4 +1,4 @@
-//! The state of servers at a violation, in a line for each: what the checks have compared.
+//! Summarizes the state that the checks compared at a violation, with one line per server.
 
 use wavetank_process::{
     InForce, Observation, Role,
@@ -47,12 +47,12 @@ fn pending_changes(server: &ObservedServer) -> Option<String> {
     let indexes = pending.map(|(index, _)| index.to_string()).collect::<Vec<_>>();
     let changes = match &indexes[..] {
         [] => return None,
-        [only] => format!("the change at {only} counts"),
-        several => format!("the changes at {} count", several.join(", ")),
+        [only] => format!("membership change at {only}"),
+        several => format!("membership changes at {}", several.join(", ")),
     };
     Some(match server.semantics.configuration {
-        InForce::WhenApplied => format!("; {changes} only once applied"),
-        InForce::WhenAppended => format!("; {changes} already"),
+        InForce::WhenApplied => format!("; {changes} not in effect until applied"),
+        InForce::WhenAppended => format!("; {changes} already in effect"),
     })
 }
 

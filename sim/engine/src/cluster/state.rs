@@ -1,12 +1,12 @@
-//! Recognises a state of a cluster whose [time stands still](Cluster::stop_time).
+//! Identifies the state of a cluster while [time is stopped](Cluster::stop_time).
 //!
-//! A [`State`] is a digest of everything that decides what can happen from now on, and what the
-//! checks say to it. It leaves out how the state was reached: the numbers of events, the fingerprint
-//! and all counters.
+//! A [`State`] is a digest of everything that determines the cluster's future behavior and how the
+//! checks will evaluate it. It excludes information about how the state was reached, such as event
+//! numbers, the fingerprint and counters.
 //!
-//! If an auditor can read a file, the state has what the auditor reads there, and not the bytes. Two
-//! logs with the same content may differ in their bytes, because one of them was written in more
-//! steps.
+//! For files that an auditor can read, the digest covers the decoded contents rather than the raw
+//! bytes. Two logs with the same contents may have different bytes if one of them was written in
+//! more steps.
 
 use std::hash::Hash;
 

@@ -1,11 +1,13 @@
-//! Steers a cluster by its state, whatever the design of its Raft: elects a chosen server, or lets
-//! only some servers run. Questions of the exam and runs of short terms are made of these.
+//! Drives a cluster based on its observed state, independently of the design of its Raft. It can
+//! elect a chosen server, or run only a subset of the servers. The exam's test cases and runs with
+//! short terms are built from these operations.
 //!
-//! Virtual time stands still meanwhile, so messages stay in flight until they are delivered here. Where
-//! a Raft needs a timer, the clocks of single servers jump ahead.
+//! Virtual time is stopped during these operations, so messages stay in flight until this module
+//! delivers them. When a Raft is waiting for a timer, the clocks of individual servers jump
+//! forward.
 //!
-//! Invariant: the clock of a leader moves at least as far as that of any other server. Otherwise a
-//! correct lease would outlast the promises of its followers.
+//! Invariant: a leader's clock advances at least as far as any other server's clock. Otherwise, a
+//! correct lease could outlive the promises made by the followers.
 
 use wavetank_process::{Control, MessageKind, Observation, Role, raft_core::NodeId};
 
@@ -62,13 +64,13 @@ impl Cluster {
         !matches!(applied, Err(_) | Ok(Effect::Refused(_)))
     }
 
-    /// The state of a server that runs.
+    /// Returns the state of a server, if it is running.
     #[doc(hidden)]
     pub fn shown(&self, server: NodeId) -> Option<Observation> {
         self.servers()[position(server)].observation
     }
 
-    /// Whether a server takes itself for the leader.
+    /// Returns `true` if a server considers itself the leader.
     #[doc(hidden)]
     pub fn believes_to_lead(&self, server: NodeId) -> bool {
         self.shown(server).is_some_and(|shown| shown.role == Role::Leader)

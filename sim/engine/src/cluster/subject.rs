@@ -1,4 +1,4 @@
-//! What a run tests.
+//! The system under test in a run.
 
 use std::sync::Arc;
 
@@ -8,25 +8,26 @@ use crate::{
     environment::client::{KvWorkload, MakeRecorder, Recorder, recorder},
 };
 
-/// What a run tests, and the checks that it uses.
+/// The implementations that a run tests, and the checks that it applies to them.
 #[expect(missing_debug_implementations, reason = "checks need not be printable")]
 pub struct Subject<'a> {
-    /// The implementations under test. If there are several, n1 runs the first one, n2 the second
-    /// one, and so on, from the beginning again after the last one.
+    /// The implementations under test. Multiple implementations are assigned round-robin: n1 runs
+    /// the first, n2 runs the second, and so on.
     pub programs: &'a [Arc<dyn Implementation>],
-    /// Chooses what clients ask for, and checks the answers.
+    /// Generates client requests and checks the responses.
     pub recorder: Box<dyn Recorder>,
-    /// The checks, which look at the cluster after every event.
+    /// The checks to run after every event.
     pub checks: Vec<Box<dyn Check>>,
 }
 
 impl<'a> Subject<'a> {
-    /// These implementations with the key-value store and all built-in checks.
+    /// Creates a subject that uses the key-value store workload and all built-in checks.
     pub fn new(programs: &'a [Arc<dyn Implementation>]) -> Self {
         Self { programs, recorder: recorder(KvWorkload::default()), checks: checks::built_in() }
     }
 
-    /// These implementations with these clients. The checks are the built-in ones and `others`.
+    /// Creates a subject with a custom client workload. The checks in `others` run in addition to
+    /// the built-in checks.
     pub fn of(
         programs: &'a [Arc<dyn Implementation>],
         recorder: &MakeRecorder,
@@ -37,8 +38,8 @@ impl<'a> Subject<'a> {
         Self { programs, recorder: recorder(), checks }
     }
 
-    /// From now on, wrong answers are reported without an explanation. An explanation takes as long
-    /// as many runs, so this is for runs that only have to fail.
+    /// Reports incorrect responses without an explanation. Generating an explanation takes as long
+    /// as many runs, so use this when you only need to know whether a run fails.
     #[must_use]
     pub fn brief(mut self) -> Self {
         self.recorder.be_brief();

@@ -1,8 +1,8 @@
-//! What the servers of a cluster share: time, the network, random choices, the checks, and what is
-//! kept of the run.
+//! The state shared by all servers in a cluster: time, the network, random choices, the checks, and
+//! the data recorded about the run.
 //!
-//! A server [handles its inputs](super::server::SimulatedServer::handle) with access to the
-//! [`World`], and changes no other server.
+//! A server has access to the [`World`] while it [handles an
+//! input](super::server::SimulatedServer::handle), but never modifies another server.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -46,7 +46,7 @@ use crate::{
     },
 };
 
-/// See the [module's page](self).
+/// See the [module documentation](self).
 pub(super) struct World {
     pub(super) options: Arc<ClusterOptions>,
     pub(super) now: Time,
@@ -286,7 +286,8 @@ impl World {
         // While a recording is played, messages stay in flight until an action delivers them.
         if MAX_UNDER_WAY < self.network.len() && from.server().is_some() && !self.is_manual {
             let message = format!(
-                "{MAX_UNDER_WAY} messages are in flight, and {from} sends one more: servers send faster than they can receive"
+                "{from} sent another message with {MAX_UNDER_WAY} already in flight: servers are sending \
+                 messages faster than they can be received"
             );
             return self.violate(names::FLOOD, message, About::default().servers(from.server()));
         }

@@ -1,16 +1,16 @@
-//! Random decisions. Everything that is left to chance in the real world is decided here: which of
-//! two events comes first, how long a message travels, which sector survives a crash.
+//! Random decisions. All sources of nondeterminism are resolved here, such as which of two events
+//! happens first, how long a message takes, and which sectors survive a crash.
 //!
-//! Each decision is a *choice*: a number below a bound, requested from the [`Choices`]. The numbers
-//! come from a [`Source`]: [`Random`] computes them from a seed, and [`Given`] repeats recorded
-//! ones. So a run is determined by its configuration and its choices alone.
+//! Each decision is a *choice*: a number less than some bound, requested from [`Choices`]. The
+//! numbers come from a [`Source`]. [`Random`] derives them from a seed, and [`Given`] replays
+//! recorded ones. A run is therefore fully determined by its configuration and its choices.
 //!
-//! Two rules make runs comparable, and make it possible to reduce a failing run:
+//! Two rules make it possible to compare runs and to shrink a failing one:
 //!
-//! - **0 is the mildest** choice at every site. If all choices are 0, nothing unusual happens in a
-//!   run.
-//! - **Every choice has a [`Site`]**: the kind of choice, and what it is about. If a run makes one
-//!   more choice at one site, the choices at all other sites stay the same.
+//! - **0 is the mildest** choice at every site. Nothing unusual happens in a run where every choice
+//!   is 0.
+//! - **Every choice has a [`Site`]**, which identifies its kind and subject. Making an extra choice
+//!   at one site does not affect the choices at any other site.
 
 use std::{
     fmt,
@@ -27,22 +27,23 @@ mod given;
 pub use given::Given;
 pub use random::{MAPPING_VERSION, Random};
 
-/// The kind of a choice, and what this choice is about.
+/// Identifies the kind and subject of a choice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Site {
     /// The kind of choice.
     pub label: Label,
-    /// What the choice is about, such as a process or the two ends of a link. Unused parts are 0.
+    /// The subject of the choice, such as a process or the two ends of a link. Unused elements are
+    /// 0.
     pub subject: [u64; 2],
 }
 
 impl Site {
-    /// A choice that concerns the whole run.
+    /// Returns the site for a choice that applies to the whole run.
     pub const fn global(label: Label) -> Self {
         Self { label, subject: [0, 0] }
     }
 
-    /// A choice about one process or client.
+    /// Returns the site for a choice that applies to one process or client.
     pub const fn of(label: Label, subject: u64) -> Self {
         Self { label, subject: [subject, 0] }
     }
@@ -56,7 +57,8 @@ impl Site {
     }
 }
 
-/// Three numbers. The derived function would add the length of the array, and its bytes one by one.
+/// Hashes just the three numbers. The derived implementation would also hash the array's length,
+/// and would hash its bytes one at a time.
 impl Hash for Site {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self { label, subject: [first, second] } = self;
@@ -65,7 +67,8 @@ impl Hash for Site {
 }
 
 impl fmt::Display for Site {
-    /// The name of the label, if it is one of the simulator's, and the subject: `NET_LATENCY 1 2`.
+    /// Writes the label (by name, if it belongs to the simulator) followed by the subject, as in
+    /// `NET_LATENCY 1 2`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { label, subject: [first, second] } = self;
         match labels::name(*label) {
@@ -85,99 +88,101 @@ macro_rules! labels {
     };
 }
 
-/// The simulator's kinds of choices. Which choices a seed gives depends on the numbers of the
-/// labels, so a number is never reused.
+/// The labels for the simulator's own choices. The choices that a seed produces depend on the label
+/// numbers, so numbers are never reused.
 pub mod labels {
     use super::Label;
 
     labels! {
-        /// Which of the events that are due at the same moment happens first.
+        /// Breaks ties between events that are due at the same time.
         EVENT_TIE = 256;
-        /// Which of the inputs that have waited for a process comes first. The subject is the
+        /// Selects which of a process's queued inputs is delivered first. The subject is the
         /// server.
         PARKED_ORDER = 258;
 
-        /// How long a message travels. For this and the next five labels, the subject is the sender
-        /// and the receiver.
+        /// Selects the latency of a message. For this label and the next five, the subject is the
+        /// sender and the receiver.
         NET_LATENCY = 272;
-        /// Whether a message takes much longer than usual.
+        /// Decides whether a message takes much longer than usual.
         NET_TAIL = 273;
-        /// How many times longer such a message takes.
+        /// Selects the factor by which such a message is slowed down.
         NET_TAIL_FACTOR = 274;
-        /// Whether a message is lost.
+        /// Decides whether a message is lost.
         NET_LOSS = 275;
-        /// Whether a message arrives twice.
+        /// Decides whether a message is duplicated.
         NET_DUPLICATE = 276;
-        /// The [priority](crate::network::Priorities) of a link or a message.
+        /// Selects the [priority](crate::network::Priorities) of a link or a message.
         NET_PRIORITY = 277;
 
-        /// How long a disk takes for a request. For this and the next three labels, the subject is
+        /// Selects the latency of a disk request. For this label and the next three, the subject is
         /// the server.
         DISK_LATENCY = 288;
-        /// What happens to a sector that was written but not synced when the power failed.
+        /// Selects what happens to an unsynced sector in a power loss.
         DISK_UNSYNCED = 289;
-        /// What happens to a sector whose write was under way when the power failed.
+        /// Selects what happens to a sector that is being written when the power fails.
         DISK_IN_FLIGHT = 290;
-        /// After how many bytes a torn sector was torn.
+        /// Selects the byte offset at which a sector is torn.
         DISK_TEAR = 291;
 
-        /// How long a client pauses before its next operation. For this and the next four labels,
-        /// the subject is the client.
+        /// Selects how long a client pauses before its next operation. For this label and the next
+        /// four, the subject is the client.
         CLIENT_PAUSE = 304;
-        /// To which server a client sends a request.
+        /// Selects the server that a client sends its request to.
         CLIENT_TARGET = 305;
-        /// What a client does next.
+        /// Selects the kind of a client's next operation.
         CLIENT_OPERATION = 306;
-        /// The key of the client's next operation.
+        /// Selects the key for a client's next operation.
         CLIENT_KEY = 307;
-        /// The value of the client's next operation.
+        /// Selects the value for a client's next operation.
         CLIENT_VALUE = 308;
 
-        /// Whether a power loss strikes the first server that installs a snapshot.
+        /// Decides whether the first server to install a snapshot loses power.
         FAULT_SNAPSHOT = 320;
-        /// Before which event, or in which phase of the protocol, a fault strikes.
+        /// Selects the event or protocol phase at which a fault is injected.
         FAULT_PLACE = 321;
-        /// Which server a fault strikes.
+        /// Selects the server that a fault affects.
         FAULT_VICTIM = 322;
-        /// How long a fault lasts.
+        /// Selects the duration of a fault.
         FAULT_LENGTH = 323;
-        /// The shape of a partition.
+        /// Selects the topology of a partition.
         FAULT_PARTITION = 324;
-        /// Which messages are held back, and whether a copy arrives in time.
+        /// Selects which messages are held back, and whether a copy is delivered on time.
         FAULT_HOLD = 325;
-        /// Which change of members is requested, and which faults wait for a joint configuration.
+        /// Selects the membership change to request, and which faults wait for a joint
+        /// configuration.
         FAULT_CHANGE = 326;
-        /// With which version of its implementation a server restarts. The subject is the server.
+        /// Selects the implementation version that a server restarts with. The subject is the
+        /// server.
         FAULT_VERSION = 327;
-        /// Which operation of a disk fails, and how slow a disk becomes.
+        /// Selects which disk operation fails, and how slow a disk becomes.
         FAULT_DISK = 328;
-        /// Whether a requested change of members includes an update of a member, and of which
-        /// member.
+        /// Decides whether a membership change also updates a member, and if so, which one.
         FAULT_UPDATE = 329;
-        /// Which requests servers get after a fault. The subject is the kind of fault.
+        /// Selects the requests that servers receive after a fault. The subject is the fault kind.
         FAULT_REQUEST = 330;
-        /// Who is elected in a run of short terms, and what happens in each term.
+        /// Selects the candidate and the events of each term in a run of short terms.
         FAULT_TERM = 331;
-        /// At which places threads are held. The subject is the server.
+        /// Selects the places at which threads are preempted. The subject is the server.
         FAULT_PREEMPTION = 335;
 
-        /// The amounts of a run, within the limits of the fault model.
+        /// Selects a run's settings and fault counts, within the limits of the fault model.
         SWARM = 336;
     }
 
-    /// The name of one of the simulator's labels.
+    /// Returns the name of a label, if it is one of the simulator's.
     pub fn name(label: Label) -> Option<&'static str> {
         ALL.iter().find(|(known, _)| *known == label).map(|(_, name)| *name)
     }
 }
 
-/// Where choices come from.
+/// A source of choices.
 pub trait Source {
-    /// A number below `bound`, which is at least 2, for the next choice at this site.
+    /// Returns the next choice at the given site, as a number less than `bound`. The bound is at
+    /// least 2.
     fn decide(&mut self, site: Site, bound: u64) -> u64;
 }
 
-/// The choices of a run; see the [module's page](self).
+/// Makes the random choices for a run. See the [module documentation](self).
 pub struct Choices {
     source: Box<dyn Source + Send>,
     /// The choices made [within](Site::is_within) servers, if they are recorded.
@@ -185,12 +190,12 @@ pub struct Choices {
 }
 
 impl Choices {
-    /// Choices from this source.
+    /// Creates an instance that takes its choices from the given source.
     pub fn new(source: impl Source + Send + 'static) -> Self {
         Self { source: Box::new(source), noted: None }
     }
 
-    /// Choices that are always 0, the mildest.
+    /// Creates an instance that always makes the mildest choice, 0.
     pub fn quiet() -> Self {
         Self::new(Given::default())
     }
@@ -210,27 +215,27 @@ impl Choices {
         self.noted.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
-    /// A number below `bound`; 0 is the mildest.
+    /// Returns a number less than `bound`, where 0 is the mildest choice.
     ///
     /// # Panics
-    /// When `bound` is 0, or when the source returns a number that is not below `bound`.
+    /// Panics if `bound` is 0, or if the source returns a number that is out of range.
     pub fn choose(&mut self, site: Site, bound: u64) -> u64 {
-        assert!(1 <= bound, "a choice at {site} among nothing");
+        assert!(1 <= bound, "the choice at {site} has no options");
         if bound == 1 {
             return 0;
         }
         let choice = self.source.decide(site, bound);
-        assert!(choice < bound, "choice {choice} of {bound} at {site}");
+        assert!(choice < bound, "choice {choice} at {site} is not less than its bound, {bound}");
         if let Some(noted) = self.noted.as_mut().filter(|_| site.is_within()) {
             noted.push(choice);
         }
         choice
     }
 
-    /// Whether something with this probability happens. The mildest answer is no.
+    /// Returns `true` with probability `numerator / denominator`. The mildest result is `false`.
     ///
-    /// If the numerator is 0, or not less than the denominator, the result is certain and no choice
-    /// is made.
+    /// If the numerator is 0 or is at least as large as the denominator, the result is certain and
+    /// no choice is consumed.
     pub fn chance(&mut self, site: Site, numerator: u64, denominator: u64) -> bool {
         if numerator == 0 || denominator <= numerator {
             return numerator != 0;
@@ -238,29 +243,28 @@ impl Choices {
         denominator - numerator <= self.choose(site, denominator)
     }
 
-    /// A number from `lo` to `hi`, both included. The mildest is `lo`.
+    /// Returns a number between `lo` and `hi`, inclusive. The mildest result is `lo`.
     ///
     /// # Panics
-    /// When `hi` is less than `lo`, or when there are more numbers between them than a `u64` can
-    /// count.
+    /// Panics if `hi` is less than `lo`, or if the size of the range does not fit in a `u64`.
     pub fn range(&mut self, site: Site, lo: u64, hi: u64) -> u64 {
-        assert!(lo <= hi, "a choice at {site} from {lo} to {hi}");
-        assert!(hi - lo < u64::MAX, "a choice at {site} among 2^64 numbers");
+        assert!(lo <= hi, "the choice at {site} has an empty range, {lo} to {hi}");
+        assert!(hi - lo < u64::MAX, "the choice at {site} has too many options (2^64)");
         lo + self.choose(site, hi - lo + 1)
     }
 
-    /// One of these options. The mildest is the first.
+    /// Returns one of the given options. The mildest result is the first one.
     ///
     /// # Panics
-    /// When there is no option.
+    /// Panics if `options` is empty.
     pub fn pick<'a, T>(&mut self, site: Site, options: &'a [T]) -> &'a T {
         &options[self.choose(site, options.len() as u64) as usize]
     }
 
-    /// A duration of at least `min`, and of `mean` on average. The part beyond `min` has almost an
-    /// exponential distribution, and is at most eleven times as long as its average. The mildest
-    /// choice is `min`. If `mean` is not longer than `min`, no choice is made, and the result is
-    /// `min`.
+    /// Returns a duration with a minimum of `min` and an average of `mean`. The excess over `min`
+    /// is approximately exponentially distributed, and is at most eleven times its own average. The
+    /// mildest result is `min`. If `mean` is not greater than `min`, this returns `min` without
+    /// consuming a choice.
     pub fn latency(&mut self, site: Site, min: Span, mean: Span) -> Span {
         if mean <= min {
             return min;

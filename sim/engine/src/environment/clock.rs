@@ -1,4 +1,4 @@
-//! The clocks of the servers. Each runs at its own rate, and is never compared with another.
+//! Per-server clocks. Each clock runs at its own rate and is never compared with another.
 
 use wavetank_process::LocalTime;
 
@@ -6,7 +6,7 @@ use crate::environment::time::{Span, Time, scale};
 
 const MILLION: u64 = 1_000_000;
 
-/// The clock of one server: what it reads at a moment of virtual time.
+/// A server's clock, which maps virtual time to the server's local time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Clock {
     /// When the clock began to run at its present rate.
@@ -18,48 +18,52 @@ pub struct Clock {
 }
 
 impl Clock {
-    /// A clock that is fast by this many parts per million, or slow if the number is negative.
+    /// Creates a clock that runs fast by the given number of parts per million, or slow if the
+    /// number is negative.
     ///
     /// # Panics
-    /// When the clock would stand still or run backwards.
+    /// Panics if the clock would stop or run backwards.
     pub fn drifting(parts_per_million: i64) -> Self {
         Self { since: Time::ZERO, then: LocalTime(0), rate: rate(parts_per_million) }
     }
 
-    /// The same clock, moved forward at `now`, and with another rate from then on.
+    /// Returns a copy of this clock that jumps forward at `now` and runs at a new rate from then
+    /// on.
     ///
     /// # Panics
-    /// When the clock would stand still or run backwards.
+    /// Panics if the clock would stop or run backwards.
     #[must_use]
     pub fn skewed(self, now: Time, forward: Span, parts_per_million: i64) -> Self {
         let then = LocalTime(self.read(now).0.saturating_add(forward.0));
         Self { since: now, then, rate: rate(parts_per_million) }
     }
 
-    /// The same clock, set to `then` at `now`.
+    /// Returns a copy of this clock that reads `then` at `now`.
     #[must_use]
     pub fn showing(self, now: Time, then: LocalTime) -> Self {
         Self { since: now, then, ..self }
     }
 
-    /// Whether a clock can be fast by this many parts per million. It must not stand still, and
-    /// must run at most twice as fast as virtual time.
+    /// Returns `true` if the given drift is valid. A clock must not stop, and can run at most twice
+    /// as fast as virtual time.
     pub fn runs_with(parts_per_million: i64) -> bool {
         (-999_999..=1_000_000).contains(&parts_per_million)
     }
 
-    /// By how many parts per million the clock is fast, or slow if the number is negative.
+    /// Returns the clock's drift in parts per million. A negative value means that the clock runs
+    /// slow.
     pub fn drift_ppm(self) -> i64 {
         i64::try_from(self.rate).unwrap_or(i64::MAX) - 1_000_000
     }
 
-    /// What the clock reads at `now`.
+    /// Returns the clock's reading at `now`.
     pub fn read(self, now: Time) -> LocalTime {
         let passed = scale(now.0.saturating_sub(self.since.0), self.rate, MILLION);
         LocalTime(self.then.0.saturating_add(passed))
     }
 
-    /// The first moment at which the clock reads `local` or more, if it keeps its present rate.
+    /// Returns the earliest virtual time at which the clock reads at least `local`, assuming that
+    /// its rate does not change.
     pub fn when(self, local: LocalTime) -> Time {
         let ahead = local.0.saturating_sub(self.then.0);
         let passes = scale(ahead, MILLION, self.rate);
@@ -73,7 +77,7 @@ impl Clock {
 /// How many nanoseconds a clock advances in a million nanoseconds of virtual time.
 fn rate(parts_per_million: i64) -> u64 {
     let rate = 1_000_000_i64.saturating_add(parts_per_million);
-    assert!(0 < rate, "a clock that loses {} parts per million does not run", -parts_per_million);
+    assert!(0 < rate, "a clock cannot run slow by {} parts per million", -parts_per_million);
     rate.unsigned_abs()
 }
 

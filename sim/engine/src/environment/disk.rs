@@ -1,28 +1,30 @@
-//! The disk of one server: named files of 512-byte sectors, and what survives a loss of power.
+//! A server's simulated disk. It stores named files in 512-byte sectors and models which data
+//! survives a power loss.
 //!
-//! The caller passes the time to the disk. The disk makes its random decisions with the
-//! [`Choices`], and returns when a request completes. At that moment, the caller calls
-//! [`complete`](SectorDisk::complete).
+//! The caller supplies the current time with each request. The disk makes its random decisions
+//! using [`Choices`] and returns the time at which the request will complete. The caller then calls
+//! [`complete`](SectorDisk::complete) at that time.
 //!
 //! Every file has two images:
 //!
-//! - The *cached* image is what reads return. A write changes this image when the write completes.
-//! - The *durable* image is what certainly survives a loss of power. A sync makes durable only what
-//!   the cache held when the sync was submitted.
+//! - The *cached* image holds the data that reads return. A write updates this image when it
+//!   completes.
+//! - The *durable* image holds the data that is guaranteed to survive a power loss. A sync only
+//!   persists the data that was in the cache when the sync was submitted.
 //!
-//! Invariant: outside its unsynced sectors, the two images of a file are equal.
+//! Invariant: the two images of a file are equal except in its unsynced sectors.
 //!
-//! If only the process crashes, the operating system keeps the cache. Completed writes are still
-//! there, but still not durable. If the power fails as well, each unsynced sector is kept, lost or
-//! torn, and so is each sector of a write that was under way. This is simplified: if a sector was
-//! written several times without a sync, a loss of power never leaves the content of an earlier one
-//! of these writes. A [strict](DiskOptions::strict) disk may leave it.
+//! If only the process crashes, the operating system keeps its cache, so completed writes remain
+//! visible but are still not durable. If the power fails, each unsynced sector is kept, lost or
+//! torn, as is each sector of an in-flight write. As a simplification, a sector that was written
+//! several times without a sync never ends up with the data from an intermediate write, unless the
+//! disk is [strict](DiskOptions::strict).
 //!
-//! After a failed sync the two images may also differ in sectors that count as written: see
+//! After a failed sync, the two images may also differ in sectors that are marked as written. See
 //! [`FailedSyncs`].
 //!
-//! For [blocking code](wavetank_process::fs) there are also names and folders, with two images of
-//! their own.
+//! For [blocking code](wavetank_process::fs), the disk also has a directory tree with its own
+//! cached and durable images.
 
 mod power_loss;
 mod file_system;
@@ -53,43 +55,44 @@ pub use power_loss::{Fate, Fates};
 pub(crate) use wavetank_process::fs::disk::overwrite;
 pub use wavetank_process::fs::disk::{Damage, DiskFault, DiskOperation, FailedSyncs, Guarantees};
 
-/// The size of a sector. The disk writes a sector as a whole, unless the power fails in the middle.
+/// The size of a sector. A sector write is atomic unless it is interrupted by a power loss.
 pub const SECTOR_BYTES: u64 = 512;
 
 /// The size of a [large block](FileSystem::large_blocks).
 const BLOCK_BYTES: u64 = 4_096;
 
-/// The largest size of a file. A write beyond this size fails, because no space is left.
+/// The maximum size of a file. Writes past this size fail with an out-of-space error.
 pub const MAX_FILE_BYTES: u64 = 1 << 28;
 
-/// How a disk behaves.
+/// Configures the behaviour of a disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DiskOptions {
-    /// The shortest time that a request takes.
+    /// The minimum latency of a request.
     pub latency_min: Span,
-    /// The average time that a request takes. This has an effect only if it is longer than the
-    /// shortest time.
+    /// The average latency of a request. This only has an effect if it is greater than the minimum.
     pub latency_mean: Span,
-    /// Whether a loss of power may lose unsynced sectors, and keep some sectors of a write that was
-    /// under way.
+    /// Whether a power loss can drop unsynced sectors and persist some sectors of an in-flight
+    /// write.
     pub lose: bool,
-    /// Whether a loss of power may tear a sector: new up to some byte, old from there on.
+    /// Whether a power loss can tear a sector, leaving new data up to some byte and old data after
+    /// it.
     pub tear: bool,
-    /// Whether requests to one file may complete in another order than they were submitted.
+    /// Whether requests to the same file can complete out of order.
     pub reorder: bool,
-    /// What a loss of power may leave. Without a value, the disk is mild: an unsynced sector has its
-    /// first or its last content, and changes of names in a folder are lost from the last one on. With
-    /// a value, everything may be left that a file system with these guarantees may leave.
+    /// Determines the possible outcomes of a power loss. If `None`, the disk is mild: an unsynced
+    /// sector keeps either its old or its latest contents, and a directory only loses its most
+    /// recent changes. Otherwise, any outcome is possible that a file system with the given
+    /// guarantees allows.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub strict: Option<Guarantees>,
-    /// How the disk's file system behaves.
+    /// The behaviour of the disk's file system.
     #[serde(skip_serializing_if = "FileSystem::is_mildest")]
     pub file_system: FileSystem,
 }
 
 impl Default for DiskOptions {
-    /// A disk that answers at once. A loss of power may lose and tear sectors.
+    /// Returns options for a disk with no latency, on which a power loss can drop and tear sectors.
     fn default() -> Self {
         Self {
             latency_min: Span::ZERO,
@@ -103,43 +106,44 @@ impl Default for DiskOptions {
     }
 }
 
-/// How a server crashes.
+/// The way in which a server crashes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Crash {
-    /// Only the server's process ends. What was written stays in the page cache.
+    /// Only the process terminates. Any data it has written remains in the page cache.
     Process,
-    /// The server's power fails. Each unsynced sector is kept, lost or torn.
+    /// The server loses power. Each unsynced sector is kept, lost or torn.
     Power,
-    /// The server's power fails, with these fates for the unsynced sectors. Writes under way are
-    /// lost.
+    /// The server loses power, with the given outcomes for the unsynced sectors. In-flight writes
+    /// are lost.
     PowerWith(Fates),
 }
 
-/// What a crash did to a disk.
+/// The effects of a crash on a disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct CrashReport {
-    /// Requests that were never answered.
+    /// The number of requests that never completed.
     pub requests_abandoned: u64,
-    /// Writes that were never answered.
+    /// The number of writes that never completed.
     pub writes_abandoned: u64,
-    /// Bytes of completed writes that are gone or changed. A crash that loses none had no effect.
+    /// The number of bytes from completed writes that were lost or altered. A crash that loses no
+    /// bytes is considered to have had no effect.
     pub bytes_lost: u64,
-    /// Unsynced sectors that went back to their old content.
+    /// The number of unsynced sectors that reverted to their old contents.
     pub sectors_lost: u64,
-    /// Sectors that were torn, of completed writes and of writes under way.
+    /// The number of torn sectors, from both completed and in-flight writes.
     pub sectors_torn: u64,
-    /// Torn sectors with neither their old nor their new content.
+    /// The number of torn sectors that match neither their old nor their new contents.
     pub sectors_mixed: u64,
-    /// Unsynced sectors that reached the disk anyway.
+    /// The number of unsynced sectors that reached the disk anyway.
     pub sectors_kept: u64,
-    /// Sectors of writes under way that reached the disk as a whole.
+    /// The number of sectors from in-flight writes that reached the disk intact.
     pub sectors_arrived: u64,
-    /// Sectors that shared the fate of another sector in the same [large
+    /// The number of sectors whose outcome was determined by another sector in the same [large
     /// block](FileSystem::large_blocks). The other counters count each such block once.
     pub sectors_together: u64,
 }
 
-/// The simulated disk of one server; see the [module's page](self).
+/// The simulated disk of one server. See the [module documentation](self).
 #[derive(Clone, Debug, Default)]
 pub struct SectorDisk {
     options: DiskOptions,
@@ -159,10 +163,10 @@ pub struct SectorDisk {
     faults: Faults<FileName>,
 }
 
-/// Counters of the requests to a disk.
+/// Request counters for a disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskCounters {
-    /// Requests.
+    /// The total number of requests.
     pub requests: u64,
     /// Requests that failed because of an injected fault.
     pub failed: u64,
@@ -170,21 +174,22 @@ pub struct DiskCounters {
     pub overtaking: u64,
     /// Reads that returned corrupted data.
     pub damaged: u64,
-    /// Failures after which reads still returned the data, but no later sync would write it.
+    /// Failures after which the data could still be read, but would never be written by a later
+    /// sync.
     pub forgotten: u64,
-    /// Failures after which reads returned old data again.
+    /// Failures after which reads returned the old data.
     pub reverted: u64,
-    /// Writes within a file that failed because they needed new space.
+    /// Overwrites that failed because they needed to allocate new space.
     pub copies_failed: u64,
 }
 
 impl SectorDisk {
-    /// An empty disk.
+    /// Creates an empty disk.
     pub fn new(options: DiskOptions) -> Self {
         Self { options, ..Self::default() }
     }
 
-    /// Puts a file on the disk, durable. It replaces a file of the same name.
+    /// Adds a durable file to the disk, replacing any existing file with the same name.
     pub fn install(&mut self, name: FileName, image: Vec<u8>) {
         self.files.insert(name, File { content: disk::File::durable(image), ..File::default() });
     }
@@ -198,18 +203,18 @@ impl SectorDisk {
         (&self.names, &self.naming).hash(state);
     }
 
-    /// The durable content of every file.
+    /// Returns the durable contents of every file.
     pub fn files(&self) -> BTreeMap<FileName, Vec<u8>> {
         inserted(self.files.iter().map(|(name, file)| (name.clone(), file.content.on_disk.clone())))
     }
 
-    /// Whether nothing has been wrong with the disk since the server's process started, so that the
-    /// process must not halt.
+    /// Returns `true` if the disk has had no faults since the server's process started, in which
+    /// case the process is not allowed to halt.
     pub fn is_sound(&self) -> bool {
         self.faults.are_none()
     }
 
-    /// A process starts with this disk.
+    /// Records that a new process has started on this disk.
     pub fn begin_process(&mut self) {
         self.faults.begin_process();
         // The error is reported only to a process that already had the file open.
@@ -224,12 +229,12 @@ impl SectorDisk {
         std::mem::replace(self, Self { options, counters, durable_changes, ..other })
     }
 
-    /// The counters of the requests to this disk.
+    /// Returns the request counters for this disk.
     pub fn counters(&self) -> DiskCounters {
         self.counters
     }
 
-    /// Injects a fault. `false` if the disk already has this fault.
+    /// Injects a fault. Returns `false` if the disk already has this fault.
     pub fn order(&mut self, fault: DiskFault) -> bool {
         let is_new = self.faults.order(fault, self.files.keys().cloned());
         self.write_back();
@@ -251,13 +256,13 @@ impl SectorDisk {
         }
     }
 
-    /// Whether a fault was injected and has had no effect yet.
+    /// Returns `true` if the fault has been injected but has not taken effect yet.
     pub fn waits(&self, fault: DiskFault) -> bool {
         self.faults.waits(fault)
     }
 
-    /// Mends the disk: it has free space, and nothing fails any more. Corrupted data stays
-    /// corrupted. `false` if there was nothing to mend.
+    /// Repairs the disk, so that it has free space and requests no longer fail. Corrupted data
+    /// remains corrupted. Returns `false` if there was nothing to repair.
     pub fn mend(&mut self) -> bool {
         self.faults.mend()
     }
@@ -267,22 +272,22 @@ impl SectorDisk {
         self.files.values().any(|file| file.owes_error)
     }
 
-    /// How the disk behaves.
+    /// Returns the disk's options.
     pub fn options(&self) -> &DiskOptions {
         &self.options
     }
 
-    /// Changes how the disk behaves from now on.
+    /// Replaces the disk's options from now on.
     pub fn set_options(&mut self, options: DiskOptions) {
         self.options = options;
     }
 
-    /// Takes a request, and says when it completes. Requests to one file complete in the order in
-    /// which they were submitted, each later than the one before, unless the disk
+    /// Submits a request and returns its completion time. Requests to the same file complete in
+    /// submission order and at strictly increasing times, unless the disk
     /// [reorders](DiskOptions::reorder) them.
     ///
     /// # Panics
-    /// When a request with this id is open.
+    /// Panics if a request with this id is already in flight.
     pub fn submit(
         &mut self,
         now: Time,
@@ -304,7 +309,7 @@ impl SectorDisk {
     fn begin(&mut self, id: RequestId, name: FileName, operation: FileOperation, completes: Time) -> Time {
         self.counters.requests += 1;
         let previous = self.open.insert(id, name.clone());
-        assert!(previous.is_none(), "{id:?} is open already, for {previous:?}");
+        assert!(previous.is_none(), "{id:?} is already in flight, for {previous:?}");
         // Part of a write may reach the disk even if the power fails before the write completes.
         if let FileOperation::Edit(edit @ Edit::Write(..)) = &operation {
             self.faults.heal(&name, edit.range());
@@ -312,18 +317,18 @@ impl SectorDisk {
         self.files.entry(name).or_default().submit(id, operation, completes, self.options.reorder)
     }
 
-    /// Whether this request may complete now.
+    /// Returns `true` if the request is allowed to complete now.
     pub fn may_complete(&self, id: RequestId) -> bool {
         let file = self.open.get(&id).and_then(|file| self.files.get(file));
         self.naming.as_ref().is_some_and(|(open, _)| *open == id)
             || file.is_some_and(|file| file.place_of(id).is_some())
     }
 
-    /// Carries out a request that is due, and returns the answer.
+    /// Executes a request that is due and returns its result.
     ///
     /// # Panics
-    /// When no request with this id is open, or when an earlier request to the same file must
-    /// complete first.
+    /// Panics if no request with this id is in flight, or if an earlier request to the same file
+    /// must complete first.
     pub fn complete(&mut self, id: RequestId) -> DiskResult {
         if let Some((_, operation)) = self.naming.take_if(|(open, _)| *open == id) {
             return Ok(self.complete_naming(&operation));
@@ -413,8 +418,8 @@ impl SectorDisk {
             .map(|operation| self.faults.has(DiskFault::Fail(operation)))
     }
 
-    /// Crashes the disk's server. No request is under way after that, and after a loss of power
-    /// everything that is left is durable.
+    /// Applies a server crash to the disk. Afterwards, no requests are in flight. If the crash was
+    /// a power loss, all remaining data is durable.
     pub fn crash(&mut self, crash: Crash, server: u64, choices: &mut Choices) -> CrashReport {
         let mut report = CrashReport { requests_abandoned: self.open.len() as u64, ..CrashReport::default() };
         self.open.clear();
@@ -466,17 +471,18 @@ impl SectorDisk {
         self.synced.as_ref()
     }
 
-    /// The durable content of a file; empty if there is no such file.
+    /// Returns the durable contents of a file, or an empty slice if it does not exist.
     pub fn durable(&self, file: &FileName) -> &[u8] {
         self.files.get(file).map_or(&[], |file| &file.content.on_disk)
     }
 
-    /// The content that a read of this file returns; empty if there is no such file.
+    /// Returns the contents that a read of the file would see, or an empty slice if it does not
+    /// exist.
     pub fn cached(&self, file: &FileName) -> &[u8] {
         self.files.get(file).map_or(&[], |file| &file.content.now)
     }
 
-    /// For every file, the content that a read returns.
+    /// Returns the cached contents of every file.
     pub fn cached_images(&self) -> BTreeMap<FileName, Vec<u8>> {
         inserted(self.files.iter().map(|(name, file)| (name.clone(), file.content.now.clone())))
     }
@@ -486,14 +492,14 @@ impl SectorDisk {
         self.files.values().map(|file| file.content.now.len() as u64)
     }
 
-    /// The files whose first sectors were written together and not synced, or are being written
-    /// now. A loss of power can tear these files.
+    /// Returns the files whose first sectors are being written, or were written together and have
+    /// not been synced. A power loss can tear these files.
     pub fn files_with_unsynced_start(&self) -> impl Iterator<Item = &FileName> {
         self.files.iter().filter(|(_, file)| file.has_unsynced_start()).map(|(name, _)| name)
     }
 
-    /// How many bytes are in sectors that were written and not synced, or may be lost because a
-    /// name or a length is not durable.
+    /// Returns the number of bytes that are in unsynced sectors, or that could be lost because a
+    /// directory entry or file length is not durable.
     pub fn unsynced_bytes(&self) -> u64 {
         self.files.values().map(File::unsynced_bytes).sum::<u64>() + self.names.unsynced() as u64
     }

@@ -1,18 +1,18 @@
-//! The network between servers and clients, with latency, loss, duplication, links of limited
-//! capacity, and cuts.
+//! The simulated network between servers and clients. It models latency, loss, duplication, limited
+//! link capacity and cut links.
 //!
-//! The caller passes the time to the network. The network makes its random decisions with the
-//! [`Choices`], and returns when each message is due. The caller then delivers the message.
-//! Messages overtake each other because each has its own random latency.
+//! The caller supplies the current time with each message. The network makes its random decisions
+//! using [`Choices`] and returns the time at which the message is due, and the caller is
+//! responsible for delivering it. Each message has its own random latency, so messages can be
+//! reordered.
 //!
 //! There are two kinds of faults:
 //!
-//! - Loss, duplication and long delays are decided for each message at random, as the
-//!   [`NetworkOptions`] say.
-//! - Cuts, and messages that are held, dropped or duplicated, are injected by
-//!   [actions](crate::action).
+//! - Loss, duplication and long delays are applied to each message at random, according to the
+//!   [`NetworkOptions`].
+//! - [Actions](crate::action) explicitly cut links, and hold, drop or duplicate specific messages.
 //!
-//! The [`NetworkCounters`] show how often each fault took effect.
+//! [`NetworkCounters`] records how often each fault took effect.
 
 mod counters;
 
@@ -42,7 +42,7 @@ pub enum Endpoint {
 }
 
 impl Endpoint {
-    /// The server, if this endpoint is one.
+    /// Returns the server id if this endpoint is a server.
     pub const fn server(self) -> Option<NodeId> {
         match self {
             Self::Server(id) => Some(id),
@@ -50,8 +50,8 @@ impl Endpoint {
         }
     }
 
-    /// The endpoint as the subject of a choice: the number of a server, or the number of a client
-    /// plus 2^32.
+    /// Returns the number that represents this endpoint as the subject of a choice. This is the
+    /// server number, or the client number plus 2^32.
     pub const fn subject(self) -> u64 {
         match self {
             Self::Server(id) => id.number(),
@@ -90,7 +90,7 @@ impl From<Endpoint> for String {
 impl TryFrom<String> for Endpoint {
     type Error = String;
 
-    /// Reads an endpoint as it is displayed.
+    /// Parses an endpoint from its `Display` format.
     fn try_from(text: String) -> Result<Self, String> {
         let number = |letter| text.strip_prefix(letter).and_then(|digits: &str| digits.parse().ok());
         let server = number('n').and_then(NodeId::new).map(Self::Server);
@@ -101,20 +101,20 @@ impl TryFrom<String> for Endpoint {
     }
 }
 
-/// Identifies a message by the event in which it was sent, its receiver, and its position among the
-/// messages of this event to this receiver. So a message keeps its id when other events are left
-/// out of a run. Messages are ordered by the time of sending, and messages of one event by
-/// receiver.
+/// Identifies a message by the event that sent it, its receiver, and its position among that
+/// event's messages to the same receiver. A message therefore keeps its id when other events are
+/// removed from a run. Ids are ordered by send time, and by receiver within an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct MessageId {
-    /// 0 for the message itself. Each copy has its own number, and is ordered after all originals.
+    /// The copy number, which is 0 for the original message. Copies are ordered after all
+    /// originals.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub copy: u32,
     /// The event in which the message was sent.
     pub event: u64,
     /// The receiver.
     pub to: Endpoint,
-    /// How many messages had been sent to that endpoint before, in the same event.
+    /// The number of earlier messages that the same event sent to this receiver.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub nth: u32,
 }
@@ -125,7 +125,8 @@ fn is_zero(number: &u32) -> bool {
 }
 
 impl MessageId {
-    /// The original, if this message is a copy; otherwise the message itself.
+    /// Returns the id of the original message. For a message that is not a copy, this is its own
+    /// id.
     #[must_use]
     pub const fn original(self) -> Self {
         Self { copy: 0, ..self }
@@ -138,7 +139,7 @@ impl fmt::Display for MessageId {
     }
 }
 
-/// A message on its way.
+/// An in-flight message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InFlight<P> {
     /// The id of the message.
@@ -147,51 +148,52 @@ pub struct InFlight<P> {
     pub from: Endpoint,
     /// The receiver.
     pub to: Endpoint,
-    /// When the message was sent.
+    /// The time at which the message was sent.
     pub sent: Time,
-    /// When the message arrives, unless it is held, cut off or dropped.
+    /// The time at which the message will arrive, unless it is held or dropped or its link is cut.
     pub due: Time,
     /// The content of the message.
     pub payload: P,
-    /// Whether the message waits until it is [released](Network::release), even if it is due.
+    /// Whether the message is held back until it is [released](Network::release), even if it is
+    /// due.
     pub held: bool,
 }
 
-/// How a network behaves.
+/// Configures the behaviour of a network.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct NetworkOptions {
-    /// The shortest time that a message takes.
+    /// The minimum latency of a message.
     pub latency_min: Span,
-    /// The average time that a message takes. This has an effect only if it is longer than the
-    /// shortest time.
+    /// The average latency of a message. This only has an effect if it is greater than the minimum.
     pub latency_mean: Span,
-    /// How many of a thousand messages take ten to fifty times longer.
+    /// The number of messages per thousand that take 10 to 50 times longer than usual.
     pub tail_permille: u64,
-    /// How many of a thousand messages are lost.
+    /// The number of messages per thousand that are lost.
     pub loss_permille: u64,
-    /// How many of a thousand messages arrive twice, unless the link is full.
+    /// The number of messages per thousand that are duplicated, unless the link is full.
     pub duplicate_permille: u64,
-    /// How many messages a link carries at a time in one direction. Further messages are lost.
-    /// `None` for no limit.
+    /// The maximum number of in-flight messages per link and direction, or `None` for no limit.
+    /// Excess messages are dropped.
     pub capacity: Option<u64>,
-    /// Whether messages still arrive if their link is cut while they are in flight. This is on in a
-    /// quarter of the random runs. It is off in the others, because a message that takes three
+    /// Whether in-flight messages are still delivered after their link is cut. This is enabled in a
+    /// quarter of random runs. It is disabled in the rest, because a message delayed by three
     /// seconds could keep a deposed leader alive during a partition.
     pub cuts_spare_messages: bool,
-    /// Which messages have a higher priority than others, if any.
+    /// Specifies how priorities are assigned to messages, if at all.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub priorities: Option<Priorities>,
 }
 
-/// What has a priority. The latency of a message is multiplied by a power of two, up to 64, that is chosen
-/// once for each link, or for each message. So orders come about that are rare with similar latencies.
+/// Specifies whether priorities are assigned per link or per message. A priority multiplies the
+/// message latency by a power of two, up to 64. This produces message orderings that are rare when
+/// all latencies are similar.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Priorities {
-    /// Each link, in one direction.
+    /// Each direction of a link has its own priority.
     OfLinks,
-    /// Each message.
+    /// Each message has its own priority.
     OfMessages,
 }
 
@@ -199,7 +201,8 @@ pub enum Priorities {
 const PRIORITIES: u64 = 7;
 
 impl Default for NetworkOptions {
-    /// Without faults: every message takes a millisecond and arrives once, in order.
+    /// Returns options for a fault-free network, where every message takes one millisecond and is
+    /// delivered once, in order.
     fn default() -> Self {
         Self {
             latency_min: Span::from_millis(1),
@@ -214,23 +217,23 @@ impl Default for NetworkOptions {
     }
 }
 
-/// What has happened to a message that was sent.
+/// The result of sending a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sent {
     /// The message is in flight.
     InFlight {
-        /// The id of the message, and when it is due.
+        /// The id and due time of the message.
         message: (MessageId, Time),
         /// The id and due time of the copy, if the message was duplicated.
         copy: Option<(MessageId, Time)>,
     },
-    /// The message is lost.
+    /// The message was dropped.
     Dropped(DropReason),
 }
 
 impl Sent {
-    /// The ids and due times of what is in flight now: nothing, the message, or the message and its
-    /// copy.
+    /// Returns the id and due time of each message that was put in flight: none, the original, or
+    /// the original and its copy.
     pub fn in_flight(self) -> impl Iterator<Item = (MessageId, Time)> {
         let (message, copy) = match self {
             Self::InFlight { message, copy } => (Some(message), copy),
@@ -240,7 +243,7 @@ impl Sent {
     }
 }
 
-/// Why a message did not leave.
+/// The reason a message was dropped when it was sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DropReason {
     /// The link is cut.
@@ -371,7 +374,7 @@ impl<P: Clone> Network<P> {
 }
 
 impl<P: Clone> Network<P> {
-    /// A network with these options, on which every link is whole.
+    /// Creates a network with the given options and no cut links.
     pub fn new(options: NetworkOptions) -> Self {
         Self {
             options,
@@ -385,18 +388,18 @@ impl<P: Clone> Network<P> {
         }
     }
 
-    /// Changes the options for messages that are sent from now on, and whether cuts spare messages
-    /// in flight.
+    /// Replaces the options. The new options apply to messages sent from now on, except for
+    /// `cuts_spare_messages`, which also affects messages already in flight.
     pub fn set_options(&mut self, options: NetworkOptions) {
         self.options = options;
     }
 
-    /// How often each fault has taken effect so far.
+    /// Returns the number of times each fault has taken effect so far.
     pub fn counters(&self) -> NetworkCounters {
         self.counters
     }
 
-    /// Takes a message that is sent in this event, and returns when it is due, or why it is lost.
+    /// Sends a message during the given event. Returns its due time, or the reason it was dropped.
     pub fn send(
         &mut self,
         (event, now): (u64, Time),
@@ -442,15 +445,15 @@ impl<P: Clone> Network<P> {
         Sent::InFlight { message: (id, due), copy }
     }
 
-    /// Delivers a message, or says why it cannot arrive. This function is called when the message
-    /// is due, or earlier by a scenario.
+    /// Delivers a message, or returns the reason it cannot be delivered. This is called when the
+    /// message is due, or earlier if a scenario requests it.
     ///
     /// # Panics
-    /// When the message was sent after `now`.
+    /// Panics if the message was sent after `now`.
     pub fn deliver(&mut self, id: MessageId, now: Time) -> Delivery<P> {
         let Entry::Occupied(entry) = self.slots.entry(id) else { return Delivery::Gone };
         let message = &entry.get().message;
-        assert!(message.sent <= now, "{id} is sent at {} and cannot arrive at {now}", message.sent);
+        assert!(message.sent <= now, "{id} was sent at {} and cannot arrive at {now}", message.sent);
         if message.held {
             return Delivery::Held;
         }
@@ -483,22 +486,22 @@ impl<P: Clone> Network<P> {
         }
     }
 
-    /// Cuts one direction between two endpoints. Messages that are sent while it is cut are lost.
-    /// Messages in flight that are due while it is cut are lost too, unless [cuts spare
-    /// them](NetworkOptions::cuts_spare_messages). An endpoint is never cut off from itself.
-    /// `false` if nothing has changed.
+    /// Cuts the link from one endpoint to another. Messages sent while the link is cut are lost. So
+    /// are in-flight messages that become due during that time, unless
+    /// [`cuts_spare_messages`](NetworkOptions::cuts_spare_messages) is set. An endpoint cannot be
+    /// cut off from itself. Returns `false` if nothing changed.
     pub fn cut(&mut self, from: Endpoint, to: Endpoint) -> bool {
         let link = self.link_index(from, to);
         from != to && !std::mem::replace(&mut self.links[link.0].cut, true)
     }
 
-    /// Mends one direction between two endpoints.
+    /// Restores the link from one endpoint to another.
     pub fn heal(&mut self, from: Endpoint, to: Endpoint) {
         let link = self.link_index(from, to);
         self.links[link.0].cut = false;
     }
 
-    /// Mends every link. `false` if all were whole.
+    /// Restores all links. Returns `false` if none were cut.
     pub fn heal_all(&mut self) -> bool {
         let mut has_mended = false;
         // Every field is named, so that the compiler asks whether a new fault of links ends here.
@@ -511,23 +514,23 @@ impl<P: Clone> Network<P> {
         has_mended
     }
 
-    /// Whether this direction is cut.
+    /// Returns `true` if the link from `from` to `to` is cut.
     pub fn is_cut(&self, from: Endpoint, to: Endpoint) -> bool {
         self.link_indexes.get(&(from, to)).is_some_and(|link| self.links[link.0].cut)
     }
 
-    /// Holds a message back until it is released. `false` if the message is not in flight.
+    /// Holds a message back until it is released. Returns `false` if the message is not in flight.
     pub fn hold(&mut self, id: MessageId) -> bool {
         self.update(id, |message| message.held = true)
     }
 
-    /// Releases a message that is held. It can then be delivered, but not before it is due. `false`
-    /// if the message is not in flight.
+    /// Releases a held message so that it can be delivered once it is due. Returns `false` if the
+    /// message is not in flight.
     pub fn release(&mut self, id: MessageId) -> bool {
         self.update(id, |message| message.held = false)
     }
 
-    /// Changes when a message is due. `false` if the message is not in flight.
+    /// Changes the due time of a message. Returns `false` if the message is not in flight.
     pub fn set_due(&mut self, id: MessageId, due: Time) -> bool {
         self.update(id, |message| message.due = due)
     }
@@ -553,27 +556,28 @@ impl<P: Clone> Network<P> {
         redrawn.collect()
     }
 
-    /// Drops a message, and returns it. `None` if it is not in flight.
+    /// Drops a message and returns it, or returns `None` if it is not in flight.
     pub fn drop_message(&mut self, id: MessageId) -> Option<InFlight<P>> {
         let slot = Arc::unwrap_or_clone(self.slots.remove(&id)?);
         self.leave(&slot, false);
         Some(slot.message)
     }
 
-    /// Duplicates a message, whatever the capacity of the link. The copy is due at the same moment.
-    /// If the message is held, the copy is held too. Returns the id of the copy, or `None` if the
-    /// message is not in flight.
+    /// Duplicates a message, regardless of the link's capacity. The copy has the same due time, and
+    /// is held if the original is. Returns the id of the copy, or `None` if the message is not in
+    /// flight.
     pub fn duplicate_message(&mut self, id: MessageId) -> Option<MessageId> {
         let slot = Slot::clone(self.slots.get(&id)?);
         Some(self.insert_copy(slot))
     }
 
-    /// A message, while it is in flight.
+    /// Returns the message with the given id, if it is in flight.
     pub fn message(&self, id: MessageId) -> Option<&InFlight<P>> {
         self.slots.get(&id).map(|slot| &slot.message)
     }
 
-    /// Everything in flight, by the event in which it was sent and then by receiver, copies last.
+    /// Returns all in-flight messages, ordered by sending event and then by receiver, with copies
+    /// last.
     pub fn in_flight(&self) -> impl Iterator<Item = &InFlight<P>> {
         self.slots.values().map(|slot| &slot.message)
     }
@@ -585,7 +589,7 @@ impl<P: Clone> Network<P> {
         self.slots.as_slice()[id.map_or(0, after)..].iter().map(|(_, slot)| &slot.message)
     }
 
-    /// What is in flight in one direction between two endpoints, in the order of
+    /// Returns the in-flight messages from one endpoint to another, in the same order as
     /// [`in_flight`](Self::in_flight).
     pub fn on_link(&self, from: Endpoint, to: Endpoint) -> impl Iterator<Item = &InFlight<P>> {
         self.in_flight().filter(move |message| message.from == from && message.to == to)

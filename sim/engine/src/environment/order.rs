@@ -1,7 +1,8 @@
-//! Sorts and sorted collections that are quick to compile.
+//! Helpers for sorting and for building sorted collections that keep compile times low.
 //!
-//! The standard library's sort is compiled anew for each type and each comparison, and so is the one
-//! inside `collect` of a `BTreeMap` or a `BTreeSet`. Together they would be a tenth of this package.
+//! The standard library's sort is instantiated separately for each type and comparator, as is the
+//! sort that `collect` uses for a `BTreeMap` or `BTreeSet`. Together, these instances would make up
+//! a tenth of this crate.
 
 /// A map or a set of these items, which are inserted one by one.
 pub(crate) fn inserted<T, C: Default + Extend<T>>(items: impl IntoIterator<Item = T>) -> C {

@@ -1,6 +1,7 @@
-//! Parts of a cluster that its copies share until one of them changes its part.
+//! Copy-on-write sharing of state between copies of a cluster.
 //!
-//! A search makes a copy for each step, and a step concerns a single server.
+//! The model checker copies the cluster for every step, but each step only modifies a single
+//! server.
 
 use std::{
     cell::Cell,
@@ -8,7 +9,7 @@ use std::{
     rc::Rc,
 };
 
-/// See the [module's page](self).
+/// See the [module documentation](self).
 pub(crate) struct Shared<T: ?Sized> {
     value: Rc<T>,
     /// A digest of the value, if one was made since the value changed.

@@ -1,8 +1,8 @@
-//! Virtual time: moments and spans, in whole nanoseconds.
+//! Virtual time, with instants and durations measured in whole nanoseconds.
 //!
-//! Nothing in the simulator reads a clock, and nothing computes with fractions. A moment is the
-//! number of nanoseconds since the run began. Sums saturate at 584 years, so no option can cause an
-//! overflow. No run lasts that long.
+//! The simulator never reads a real clock and never uses fractional arithmetic. An instant is the
+//! number of nanoseconds since the start of the run. Addition saturates at 584 years, far longer
+//! than any run, so no option can cause an overflow.
 
 use std::{
     fmt,
@@ -12,22 +12,22 @@ use std::{
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// A moment: nanoseconds of virtual time since the run began.
+/// An instant in virtual time, measured in nanoseconds since the start of the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Time(pub u64);
 
 impl Time {
-    /// The moment at which every run begins.
+    /// The instant at which every run starts.
     pub const ZERO: Self = Self(0);
 
-    /// How long ago `earlier` was.
+    /// Returns the time elapsed from `earlier` to this instant.
     ///
     /// # Panics
-    /// When `earlier` is later.
+    /// Panics if `earlier` is later than `self`.
     pub const fn since(self, earlier: Self) -> Span {
         match self.0.checked_sub(earlier.0) {
             Some(nanoseconds) => Span(nanoseconds),
-            None => panic!("a moment cannot lie in the future of one before it"),
+            None => panic!("the supplied instant is later than self"),
         }
     }
 }
@@ -56,49 +56,48 @@ impl Sub for Time {
 }
 
 impl fmt::Display for Time {
-    /// The span since the run began: `12.4ms`.
+    /// Formats the time elapsed since the start of the run, such as `12.4ms`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(&Span(self.0), f)
     }
 }
 
-/// A length of time, in nanoseconds. Written `150ms`, `1.5s` or `10us`, in files and in traces
-/// alike.
+/// A duration in nanoseconds. In both files and traces, it is written as `150ms`, `1.5s` or `10us`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Span(pub u64);
 
 impl Span {
-    /// No time at all.
+    /// A span of zero length.
     pub const ZERO: Self = Self(0);
-    /// Longer than any run.
+    /// The maximum span, which is longer than any run.
     pub const MAX: Self = Self(u64::MAX);
 
-    /// This many nanoseconds.
+    /// Creates a span from a number of nanoseconds.
     pub const fn from_nanos(nanoseconds: u64) -> Self {
         Self(nanoseconds)
     }
 
-    /// This many microseconds.
+    /// Creates a span from a number of microseconds.
     pub const fn from_micros(microseconds: u64) -> Self {
         Self(microseconds.saturating_mul(1_000))
     }
 
-    /// This many milliseconds.
+    /// Creates a span from a number of milliseconds.
     pub const fn from_millis(milliseconds: u64) -> Self {
         Self(milliseconds.saturating_mul(1_000_000))
     }
 
-    /// This many seconds.
+    /// Creates a span from a number of seconds.
     pub const fn from_secs(seconds: u64) -> Self {
         Self(seconds.saturating_mul(1_000_000_000))
     }
 
-    /// The span in nanoseconds.
+    /// Returns the length of the span in nanoseconds.
     pub const fn as_nanos(self) -> u64 {
         self.0
     }
 
-    /// This span minus `other`, or zero if `other` is longer.
+    /// Returns this span minus `other`, or zero if `other` is longer.
     pub const fn saturating_sub(self, other: Self) -> Self {
         Self(self.0.saturating_sub(other.0))
     }
@@ -122,7 +121,7 @@ impl Sub for Span {
     type Output = Self;
 
     /// # Panics
-    /// When `other` is longer than this span.
+    /// Panics if `other` is longer than this span.
     fn sub(self, other: Self) -> Self {
         assert!(other <= self, "a span cannot be negative: {self} - {other}");
         Self(self.0 - other.0)
@@ -140,10 +139,10 @@ impl Mul<u64> for Span {
 impl Div<u64> for Span {
     type Output = Self;
 
-    /// Rounds down.
+    /// Divides the span, rounding down.
     ///
     /// # Panics
-    /// When `divisor` is zero.
+    /// Panics if `divisor` is zero.
     fn div(self, divisor: u64) -> Self {
         Self(self.0 / divisor)
     }
@@ -165,7 +164,7 @@ pub(crate) fn scale(value: u64, factor: u64, divisor: u64) -> u64 {
 const UNITS: [(&str, u64); 4] = [("s", 1_000_000_000), ("ms", 1_000_000), ("us", 1_000), ("ns", 1)];
 
 impl fmt::Display for Span {
-    /// The exact value in the longest unit that fits, without unnecessary digits.
+    /// Formats the exact value in the largest unit that fits, without trailing zeros.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Some((unit, nanoseconds)) = UNITS.into_iter().find(|(_, nanoseconds)| *nanoseconds <= self.0)
         else {
@@ -182,31 +181,31 @@ impl fmt::Display for Span {
     }
 }
 
-/// Why a text is not a [`Span`].
+/// The error returned when a string cannot be parsed as a [`Span`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseSpanError {
-    /// The text is not a number followed by a unit.
-    #[error("`{text}` is not a length of time: write a number and a unit, such as `150ms`, `1.5s` or `10us`")]
+    /// The string is not a number followed by a unit.
+    #[error("`{text}` is not a duration: expected a number and a unit, such as `150ms`, `1.5s` or `10us`")]
     Malformed {
-        /// The text.
+        /// The string that failed to parse.
         text: String,
     },
-    /// The number has no unit, or an unknown one.
-    #[error("`{text}` needs a unit: one of `s`, `ms`, `us` and `ns`, right behind the number")]
+    /// The unit is missing or unknown.
+    #[error("`{text}` needs a unit directly after the number: `s`, `ms`, `us` or `ns`")]
     UnknownUnit {
-        /// The text.
+        /// The string that failed to parse.
         text: String,
     },
-    /// The number has a digit that is worth less than a nanosecond.
-    #[error("`{text}` is too precise: a nanosecond is the shortest length of time there is")]
+    /// The value is not a whole number of nanoseconds.
+    #[error("`{text}` is too precise: a duration must be a whole number of nanoseconds")]
     TooPrecise {
-        /// The text.
+        /// The string that failed to parse.
         text: String,
     },
-    /// The text stands for more than the longest span.
-    #[error("`{text}` is too long: no length of time can exceed {}", Span::MAX)]
+    /// The value exceeds the maximum span.
+    #[error("`{text}` is too long: the maximum duration is {}", Span::MAX)]
     TooLong {
-        /// The text.
+        /// The string that failed to parse.
         text: String,
     },
 }
@@ -214,7 +213,8 @@ pub enum ParseSpanError {
 impl FromStr for Span {
     type Err = ParseSpanError;
 
-    /// Reads what [`Display`](fmt::Display) writes, and also accepts other units: `1500ms`, `0.5s`.
+    /// Parses the [`Display`](fmt::Display) format. The value can be given in any unit, such as
+    /// `1500ms` or `0.5s`.
     fn from_str(text: &str) -> Result<Self, ParseSpanError> {
         if text == "0" {
             return Ok(Self::ZERO);
@@ -258,7 +258,7 @@ impl<'de> Deserialize<'de> for Span {
             type Value = Span;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a length of time, such as \"150ms\"")
+                f.write_str("a duration, such as \"150ms\"")
             }
 
             fn visit_str<E: de::Error>(self, text: &str) -> Result<Span, E> {

@@ -1,4 +1,4 @@
-//! One state of a search, and how it goes on from there.
+//! A single state in a search, and the transitions out of it.
 
 use std::hash::Hash;
 

@@ -1,4 +1,4 @@
-//! What can happen in an exhaustive search.
+//! Defines the events that the model checker explores.
 
 use std::{fmt, sync::Arc};
 
@@ -13,23 +13,25 @@ use crate::{
     script::{Scene, Step},
 };
 
-/// What can happen in a search, besides the arrival of messages.
+/// The events that can occur during a search, in addition to message deliveries.
 #[derive(Debug, Default)]
 pub struct Scope {
-    /// What else can happen, and how often.
+    /// The additional events, each with a limit on how often it can occur.
     pub options: Vec<Possibility>,
-    /// How often a server can lose its power, also before its disk has answered everything.
+    /// The maximum number of power losses. These can also occur while disk requests are in flight.
     pub power_losses: u8,
-    /// How often a disk can be slow: some of its answers come only after other things have happened.
+    /// The maximum number of times a disk can be slow, so that other events occur before some of
+    /// its requests complete.
     pub slow_disks: u8,
-    /// Whether messages between two servers arrive in the order in which they were sent, and none is
-    /// lost. Otherwise they arrive in every order, or never.
+    /// Whether messages between two servers are delivered in order and without loss. Otherwise they
+    /// may be delivered in any order or not at all.
     pub in_order: bool,
-    /// Whether the cluster has to recover, as at the end of a random run, when nothing more can happen.
+    /// Whether the cluster must recover once no further events are possible, as at the end of a
+    /// random run.
     pub recovers: bool,
     #[doc(hidden)]
     pub interchangeable: Vec<Vec<NodeId>>,
-    /// Whether independent steps are tried in every order. This takes longer, and is for tests.
+    /// Whether to try independent steps in every order. This is slower and is intended for tests.
     pub every_order: bool,
 }
 
@@ -72,15 +74,15 @@ impl Scope {
 
 type ActionsNow = Arc<dyn Fn(&Cluster, u8) -> Vec<Action> + Send + Sync>;
 
-/// Something that can happen a few times, at any moment.
+/// An event that can occur at any point, a limited number of times.
 #[derive(Clone)]
 pub struct Possibility {
-    /// Its name in results.
+    /// The name shown in the results.
     pub name: String,
-    /// How often it can happen in one run.
+    /// The maximum number of times the event can occur in one run.
     pub times: u8,
-    /// The actions by which it can happen in a cluster now. The number says how often it has happened
-    /// before.
+    /// Returns the actions that can currently trigger the event in a cluster. The second argument
+    /// is the number of times the event has already occurred.
     pub actions: ActionsNow,
 }
 
@@ -91,7 +93,7 @@ impl fmt::Debug for Possibility {
 }
 
 impl Possibility {
-    /// Something that can happen in this way.
+    /// Creates an event that is triggered by the given actions.
     pub fn new(
         name: impl Into<String>,
         times: u8,
@@ -100,12 +102,14 @@ impl Possibility {
         Self { name: name.into(), times, actions: Arc::new(actions) }
     }
 
-    /// A step of a script, once. It has to be a single action.
+    /// Creates an event that performs a scenario step once. The step must correspond to a single
+    /// action.
     pub fn step(name: impl Into<String>, step: Step) -> Self {
         Self::new(name, 1, move |cluster, _| Scene::of(cluster).action(&step).into_iter().collect())
     }
 
-    /// An election timeout of any server that does not lead. No time passes for the others.
+    /// Triggers an election timeout on any server that is not a leader. No time passes on the other
+    /// servers.
     pub fn campaign(times: u8) -> Self {
         Self::new("campaign", times, |cluster, _| {
             let others = running(cluster).filter(|server| !leads(server));
@@ -113,7 +117,7 @@ impl Possibility {
         })
     }
 
-    /// The next timer of any server fires. Time passes on that server alone.
+    /// Fires the next timer on any server. Time only passes on that server.
     pub fn wake(times: u8) -> Self {
         Self::new("wake", times, |cluster, _| {
             let waiting = |server: &&ObservedServer| cluster.until_timer(position(server.id)).is_some();
@@ -121,20 +125,20 @@ impl Possibility {
         })
     }
 
-    /// A message arrives once more.
+    /// Duplicates a message.
     pub fn duplicate(times: u8) -> Self {
         Self::new("duplicate", times, |cluster, _| {
             cluster.arrivals(false).into_iter().map(Action::Duplicate).collect()
         })
     }
 
-    /// A message is lost. This matters only if messages keep their order: otherwise any message may
-    /// never arrive.
+    /// Drops a message. This is only useful with ordered delivery, since otherwise any message may
+    /// already go undelivered.
     pub fn drop(times: u8) -> Self {
         Self::new("drop", times, |cluster, _| cluster.arrivals(false).into_iter().map(Action::Drop).collect())
     }
 
-    /// A message arrives before others that were sent earlier, if messages keep their order.
+    /// Delivers a message ahead of earlier ones, when delivery is otherwise ordered.
     pub fn overtake(times: u8) -> Self {
         Self::new("overtake", times, |cluster, _| {
             let first = cluster.arrivals(true);
@@ -143,8 +147,8 @@ impl Possibility {
         })
     }
 
-    /// A client sends a request to a leader, possibly a deposed one. Each time it is another client,
-    /// from `first` on.
+    /// Sends a client request to a leader, possibly a deposed one. Each occurrence uses a new
+    /// client, starting with `first`.
     pub fn ask(
         name: &str,
         times: u8,

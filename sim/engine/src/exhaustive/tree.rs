@@ -1,4 +1,4 @@
-//! The states that were found, and how each was reached first.
+//! Stores the discovered states and the path by which each was first reached.
 
 use std::{hash::Hash, iter};
 
@@ -7,7 +7,7 @@ use wavetank_process::StateHasher;
 use super::position::SearchTurn;
 use crate::{cluster::State, environment::lookup::Lookup};
 
-/// See the [module's page](self). States are numbered in the order in which they were found.
+/// See the [module documentation](self). States are numbered in order of discovery.
 #[derive(Default)]
 pub(super) struct Tree {
     ways: Vec<Way>,

@@ -1,4 +1,4 @@
-//! Visits states one after the other, and finds what can happen next in each.
+//! Visits states sequentially and computes the successors of each.
 
 use std::{collections::BTreeMap, iter, ops::Range};
 

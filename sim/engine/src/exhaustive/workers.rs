@@ -1,5 +1,5 @@
-//! Visits the states of a search on several threads. Each state is visited by the thread that has
-//! found it, if possible: that thread still has its cluster.
+//! Distributes a search across threads. Where possible, a state is visited by the thread that
+//! discovered it, because that thread still has its cluster cached.
 
 use std::{
     ops::Range,

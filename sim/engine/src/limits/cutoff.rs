@@ -1,11 +1,11 @@
-//! Ends runs in their middle, when a time limit is reached or a signal has come.
+//! Aborts runs in progress when a time limit is reached or a signal is received.
 //!
-//! One run of a slow implementation may take minutes, so it is not enough to look between runs. A
-//! [`Cutoff`] holds for a thread. Once it is due, every cluster on that thread ends within a few
-//! inputs to a process, as if a check had failed.
+//! A single run of a slow implementation can take minutes, so checking between runs is not enough.
+//! A [`Cutoff`] applies to a thread. Once it is due, every cluster on that thread stops within a
+//! few process inputs, as if a check had failed.
 //!
-//! Invariant: nothing is concluded from a run that was cut off. [`Cutoff::apply`] drops such results.
-//! So a cutoff decides how much work is done, and never how a run comes out.
+//! Invariant: no conclusions are drawn from a run that was cut off, and [`Cutoff::apply`] discards
+//! such results. A cutoff therefore only affects how much work is done, never the outcome of a run.
 
 use std::{cell::RefCell, fmt, sync::Arc};
 
@@ -16,38 +16,41 @@ thread_local! {
     static CURRENT: RefCell<Cutoff> = const { RefCell::new(Cutoff::NEVER) };
 }
 
-/// When work has to end.
+/// A condition that determines when work must stop.
 #[derive(Clone)]
 pub struct Cutoff(Option<Arc<dyn Fn() -> bool + Send + Sync>>);
 
 impl Cutoff {
-    /// The work never has to end.
+    /// A cutoff that is never due.
     pub const NEVER: Self = Self(None);
 
-    /// The work has to end when `is_due` returns `true`. From then on, it must always do so.
+    /// Creates a cutoff that is due when `is_due` returns `true`. Once the function has returned
+    /// `true`, it must keep doing so.
     pub fn when(is_due: impl Fn() -> bool + Send + Sync + 'static) -> Self {
         wavetank_pipe::stop_waiting_when(has_come);
         Self(Some(Arc::new(is_due)))
     }
 
-    /// The cutoff of this thread. Work that is handed to other threads has to take it along.
+    /// Returns the current thread's cutoff. When handing work to other threads, pass the cutoff
+    /// along with it.
     pub fn current() -> Self {
         CURRENT.with_borrow(Clone::clone)
     }
 
-    /// The earlier one of two cutoffs.
+    /// Returns a cutoff that is due as soon as either of the two is.
     #[must_use]
     pub fn or(&self, other: &Self) -> Self {
         let both = [self.clone(), other.clone()];
         Self::when(move || both.iter().any(Self::is_due))
     }
 
-    /// Whether the work has to end.
+    /// Returns `true` if work must stop.
     pub fn is_due(&self) -> bool {
         self.0.as_ref().is_some_and(|is_due| is_due())
     }
 
-    /// Does some work, unless this cutoff is due before its end.
+    /// Runs `work` and returns its result, or `None` if this cutoff becomes due before the work
+    /// finishes.
     pub fn apply<T>(&self, work: impl FnOnce() -> T) -> Option<T> {
         if self.is_due() {
             return None;
@@ -56,8 +59,9 @@ impl Cutoff {
         (!self.is_due()).then_some(result)
     }
 
-    /// Does work that heeds the [current](Self::current) cutoff itself, and returns its best result
-    /// so far: shrinking, explaining, exploring or an exhaustive search.
+    /// Runs `work` with this as the [current](Self::current) cutoff. Use this for work that checks
+    /// the cutoff itself and returns its best result so far, such as shrinking, explaining,
+    /// exploring or model checking.
     pub fn enter<T>(&self, work: impl FnOnce() -> T) -> T {
         /// Restores the outer cutoff, also after a panic.
         struct Outer(Cutoff);
@@ -77,7 +81,7 @@ impl fmt::Debug for Cutoff {
     }
 }
 
-/// Whether the cutoff of this thread is due.
+/// Returns `true` if the current thread's cutoff is due.
 #[doc(hidden)]
 pub fn has_come() -> bool {
     CURRENT.with_borrow(Cutoff::is_due)

@@ -1,4 +1,4 @@
-//! Stops in a debugger just before an event of a run.
+//! Breaks into a debugger just before a given event of a run.
 
 use std::{
     cell::Cell,
@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-/// The environment variable that names the event.
+/// The environment variable that specifies the event to break at.
 pub const BREAK: &str = "WAVETANK_BREAK";
 
 /// Whether a run waits until a debugger is attached.
@@ -26,37 +26,36 @@ thread_local! {
     static NEXT: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
-/// Why a run does not stop before the event that was asked for.
+/// The reason a run could not stop at the requested event.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BreakError {
-    /// The environment variable does not hold a number.
-    #[error(
-        "the environment variable {BREAK} is {value:?}; expected the number of an event, as in {BREAK}=812"
-    )]
+    /// The environment variable does not contain a number.
+    #[error("the environment variable {BREAK} is {value:?}; expected an event number, such as {BREAK}=812")]
     NoNumber {
         /// The value of the variable.
         value: String,
     },
     /// The run has no such event.
-    #[error("{BREAK}={event}: the run never comes to event {event}, its last one is {last}")]
+    #[error("{BREAK}={event}: the run never reaches event {event}; its last event is {last}")]
     NoEvent {
-        /// The event that was asked for.
+        /// The requested event.
         event: u64,
         /// The last event of the run.
         last: u64,
     },
-    /// A process cannot stop itself on this kind of processor.
-    #[error("{BREAK} works on x86-64 and AArch64 only")]
+    /// Breakpoints are not supported on this CPU architecture.
+    #[error("{BREAK} is only supported on x86-64 and AArch64")]
     NoTrap,
 }
 
-/// The event before which a run stops, if there is one.
+/// The event before which a run will stop, if any.
 #[derive(Debug)]
-#[must_use = "whether the run came there must be asked"]
+#[must_use = "call `assert_reached` to check that the run reached the breakpoint"]
 pub struct Breakpoint(Option<u64>);
 
 impl Breakpoint {
-    /// Makes the next run on this thread stop before the event in the environment variable.
+    /// Sets a breakpoint for the next run on this thread, at the event given by the environment
+    /// variable.
     pub fn from_environment() -> Result<Self, BreakError> {
         let value = env::var_os(BREAK).map(|value| value.to_string_lossy().into_owned());
         let event = value.map(|value| value.trim().parse().map_err(|_| BreakError::NoNumber { value }));
@@ -68,7 +67,8 @@ impl Breakpoint {
         Ok(Self(event))
     }
 
-    /// Returns an error if the run has ended without reaching the event. `last` is its last event.
+    /// Returns an error if the run ended without reaching the breakpoint. `last` is the run's last
+    /// event.
     pub fn assert_reached(self, last: u64) -> Result<(), BreakError> {
         match (self.0, NEXT.take()) {
             (Some(event), Some(_)) => Err(BreakError::NoEvent { event, last }),
@@ -94,7 +94,7 @@ fn stop(event: u64) {
     // Test runners hide what is printed, but not what is written directly.
     _ = writeln!(
         io::stderr(),
-        "process {process} waits before event {event} for a debugger; attach one and let it continue:\n  \
+        "process {process} is waiting for a debugger before event {event}; attach one and continue:\n  \
          gdb -p {process}\n  lldb -p {process}"
     );
     WAITS.store(true, Ordering::Relaxed);

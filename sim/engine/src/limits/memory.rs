@@ -1,26 +1,27 @@
-//! A limit for the memory of this program. A system without free memory kills programs without a
-//! message. With a lower limit, this program can still report why it ends.
+//! Limits the memory usage of this process. When a system runs out of memory, it kills processes
+//! without an explanation. A lower limit lets the simulator report why it is exiting.
 
 use std::{env, fs};
 
-/// The environment variable that sets another limit.
+/// The environment variable that overrides the limit.
 pub const VARIABLE: &str = "WAVETANK_MEMORY_MIB";
 
-/// The limit in mebibytes: what the variable says, or else four fifths of the computer's memory.
+/// The memory limit in MiB. It is taken from the environment variable, and defaults to 80% of the
+/// machine's memory.
 #[derive(Clone, Copy, Debug)]
 pub struct MemoryLimit(Option<u64>);
 
 impl MemoryLimit {
-    /// The limit that applies here. There is no limit if the system does not say how much memory it
-    /// has.
+    /// Determines the limit for this process. By default, there is no limit if the system does not
+    /// report its total memory.
     pub fn find() -> Self {
         Self(setting(VARIABLE).or_else(|| computer().map(|all| all / 5 * 4)))
     }
 
-    /// A message if more memory than this limit is in use.
+    /// Returns an error message if memory usage exceeds the limit.
     pub fn excess(self) -> Option<String> {
         let (limit, used) = (self.0?, used()?);
-        (limit < used).then(|| format!("{used} MiB of memory are in use, more than {limit}"))
+        (limit < used).then(|| format!("memory usage is {used} MiB, over the limit of {limit} MiB"))
     }
 }
 
@@ -29,7 +30,7 @@ pub(super) fn setting(variable: &str) -> Option<u64> {
     let text = env::var(variable).ok()?;
     let limit = text.parse().ok();
     if limit.is_none() {
-        eprintln!("{variable} is {text:?}; expected a whole number. The usual limit holds");
+        eprintln!("{variable} is {text:?}; expected a whole number. Using the default limit");
     }
     limit
 }

@@ -1,7 +1,7 @@
-//! Real time. This is the only module that reads a clock.
+//! Wall-clock time. This is the only module that reads a real clock.
 //!
-//! It is used for progress reports, for benchmarks, and to limit work whose best result so far is
-//! still useful. A simulation never uses this module.
+//! It is used for progress reports, for benchmarks, and to put a time limit on work whose partial
+//! results are still useful. Simulations never use it.
 
 #![expect(clippy::disallowed_types, reason = "how long work takes is measured on the wall clock")]
 
@@ -12,32 +12,32 @@ use std::{
 
 use crate::limits::cutoff::Cutoff;
 
-/// Measures how long something takes.
+/// Measures elapsed wall-clock time.
 #[derive(Debug)]
 pub struct Stopwatch {
     started: Instant,
 }
 
 impl Stopwatch {
-    /// A stopwatch that runs from now on.
+    /// Starts a new stopwatch.
     pub fn start() -> Self {
         Self { started: Instant::now() }
     }
 
-    /// How long this stopwatch has been running.
+    /// Returns the time elapsed since the stopwatch was started.
     pub fn elapsed(&self) -> Duration {
         self.started.elapsed()
     }
 }
 
 impl Cutoff {
-    /// A cutoff that is due when this time has passed, from now on.
+    /// Creates a cutoff that becomes due once the given time has elapsed.
     pub fn after(time: Duration) -> Self {
         let stopwatch = Stopwatch::start();
         Self::when(move || time <= stopwatch.elapsed())
     }
 
-    /// A cutoff that is due this long after it has first seen that this one is due.
+    /// Returns a cutoff that becomes due `time` after it first observes that this one is due.
     #[must_use]
     pub fn delayed(&self, time: Duration) -> Self {
         let first = self.clone();

@@ -1,9 +1,9 @@
-//! Watches runs in real time. If an event never ends, or takes all memory, the watchdog reports the
+//! Monitors runs in wall-clock time. If an event hangs or exhausts memory, the watchdog reports the
 //! seed, which would otherwise be unknown.
 //!
-//! Then the watchdog ends the whole program, because a single thread cannot be ended. The time that
-//! a program is stopped in a debugger does not count: the watchdog is stopped too, and it counts
-//! its own rounds instead of reading a clock.
+//! It then terminates the whole process, because a single thread cannot be killed. Time spent
+//! stopped in a debugger does not count, since the watchdog is stopped too and counts its own
+//! iterations instead of reading a clock.
 
 #![expect(clippy::disallowed_methods, reason = "it waits for real time to go by, and no simulation sees it")]
 
@@ -38,12 +38,12 @@ struct Progress {
     thread: Waiting,
 }
 
-/// Keeps a run under watch until it is dropped.
+/// A guard that keeps a run monitored until it is dropped.
 #[derive(Debug)]
 pub struct WatchedRun(Arc<Progress>);
 
 impl WatchedRun {
-    /// Watches the run of this seed.
+    /// Starts monitoring the run with the given seed.
     pub fn new(seed: u64) -> Self {
         static WATCH: Once = Once::new();
         // On platforms without threads, runs are not watched.
@@ -54,7 +54,7 @@ impl WatchedRun {
         Self(progress)
     }
 
-    /// An event has ended.
+    /// Records that an event has completed.
     pub fn reached(&self, event: u64) {
         self.0.event.store(event, Ordering::Relaxed);
     }
@@ -66,7 +66,7 @@ impl Drop for WatchedRun {
     }
 }
 
-/// Whether a run of a seed is in progress and watched.
+/// Returns `true` if any monitored run is in progress.
 pub fn is_any_under_way() -> bool {
     !runs().is_empty()
 }
@@ -93,7 +93,7 @@ fn watch() {
                 run.looks.store(0, Ordering::Relaxed);
             } else if event_seconds <= run.looks.fetch_add(1, Ordering::Relaxed) {
                 let what = format!(
-                    "the event after {event} does not end: after {event_seconds} s its program still runs, or waits"
+                    "the event after {event} hangs: it is still running or blocked after {event_seconds} s"
                 );
                 end(run, &what, "WAVETANK_EVENT_SECONDS", 1);
             }
@@ -102,7 +102,7 @@ fn watch() {
             && let Some(excess) = memory_limit.excess()
         {
             let event = oldest.event.load(Ordering::Relaxed);
-            let what = format!("{excess}; this run has taken the longest, and is at event {event}");
+            let what = format!("{excess}; this is the longest-running seed, now at event {event}");
             // Another run may be the cause, or the computer may just be small.
             end(oldest, &what, memory::VARIABLE, 3);
         }
@@ -113,7 +113,8 @@ fn end(run: &Progress, what: &str, variable: &str, exit_code: i32) {
     // A test would capture `eprintln!`, and show nothing when the program ends.
     _ = writeln!(
         io::stderr(),
-        "\nseed {}: {what}\nRun this seed alone and look at it in a debugger. If it is right as it is, {variable} sets another limit.",
+        "\nseed {}: {what}\nRun this seed on its own and inspect it in a debugger. \
+         If this behaviour is expected, raise the limit with {variable}.",
         run.seed
     );
     process::exit(exit_code);

@@ -1,22 +1,21 @@
-//! The fault injector. It decides at which event, and in which phase of the protocol, each fault of
-//! a run is injected.
+//! The fault injector decides at which event, and in which protocol phase, each fault is injected.
 //!
-//! With a rate per tick, most runs would have no crash, and others a dozen. So a run has a fixed
-//! number of faults of each kind. Each fault waits for its event, and some also for a critical
-//! moment, such as between a write and its sync.
+//! With a per-tick fault rate, most runs would have no crashes while others would have a dozen.
+//! Instead, each run has a fixed number of faults of each kind. Every fault is scheduled for a
+//! specific event, and some also wait for a critical moment, such as between a write and its sync.
 //!
-//! How a fault comes about:
+//! A fault is injected in five steps:
 //!
 //! 1. The table in `sim/engine/src/random/model.rs` limits the number of faults of each kind.
 //! 2. [`swarm`](crate::swarm) chooses the number for a run.
 //! 3. `FaultInjector::plan` chooses an event for each of these faults.
-//! 4. `FaultInjector::strike` returns the actions that inject a fault, and those that end it.
-//! 5. `Cluster::apply` carries out these actions.
+//! 4. `FaultInjector::strike` returns the actions that inject the fault and those that end it.
+//! 5. `Cluster::apply` executes these actions.
 //!
-//! Counters show how often each fault was planned (`armed`, in `plan`), how often it was injected
-//! (it *struck*, in `carry_out`), and how often it took effect (in `count_effect`, in `end`, or
-//! when another server leads). A crash that lost nothing has tested nothing, and neither has a
-//! partition that stopped no message.
+//! Counters track how often each fault was planned (`armed`, in `plan`), injected (`fired`, in
+//! `carry_out`), and took effect (in `count_effect`, in `end`, or when the leader changes). The
+//! last count matters because a crash that loses no data, or a partition that drops no messages,
+//! tests nothing.
 
 mod counters;
 mod partition;
@@ -119,7 +118,7 @@ struct OngoingFault {
     shown: u64,
 }
 
-/// The fault injector of one run.
+/// Injects the faults for a single run.
 #[derive(Debug)]
 pub struct FaultInjector {
     choices: Choices,
@@ -187,7 +186,8 @@ fn in_order(planned: Vec<Planned>) -> VecDeque<Planned> {
 }
 
 impl FaultInjector {
-    /// Plans the faults of a budget. `choices` decide when the faults strike, and which servers.
+    /// Plans the faults in a budget. `choices` determines when each fault is injected and which
+    /// servers it affects.
     pub fn plan(budget: &Budget, cluster: &Cluster, mut choices: Choices) -> Self {
         let changes = if members::may_change(cluster) { budget.changes } else { 0 };
         let lost_servers = if changes == 0 { budget.lost_servers } else { 0 };
@@ -326,8 +326,8 @@ impl FaultInjector {
         self.terms.as_ref().is_none_or(|terms| terms.recovers)
     }
 
-    /// Runs one event, and the faults that begin or end with it. Returns `false` when no event is
-    /// left, or when the cluster does not recover in a quiet period.
+    /// Executes one event, along with any faults that start or end at that event. Returns `false`
+    /// if there are no events left, or if the cluster fails to recover during a quiet period.
     pub fn step(&mut self, cluster: &mut Cluster) -> bool {
         if let Some(mut terms) = self.terms.take() {
             let goes_on = terms.step(self, cluster);
@@ -371,8 +371,8 @@ impl FaultInjector {
         preemptions.step(&mut PreemptionTurn { cluster, choices: &mut self.choices, counters });
     }
 
-    /// Ends all faults, and drops those that have not struck. From now on, only the operator acts,
-    /// who replaces lost members.
+    /// Ends all active faults and cancels those not yet injected. After this, the injector only
+    /// acts as the operator, replacing lost members.
     pub fn end_faults(&mut self, cluster: &mut Cluster) {
         self.planned.clear();
         self.terms = None;

@@ -1,32 +1,32 @@
-//! One table of everything that differs from run to run: the settings of a cluster, its
-//! environment, and its faults.
+//! A single table of everything that varies between runs: cluster settings, the environment and
+//! faults.
 //!
-//! These types are made from the table:
+//! The following types are generated from the table:
 //!
-//! - [`FaultModel`]: how much of everything a run may have.
-//! - `ChosenAmounts`: how much of everything one run has.
-//! - [`FaultKind`] and [`Budget`]: the faults that strike at a certain moment.
+//! - [`FaultModel`]: the range of values that a run may use for each parameter.
+//! - `ChosenAmounts`: the values chosen for a single run.
+//! - [`FaultKind`] and [`Budget`]: the faults that are injected at a specific point in time.
 //!
-//! # To add a fault or a setting
+//! # Adding a fault or a setting
 //!
-//! Add a line to the table. The compiler then reports errors until the rest is done:
+//! Add a line to the table. Compiler errors will then guide you through the remaining steps:
 //!
-//! - A fault at a moment, such as a crash, is a line under `faults`. In `strike` of
-//!   `fault_injector.rs`, say which actions begin and end the fault, and what proves that it took
-//!   effect. If no [action](crate::action) has this effect yet, add an action, and the effect
-//!   itself in `sim/engine/src/environment/`. The compiler asks whether a recording has the action, and which
-//!   [step](crate::script) of a script it is.
-//! - A fault with a rate, such as message loss, is a line under `rates`, and a setting is a line
-//!   under `settings`. `RunOptions::of` puts both into a run's configuration, and
-//!   `swarm/validate.rs` has their limits. A rate also needs a counter in
-//!   `FaultInjector::counters`, and its name in `wavetank/tests/seeds/random.rs`.
+//! - A one-off fault, such as a crash, goes under `faults`. In `strike` in `fault_injector.rs`,
+//!   specify the actions that start and end the fault, and how to tell that it took effect. If no
+//!   existing [action](crate::action) has the required effect, add one and implement the effect in
+//!   `sim/engine/src/environment/`. The compiler then requires you to decide whether the action is
+//!   recorded, and which scenario [step](crate::script) it corresponds to.
+//! - A rate-based fault, such as message loss, goes under `rates`, and a setting goes under
+//!   `settings`. `RunOptions::of` copies both into a run's configuration, and `swarm/validate.rs`
+//!   defines their limits. A rate also needs a counter in `FaultInjector::counters`, and its name
+//!   must be added to `wavetank/tests/seeds/random.rs`.
 //!
-//! `ClusterOptions::disk` is the same for all servers. To change the disk of one server for a while,
-//! use `Action::SetDisk`. If some implementations cannot have a fault, `RunOptions::choose_from` in
-//! `swarm.rs` leaves it out.
+//! `ClusterOptions::disk` applies to all servers. To change one server's disk temporarily, use
+//! `Action::SetDisk`. If some implementations do not support a fault, exclude it in
+//! `RunOptions::choose_from` in `swarm.rs`.
 //!
-//! Each seed then gives another run than before. `UPDATE_GOLDEN=1 cargo test --test seeds golden`
-//! records the new runs.
+//! After such a change, each seed produces a different run. Record the new runs with
+//! `UPDATE_GOLDEN=1 cargo test --test seeds golden`.
 
 use std::ops::RangeInclusive;
 
@@ -35,14 +35,15 @@ use wavetank_process::LastingFault;
 
 use crate::environment::choices::{Choices, Site, labels};
 
-/// How much of something there is in a run. A switch is 1 for on and 0 for off.
+/// Specifies how the value of a parameter is chosen for each run. For a boolean parameter, 1 means
+/// on and 0 means off.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Amount {
-    /// In every run, an amount in this range.
+    /// A value from this range in every run.
     Within(RangeInclusive<u64>),
-    /// In half of the runs none, and in the others an amount in this range.
+    /// Zero in half of the runs, and a value from this range in the rest.
     Sometimes(RangeInclusive<u64>),
-    /// One of these amounts. An amount that is listed twice is chosen twice as often.
+    /// One of these values. A value that is listed twice is chosen twice as often.
     OneOf(Vec<u64>),
 }
 
@@ -72,14 +73,14 @@ pub(crate) fn choose_share(
 }
 
 impl Amount {
-    /// None, in any run.
+    /// Zero in every run.
     pub const NONE: Self = Self::exactly(0);
     /// Off in every run.
     pub const OFF: Self = Self::exactly(0);
     /// On in every run.
     pub const ON: Self = Self::exactly(1);
 
-    /// The same amount in every run.
+    /// Returns an amount that has the same value in every run.
     pub const fn exactly(amount: u64) -> Self {
         Self::Within(amount..=amount)
     }
@@ -117,11 +118,11 @@ macro_rules! table {
         rates { $($(#[$rate_about:meta])+ $rate:ident[$rate_address:expr] = $rate_usual:expr;)+ }
         faults { $($(#[$fault_about:meta])+ $fault:ident[$fault_address:expr] = $fault_usual:expr, $kind:ident $name:literal;)+ }
     ) => {
-        /// How much of everything a run may have. The configuration of each run is chosen from
-        /// this.
+        /// The range of settings and faults from which each run's configuration is chosen.
         ///
-        /// The default covers a wide range: clusters of one to seven voters, limits from tiny to
-        /// none, and every fault. To fix an amount, or to leave a fault out:
+        /// The default model is broad: it covers clusters of one to seven voters, limits ranging
+        /// from tiny to unlimited, and every kind of fault. To pin a value or disable a fault,
+        /// override its field:
         ///
         /// ```
         /// # use wavetank_engine as wavetank;
@@ -140,7 +141,7 @@ macro_rules! table {
         pub struct FaultModel {
             $($(#[$about])+ pub $setting: Amount,)+
             $($(#[$rate_about])+ pub $rate: Amount,)+
-            $(#[doc = "How often in a run:"] $(#[$fault_about])+ pub $fault: Amount,)+
+            $(#[doc = "Occurrences of this fault per run:"] $(#[$fault_about])+ pub $fault: Amount,)+
         }
 
         impl Default for FaultModel {
@@ -155,8 +156,9 @@ macro_rules! table {
         }
 
         impl FaultModel {
-            /// The same clusters without any fault: no message is lost, no server fails or is
-            /// busy, and all clocks agree. Start from this to test chosen faults only.
+            /// Returns the default model with all faults disabled: no messages are lost, no server
+            /// fails or is busy, and clocks do not drift. Use it as a starting point to test only
+            /// selected faults.
             pub fn without_faults() -> Self {
                 Self {
                     $($rate: Amount::NONE,)+
@@ -166,7 +168,7 @@ macro_rules! table {
                 }
             }
 
-            /// Every amount, with its name.
+            /// Returns every amount along with its name.
             #[doc(hidden)]
             pub fn amounts(&self) -> Vec<(&'static str, &Amount)> {
                 vec![
@@ -176,7 +178,7 @@ macro_rules! table {
                 ]
             }
 
-            /// Calls `choose` for each amount, with the address of the amount, in the order of
+            /// Calls `choose` with each amount and its address, in the same order as
             /// [`amounts`](Self::amounts).
             #[doc(hidden)]
             pub fn choose(&self, choose: &mut dyn FnMut(u64, &Amount) -> u64) -> ChosenAmounts {
@@ -204,17 +206,17 @@ macro_rules! table {
             }
         }
 
-        /// A kind of fault that strikes at a certain moment.
+        /// A kind of fault that is injected at a specific point in time.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum FaultKind {
             $($(#[$fault_about])+ $kind,)+
         }
 
         impl FaultKind {
-            /// All kinds.
+            /// All fault kinds.
             pub const ALL: &[Self] = &[$(Self::$kind),+];
 
-            /// The name in reports.
+            /// Returns the name used in reports.
             pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$kind => $name,)+
@@ -222,17 +224,18 @@ macro_rules! table {
             }
         }
 
-        /// How many faults of each kind a run has, and over how many events they are spread.
+        /// The number of faults of each kind in a run, and the number of events they are spread
+        /// over.
         #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
         #[serde(default, deny_unknown_fields)]
         pub struct Budget {
-            /// How many events the phase with faults lasts.
+            /// The length of the fault phase, in events.
             pub events: u64,
-            $(#[doc = "How often:"] $(#[$fault_about])+ pub $fault: u64,)+
+            $(#[doc = "Occurrences of this fault:"] $(#[$fault_about])+ pub $fault: u64,)+
         }
 
         impl Budget {
-            /// How many faults of each kind there are, each with the name of its field.
+            /// Returns each fault kind along with its field name and count.
             pub fn counts(&self) -> Vec<(FaultKind, &'static str, u64)> {
                 vec![$((FaultKind::$kind, stringify!($fault), self.$fault)),+]
             }
@@ -253,171 +256,181 @@ pub(crate) const READERS: u64 = 52;
 // also depends on the order of the faults, so add a new fault at the end.
 table! {
     settings {
-        /// The number of voters when the cluster begins.
+        /// The initial number of voters.
         voters[1] = OneOf(vec![3, 5, 3, 4, 5, 3, 2, 6, 7, 1]);
-        /// The number of spare servers that can be added, in runs in which the members change.
+        /// The number of spare servers that can be added to the cluster. Only used in runs with
+        /// membership changes.
         spares[34] = OneOf(vec![0, 2, 1, 3]);
-        /// The number of learners when the cluster begins, in runs in which the members change.
+        /// The initial number of learners. Only used in runs with membership changes.
         learners[35] = OneOf(vec![0, 0, 1, 2]);
-        /// The base of the election timeout.
+        /// The base election timeout, in ticks.
         election_timeout_ticks[2] = OneOf(vec![10, 12, 15, 20, 50]);
-        /// The time between two heartbeats, shorter than any election timeout.
+        /// The heartbeat interval, in ticks. It must be shorter than the election timeout.
         heartbeat_ticks[3] = Within(1..=3);
-        /// Whether candidates ask for pre-votes first.
+        /// Whether servers request pre-votes before starting an election.
         pre_vote[4] = OneOf(vec![1, 0, 1]);
         /// Whether a leader steps down when it does not hear from a quorum.
         check_quorum[5] = OneOf(vec![1, 0]);
-        /// The most payload bytes in one `AppendEntries`.
+        /// The maximum payload size of an `AppendEntries` message, in bytes.
         max_message_bytes[6] = OneOf(vec![1 << 20, 0, 64, 512]);
-        /// The most unanswered `AppendEntries` to one follower.
+        /// The maximum number of unacknowledged `AppendEntries` messages per follower.
         max_inflight_messages[7] = OneOf(vec![64, 1, 2, 8]);
-        /// The most unanswered payload bytes to one follower. 0 is no limit, here and in the next
-        /// two settings.
+        /// The maximum number of unacknowledged payload bytes per follower, or 0 for no limit.
         max_inflight_bytes[36] = OneOf(vec![0, 0, 1, 100]);
-        /// The most bytes of entries that are applied at once.
+        /// The maximum total size in bytes of the entries applied in one batch, or 0 for no limit.
         max_applying_bytes[37] = OneOf(vec![0, 0, 1, 100]);
-        /// The most payload bytes that a leader accepts before they are applied.
+        /// The maximum number of payload bytes that a leader has accepted but not yet applied, or 0
+        /// for no limit.
         max_uncommitted_bytes[38] = OneOf(vec![0, 0, 100, 1_000]);
-        /// Whether leaders answer reads by a lease, in runs in which they check their quorum.
+        /// Whether leaders serve lease-based reads. Only used in runs with CheckQuorum.
         leases[39] = OneOf(vec![0, 1]);
-        /// Whether followers pass requests on to their leader.
+        /// Whether followers forward requests to their leader.
         forward_requests[40] = OneOf(vec![0, 1]);
         /// Whether entries are applied before they are durable.
         apply_before_durable[41] = OneOf(vec![0, 1]);
-        /// Whether a leader that was removed leads on until the operator restarts it.
+        /// Whether a leader that has been removed from the cluster remains leader until the
+        /// operator restarts it.
         removed_leader_stays[42] = OneOf(vec![0, 0, 0, 1]);
-        /// Whether a membership change that does not fit becomes a no-op entry instead of being
+        /// Whether an invalid membership change is replaced with a no-op entry instead of being
         /// refused.
         replace_unfit_changes[43] = OneOf(vec![0, 1]);
-        /// Whether state machines are busy at times, for up to two election timeouts, while committed
-        /// entries wait.
+        /// Whether state machines occasionally stall for up to two election timeouts, leaving
+        /// committed entries queued.
         busy_state_machines[60] = OneOf(vec![0, 0, 0, 1]);
-        /// After how many applied entries a replica takes a snapshot; 0 for never.
+        /// The number of applied entries after which a replica takes a snapshot, or 0 to disable
+        /// this trigger.
         snapshot_every_entries[30] = OneOf(vec![5, 0, 2, 15]);
-        /// After how many bytes of applied entries a replica also takes a snapshot; 0 for no limit.
+        /// The number of applied bytes after which a replica takes a snapshot, or 0 to disable this
+        /// trigger.
         snapshot_every_bytes[54] = OneOf(vec![0, 0, 0, 200, 2_000]);
-        /// How many entries before the snapshot stay in the log.
+        /// The number of entries to retain in the log even though a snapshot covers them.
         keep_entries_behind_snapshot[31] = OneOf(vec![0, 1, 5, 20]);
-        /// The most bytes of a snapshot in one message.
+        /// The maximum number of snapshot bytes per message.
         snapshot_chunk_bytes[32] = OneOf(vec![1 << 16, 16, 64, 256]);
-        /// The shortest latency of a message, in microseconds.
+        /// The minimum message latency, in microseconds.
         latency_min_micros[9] = Within(100..=3_000);
-        /// By how much the average latency exceeds the shortest.
+        /// The difference between the average and the minimum message latency, in microseconds.
         latency_spread_micros[10] = Within(100..=15_000);
-        /// The average time that a disk takes for a request, in microseconds.
+        /// The average latency of a disk request, in microseconds.
         disk_latency_micros[15] = OneOf(vec![200, 1_000, 5_000, 20_000]);
-        /// How many clients there are.
+        /// The number of clients.
         clients[17] = OneOf(vec![2, 3, 4, 5, 3, 8]);
-        /// How many keys the clients share.
+        /// The number of keys that the clients share.
         keys[18] = Within(1..=5);
-        /// How many different values the clients write; 0 for a new value each time.
+        /// The number of distinct values that the clients write, or 0 to use a new value for every
+        /// write.
         values[28] = OneOf(vec![0, 0, 0, 4]);
-        /// How many of a hundred operations are reads, at most 75.
+        /// The percentage of operations that are reads. Must be at most 75.
         read_percent[19] = Within(10..=70);
-        /// How long a client waits for an answer before it retries, in milliseconds.
+        /// The time that a client waits for a response before retrying, in milliseconds.
         retry_millis[49] = OneOf(vec![150, 30, 150, 500]);
-        /// How many events the phase with faults lasts, before all faults are healed.
+        /// The length of the fault phase, in events. All faults are healed when it ends.
         storm_events[21] = Within(1_500..=3_500);
     }
     rates {
-        /// By how many parts per million a clock may be fast or slow.
+        /// The maximum clock drift in either direction, in parts per million.
         drift_ppm[DRIFT] = Sometimes(1..=50_000);
-        /// How many of a thousand messages take much longer than usual.
+        /// The number of messages per thousand that take much longer than usual to arrive.
         tail_permille[11] = Sometimes(1..=10);
-        /// How many of a thousand messages are lost.
+        /// The number of messages per thousand that are lost.
         loss_permille[12] = Sometimes(1..=100);
-        /// How many of a thousand messages arrive twice.
+        /// The number of messages per thousand that are delivered twice.
         duplicate_permille[13] = Sometimes(1..=200);
-        /// How many messages fit on a link at a time, in addition to the four that always fit; 0
-        /// for no limit.
+        /// The number of messages that can be in flight on a link, in addition to a minimum of
+        /// four. A value of 0 means no limit.
         link_capacity[14] = Sometimes(1..=30);
         /// Whether a power loss may tear a sector.
         torn_sectors[16] = OneOf(vec![0, 1]);
         /// Whether a disk may reorder requests to the same file.
         reordered_requests[47] = OneOf(vec![0, 1]);
-        /// What happens to data after its sync has failed: 0 if the next sync writes it, 1 if it
-        /// counts as written, and 2 if the old data comes back.
+        /// The fate of data whose sync has failed: 0 means that the next sync writes it, 1 that it
+        /// is marked as written, and 2 that it reverts to the old contents.
         failed_syncs[55] = OneOf(vec![0, 1, 2]);
         /// Whether a power loss keeps or loses unsynced data in blocks of 4 KiB.
         large_blocks[56] = OneOf(vec![0, 1]);
-        /// Whether a full disk also refuses to overwrite data that a file already has. In scenarios,
-        /// this setting is named `copies_on_write`.
+        /// Whether overwriting existing data in a file also fails when the disk is full. In
+        /// scenarios, this setting is named `copies_on_write`.
         copied_writes[57] = OneOf(vec![0, 1]);
-        /// Whether messages still arrive if their link is cut while they are in flight.
+        /// Whether in-flight messages are still delivered after their link is cut.
         spared_messages[48] = OneOf(vec![0, 0, 0, 1]);
-        /// Whether messages have [priorities](crate::network::Priorities): 1 for each link, 2 for each
-        /// message.
+        /// Whether messages have [priorities](crate::network::Priorities): 0 for none, 1 for a
+        /// priority per link, and 2 for a priority per message.
         priorities[63] = OneOf(vec![0, 0, 0, 1, 0, 0, 0, 0, 0, 2, 0, 0]);
-        /// Which fault a minority of the servers has at the end of a run: its place in
-        /// [`LastingFault::ALL`], counted from 1, and 0 for none. Only for implementations that
-        /// [tolerate](wavetank_process::Adapter::endures) this fault.
+        /// The fault that persists on a minority of servers at the end of a run, given as its
+        /// 1-based position in [`LastingFault::ALL`], or 0 for none. Only applies to
+        /// implementations that [tolerate](wavetank_process::Adapter::endures) the fault.
         lasting_fault[62] = Sometimes(1..=LastingFault::ALL.len() as u64);
     }
     faults {
-        /// A process is killed. What it has written stays in the page cache.
+        /// A process is killed. Any data it has written remains in the page cache.
         crashes[22] = Sometimes(1..=4), Crash "crash";
-        /// A server loses power, and loses all data that was not synced. In some runs, one of these
-        /// faults strikes a follower before a snapshot that it has received is durable. Reports also
-        /// count that as `lost_snapshot`.
+        /// A server loses power, along with its unsynced data. In some runs, one of these faults
+        /// hits a follower that has received a snapshot but not yet made it durable. Reports also
+        /// count that case as `lost_snapshot`.
         power_losses[23] = Within(2..=6), PowerLoss "power_loss";
-        /// The network splits into parts.
+        /// The network is partitioned.
         partitions[24] = Within(0..=5), Partition "partition";
-        /// The other servers receive the messages of one server, but this server does not receive
-        /// theirs, or the reverse.
+        /// A server's links are cut in one direction, so that it can send but not receive, or vice
+        /// versa.
         one_way_cuts[25] = Sometimes(1..=3), OneWayCut "one_way_cut";
         /// A process is paused for a while.
         pauses[26] = Sometimes(1..=3), Pause "pause";
-        /// A leader is told to transfer its leadership.
+        /// A leader is asked to transfer its leadership.
         transfers[27] = Sometimes(1..=3), Transfer "transfer";
-        /// Messages of one kind are held back until there is a new leader.
+        /// Messages of one kind are held back until a new leader is elected.
         holds[29] = Sometimes(1..=6), Hold "hold";
-        /// An operator asks for a membership change: servers are added, removed, promoted and
-        /// demoted, one by one and jointly. Unless removed servers are switched off, this needs
-        /// PreVote or CheckQuorum, or they may disturb the cluster for ever. It is left out for an
-        /// implementation that has no membership changes.
+        /// An operator requests a membership change that adds, removes, promotes or demotes
+        /// servers, either one at a time or through joint consensus. Unless removed servers are
+        /// shut down, this requires PreVote or CheckQuorum to keep them from disrupting the cluster
+        /// indefinitely. It is skipped for implementations that do not support membership changes.
         changes[33] = OneOf(vec![8, 0, 4, 16]), Change "change";
-        /// A disk fails once, at a read, a write or a sync, or when the operating system writes
-        /// data back by itself. The server halts, and restarts after a while. For blocking code
-        /// only syncs fail.
+        /// A single disk operation fails: a read, a write, a sync, or a background write-back by
+        /// the operating system. The server halts and is restarted after a while. For code that
+        /// uses blocking I/O, only syncs fail.
         failing_disks[44] = Sometimes(1..=3), FailingDisk "failing_disk";
-        /// A disk is full for a while. Never for blocking code.
+        /// A disk is temporarily full. This does not apply to code that uses blocking I/O.
         full_disks[45] = Sometimes(1..=2), FullDisk "full_disk";
-        /// A disk is much slower than the others for a while.
+        /// One disk is temporarily much slower than the others.
         slow_disks[46] = Sometimes(1..=2), SlowDisk "slow_disk";
-        /// A quiet period: all faults are healed, and no fault strikes until the cluster has
-        /// recovered. If it does not recover, the run goes to its recovery phase.
+        /// A quiet period begins: all faults are healed, and no new ones are injected until the
+        /// cluster has recovered. If it does not recover, the run enters its recovery phase.
         lulls[50] = OneOf(vec![0, 1, 2, 4]), Lull "lull";
-        /// One server is lost permanently before the recovery phase, if the others are a quorum.
-        /// The lost server may be a leader that has just replaced another leader, which then
-        /// returns. Only in runs in which the members do not change.
+        /// One server is permanently lost before the recovery phase, provided that the others form
+        /// a quorum. The lost server may be a newly elected leader, in which case the previous
+        /// leader comes back. This only occurs in runs without membership changes.
         lost_servers[51] = Sometimes(1..=1), LostServer "lost_server";
-        /// Durable data on a disk is corrupted: a bit flips, or a sector is lost. The server
-        /// restarts. If its log and its current snapshot are intact, it continues. Otherwise it halts
-        /// permanently, and another server replaces it. If members do not change, this fault
-        /// happens only in runs that may lose a server. This fault needs a log that can tell
-        /// corruption from a torn tail, and never happens to blocking code.
+        /// Durable data is corrupted by a flipped bit or a lost sector, and the server restarts. If
+        /// its log and current snapshot are intact, it continues. Otherwise it halts permanently
+        /// and is replaced by another server. Without membership changes, this fault only occurs in
+        /// runs that are allowed to lose a server. It requires a log that can distinguish
+        /// corruption from a torn tail, and does not apply to code that uses blocking I/O.
         rotten_disks[53] = Sometimes(1..=2), RottenDisk "rotten_disk";
-        /// An operator starts a server with a wrong disk, or with other founding members. Only for
-        /// implementations that [notice](wavetank_process::Semantics::notices) such errors.
+        /// An operator starts a server with the wrong disk or the wrong initial members. This only
+        /// applies to implementations that [detect](wavetank_process::Semantics::notices) such
+        /// errors.
         mistakes[58] = Sometimes(1..=3), Mistake "mistake";
-        /// A leader transfers its leadership or is cut off, and leads again. Only then do the answers to its first
-        /// messages arrive. Needs an implementation with leadership transfers.
+        /// A leader transfers its leadership or is partitioned off, and later becomes leader again.
+        /// Only then does it receive the replies from its earlier term. This requires an
+        /// implementation that supports leadership transfers.
         returns[59] = Sometimes(1..=2), Return "return";
-        /// An operator stops a server, which closes its files, and restarts it. Only for state machines
-        /// that [keep their state on disk](wavetank_process::Database).
+        /// An operator shuts a server down cleanly, so that it closes its files, and then restarts
+        /// it. This only applies to state machines that [keep their state on
+        /// disk](wavetank_process::Database).
         stops[61] = Sometimes(1..=3), Stop "stop";
-        /// Unless this is 0, the run consists of this many short terms, in which no time passes: a
-        /// few servers elect a leader, which takes a few steps and is cut off. The other faults then
-        /// only say what may happen, and one such run in 12 has a recovery phase. `storm_events`,
-        /// latencies, message loss and lasting faults do not apply.
+        /// If nonzero, the run consists of this many short terms during which no time passes. In
+        /// each term, a few servers elect a leader, which takes a few steps and is then cut off.
+        /// The other fault settings only determine which faults can occur, and one in 12 such runs
+        /// has a recovery phase. `storm_events`, latencies, message loss and lasting faults do not
+        /// apply.
         ///
-        /// Short terms cut servers off, pause them, delay messages and move clocks. So they are off if
-        /// `partitions`, `pauses`, `holds` or `drift_ppm` is `NONE`. They are also off if every run must
-        /// have something that they leave out, such as message loss, drift, a lasting fault, or a disk
-        /// latency of your own.
+        /// Short terms partition and pause servers, delay messages and shift clocks, so they are
+        /// disabled if `partitions`, `pauses`, `holds` or `drift_ppm` is `NONE`. They are also
+        /// disabled if the model requires every run to have a feature that they omit, such as
+        /// message loss, clock drift, a lasting fault or a custom disk latency.
         short_terms[64] = OneOf(vec![0, 0, 0, 4, 0, 0, 0, 8, 0, 0, 0, 16]), ShortTerm "short_term";
-        /// At how many locks or sends each server holds the next goroutine for a while, again and again. Its
-        /// other goroutines go on. Only for a Raft in Go.
+        /// Each server repeatedly suspends the next goroutine that reaches one of this many lock or
+        /// send operations, while its other goroutines keep running. This only applies to Rafts
+        /// written in Go.
         preemptions[65] = Sometimes(1..=6), Preemption "preemption";
     }
 }

@@ -1,9 +1,9 @@
-//! One randomized run: a phase with faults, then a recovery phase.
+//! A single randomized run, consisting of a fault phase followed by a recovery phase.
 //!
-//! Safety is checked after every event, and the clients' history at every answer. When the recovery
-//! phase begins, all faults are healed. Then the cluster has to pass the steps of the recovery
-//! phase, in order. Each step has a time limit, usually 60 times the longest election timeout
-//! ([`RECOVERY_LIMIT`]).
+//! Safety is checked after every event, and the client history is checked after every response. All
+//! faults are healed at the start of the recovery phase, and the cluster must then complete a
+//! sequence of recovery steps. Each step has a time limit, usually 60 times the longest election
+//! timeout ([`RECOVERY_LIMIT`]).
 
 mod recovery;
 mod lasting;
@@ -57,11 +57,11 @@ pub use crate::compat::run::*;
 #[serde(rename_all = "snake_case")]
 #[expect(clippy::large_enum_variant, reason = "users match on it, and a run has only one")]
 pub enum Verdict {
-    /// No check has found a violation.
+    /// No check found a violation.
     Pass,
     /// A check or the linearizability checker found a violation.
     Fail(Violation),
-    /// The run ended without a verdict, for this reason. Such a run proves nothing.
+    /// The run ended without a verdict for the given reason, so it proves nothing.
     Inconclusive(String),
 }
 
@@ -75,61 +75,60 @@ impl fmt::Display for Verdict {
     }
 }
 
-/// Everything that is known of a run after it has ended.
+/// The results and statistics of a finished run.
 #[derive(Clone, Debug)]
 pub struct Report {
     /// The result of the run.
     pub verdict: Verdict,
-    /// The fingerprint of everything that happened.
+    /// A fingerprint of all events in the run.
     pub hash: Fingerprint,
-    /// How many events the run had.
+    /// The number of events in the run.
     pub events: u64,
-    /// How long the run lasted, in virtual time.
+    /// The duration of the run in virtual time.
     pub virtual_time: Span,
-    /// Counters of elections, changes of members and the like.
+    /// Counters for elections, membership changes and similar events.
     pub tally: Tally,
-    /// How the clients' operations ended.
+    /// The number of client operations with each outcome.
     pub operations: OutcomeCounts,
-    /// How often each fault was planned, was injected and took effect.
+    /// The number of times each fault was planned, was injected and took effect.
     pub faults: BTreeMap<String, FaultCounters>,
-    /// How often each check ran, and how often it could have failed.
+    /// The number of times each check ran, and the number of times it could have failed.
     pub checks: BTreeMap<String, CheckCounters>,
-    /// How often an implementation broke each [rule](crate::invariants) that it may break.
+    /// The number of times the implementation broke each [rule](crate::invariants) that it is
+    /// allowed to break.
     pub allowed: BTreeMap<String, u64>,
-    /// How often the processes have reached each of their [rare
-    /// branches](wavetank_process::branches).
+    /// The number of times the processes reached each [rare branch](wavetank_process::branches).
     pub branches: BTreeMap<&'static str, u64>,
-    /// Everything that happened, if the trace was kept.
+    /// All events in the run, if a trace was recorded.
     pub trace: Vec<Event>,
-    /// The clients' history in a format that `wavetank check` reads, if the trace was kept and the
-    /// workload can write it.
+    /// The client history in a format that `wavetank check` can read, if a trace was recorded and
+    /// the workload supports exporting it.
     pub history: Option<String>,
-    /// The actions on the cluster, if they were kept. [`play`] repeats them.
+    /// The actions applied to the cluster, if they were recorded. Use [`play`] to replay them.
     pub recording: Vec<Entry>,
 }
 
-/// The run of a seed, for an implementation that comes with the simulator.
+/// Executes the run for a seed, using a built-in implementation.
 ///
 /// # Errors
-/// When there is no such implementation.
+/// Returns an error if there is no implementation with the given name.
 pub fn run_seed(program: &str, seed: u64, keep: Keep) -> Result<Report, UnknownImplementation> {
     let programs = implementation::find(&[program.to_owned()])?;
     Ok(run_seed_of(&programs[0], seed, keep))
 }
 
-/// The run of a seed, for any implementation.
+/// Executes the run for a seed, using the given implementation.
 pub fn run_seed_of(program: &Arc<dyn Implementation>, seed: u64, keep: Keep) -> Report {
     let options = RunOptions::choose(&**program, &mut Choices::new(Random::new(seed)));
     run(&options, Subject::new(slice::from_ref(program)), seed, keep)
 }
 
-/// A run with this configuration. The seed decides everything else.
+/// Executes a run with the given configuration. The seed determines all remaining choices.
 pub fn run(options: &RunOptions, subject: Subject<'_>, seed: u64, keep: Keep) -> Report {
     run_while(options, subject, seed, keep, || true).expect("nothing ends it early")
 }
 
-/// Like [`run`], but returns `None` as soon as `goes_on` returns `false`. It is called from time to
-/// time.
+/// Like [`run`], but calls `goes_on` periodically and returns `None` as soon as it returns `false`.
 pub fn run_while(
     options: &RunOptions,
     subject: Subject<'_>,
@@ -150,14 +149,14 @@ pub fn run_while(
     Some(run.report())
 }
 
-/// Repeats a [recorded](Report::recording) run with the same configuration: every process gets the
-/// same inputs. If the last action stops the clients, the fault phase is over, and the usual recovery
-/// phase follows.
+/// Replays a [recorded](Report::recording) run with the same configuration, so that every process
+/// receives the same inputs. If the last action stops the clients, it marks the end of the fault
+/// phase, and the usual recovery phase follows.
 pub fn play(options: &RunOptions, subject: Subject<'_>, recording: &[Entry], keep: Keep) -> Report {
     play_on(Player::for_recording(&options.tank, subject, keep), options, recording, RECOVERY_LIMIT)
 }
 
-/// Like [`play`], with this player, and with this limit for the recovery phase.
+/// Like [`play`], but uses the given player and recovery time limit.
 #[doc(hidden)]
 pub fn play_on(mut player: Player, options: &RunOptions, recording: &[Entry], limit: u64) -> Report {
     let lost = match player.repeat(recording) {
@@ -168,14 +167,14 @@ pub fn play_on(mut player: Player, options: &RunOptions, recording: &[Entry], li
     report.verdict = unless_undescribed(report.verdict, report.tally);
     if 0 < lost && report.verdict == Verdict::Pass {
         let all = recording.len();
-        let reason = format!("{lost} of the {all} things that were done in this run cannot be done any more");
+        let reason = format!("{lost} of the {all} recorded actions can no longer be replayed");
         report.verdict = Verdict::Inconclusive(reason);
     }
     report
 }
 
-/// The report on a script or a recording that has been played. If it ends the faults, a recovery phase
-/// follows, with `limit` instead of [`RECOVERY_LIMIT`].
+/// Returns the report for a scenario or recording that has been played. If it ended the fault
+/// phase, a recovery phase is run first, using `limit` instead of [`RECOVERY_LIMIT`].
 pub fn conclude(player: Player, options: RunOptions, limit: u64) -> Report {
     let (seed, cluster) = (player.recovery(), player.into_cluster());
     let verdict = match (cluster.violation(), seed) {
@@ -186,7 +185,7 @@ pub fn conclude(player: Player, options: RunOptions, limit: u64) -> Report {
     end(cluster, verdict)
 }
 
-/// Like [`conclude`], but the recovery phase ends after at most this many of its steps.
+/// Like [`conclude`], but stops the recovery phase after at most `most_steps` steps.
 #[doc(hidden)]
 pub fn conclude_early(player: Player, limit: u64, most_steps: usize) -> Concluded {
     let seed = player.recovery();
@@ -206,43 +205,43 @@ pub fn conclude_early(player: Player, limit: u64, most_steps: usize) -> Conclude
     Concluded { violation, events, steps }
 }
 
-/// How far a script has come.
+/// The progress that a scenario made before it stopped.
 #[derive(Debug)]
 #[doc(hidden)]
 pub struct Concluded {
     pub violation: Option<Violation>,
     pub events: u64,
-    /// How many steps of the recovery phase have begun.
+    /// The number of recovery steps that were started.
     pub steps: usize,
 }
 
-/// The report on a run that ends with this verdict, without a recovery phase.
+/// Ends a run with the given verdict, skipping the recovery phase, and returns its report.
 pub fn end(mut cluster: Cluster, verdict: Verdict) -> Report {
     report(verdict, false, &mut cluster, BTreeMap::new())
 }
 
-/// The configuration of a run whose actions come from a scenario. The operator changes members and
-/// leaders only in the recovery phase.
+/// Returns the configuration for a run that is driven by a scenario. The simulated operator only
+/// makes membership changes and leadership transfers during the recovery phase.
 pub fn scripted(programs: Vec<String>, tank: ClusterOptions) -> RunOptions {
     let faults = Budget { events: RECOVERY_EVENTS, changes: 1, transfers: 1, ..Budget::default() };
     RunOptions { programs, tank, faults }
 }
 
-/// Heals all faults, and checks that the cluster recovers, with `limit` instead of
+/// Heals all faults and checks that the cluster recovers, using `limit` instead of
 /// [`RECOVERY_LIMIT`].
 pub fn recover(cluster: Cluster, limit: u64) -> Report {
     recover_with(cluster, limit, true, true)
 }
 
-/// Like [`recover`]. `changes` says whether members change, `transfers` whether the leader hands
-/// over.
+/// Like [`recover`], but `changes` enables membership changes and `transfers` enables leadership
+/// transfers.
 pub fn recover_with(cluster: Cluster, limit: u64, changes: bool, transfers: bool) -> Report {
     let options = recovery_options(cluster.options(), changes, transfers);
     Run::recovering(cluster, options, limit, 0).finish()
 }
 
-/// Like [`scripted`]. A change of members may be under way: with `changes`, the recovery waits until it
-/// has ended.
+/// Like [`scripted`], but with explicit flags. If `changes` is set, recovery waits for any
+/// membership change in progress to complete.
 #[doc(hidden)]
 pub fn recovery_options(cluster: &ClusterOptions, changes: bool, transfers: bool) -> RunOptions {
     let mut options = scripted(Vec::new(), cluster.clone());
@@ -259,12 +258,13 @@ const RECOVERY_EVENTS: u64 = 640;
 /// faults. A run that has more is inconclusive.
 const EVENT_LIMIT: u64 = 125;
 
-/// The time limit for most steps of the recovery phase, in multiples of the longest election
-/// timeout. A server that comes back under load catches up within 1.1 of them, in 1,000 runs of `raft-core`
-/// and 600 of TiKV's `raft`.
+/// The time limit for most recovery steps, in multiples of the longest election timeout. For
+/// comparison, a server that restarted under load caught up within 1.1 timeouts in 1,000 runs of
+/// `raft-core` and 600 runs of TiKV's `raft`.
 pub const RECOVERY_LIMIT: u64 = 60;
 
-/// A shorter limit, to save time. A failure counts only if it also happens with [`RECOVERY_LIMIT`].
+/// A shorter recovery limit that saves time. A failure only counts if it also occurs with
+/// [`RECOVERY_LIMIT`].
 pub const SHORT_RECOVERY_LIMIT: u64 = 12;
 
 /// A run that is executed step by step.
@@ -300,7 +300,7 @@ enum Stage {
 }
 
 impl Run {
-    /// A run of this configuration, before anything has happened.
+    /// Creates a run with the given configuration, without executing any events.
     pub fn new(options: RunOptions, subject: Subject<'_>, seed: u64, keep: Keep) -> Self {
         let Subject { programs, recorder, checks } = subject;
         // The cluster and the fault injector make their choices from the same seed. Neither
@@ -318,8 +318,8 @@ impl Run {
         Self { options, cluster, injector, limit, stage, recovery, lasting: None }
     }
 
-    /// A run that continues after `done`, the first part of a recording. Messages that arrive only
-    /// in the rest, `left`, are still in flight.
+    /// Creates a run that continues after `done`, the first part of a recording. Messages that are
+    /// only delivered in the remaining part, `left`, are still in flight.
     #[doc(hidden)]
     pub fn going_on(options: RunOptions, subject: Subject<'_>, (done, left): (&[Entry], &[Entry])) -> Self {
         let mut player = Player::for_recording(&options.tank, subject.brief(), Keep::default());
@@ -341,7 +341,7 @@ impl Run {
         run
     }
 
-    /// Makes all later choices from this seed, including those of faults.
+    /// Derives all subsequent choices, including fault injection, from the given seed.
     #[doc(hidden)]
     pub fn reseed(&mut self, seed: u64) {
         self.cluster.reseed(seed);
@@ -368,12 +368,12 @@ impl Run {
         Self::of(options, cluster, injector, limit)
     }
 
-    /// The cluster.
+    /// Returns the cluster.
     pub fn cluster(&self) -> &Cluster {
         &self.cluster
     }
 
-    /// Runs the next event. Returns `false` when the run is over.
+    /// Executes the next event. Returns `false` when the run is over.
     pub fn step(&mut self) -> bool {
         if self.cluster.violation().is_some() || self.event_limit() < self.cluster.events() {
             return false;
@@ -424,18 +424,19 @@ impl Run {
     fn excuse(&self) -> Option<String> {
         if let Some(lost) = self.cluster.lost_quorum() {
             return Some(format!(
-                "no quorum is left without {lost}: they are permanently lost, or their disks have failed"
+                "there is no quorum without {lost} (permanently lost, or halted by a disk failure)"
             ));
         }
         match self.stage {
             Stage::Unrecovered { server } => Some(format!(
-                "the cluster did not recover, but {server} was started with a wrong disk or wrong founding members, and Raft guarantees nothing then"
+                "the cluster did not recover, but {server} was started with the wrong disk or the wrong \
+                 initial members, so Raft's guarantees do not apply"
             )),
             _ => None,
         }
     }
 
-    /// The report on the run so far.
+    /// Returns the report for the run so far.
     pub fn report(mut self) -> Report {
         let limit = self.event_limit();
         let verdict = match (self.cluster.violation(), self.excuse()) {
@@ -446,7 +447,7 @@ impl Run {
                 Verdict::Pass | Verdict::Inconclusive(_) => Verdict::Inconclusive(excuse),
             },
             (None, None) if limit < self.cluster.events() => Verdict::Inconclusive(format!(
-                "it took more than {limit} events{}",
+                "the run exceeded the limit of {limit} events{}",
                 self.cluster.endless_exchange()
             )),
             (None, None) => verdict_of(&self.cluster),
@@ -476,7 +477,7 @@ fn unless_undescribed(verdict: Verdict, Tally { undescribed_messages: undescribe
     }
 }
 
-/// The verdict on the clients' history so far.
+/// Checks the client history recorded so far and returns the verdict.
 pub fn check_history(cluster: &Cluster) -> Verdict {
     let verdict = cluster.recorder().verdict();
     match verdict {
@@ -488,7 +489,7 @@ pub fn check_history(cluster: &Cluster) -> Verdict {
         unknown @ linearizability::Verdict::Unknown {
             reason: UnknownReason::Contradiction { .. }, ..
         } => {
-            let how = "to report it, write the history down with `wavetank replay --history FILE`";
+            let how = "to report this, export the history with `wavetank replay --history FILE`";
             Verdict::Inconclusive(format!("linearizability is {unknown}; {how}"))
         }
         unknown @ linearizability::Verdict::Unknown { .. } => {

@@ -1,8 +1,9 @@
-//! The configuration of a run, and how a seed determines it.
+//! Derives the configuration of a run from its seed.
 //!
 //! Each run has its own cluster size, limits, network and faults. About half of the features are
-//! off in each run, because some bugs hide when everything is on. Every amount is chosen at its own
-//! [site](crate::choices::Site), so a new feature does not change the amounts of the others.
+//! disabled in each run, because some bugs are masked when everything is enabled. Every value is
+//! chosen at its own [site](crate::choices::Site), so adding a feature does not change the values
+//! chosen for the others.
 
 mod validate;
 
@@ -33,21 +34,22 @@ pub use crate::random::model::{Amount, FaultModel};
 pub use validate::MAX_SPAN;
 pub use validate::Unrunnable;
 
-/// Everything that determines a run, except its choices.
+/// The full configuration of a run. Together with the random choices, it determines the run.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RunOptions {
-    /// The names of the implementations. The servers run these implementations in turn.
+    /// The names of the implementations, which are assigned to the servers in round-robin order.
     pub programs: Vec<String>,
     /// The cluster and its environment.
     pub tank: ClusterOptions,
-    /// The faults that strike at a certain moment.
+    /// The faults that are injected at specific points in time.
     pub faults: Budget,
 }
 
 impl fmt::Debug for RunOptions {
-    /// `{:?}` shows every field. `{:#?}`, with which proptest prints a failing case, would take 200 lines
-    /// for that. So it shows the main settings that differ from their defaults.
+    /// `{:?}` shows every field. `{:#?}`, which proptest uses to print a failing case, shows only
+    /// the main settings that differ from their defaults, because the full output would take 200
+    /// lines.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { programs, tank, faults } = self;
         let is_summary = f.alternate();
@@ -71,21 +73,22 @@ impl fmt::Debug for RunOptions {
 }
 
 impl RunOptions {
-    /// Chooses the configuration of a run of this implementation from the default model.
+    /// Chooses a run configuration for the given implementation from the default fault model.
     pub fn choose(program: &dyn Implementation, choices: &mut Choices) -> Self {
         Self::choose_from(&FaultModel::default(), program, choices)
     }
 
-    /// Chooses the configuration of a run of this implementation.
+    /// Chooses a run configuration for the given implementation from `model`.
     ///
     /// # Panics
-    /// When the model is not [valid](FaultModel::validate).
+    /// Panics if the model is not [valid](FaultModel::validate).
     pub fn choose_from(model: &FaultModel, program: &dyn Implementation, choices: &mut Choices) -> Self {
         let chosen = model.choose(&mut |address, amount| amount.choose(address, choices));
         Self::supported(chosen, model, program, choices)
     }
 
-    /// Makes a configuration from those of these amounts that an implementation supports.
+    /// Builds a configuration from the chosen amounts, omitting anything the implementation does
+    /// not support.
     #[doc(hidden)]
     pub fn supported(
         mut chosen: ChosenAmounts,
@@ -141,8 +144,8 @@ impl RunOptions {
         Self::of(&chosen, program.name(), choices)
     }
 
-    /// Makes a configuration from these amounts. Amounts that differ between servers or clients are
-    /// chosen here.
+    /// Builds a configuration from the chosen amounts. Per-server and per-client values are chosen
+    /// here.
     #[doc(hidden)]
     pub fn of(chosen: &ChosenAmounts, program: &str, choices: &mut Choices) -> Self {
         let chosen = &if chosen.short_terms == 0 { chosen.clone() } else { without_timing(chosen) };
@@ -176,13 +179,14 @@ impl RunOptions {
 }
 
 impl FaultModel {
-    /// Whether some runs consist of short terms.
+    /// Returns `true` if some runs consist of short terms.
     pub fn has_short_terms(&self) -> bool {
         self.allows_short_terms() && self.short_terms.bounds() != Some((0, 0))
     }
 
-    /// Whether the model has what short terms consist of: servers that are cut off or stand still, late
-    /// messages, and clocks that differ. It must not ask for anything in every run that they leave out.
+    /// Returns `true` if the model enables the faults that short terms rely on (partitions, pauses,
+    /// delayed messages and clock drift), and does not require every run to have a feature that
+    /// short terms omit.
     #[doc(hidden)]
     pub fn allows_short_terms(&self) -> bool {
         let needed = [&self.partitions, &self.pauses, &self.holds, &self.drift_ppm];

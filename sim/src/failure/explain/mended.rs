@@ -1,4 +1,4 @@
-//! How many seeds must pass before a failure can be considered fixed.
+//! Calculates how many seeds must pass before a failure can be considered fixed.
 
 use std::ops::ControlFlow;
 
@@ -7,7 +7,7 @@ use wavetank_engine::random::run::{Report, Verdict};
 
 use crate::random::explore::{Summary, explore_runs};
 
-/// How often a failure was found.
+/// The observed frequency of a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Frequency {
     /// The number of seeds that failed in this way.
@@ -22,8 +22,8 @@ const ENOUGH: usize = 10;
 /// In one of this many cases, a failure may wrongly be considered fixed.
 const DOUBT: u128 = 100;
 
-/// Runs at most this many seeds, to see how often this check finds a violation. The search ends
-/// after the tenth violation, or when `progress` breaks.
+/// Measures how often `check` finds a violation by running up to `seeds` seeds. The search stops
+/// after the tenth violation, or when `progress` returns `Break`.
 pub fn frequency(
     run: impl Fn(u64) -> Report + Sync,
     check: &str,
@@ -48,15 +48,17 @@ pub fn frequency(
 }
 
 impl Frequency {
-    /// How many other seeds must pass before it is 99 % certain that the failure is gone.
+    /// Returns the number of additional seeds that must pass to be 99 % confident that the failure
+    /// is fixed.
     ///
-    /// Suppose that the failure is still as frequent as before. Then each failing seed is equally
-    /// likely to be any of the seeds, those explored first and those that have passed now. The
-    /// chance that all failing seeds are among those explored first is at most
-    /// `(explored / (explored + passed)) ^ found`. This must not exceed 1 %.
+    /// Suppose that the failure is as frequent as before. Then each failing seed is equally likely
+    /// to be any of the seeds that were run, whether in the original exploration or afterwards. The
+    /// probability that all failing seeds fall within the original exploration is at most
+    /// `(explored / (explored + passed)) ^ found`. This probability must not exceed 1 %.
     ///
-    /// The bound holds for every true frequency. After a single failure, it asks for 99 times as
-    /// many seeds as were explored. If no failure was found, the next seed is assumed to fail.
+    /// The bound holds regardless of the true failure rate. After a single failure, it requires 99
+    /// times as many seeds as were originally explored. If no failure was found, the next seed is
+    /// assumed to fail.
     pub fn seeds_to_pass(self) -> u64 {
         let Self { found, explored } =
             if self.found == 0 { Self { found: 1, explored: self.explored + 1 } } else { self };

@@ -1,10 +1,11 @@
-//! Keeps the simplest failing script of a search, and proves that it fails.
+//! Tracks the simplest failing script found so far, and confirms that it really fails.
 //!
-//! A violation of liveness shows only when the time for a recovery is over, and that takes many more events
-//! than the script. So scripts are tried with a short limit. But a cluster that only recovers late is
-//! correct. So a script becomes the best one only after a *proof*: it also fails with the whole limit.
+//! A liveness violation is only detected when the recovery time limit expires, which takes many
+//! more events than the script itself. Candidates are therefore tried with a short limit. However,
+//! a cluster that recovers slowly is still correct, so a script only becomes the best one after a
+//! *proof*: a second run in which it also fails with the full limit.
 //!
-//! Invariant: the best script fails with the whole recovery phase.
+//! Invariant: the best script fails with the full recovery phase.
 
 use wavetank_engine::script::{Script, Step};
 

@@ -1,4 +1,4 @@
-//! Tries candidates in parallel, and counts their runs and events against the budget of a search.
+//! Tries candidates in parallel, and charges their runs and events to the search budget.
 
 use std::{ops::ControlFlow, sync::OnceLock};
 
@@ -28,8 +28,8 @@ const QUICK_EVENTS_FOR_ONE: u64 = 8;
 /// The most other failures that a search remembers.
 const MOST_OTHERS: usize = 2;
 
-/// Tries candidates in parallel. Returns the first for which `attempt` returns something, with its
-/// position. Candidates after it need not be tried.
+/// Tries candidates in parallel, and returns the position and result of the first one for which
+/// `attempt` returns `Some`. Later candidates may be skipped.
 pub fn first<C: Sync, R: Send>(
     candidates: &[C],
     attempt: impl Fn(&C) -> Option<R> + Sync,
@@ -42,16 +42,16 @@ pub fn first<C: Sync, R: Send>(
     })
 }
 
-/// How far a search has come.
+/// The progress of a search.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Progress<'p> {
-    /// How many runs there have been.
+    /// The number of runs so far.
     pub runs: u64,
-    /// How many steps or inputs are left.
+    /// The number of steps or inputs that remain.
     pub left: usize,
-    /// The best run so far, while it is a script.
+    /// The best result so far, if it is a script.
     pub script: Option<&'p Script>,
-    /// The best run so far, while it is a recording.
+    /// The best result so far, if it is a recording.
     pub list: Option<&'p Shrunk>,
 }
 
@@ -65,13 +65,14 @@ impl<'p> Progress<'p> {
     }
 }
 
-/// How much a search may do. Unlike time, this is the same on every computer.
+/// The budget for a search. Unlike a time limit, it gives the same result on every machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Work {
-    /// About this many runs.
+    /// Approximately this many runs.
     Runs(u64),
-    /// About this many events of a slow Raft. The search ends sooner if it stops gaining.
+    /// Approximately this many events, as counted for a slow implementation. The search ends sooner
+    /// if it stops making progress.
     Events(u64),
 }
 

@@ -1,5 +1,5 @@
-//! Delta debugging of a recording: leaves out halves of it, then quarters and so on, until each input
-//! is needed.
+//! Applies delta debugging to a recording. It tries removing halves, then quarters and so on, until
+//! every remaining input is required.
 
 use std::ops::ControlFlow;
 

@@ -1,7 +1,9 @@
-//! The edits that may make a script simpler. Each changes a random part of it, in a random way.
+//! Edits that may simplify a script. Each edit makes a random change to a random part of the
+//! script.
 //!
-//! An edit need not be right: the result is played, and is dropped unless it still fails. To teach the
-//! search something new, add a function to [`EDITS`], and a test with a script before and after it.
+//! An edit does not have to preserve the failure: the result is run, and discarded unless it still
+//! fails. To add a new kind of edit, add a function to [`EDITS`], along with a test that shows a
+//! script before and after the edit.
 
 use std::{mem, num::NonZeroUsize};
 

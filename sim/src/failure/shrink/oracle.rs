@@ -1,4 +1,5 @@
-//! The oracle decides whether a script, or a recording, still fails like the run that is shrunk.
+//! The oracle decides whether a script or recording still fails in the same way as the original
+//! run.
 
 use wavetank_engine::{
     checking::{checks::Violation, names},
@@ -26,16 +27,16 @@ const MOST_EVENTS_AT_ONCE: u64 = 2_000;
 /// The events of a script that never ends are slow, so it counts as this many more.
 const EVENTS_IF_ENDLESS: u64 = 20_000;
 
-/// The recording of a failing run, as far as it has been reduced.
+/// The reduced recording of a failing run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Shrunk {
     /// The configuration of the run.
     pub options: RunOptions,
-    /// The inputs that are left.
+    /// The remaining inputs.
     pub done: Vec<Entry>,
-    /// How many runs the search took.
+    /// The number of runs used by the search.
     pub runs: u64,
-    /// Whether no single input can be left out any more.
+    /// Whether every remaining input is required, so that no single input can be removed.
     pub is_minimal: bool,
 }
 
@@ -45,7 +46,8 @@ impl Shrunk {
     }
 }
 
-/// Whether a script violates a check. Steps that cannot be taken are skipped.
+/// Returns `true` if the script violates the given check. Steps that cannot be executed are
+/// skipped.
 pub fn violates(script: &Script, subject: Subject<'_>, check: &str) -> bool {
     let player = played(script, subject, Keep::default());
     let verdict = conclude(player, run::RECOVERY_LIMIT).verdict;

@@ -1,12 +1,13 @@
-//! What has happened in a run, in the words of Raft: its elections, what was ordered, and how far each
-//! log had come by then.
+//! Summarizes a run in Raft terms: its elections, its operator requests, and how far each log had
+//! advanced at those points.
 //!
-//! An exact script has a step for every timer and every write, and each depends on those before it. So
-//! its beginning cannot be left out. An outline has the state of the cluster at each of its moments, and
-//! can be [retold](super::retelling) from any of them.
+//! An exact script has a step for every timer and every write, and each step depends on the
+//! previous ones, so the start of the script cannot be removed. An outline records the cluster
+//! state at each point, so it can be [retold](super::retelling) starting from any of them.
 //!
-//! A run with preemption holds threads all the time. Its failure shows soon after the thread that causes it
-//! goes on, or is overtaken. So an outline has only the threads that were held last.
+//! In a run with preemption, threads are suspended all the time. A failure appears soon after the
+//! thread that causes it resumes or is overtaken, so an outline includes only the most recently
+//! suspended threads.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

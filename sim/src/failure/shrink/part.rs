@@ -1,4 +1,4 @@
-//! A random part of a script, and the random steps that may take its place.
+//! Selects a random part of a script, and generates random steps that can replace it.
 
 use std::ops::Range;
 

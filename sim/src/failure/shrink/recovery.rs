@@ -1,5 +1,5 @@
-//! Failures in the recovery phase, which is no part of a recording or a script, and has random choices of
-//! its own.
+//! Handles failures in the recovery phase. This phase is not included in a recording or script, and
+//! makes its own random choices.
 
 use wavetank_engine::{
     checking::names,

@@ -1,4 +1,5 @@
-//! Gives the servers and clients of a script low numbers, so that a reader meets n1 first.
+//! Renumbers the servers and clients in a script so that they use the lowest numbers, starting with
+//! n1.
 
 use std::collections::BTreeSet;
 

@@ -1,15 +1,17 @@
-//! Tells the end of an [outline](super::outline) again, in a few plain steps.
+//! Recreates the end of an [outline](super::outline) with a few simple steps. The resulting script
+//! is called a *retelling*.
 //!
-//! A retelling has three parts, whose lengths are random:
+//! A retelling has three parts, each of random length:
 //!
-//! 1. A new cluster is founded with the members that the run had at some moment, and elects its leader.
-//! 2. Some of the turns after that moment follow. Between two of them, the run's leader is elected if need
-//!    be, and a few writes and exchanges give the logs the same order as in the run: the same servers are
-//!    ahead, and the same ones behind.
-//! 3. The last moments follow one by one.
+//! 1. A new cluster starts with the members that the run had at some point, and elects the leader
+//!    from that point.
+//! 2. Some of the later turning points are replayed. Between them, the run's leader is elected if
+//!    necessary, and a few writes and message exchanges put the logs in the same relative order as
+//!    in the run, with the same servers ahead and behind.
+//! 3. The final moments of the run are replayed one by one.
 //!
-//! Invariant: a retelling stops a server, breaks a disk or gives an order only if its run did so. It may add
-//! elections, and lose messages.
+//! Invariant: a retelling only stops a server, injects a disk fault or makes an operator request if
+//! the original run did. It may add elections and drop messages.
 
 use std::{collections::BTreeSet, vec};
 

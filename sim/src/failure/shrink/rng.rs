@@ -1,7 +1,8 @@
-//! The random decisions of a search. They are the same each time.
+//! A deterministic random number generator for the search.
 //!
-//! The result of a search depends on the order of its draws. So a change of that order gives every
-//! failure another minimal scenario: compare them with `mutants --shrink`.
+//! The result of a search depends on the order in which random numbers are drawn. Changing that
+//! order changes the shrunk scenario for every failure, so compare the results with
+//! `mutants --shrink`.
 
 use rand_chacha::{
     ChaCha8Rng,

@@ -1,5 +1,5 @@
-//! How far the cluster of a script is from the default one, a step towards that, and settings that need
-//! fewer steps.
+//! Simplifies the cluster settings of a script. This module measures their distance from the
+//! defaults, moves them toward the defaults, and proposes settings that require fewer steps.
 
 use serde_json::Value;
 use wavetank_engine::script::{Kind, Messages, ScenarioCluster, Script, Step};

@@ -1,4 +1,4 @@
-//! Which of two scripts is the simpler one. The search looks for a minimum of this order.
+//! Orders scripts by simplicity. The search looks for a minimum under this ordering.
 
 use wavetank_engine::script::{Script, Step, TransitionName};
 

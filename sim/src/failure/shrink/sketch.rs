@@ -1,15 +1,17 @@
-//! Short random scripts that are made of the faults, orders and requests of a long one.
+//! Generates short random scripts from the faults, operator requests and client requests of a long
+//! script.
 //!
-//! Each edit of a long script costs a long run, and a Raft behind a pipe or on tokio has time for few of
-//! those. Most bugs do not need the course that the run happened to take, only its kinds of steps. A *sketch*
-//! arranges these anew, between elections and deliveries that are chosen by the state of the cluster. So
-//! nearly every step of it has an effect, and it needs no `campaign`.
+//! Testing an edit to a long script requires a long run, and there is only time for a few of those
+//! if the implementation runs in a subprocess or on tokio. Most bugs depend only on the kinds of
+//! steps in a run, not on their exact sequence. A *sketch* rearranges those steps, and interleaves
+//! them with elections and message deliveries that are chosen based on the cluster state. As a
+//! result, nearly every step in a sketch has an effect, and no `campaign` steps are needed.
 //!
-//! Most sketches begin with a [retelling](super::retelling) of the run.
+//! Most sketches start with a [retelling](super::retelling) of the run.
 //!
-//! Invariant: a sketch stops a server, breaks a disk, repeats a message or gives an order only if its
-//! *model*, the long script, does so. It never destroys durable data. It may stall a disk, unless the
-//! check would take that for a server that does nothing.
+//! Invariant: a sketch only stops a server, injects a disk fault, duplicates a message or makes an
+//! operator request if its *model*, the long script, does. It never destroys durable data. It may
+//! stall a disk, unless the check would mistake that for an unresponsive server.
 
 use std::{collections::BTreeMap, num::NonZeroUsize};
 

@@ -1,7 +1,7 @@
-//! Writes a recording as a script with [manual scheduling](ScenarioCluster::by_hand).
+//! Converts a recording to a script that uses [manual scheduling](ScenarioCluster::by_hand).
 //!
-//! Each entry becomes the step that names it in the script's own cluster, and is taken there at once. So
-//! the script goes exactly as the run did.
+//! Each entry is translated to the equivalent step for the script's own cluster, and that step is
+//! executed immediately. This ensures that the script reproduces the run exactly.
 
 use std::{collections::BTreeSet, convert::Infallible, num::NonZeroUsize};
 

@@ -1,20 +1,23 @@
-//! A local search among failing scripts, for the [simplest](super::simplicity) one.
+//! A local search for the [simplest](super::simplicity) failing script.
 //!
-//! It *descends* as long as a random [edit](super::edits) gives a simpler script that still fails. It has
-//! three ways out of a local minimum, and uses them in this order:
+//! The search *descends* as long as a random [edit](super::edits) produces a simpler script that
+//! still fails. To escape a local minimum, it tries three strategies in order:
 //!
-//! 1. It *takes the script apart* into single inputs, and leaves some of them out.
-//! 2. It *wanders*: a random walk among scripts that are as long, or one step longer.
-//! 3. If the script is still hard to read, it starts again from the whole run, with other random edits.
+//! 1. It *takes the script apart* into individual inputs, and removes some of them.
+//! 2. It *wanders*, performing a random walk among scripts of the same length or one step longer.
+//! 3. If the script is still hard to read, it restarts from the full run with different random
+//!    edits.
 //!
-//! All this takes many runs of long scripts. So while no script is readable, half of the events or more go to
-//! [sketches](super::sketch), and to descents from those that fail.
+//! These strategies require many runs of long scripts. Until a readable script is found, at least
+//! half of the event budget is therefore spent on [sketches](super::sketch), and on descending from
+//! the sketches that fail.
 //!
-//! Scripts are compared by `is_simpler`, which looks first at their `length`: the number of steps, and a few
-//! more with manual scheduling. A script of up to 15 steps is *readable*, and one of more than 25 is *long*.
+//! Scripts are compared with `is_simpler`, which first compares their `length`: the number of
+//! steps, plus a small penalty for manual scheduling. A script is *readable* if it has at most 15
+//! steps, and *long* if it has more than 25.
 //!
-//! A method returns [`ControlFlow::Break`] when the budget is spent, so `?` ends the search from anywhere.
-//! The numbers here were tuned with `mutants --shrink`.
+//! Methods return [`ControlFlow::Break`] when the budget is exhausted, so `?` can end the search
+//! from anywhere. The constants in this module were tuned with `mutants --shrink`.
 
 use std::{mem, ops::ControlFlow};
 

@@ -1,7 +1,8 @@
-//! How far each event of a run is from the violation at its end.
+//! Computes the causal distance from each event in a run to the final violation.
 //!
-//! What a server sends or does follows from its last change, and this one from the message that
-//! arrived in the same event. So the distance grows along messages and changes.
+//! A server's messages and actions are caused by its most recent state change, which in turn is
+//! caused by the message that arrived in the same event. The distance increases with each message
+//! and state change along this chain.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What the events of a trace do to the logs in the servers' memory.
+//! Tracks how the events in a trace change the servers' in-memory logs.
 
 use std::{collections::BTreeMap, ops::Range};
 

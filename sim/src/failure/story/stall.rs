@@ -1,11 +1,13 @@
-//! Says where progress stops in a cluster that is stuck, and which rule of Raft concerns that place.
+//! Diagnoses where progress stopped in a stuck cluster, and which Raft rule applies at that point.
 //!
-//! `Liveness` only sees that there is no leader, or no answer. But progress is a chain: a timer fires, a
-//! candidate asks, voters grant, the leader sends, followers store, the leader commits, and so on. The lists
-//! below follow that chain through the last election timeouts of the trace. The first finding is reported.
+//! The `Liveness` check only detects that there is no leader or no response. Progress, however, is
+//! a chain of events: a timer fires, a candidate requests votes, voters grant them, the leader
+//! sends entries, followers store them, the leader commits, and so on. The lists below check each
+//! link in that chain over the last few election timeouts of the trace, and the first finding is
+//! reported.
 //!
-//! Invariant: this decides no verdict, and a finding says only what the trace shows. If none fits, the
-//! report has none.
+//! Invariant: this module never affects the verdict, and a finding states only what the trace
+//! shows. If no finding matches, the report does not include one.
 
 mod period;
 mod election;
@@ -55,19 +57,20 @@ const FOR_MEMBERS: [FindingForMember; 6] = [
 const FOR_LEADER: [Finding; 3] =
     [service::entry_is_not_committed, service::entries_are_not_applied, service::stays_joint];
 
-/// Where progress stops.
+/// A diagnosis of where progress stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[doc(hidden)]
 pub struct Stall {
-    /// What the servers did, or did not do.
+    /// The observed behavior of the servers.
     pub seen: String,
-    /// What a correct Raft does there.
+    /// The behavior expected of a correct Raft implementation.
     pub rule: &'static str,
 }
 
 impl Stall {
-    /// The stall that explains a violation at the end of this trace, if one can be seen.
+    /// Returns the stall that explains a violation at the end of `trace`, or `None` if none can be
+    /// identified.
     pub fn of(violation: &Violation, trace: &[Event]) -> Option<Self> {
         let deadline = match violation.check.as_str() {
             names::EXPECTATION => Some(deadline_for_progress(trace)?),

@@ -1,7 +1,8 @@
-//! How long servers have waited, for violations that may come from a wrong timer.
+//! Computes how long servers waited, to help explain violations that may be caused by a timer bug.
 //!
-//! Times are counted in election timeouts, by the clock of each server. Milliseconds would say little: a
-//! Raft has ticks or a time of its own, and steps move the clocks of single servers.
+//! Durations are measured in election timeouts, using each server's own clock. Milliseconds would
+//! not be meaningful, because an implementation may count ticks or keep its own time, and steps can
+//! advance the clocks of individual servers.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +48,7 @@ impl Reset {
             Self::Start => "it started".to_owned(),
             Self::Vote(candidate) => format!("it voted for {candidate}"),
             Self::Campaign => "it last campaigned".to_owned(),
-            Self::Leader(leader) => format!("it last heard from the leader {leader}"),
+            Self::Leader(leader) => format!("it last heard from leader {leader}"),
             Self::Contact => "it last heard from another server".to_owned(),
             Self::SteppingDown => "it stepped down".to_owned(),
         }
@@ -158,7 +159,7 @@ pub(super) fn waits(violation: &Violation, trace: &[Event]) -> Waits {
         let is_named = violation.about.servers.is_empty() || violation.about.servers.contains(server);
         let Some((tenths, since)) = timer.waited(end, timeout) else { continue };
         if is_named && !is_spare && LATEST < tenths {
-            let what = if timer.state.role == Role::Leader { "still leads" } else { "has not campaigned" };
+            let what = if timer.state.role == Role::Leader { "remains leader" } else { "has not campaigned" };
             waits.overdue.push(format!("{server} {what}, {} after {}", timeouts(tenths), since.words()));
         }
     }

@@ -1,7 +1,8 @@
-//! Finds the events that created, changed or removed what a violation is about: its entries, its terms, the
-//! request of its client, and the state of its servers.
+//! Finds the events that created, changed or removed anything involved in a violation: its entries,
+//! its terms, the client's request, and the state of its servers.
 //!
-//! The same rules serve all checks. A history that is not linearizable is about all entries.
+//! The same rules are used for all checks. For a linearizability violation, all entries are
+//! considered to be involved.
 
 use std::collections::{BTreeMap, BTreeSet};
 

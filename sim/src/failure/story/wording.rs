@@ -1,5 +1,5 @@
-//! What a line of an explanation says beyond the line of the trace. The reader does not see the events
-//! before it, so the line compares with them itself.
+//! Adds context to the trace lines that appear in an explanation. The reader cannot see the earlier
+//! events, so each line points out how it relates to them.
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
@@ -33,7 +33,7 @@ pub(super) fn texts(
             (What::State { server, before, now, .. }, _) => Some(past.state(*server, *before, now)),
             (What::Message(message), _) => past.arrival(message, event, early.contains_key(&place)),
             (What::Entries { entries, is_own: true, .. }, Some(change)) => {
-                past.twin(change, entries).map(|twin| format!("{} (the same request as {twin})", event.what))
+                past.twin(change, entries).map(|twin| format!("{} (same request as {twin})", event.what))
             }
             (What::Entries { entries, .. }, Some(change)) => Some(changed(change, entries)),
             (What::Members { server, members }, _) => {
@@ -100,10 +100,10 @@ impl<'t> Past<'t> {
                 format!("{from} is not in {to}'s configuration")
             }
             Some((client, asked)) if sent < asked && asked < event.event => {
-                format!("sent before {client} asked")
+                format!("sent before {client}'s request")
             }
-            _ if is_overtaken => "an old message".to_owned(),
-            _ if newest == Some((sent, message)) => "once more".to_owned(),
+            _ if is_overtaken => "out of order".to_owned(),
+            _ if newest == Some((sent, message)) => "duplicate".to_owned(),
             _ => return None,
         };
         Some(format!("{from} → {to} ({remark})  {}", message.words))
@@ -126,14 +126,14 @@ fn changed(LogChange { server, removed, added, .. }: &LogChange, entries: &[Entr
     let Range { start, end } = *removed;
     let removal = match end.saturating_sub(start) {
         0 => None,
-        1 => Some(format!("removes its entry {start}")),
-        _ => Some(format!("removes its entries {start} to {}", end - 1)),
+        1 => Some(format!("removes entry {start}")),
+        _ => Some(format!("removes entries {start} to {}", end - 1)),
     };
     let id = |entry: &EntryWords, index| EntryId { term: entry.term, index: LogIndex(index) };
     let addition = match entries {
         [] => None,
-        [only] => Some(format!("takes {}", id(only, added.start))),
-        [first, .., last] => Some(format!("takes {} to {}", id(first, added.start), id(last, added.end - 1))),
+        [only] => Some(format!("adds {}", id(only, added.start))),
+        [first, .., last] => Some(format!("adds {} to {}", id(first, added.start), id(last, added.end - 1))),
     };
     format!("{server} {}", removal.into_iter().chain(addition).collect::<Vec<_>>().join(", and "))
 }
@@ -143,7 +143,7 @@ fn compared_log(server: NodeId, before: &Observation, now: &Observation) -> Stri
     let is_new = (before.term, before.vote) != (now.term, now.vote);
     let votes = is_new && now.vote.is_some_and(|candidate| candidate != server);
     if votes && now.last != EntryId::ORIGIN {
-        format!(", with its log to {}", now.last)
+        format!(", with its log ending at {}", now.last)
     } else {
         String::new()
     }
@@ -153,13 +153,13 @@ fn compared_log(server: NodeId, before: &Observation, now: &Observation) -> Stri
 fn lost(before: &Observation, now: &Observation) -> String {
     let mut lost = Vec::new();
     if now.term < before.term {
-        lost.push(format!("that it was in {}", before.term));
+        lost.push(format!("its term {}", before.term));
     }
     if let Some(vote) = before.vote.filter(|vote| now.term != before.term || now.vote != Some(*vote)) {
         lost.push(format!("its vote for {vote}"));
     }
     if now.last.index < before.last.index {
-        lost.push(format!("its entries from {} to {}", now.last.index.0 + 1, before.last.index));
+        lost.push(format!("entries {} to {}", now.last.index.0 + 1, before.last.index));
     }
     if lost.is_empty() { String::new() } else { format!(", and has lost {}", lost.join(", ")) }
 }

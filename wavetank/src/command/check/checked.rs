@@ -1,4 +1,4 @@
-//! Prints the verdict on a history, as text, JSON or an HTML page.
+//! Prints the verdict for a history as text, JSON or an HTML report.
 
 use std::{path::Path, sync::atomic::Ordering};
 
@@ -59,7 +59,7 @@ impl CheckedHistory<'_> {
             && let Precision::AtMost { undecided_keys } = &violation.precision
         {
             remarks.push(format!(
-                "The budget ended before it was certain that no earlier event is wrong for these keys: {}.",
+                "The budget ran out before an earlier violation could be ruled out for these keys: {}.",
                 list(undecided_keys)
             ));
         }
@@ -69,12 +69,10 @@ impl CheckedHistory<'_> {
             remarks.extend(self.recorded.repeat(undecided_keys));
         }
         remarks.extend(self.report.merged_keys.iter().map(|keys| {
-            format!("These keys were judged together, because of operations on several: {}.", list(keys))
+            format!("These keys were checked together because of multi-key operations: {}.", list(keys))
         }));
         if self.recorded.summary().order == Order::Time && !self.task.arguments.by_time {
-            remarks.push(
-                "The events were sorted by time, because the file has them in another order.".to_owned(),
-            );
+            remarks.push("The events in the file were out of order, so they were sorted by time.".to_owned());
         }
         remarks.extend(self.otherwise.as_ref().map(ToString::to_string));
         remarks
@@ -151,19 +149,19 @@ impl CheckedHistory<'_> {
             Verdict::Unknown { reason, undecided_keys } => {
                 output.styled(OPEN, "unknown", format_args!("  {what}"));
                 output.line(format_args!(
-                    "  {reason} before these keys were decided: {}",
+                    "  {reason} before these keys were fully checked: {}",
                     list(undecided_keys)
                 ));
                 match (reason, task.arguments.until) {
                     (UnknownReason::Nodes { .. }, Some(until)) if task.is_late.load(Ordering::Relaxed) => {
-                        output.hint(format_args!("the {} of --until were over; allow more", duration(until)));
+                        output.hint(format_args!("timed out after {}; increase --until", duration(until)));
                     }
                     (UnknownReason::Nodes { budget }, _) => {
                         let more = budget.saturating_mul(10);
-                        output.hint(format_args!("allow more, such as --budget {more}"));
+                        output.hint(format_args!("try a larger budget, such as --budget {more}"));
                     }
                     (UnknownReason::Contradiction { .. }, _) => {
-                        output.hint("please report it, with this history");
+                        output.hint("please file a bug report and attach this history");
                     }
                     // A larger budget of nodes would not help, and there is none for memory.
                     (UnknownReason::Bytes { .. }, _) => (),
@@ -190,7 +188,7 @@ impl CheckedHistory<'_> {
         for LeftOut { what, count, first_line, .. } in &contents.left_out {
             if is_verbose || [CUT_OFF, NOT_FROM_WRITER].contains(what) {
                 let times = if *count == 1 { String::new() } else { format!("{} times ", number(*count)) };
-                output.line(format_args!("  left out: {times}{what}, line {first_line}"));
+                output.line(format_args!("  skipped: {times}{what}, line {first_line}"));
             }
         }
     }

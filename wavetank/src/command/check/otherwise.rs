@@ -1,6 +1,6 @@
-//! Looks for another verdict when a history is read with other options. Files do not give the
-//! initial values of keys, and Jepsen's files do not define what a failed comparison, a `nil`
-//! and a number in quotes mean.
+//! Checks whether reading a history with different options changes the verdict. History files do
+//! not record the initial values of keys, and Jepsen's format leaves the meaning of a failed
+//! comparison, a `nil` and a quoted number undefined.
 
 use std::fmt;
 
@@ -28,9 +28,15 @@ impl fmt::Display for Otherwise {
         let options = options.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ");
         match event {
             None => {
-                write!(f, "This rests on how the file is read. If {supposing}, it is {verdict}: {options}")
+                write!(
+                    f,
+                    "The verdict depends on how the file is read. If {supposing}, the verdict is \
+                     {verdict}. Check with: {options}"
+                )
             }
-            Some(event) => write!(f, "If {supposing}, it is a {verdict} at event {event}: {options}"),
+            Some(event) => {
+                write!(f, "If {supposing}, there is a {verdict} at event {event}. Check with: {options}")
+            }
         }
     }
 }
@@ -52,7 +58,7 @@ impl Otherwise {
             Verdict::Unknown { .. } => return None,
             Verdict::Linearizable { .. } => {
                 if !reading.failed_cas_compared && 0 < recording.unexplained_cas {
-                    let supposing = "each `:cas` that failed has compared, and found something else";
+                    let supposing = "every failed `:cas` means that the comparison found a different value";
                     add(&|way| {
                         way.with(&["--strict-cas"], supposing, |way| way.reading.failed_cas_compared = true)
                     });
@@ -61,7 +67,7 @@ impl Otherwise {
             }
             Verdict::Violation(violation) => {
                 if recording.mixes_quotes && !reading.ignores_quotes {
-                    let supposing = "a number in quotes is the same value as that number";
+                    let supposing = "a quoted number equals the same number without quotes";
                     add(&|way| {
                         way.with(&["--ignore-quotes"], supposing, |way| way.reading.ignores_quotes = true)
                     });
@@ -69,13 +75,13 @@ impl Otherwise {
                 if initial.is_none()
                     && let Some(value) = recorded.initial()
                 {
-                    let supposing = format!("every key holds `{value}` in the beginning");
+                    let supposing = format!("every key initially holds `{value}`");
                     add(&|way| {
                         way.with(&["--initial", &value], &supposing, |way| way.initial = Some(value.clone()))
                     });
                 }
                 if 0 < recording.nil_reads && !reading.nil_is_unknown {
-                    let supposing = "`:read nil` says that the value is not known";
+                    let supposing = "`:read nil` means that the value is unknown";
                     add(&|way| {
                         way.with(&["--nil-unknown"], supposing, |way| way.reading.nil_is_unknown = true)
                     });
@@ -88,7 +94,7 @@ impl Otherwise {
         let is_doubtful = recording.order == Order::DoubtfulFile;
         if is_doubtful || first_bad.is_some() && recording.order == Order::File && 0 < recording.disorder_ns {
             add(&|way| {
-                way.with(&["--by-time"], "its events happened in the order of their times", |way| {
+                way.with(&["--by-time"], "the events happened in timestamp order", |way| {
                     way.by_time = true;
                 })
             });

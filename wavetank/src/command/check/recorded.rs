@@ -1,5 +1,5 @@
-//! Reads a history of any model. What follows does not depend on the model's types, so it is
-//! compiled once.
+//! Reads a history for any model and hides the model's types behind a trait object, so that the
+//! code that uses the history is compiled only once.
 
 use std::{collections::BTreeMap, sync::atomic::AtomicBool};
 

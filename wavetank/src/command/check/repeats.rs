@@ -1,4 +1,5 @@
-//! Finds out why a key needed a search: the checker needs none if each value is written once.
+//! Explains why a key required a search. The checker can skip the search if every value is written
+//! only once.
 
 use std::collections::BTreeMap;
 
@@ -66,8 +67,8 @@ fn first_repeat(writes: &mut dyn Iterator<Item = Write<'_>>, keys: &[String]) ->
         if let Some(first) = of_key.insert((verb, value), invoked) {
             let [key, value] = [key.as_str(), value].map(|text| shorten(text, MAX_CHARACTERS));
             return Some(format!(
-                "`{value}` is {verb} to {key} twice, at {first} and {invoked}, so orders have to be \
-                 searched. Let the test use each value once: that usually needs no search."
+                "`{value}` is {verb} to {key} twice, at {first} and {invoked}, so the checker must search \
+                 possible orderings. Using unique values in your test usually avoids the search."
             ));
         }
     }

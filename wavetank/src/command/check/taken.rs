@@ -1,4 +1,4 @@
-//! The options for what a file leaves open.
+//! Options that control how an ambiguous history file is interpreted.
 
 use linearizability::formats::jepsen::Reading;
 

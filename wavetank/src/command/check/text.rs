@@ -1,4 +1,4 @@
-//! Reads the text of a history.
+//! Reads a history file as text.
 
 use std::path::Path;
 
@@ -25,7 +25,7 @@ pub(super) fn read(path: &Path) -> Result<String, Mistake> {
         let problem = format!("{}: {error}", path.display());
         Mistake::with_advice(
             problem,
-            "the file is not all UTF-8: if it has another code page, save it as UTF-8",
+            "the file is not valid UTF-8: if it uses a different encoding, convert it to UTF-8",
         )
     })
 }

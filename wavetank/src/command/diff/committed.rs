@@ -1,5 +1,5 @@
-//! Tracks what a cluster commits in each step of a scenario. This is the same on every correct
-//! implementation, whichever server leads.
+//! Tracks the entries that a cluster commits in each step of a scenario. These are the same for
+//! every correct implementation, regardless of which server is the leader.
 
 use std::collections::BTreeMap;
 

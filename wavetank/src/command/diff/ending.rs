@@ -1,4 +1,4 @@
-//! The verdict of a run, as far as it can be compared with that of another one.
+//! Reduces a verdict to the parts that can be compared between runs.
 
 use serde_json::Value;
 use wavetank_sim::random::run::Verdict;

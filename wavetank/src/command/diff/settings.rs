@@ -1,8 +1,9 @@
-//! Settings of a scenario that one of two implementations ignores.
+//! Handles scenario settings that one of the two implementations ignores.
 //!
-//! A Raft without pre-votes campaigns at once, whatever the scenario says. Beside a Raft that heeds
-//! `pre_vote`, it would differ in the first election, long before its bug. So both are compared with
-//! the value that describes them both.
+//! An implementation without pre-vote support campaigns immediately, regardless of the scenario's
+//! settings. Compared with an implementation that honors `pre_vote`, it would diverge in the first
+//! election, long before its bug appears. To avoid this, both are run with the value that matches
+//! the behavior of both.
 
 use wavetank_sim::script::ScenarioCluster;
 

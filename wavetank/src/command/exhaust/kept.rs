@@ -1,5 +1,5 @@
-//! Searches that can be continued in another process. What was found in the next states is a line of
-//! a [journal](crate::command::journal).
+//! Saves the progress of a search so that a later process can resume it. The results for each batch
+//! of states are stored as one line of a [journal](crate::command::journal).
 
 use std::{path::Path, time::Duration};
 
@@ -59,19 +59,18 @@ impl SearchJournal {
         let (mut begun, mut wall) = (Begun::default(), Duration::ZERO);
         let file = journal::Journal::open(folder, FILE, |line: JournalLine| {
             if line.scope != next.scope {
-                let problem =
-                    "this is the search of another scope, or the scope has changed: name another folder";
+                let problem = "the saved search is for a different or modified scope: use a different folder";
                 return Err(problem.to_owned());
             }
             if line.implementation != next.implementation {
-                return Err("this is the search of another implementation: name another folder".to_owned());
+                return Err("the saved search is for a different implementation: use a new folder".to_owned());
             }
             if line.build != next.build {
                 return Err(CHANGED.to_owned());
             }
             let searched = serde_json::from_str(line.searched.get());
-            if !begun.add(searched.map_err(|error| format!("{FILE} is damaged: {error}"))?) {
-                return Err(format!("{FILE} is damaged: a line is missing"));
+            if !begun.add(searched.map_err(|error| format!("{FILE} is corrupted: {error}"))?) {
+                return Err(format!("{FILE} is corrupted: a line is missing"));
             }
             wall += line.wall;
             Ok(())

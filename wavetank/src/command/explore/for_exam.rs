@@ -1,4 +1,5 @@
-//! The random runs of an exam. The exam prints their results among its own, and explains one failure only.
+//! Runs the random phase of an exam. The exam includes the results in its own report and explains
+//! only one failure.
 
 use std::{path::Path, slice, sync::Arc, time::Duration};
 
@@ -122,11 +123,11 @@ fn explain(
     Ok((Explanation { title, report, command: group.next_command() }, group.unwritten))
 }
 
-/// `seed 17`, or `seed 17, like 3 others,`.
+/// `seed 17`, or `seed 17 (and 3 others)`.
 fn seeds(alike: &[&Outcome]) -> String {
     match alike.len() - 1 {
         0 => format!("seed {}", alike[0].seed),
-        others => format!("seed {}, like {},", alike[0].seed, count(others as u64, "other")),
+        others => format!("seed {} (and {})", alike[0].seed, count(others as u64, "other")),
     }
 }
 
@@ -147,14 +148,14 @@ fn inconclusive(summary: &Summary) -> Option<Line> {
 fn counts(found: &Exploration<'_>) -> String {
     let summary = found.summary;
     if found.has_run_nothing() {
-        return "none has ended in time. Try a longer --until".to_owned();
+        return "no run finished in time. Try a longer --until".to_owned();
     }
     let seeds = count(summary.runs(), "seed");
     if found.exit() == Exit::Passed {
         let faults = summary.faults.values().filter(|counters| 0 < counters.effective).count();
         let command = implementations::command();
         let events = count(summary.events, "event");
-        return format!("{seeds}, {events}, {faults} kinds of faults; `{command} explore` runs more");
+        return format!("{seeds}, {events}, {faults} kinds of faults; run more with `{command} explore`");
     }
     let mut parts = vec![format!("{} passed", number(summary.passed))];
     for (outcomes, word) in [(&summary.failed, "failed"), (&summary.inconclusive, "inconclusive")] {
@@ -164,7 +165,7 @@ fn counts(found: &Exploration<'_>) -> String {
     }
     // Failures may also end the runs early, and say so themselves.
     if found.is_interrupted && summary.failed.is_empty() {
-        parts.push("then it was interrupted".to_owned());
+        parts.push("then interrupted".to_owned());
     }
     parts.join(", ")
 }
@@ -173,13 +174,16 @@ fn counts(found: &Exploration<'_>) -> String {
 fn remarks(program: &dyn Implementation, summary: &Summary) -> Vec<Line> {
     let mut remarks = Vec::new();
     if matches!(program.audit(), Audit::ByItself) {
-        remarks.push(Line::plain("it has read its disks itself: what it reads wrongly goes unnoticed"));
+        remarks
+            .push(Line::plain("disks were checked with your own reader, so bugs in that reader are missed"));
     }
     let allowed = summary.allowed.iter().filter(|(_, times)| 0 < **times);
     let allowed = allowed.map(|(rule, _)| rule.as_str()).collect::<Vec<_>>();
     if !allowed.is_empty() {
-        remarks
-            .push(Line::plain(format!("rules that it breaks, as it has declared: {}", allowed.join(", "))));
+        remarks.push(Line::plain(format!(
+            "rules that were broken but are declared as deviations: {}",
+            allowed.join(", ")
+        )));
     }
     remarks
 }

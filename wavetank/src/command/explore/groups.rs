@@ -1,4 +1,4 @@
-//! Groups failures by their signatures, and reduces one of each group to a minimal scenario.
+//! Groups failures by signature and shrinks one failure from each group to a scenario.
 
 use std::{cmp::Reverse, collections::BTreeSet, path::Path, time::Duration};
 
@@ -48,12 +48,13 @@ const MANY_STEPS: usize = 20;
 pub(super) const TIME_WITHOUT_SHRINKING: Duration = Duration::from_secs(30);
 
 /// What is said of a failing seed that passes when it is repeated for its report.
-const ANOTHER_RUN: &str = "This seed is another run now. Unless the code has changed, the cause is this:";
+const ANOTHER_RUN: &str = "Rerunning this seed gave a different run. Unless the code changed, the cause is:";
 
 /// The time limit for shrinking failures.
 #[derive(Debug, Default, Args)]
 pub(in crate::command) struct ShrinkTime {
-    /// The time for shrinking all failures; 0 shrinks none [default: while it finds fewer steps]
+    /// Total time limit for shrinking failures, or 0 to skip shrinking [default: continue while
+    /// shrinking makes progress]
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]
     shrink: Option<Duration>,
 }
@@ -183,7 +184,7 @@ impl Group {
                 "to see where the runs differ: {command} replay {} {flag} --check-determinism",
                 outcome.seed
             ),
-            _ => format!("to see every event: {command} replay {} {flag} --trace", outcome.seed),
+            _ => format!("to see the full trace: {command} replay {} {flag} --trace", outcome.seed),
         };
         let details = match &outcome.verdict {
             Verdict::Fail(violation) => violation.message.clone(),
@@ -232,7 +233,7 @@ impl Group {
 
     /// What to run after the report, and why.
     pub(super) fn next_command(&self) -> String {
-        format!("{}{}", if self.ended_early { "the search ended early; " } else { "" }, self.command)
+        format!("{}{}", if self.ended_early { "shrinking stopped early; " } else { "" }, self.command)
     }
 
     /// The report of this group, in about `most` lines at most.
@@ -283,7 +284,7 @@ fn group(
     match shrink::write(&shrink::usual_path(folder, check, &target), found) {
         Ok(path) => {
             let subcommand = if found.scenario.is_some() { "run" } else { "replay" };
-            group.command = format!("to see every event: {command} {subcommand} {path} {flag} --trace");
+            group.command = format!("to see the full trace: {command} {subcommand} {path} {flag} --trace");
             group.file = Some(path);
         }
         Err(mistake) => group.unwritten = Some(mistake),
@@ -291,7 +292,7 @@ fn group(
     let run = group.file.clone().unwrap_or_else(|| outcome.seed.to_string());
     group.longer_command = shrink::longer_command(&run, implementation, effort);
     if !found.is_long() && found.ended_early && MANY_STEPS < group.steps {
-        group.command = format!("for fewer steps: {}", group.longer_command);
+        group.command = format!("to shrink further: {}", group.longer_command);
     }
     group.minimal = Some(minimal);
     Ok(group)
@@ -325,8 +326,8 @@ pub(super) fn print(implementation: &str, groups: &[Group], output: &mut Output)
     let Group { check, seeds, others: more, seed, .. } = first;
     let alike = match seeds + more - 1 {
         0 => String::new(),
-        1 => ", as does 1 other".to_owned(),
-        alike => format!(", as do {} others", number(alike)),
+        1 => " (1 other seed does too)".to_owned(),
+        alike => format!(" ({} other seeds do too)", number(alike)),
     };
     output.styled(FAILED, format_args!("seed {seed} of {implementation} violates {check}"), alike);
     let before = first.notice_if_long();
@@ -350,13 +351,13 @@ fn print_others(others: &[Group], output: &mut Output) {
         let Group { check, seeds, others, seed, file, .. } = group;
         let seeds = count(seeds + others, "seed");
         let example = file.clone().unwrap_or_else(|| format!("seed {seed}"));
-        output.styled(FAILED, format_args!("  {check}"), format_args!(" in {seeds}, as {example}:"));
+        output.styled(FAILED, format_args!("  {check}"), format_args!(" in {seeds}, e.g. {example}:"));
         output.line(report::in_one_line(&format!("    {}", group.finding())));
     }
     if MAX_LISTED < others.len() {
         let more = others[MAX_LISTED..].iter().map(|group| format!("{} (seed {})", group.check, group.seed));
         let more = more.collect::<Vec<_>>().join(", ");
-        let more = report::shortened(&format!("  and {more}; --json has all details"));
+        let more = report::shortened(&format!("  and {more}; use --json for details"));
         output.report(&report::paragraph(&more));
     }
     output.line("");

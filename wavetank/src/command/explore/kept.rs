@@ -1,5 +1,5 @@
-//! Explorations that can be continued in another process. The results of a block of seeds are a
-//! line of a [journal](crate::command::journal).
+//! Saves the progress of an exploration so that a later process can resume it. The results for each
+//! block of seeds are stored as one line of a [journal](crate::command::journal).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -49,7 +49,7 @@ impl Stretch {
 /// When the file cannot be read.
 pub(in crate::command) fn read(folder: &Path) -> Result<Vec<Stretch>, Mistake> {
     if folder.is_dir() && !folder.join(FILE).exists() {
-        let why = "no exploration was written to this folder: `explore --output FOLDER` writes one";
+        let why = "no exploration results in this folder: create them with `explore --output FOLDER`";
         return Err(problem(folder, why));
     }
     let mut stretches = Vec::new();
@@ -108,7 +108,9 @@ impl ExplorationJournal {
         let mut stretches = Vec::new();
         let file = journal::Journal::open(folder, FILE, |kept: Stretch| {
             if kept.implementation != next.implementation || kept.seeds != seeds {
-                return Err("this is the exploration of other seeds, or of another implementation: repeat the command that began it, or name another folder".to_owned());
+                return Err("these results are for different seeds or a different implementation: rerun \
+                            the original command, or use a different folder"
+                    .to_owned());
             }
             if !kept.build.is_empty() && kept.build != next.build {
                 return Err(CHANGED.to_owned());
@@ -121,7 +123,8 @@ impl ExplorationJournal {
         if last
             .is_some_and(|summary| run(summary.first_seed).is_some_and(|run| run.hash != summary.first_hash))
         {
-            let why = "its seeds stand for other runs now, since the code has changed: name another folder with --output";
+            let why = "the code has changed, so these seeds now produce different runs: pass a different \
+                       folder to --output";
             return Err(problem(folder, why));
         }
         let (mut summary, mut wall) = (Summary::default(), Duration::ZERO);

@@ -1,5 +1,5 @@
-//! Runs the seeds of an exploration, and notices when it is of no use to go on: the program hangs, or
-//! a seed is not the same run twice.
+//! Runs the seeds of an exploration. Stops early if the implementation hangs or turns out to be
+//! nondeterministic, since further runs would be useless.
 
 use std::{
     collections::BTreeMap,

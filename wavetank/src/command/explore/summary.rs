@@ -1,4 +1,4 @@
-//! Prints the results of an exploration, as a short report or as a line of JSON.
+//! Prints the results of an exploration as a short report or a line of JSON.
 
 use std::{sync::Arc, time::Duration};
 
@@ -94,7 +94,9 @@ pub(super) fn print(found: &Exploration<'_>, groups: &[Group], warnings: &[Warni
     if reads_its_own_disks(found) {
         // The durability checks relied on what the implementation itself read from its disks.
         let name = found.implementation;
-        output.line(format_args!("{name} has read its disks itself: what it reads wrongly goes unnoticed"));
+        output.line(format_args!(
+            "disks were checked with {name}'s own reader, so bugs in that reader are missed"
+        ));
     }
     print_deviations(found, output);
     print_verdict(found, output);
@@ -107,9 +109,9 @@ fn print_faults(summary: &Summary, output: &mut Output) {
         let [armed, fired, effective] = [armed, fired, effective].map(|times| number(*times));
         output.line(format_args!("{name:<24}{armed:>15}{fired:>15}{effective:>15}"));
     }
-    output.line("armed: how often runs were to have it");
-    output.line("fired: how often it struck");
-    output.line("effective: how often that made a difference");
+    output.line("armed: how often the fault was planned");
+    output.line("fired: how often it was injected");
+    output.line("effective: how often it took effect");
     output.line("");
 }
 
@@ -119,7 +121,7 @@ fn print_checks(summary: &Summary, output: &mut Output) {
         let [evaluations, non_trivial] = [evaluations, non_trivial].map(|times| number(*times));
         output.line(format_args!("{name:<24}{evaluations:>15}{non_trivial:>15}"));
     }
-    output.line("evaluations: how often something concerned it");
+    output.line("evaluations: how often the check applied");
     output.line("non-trivial: how often it could have failed");
     output.line("");
 }
@@ -127,7 +129,7 @@ fn print_checks(summary: &Summary, output: &mut Output) {
 fn print_median(summary: &Summary, output: &mut Output) {
     let Some(Richness { events, elections, acknowledged, lossy_crashes }) = summary.median() else { return };
     output.line(format_args!(
-        "median run: {}, {}, {} acknowledged, {} that lost bytes",
+        "median run: {}, {}, {} acknowledged, {} with data loss",
         count(events, "event"),
         count(elections, "election"),
         count(acknowledged, "operation"),
@@ -143,28 +145,25 @@ fn print_idle(found: &Exploration<'_>, output: &mut Output) {
         return;
     }
     let more = match (found.is_interrupted, found.wanted) {
-        (true, _) => ": it was interrupted".to_owned(),
+        (true, _) => ": this exploration was interrupted".to_owned(),
         (false, None) => ", with a longer --until".to_owned(),
         (false, Some(_)) => format!(": --seeds {}", found.summary.runs().saturating_mul(10)),
     };
     let mut warn = |names: &[&str], what: &str| {
         if !names.is_empty() {
             let names = names.join(", ");
-            let advice = "explore more, unless the implementation lacks the feature";
+            let advice = "if the implementation supports this, run more seeds";
             output.styled(OPEN, "warning", format_args!(": {names}: {what} ({advice}{more})"));
         }
     };
     let lacks = |name: &&str| lacks(found.summary, name);
     let (unsupported, faults) = found.summary.idle_faults().into_iter().partition::<Vec<_>, _>(lacks);
     let (unchecked, checks) = found.summary.idle_checks().into_iter().partition::<Vec<_>, _>(lacks);
-    warn(&faults, "never took effect, so nothing was tested against it");
-    warn(&checks, "never exercised, so nothing is proven");
+    warn(&faults, "never took effect, and therefore not tested");
+    warn(&checks, "never exercised, and therefore not verified");
     let unsupported = [unsupported, unchecked].concat();
     if !unsupported.is_empty() {
-        output.line(format_args!(
-            "seen in no run, perhaps since it is not supported: {}",
-            unsupported.join(", ")
-        ));
+        output.line(format_args!("not seen in any run, possibly unsupported: {}", unsupported.join(", ")));
     }
 }
 
@@ -209,7 +208,7 @@ fn print_inconclusive(found: &Exploration<'_>, output: &mut Output) {
 fn print_figures(found: &Exploration<'_>, output: &mut Output) {
     let Exploration { summary, wall, .. } = found;
     output.line(format_args!(
-        "{} in {}, {} a second; {} of virtual time",
+        "{} in {}, {} per second; {} of virtual time",
         count(summary.events, "event"),
         render::duration(*wall),
         number(render::rate(summary.events, *wall)),
@@ -219,7 +218,7 @@ fn print_figures(found: &Exploration<'_>, output: &mut Output) {
         let struck = summary.faults.values().filter(|counters| 0 < counters.effective).count() as u64;
         let decided = summary.checks.values().filter(|counters| 0 < counters.non_trivial).count() as u64;
         output.line(format_args!(
-            "kinds of faults that took effect: {}; checks that were exercised: {} (`explore --verbose` shows how often)",
+            "kinds of faults that took effect: {}; checks exercised: {} (see `explore --verbose` for counts)",
             number(struck),
             number(decided),
         ));
@@ -230,14 +229,14 @@ fn print_figures(found: &Exploration<'_>, output: &mut Output) {
 fn print_deviations(found: &Exploration<'_>, output: &mut Output) {
     for (rule, reason) in programs(found).iter().flat_map(|program| program.declared().semantics.deviations) {
         let times = count(found.summary.allowed.get(&rule).copied().unwrap_or(0), "time");
-        output.line(format_args!("rule {rule} broken {times}, which is allowed: {reason}"));
+        output.line(format_args!("rule {rule} was broken {times}, which is allowed: {reason}"));
     }
 }
 
 fn print_verdict(found: &Exploration<'_>, output: &mut Output) {
     let Exploration { implementation, summary, .. } = found;
     if found.has_run_nothing() {
-        let why = format!(": no run of {implementation} has ended in time. Try a longer --until");
+        let why = format!(": no run of {implementation} finished in time. Try a longer --until");
         return output.styled(OPEN, "inconclusive", why);
     }
     let (failed, inconclusive) = (summary.failed.len() as u64, summary.inconclusive.len() as u64);

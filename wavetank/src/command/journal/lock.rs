@@ -1,5 +1,5 @@
-//! A lock, so that only one process writes to a folder. The system releases it when the process
-//! ends, in whatever way.
+//! A file lock that ensures only one process writes to a folder. The operating system releases the
+//! lock when the process exits, even if it crashes.
 
 use std::{
     fs::{self, File},
@@ -34,8 +34,9 @@ pub(super) fn lock(folder: &Path) -> Result<File, Mistake> {
             let owner = fs::read_to_string(&path).unwrap_or_default();
             let owner = if owner.trim().is_empty() { "another process" } else { owner.trim() }.to_owned();
             return Err(Mistake::with_advice(
-                format!("{} is in use: {owner} writes to it", folder.display()),
-                "wait until it has ended, and the same command goes on where it was; or name another folder with --output",
+                format!("{} is in use: {owner} is writing to it", folder.display()),
+                "wait for that process to exit and rerun this command to resume, or pass a different folder \
+                 to --output",
             ));
         }
         // Some shared file systems support no locks. They can still be used.

@@ -1,5 +1,5 @@
-//! What an interaction file expects in the end: the role, the term, the log, the commit index and the members
-//! of each server, as etcd's test environment prints them.
+//! Generates the final assertions of an interaction test: each server's role, term, log, commit
+//! index and membership, formatted as etcd's test environment prints them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,7 +34,7 @@ pub(super) fn of(
             text += &format!("\nraft-log {}\n----\n{}", server.number(), entries(log, commands));
         }
     }
-    text += "\n# No directive prints a commit index. A snapshot shows it, and the members at that index.\n";
+    text += "\n# No directive prints the commit index, so send a snapshot to show it and the membership.\n";
     for (server, state) in comparable {
         text += &committed(*server, state).unwrap_or_default();
     }

@@ -1,5 +1,5 @@
-//! Finds the bracket that is missing or does not match. The RON parser reports an error only at
-//! some later place, which may be far away.
+//! Locates a missing or mismatched bracket. The RON parser only notices the error later in the
+//! file, possibly far from its cause.
 
 use super::Place;
 
@@ -18,10 +18,10 @@ pub(super) fn misfit(source: &str) -> Option<(Place, String)> {
                 Some((_, opening)) if matches!((opening, c), ('(', ')') | ('[', ']') | ('{', '}')) => (),
                 Some((opened_at, opening)) => {
                     let line = 1 + source[..at].matches('\n').count();
-                    let label = format!("this `{opening}` is still open at the `{c}` of line {line}");
+                    let label = format!("this `{opening}` is still open at the `{c}` on line {line}");
                     return Some((one(opened_at), label));
                 }
-                None => return Some((one(at), format!("there is no bracket that this `{c}` could close"))),
+                None => return Some((one(at), format!("this `{c}` has no matching opening bracket"))),
             },
             _ => (),
         }

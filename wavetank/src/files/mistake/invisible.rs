@@ -1,4 +1,4 @@
-//! Finds a character that cannot be seen, or looks like a space, and keeps a file from being read.
+//! Locates invisible or space-like characters that prevent a file from being parsed.
 
 use linearizability::formats::invisible_in;
 
@@ -28,5 +28,5 @@ fn named_at(source: &str, start: usize) -> Option<(Place, String)> {
     let before = source[..start].chars().rev().take_while(|earlier| *earlier != '\n').count();
     let named = invisible_in(&format!("{}{character}", " ".repeat(before)))?;
     let place = Place { start, end: start + character.len_utf8() };
-    Some((place, format!("{named}: remove it, or type a plain space")))
+    Some((place, format!("{named}: remove it or replace it with a regular space")))
 }

@@ -1,5 +1,5 @@
-//! Rewords errors of the RON parser for people who write scenarios. They know names, texts and
-//! numbers, not variants, structs and strings.
+//! Rewords RON parser errors for scenario authors, who should not need to know Rust terms such as
+//! "variant" and "struct".
 
 use ron::Error;
 
@@ -7,10 +7,10 @@ use ron::Error;
 pub(super) fn words(error: &Error) -> String {
     match error {
         Error::Message(message) => message.clone(),
-        Error::Eof => "the file ends too early".to_owned(),
-        Error::TrailingCharacters => "nothing was expected here".to_owned(),
+        Error::Eof => "unexpected end of file".to_owned(),
+        Error::TrailingCharacters => "unexpected trailing characters".to_owned(),
         Error::ExpectedAttribute | Error::ExpectedAttributeEnd => {
-            "nothing begins with `#` here, and comments begin with `//`".to_owned()
+            "unexpected `#`; comments start with `//`".to_owned()
         }
         Error::ExpectedArray => "expected a list: `[`".to_owned(),
         Error::ExpectedArrayEnd => "expected the end of the list: `]`".to_owned(),
@@ -23,8 +23,8 @@ pub(super) fn words(error: &Error) -> String {
         Error::ExpectedBoolean => "expected `true` or `false`".to_owned(),
         Error::ExpectedInteger => "expected a number".to_owned(),
         Error::IntegerOutOfBounds => "this number is out of range".to_owned(),
-        Error::ExpectedString => "expected a text in quotes".to_owned(),
-        Error::ExpectedStringEnd => "this text has no end: a quote is missing".to_owned(),
+        Error::ExpectedString => "expected a quoted string".to_owned(),
+        Error::ExpectedStringEnd => "this string is missing its closing quote".to_owned(),
         Error::ExpectedIdentifier | Error::InvalidIdentifier(_) | Error::SuggestRawIdentifier(_) => {
             "expected a name".to_owned()
         }
@@ -32,15 +32,15 @@ pub(super) fn words(error: &Error) -> String {
             format!("expected `{expected}`, not `{found}`")
         }
         Error::InvalidValueForType { expected, found } => format!("expected {expected}, not {found}"),
-        Error::ExpectedDifferentLength { .. } => "something is missing".to_owned(),
+        Error::ExpectedDifferentLength { .. } => "a value is missing".to_owned(),
         Error::NoSuchEnumVariant { expected, found, outer: _ } => {
-            format!("there is no `{found}`; {}", choice(found, expected))
+            format!("unknown name `{found}`; {}", choice(found, expected))
         }
         Error::NoSuchStructField { expected, found, outer: _ } => {
-            format!("there is no `{found}` here; {}", choice(found, expected))
+            format!("unknown field `{found}`; {}", choice(found, expected))
         }
         Error::MissingStructField { field, outer: _ } => format!("`{field}` is missing"),
-        Error::DuplicateStructField { field, outer: _ } => format!("`{field}` is there twice"),
+        Error::DuplicateStructField { field, outer: _ } => format!("`{field}` is specified twice"),
         other => other.to_string(),
     }
 }

@@ -1,8 +1,8 @@
 "use strict";
-// A run as the page needs it: its moments, the messages between them, and every server as it was after each thing that happened.
+// Builds the data model of a run: its moments, the messages between them, and the state of every server after each change.
 //
-// A moment is an event with all that happened in it. Servers are never changed, only replaced by others, so that any moment can be
-// shown without playing the run up to there.
+// A moment is an event together with all of its effects. Server states are immutable, so any moment can be shown without
+// replaying the run up to that point.
 
 const NOTHING = { index: 0, term: 0 };
 

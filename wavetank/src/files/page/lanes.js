@@ -1,4 +1,4 @@
-// The lanes: one for each server and client, time downwards, a row for each thing that happened. Only what is in sight is drawn.
+// Draws one lane per server and client, with time flowing downwards and one row per trace line. Only visible rows are drawn.
 
 const ROW_HEIGHT = 24;
 /** So many rows above and below are drawn as well, so that nothing is missing while one scrolls. */
@@ -30,11 +30,11 @@ function make(name, attributes, ...children) {
 
 /** What steps mean whose names do not tell it. */
 const MEANINGS = {
-  settle: "all messages are delivered, and what comes of them",
-  settle_among: "these talk, and nobody else hears anything",
-  wake: "time passes for it alone",
-  stall: "its disk stops after so many requests",
-  recover: "everything is mended",
+  settle: "delivers all messages, including any they trigger",
+  settle_among: "delivers messages only among these servers",
+  wake: "advances time for this server only",
+  stall: "stalls the server's disk after this many requests",
+  recover: "heals all faults",
 };
 
 /** A text; behind a step that needs it, its meaning. */
@@ -151,7 +151,7 @@ function makeLanes(element, history, choose) {
     addClient((x("c1") + x(`c${history.clients}`)) / 2, `c1–${history.clients}`);
   }
 
-  const signs = "★ leads, ? campaigns, colour: term" + (history.run.path.length ? ", red edge: the violation rests on this" : "");
+  const signs = "★ leader, ? candidate, color: term" + (history.run.path.length ? ", red edge: contributed to the violation" : "");
   heads.append(make("div", { class: "signs", title: signs }, signs));
 
   /** The lane of a server between two rows, and where it becomes something else, badges that say what. */
@@ -184,7 +184,7 @@ function makeLanes(element, history, choose) {
   /** What a server has become, on its lane: its term, with a star if it leads and a question mark if it campaigns. */
   function badge({ status, role, term }, middle, height) {
     const marks = { leader: " ★", candidate: " ?", "pre-candidate": " ??" };
-    const words = { off: "off", crashed: "off", starting: "on", halted: "gave up", paused: "paused" };
+    const words = { off: "off", crashed: "off", starting: "on", halted: "halted", paused: "paused" };
     const text = words[status] || `t${term}${marks[role] || ""}`;
     const half = text.length * 3.6 + 5;
     const box = { x: middle - half, y: height - 8, width: 2 * half, height: 16, rx: 8 };
@@ -237,7 +237,7 @@ function makeLanes(element, history, choose) {
       "data-fold": isFold ? place : null,
     },
     make("span", { class: "number" }, place === moment.row && !isFold ? moment.event : ""),
-    make("span", { class: "text" }, ...isFold ? [`⋯ ${text}: open`] : kind === "step" ? explained(text) : [text]));
+    make("span", { class: "text" }, ...isFold ? [`⋯ ${text}: expand`] : kind === "step" ? explained(text) : [text]));
   }
 
   /** The lanes of the clients, with a bar where one waits for an answer. */

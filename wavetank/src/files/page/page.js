@@ -1,4 +1,4 @@
-// The controls: which run, which moment, what is looked for.
+// Implements the controls for selecting a run, moving between events, and searching.
 
 const get = id => document.getElementById(id);
 const given = JSON.parse(get("data").textContent);
@@ -19,7 +19,7 @@ function cause({ place, things, sent }) {
   const server = thing ? thing.server || (thing.action && actsOn(thing.action).server) : number(sent[0].from, "n");
   const earlier = drawn.moments.slice(0, place).reverse();
   const to = earlier.find(({ before, servers }) => before[server - 1] !== servers[server - 1]);
-  return to ? { to, words: `before that, on n${server}:` } : null;
+  return to ? { to, words: `previous change on n${server}:` } : null;
 }
 
 function link(to, text) {
@@ -80,10 +80,10 @@ function showRun(run) {
   const verdict = { pass: "passed", fail: run.check, inconclusive: "inconclusive", differs: "differs" }[run.verdict];
   get("verdict").className = run.verdict;
   get("verdict").textContent = verdict;
-  const [first, ...rest] = (run.message || "Nothing is wrong.").split("\n");
+  const [first, ...rest] = (run.message || "No violations found.").split("\n");
   get("message").textContent = first;
   get("more").textContent = rest.join("\n");
-  get("promise").textContent = run.promise ? `Promised: ${run.promise}` : "";
+  get("promise").textContent = run.promise ? `Invariant: ${run.promise}` : "";
   const lines = run.story.map(({ text, place }) => {
     const to = place === null ? null : run.trace[place].moment;
     const attributes = { class: text.startsWith(" ") ? "" : "step", "data-place": to ? to.place : null };
@@ -94,9 +94,9 @@ function showRun(run) {
   get("how").hidden = !lines.length;
   get("top").classList.toggle("short", !lines.length);
   get("slider").max = drawn.moments.length - 1;
-  get("wrong").textContent = { fail: "To the violation", differs: "To the difference" }[run.verdict] || "To the end";
+  get("wrong").textContent = { fail: "Go to violation", differs: "Go to difference" }[run.verdict] || "Go to end";
   get("copy").hidden = !run.scenario && !run.command;
-  get("copy").textContent = run.scenario ? "Copy as a scenario up to here" : "Copy the command that runs it again";
+  get("copy").textContent = run.scenario ? "Copy scenario up to this point" : "Copy command to reproduce";
   lanes = makeLanes(get("lanes"), drawn, chosen => go(chosen, true));
   hits = [];
   look();
@@ -155,7 +155,7 @@ async function copy() {
     // A page from a file may not be allowed to.
     get("copied").hidden = false;
     get("copied").select();
-    get("said").textContent = "Press Ctrl+C to copy it.";
+    get("said").textContent = "Press Ctrl+C to copy.";
   }
 }
 

@@ -1,10 +1,10 @@
-// The servers as they were at one moment: what each knew, and its log entry by entry, up to where the disk had it and beyond.
+// Shows each server's state at the selected moment, including its log and which entries are durable.
 
 /** So many entries are shown of all logs together; the others on demand. */
 const ENTRIES_SHOWN = 36;
 
 const STATUS_WORDS = {
-  off: "off", crashed: "crashed", starting: "starting", halted: "has given up", paused: "paused",
+  off: "off", crashed: "crashed", starting: "starting", halted: "halted", paused: "paused",
 };
 
 /** A thing that is known of a server, and whether it has just changed. */
@@ -35,7 +35,7 @@ function entries(server, before, most) {
     const isDurable = place < durable;
     const classes = [isDurable ? "durable" : "volatile", index <= server.commit ? "committed" : "", isNew ? "new" : ""];
     const words = item.words || (old && old.term === item.term ? old.words : "");
-    return entry(index, { ...item, words }, classes, isDurable ? "on its disk" : "only in memory: a loss of power takes it");
+    return entry(index, { ...item, words }, classes, isDurable ? "on disk" : "in memory only: would not survive a power loss");
   });
   if (server.disk && !isOff && durable < items.length) {
     items.splice(durable, 0, make("li", { class: "edge" }, "not on disk:"));
@@ -44,12 +44,12 @@ function entries(server, before, most) {
   for (const [index, old] of earlier) {
     const now = shown.entries[index - shown.base.index - 1];
     if (shown.base.index < index && (!now || now.term !== old.term)) {
-      items.push(entry(index, old, ["fallen"], hasLostPower ? "lost with the power" : "removed"));
+      items.push(entry(index, old, ["fallen"], hasLostPower ? "lost when the power failed" : "removed"));
     }
   }
   const hidden = Math.max(0, items.length - most);
   const list = make("ol", { class: "log" });
-  if (0 < shown.base.index) { list.append(make("li", { class: "base" }, `a snapshot up to ${shown.base.term}@${shown.base.index}`)); }
+  if (0 < shown.base.index) { list.append(make("li", { class: "base" }, `snapshot up to ${shown.base.term}@${shown.base.index}`)); }
   if (0 < hidden) { list.append(make("li", {}, make("button", { class: "more", type: "button" }, `${hidden} more`))); }
   list.append(...items.slice(hidden));
   if (!list.childElementCount) { list.append(make("li", { class: "base" }, "empty log")); }

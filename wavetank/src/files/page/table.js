@@ -1,4 +1,4 @@
-// The table with which a page of many runs begins. Failures come first, so that none is overlooked.
+// Renders the overview table for a report with multiple runs. Failures are listed first so that they are not overlooked.
 
 /**
  * A run, as far as the table shows it.

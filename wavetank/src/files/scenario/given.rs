@@ -1,4 +1,4 @@
-//! What the servers' disks contain at the beginning of a scenario.
+//! The initial contents of the servers' disks in a scenario.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -20,18 +20,18 @@ use crate::files::mistake::Mistake;
 /// The latest term in which a server can begin.
 const MAX_TERMS: u64 = 1_000_000_000;
 
-/// A server's past: `(server: n1, term: 7, vote: n2, log: [1, 1, 4], commit: 2)`. Its log entries
-/// are empty.
+/// The initial durable state of a server, such as `(server: n1, term: 7, vote: n2, log: [1, 1, 4],
+/// commit: 2)`. The log entries have no payload.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Given {
-    /// The server, by number.
+    /// The server, identified by its number.
     pub server: Server,
-    /// The server's term; by default that of the last entry in its log.
+    /// The server's current term. Defaults to the term of its last log entry.
     pub term: Option<u64>,
-    /// The server's vote in that term; by default none.
+    /// The server it voted for in that term. Defaults to no vote.
     pub vote: Option<Server>,
-    /// The terms of the entries in its log.
+    /// The term of each entry in the server's log.
     #[serde(default)]
     pub log: Vec<u64>,
     /// The server's commit index.
@@ -45,10 +45,10 @@ impl Given {
         let last = self.log.last().copied().unwrap_or(0);
         let term = self.term.unwrap_or(last);
         if MAX_TERMS < term {
-            return Err("expected a term of at most a billion, so that there are later ones");
+            return Err("expected a term of at most one billion, to leave room for later terms");
         }
         if term < last {
-            return Err("expected a term that is not behind that of the last entry");
+            return Err("expected a term at least as high as the term of the last entry");
         }
         if (self.log.len() as u64) < self.commit {
             return Err("expected a commit index within the log");
@@ -57,15 +57,15 @@ impl Given {
             None => None,
             Some(Server::Number(_)) if term == 0 => return Err("expected no vote in term 0"),
             Some(Server::Number(number)) => NodeId::new(number),
-            Some(_) => return Err("expected a vote for a server named by number"),
+            Some(_) => return Err("expected the vote to identify a server by number"),
         };
         let entry = |term: &u64| Entry { term: Term(*term), payload: Payload::Noop };
         let entries = self.log.iter().map(entry).collect();
         if self.log.contains(&0) {
-            return Err("expected the terms of entries, from 1 on");
+            return Err("expected entry terms of at least 1");
         }
         let log = LogSlice::new(EntryId::ORIGIN, entries)
-            .map_err(|_| "expected entries whose terms never fall from one to the next")?;
+            .map_err(|_| "expected entry terms in non-decreasing order")?;
         Ok(Recovered {
             hard_state: HardState::recovered(Term(term), vote),
             commit: LogIndex(self.commit),
@@ -88,16 +88,16 @@ pub(crate) fn files(
     let mut files = vec![BTreeMap::new(); scenario.cluster.servers() as usize];
     for (given, place) in &scenario.given {
         let mistake = |expected: &str| {
-            let title = "no server can begin in this state";
+            let title = "invalid initial server state";
             Mistake::new(&scenario.path, &scenario.source, *place, title, expected)
         };
-        let Server::Number(number) = given.server else { return Err(mistake("expected a server by number")) };
+        let Server::Number(number) = given.server else { return Err(mistake("expected a server number")) };
         let position = number as usize - 1;
         let program = &programs[position % programs.len()];
         let past = given.past().map_err(mistake)?;
         let written = program.files(&past);
-        files[position] = written
-            .ok_or_else(|| mistake(&format!("{} cannot begin in the middle of a history", program.name())))?;
+        files[position] =
+            written.ok_or_else(|| mistake(&format!("{} cannot start from a given state", program.name())))?;
     }
     Ok(files)
 }

@@ -1,7 +1,7 @@
-//! Scenarios as a [test](crate::harness::Harness::play) reads them.
+//! Loads scenarios for use in a [test](crate::harness::Harness::play).
 //!
-//! Unlike those of the command, they need not expect anything, may be bare steps, and get the settings of
-//! the test.
+//! Unlike scenarios run from the command line, these need no expectations, may be just a list of
+//! steps, and inherit the test's settings.
 
 use wavetank_sim::{
     random::swarm::{Amount, FaultModel},
@@ -41,7 +41,7 @@ impl Scenario {
         };
         let mut numbers = steps.iter().flat_map(Step::endpoints).filter_map(number);
         if let Some(number) = numbers.find(|number| !(1..=MAX_NAMED).contains(number)) {
-            let title = format!("a step names the server or client {number}: expected 1 to {MAX_NAMED}");
+            let title = format!("a step refers to server or client {number}: expected 1 to {MAX_NAMED}");
             return Err(Mistake::new(NO_FILE, "", Place::whole(""), title, ""));
         }
         let lines = steps.iter().map(|step| format!("    {step},")).collect::<Vec<_>>();

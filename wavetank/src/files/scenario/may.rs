@@ -1,4 +1,4 @@
-//! The part `may` of a scope: what can happen after its script.
+//! The `may` section of a scope, which lists what can happen after the script ends.
 
 use ron::value::RawValue;
 use serde::Deserialize;
@@ -56,7 +56,7 @@ impl May {
     pub(super) fn parse(path: &str, source: &str, raw: &RawValue) -> Result<(Self, Place), Mistake> {
         let (place, _) = Place::of(source, raw.get_ron());
         let may = language().from_str(place.text(source));
-        let title = "this does not say what may happen";
+        let title = "cannot parse the `may` section";
         may.map(|may| (may, place)).map_err(|error| Mistake::syntax(path, source, place, title, &error))
     }
 
@@ -70,7 +70,7 @@ impl May {
         if self.in_order && 0 < self.duplicate {
             return Some((
                 "duplicate",
-                "with `in_order`, messages never arrive twice: leave one of the two out",
+                "with `in_order`, messages are never duplicated: remove one of the two settings",
             ));
         }
         let later =
@@ -78,13 +78,14 @@ impl May {
         let (name, _) = later.filter(|_| !self.in_order)?;
         Some((
             name,
-            "messages arrive in every order, or never: this makes a difference only with `in_order: true`",
+            "messages can already be lost or reordered: this setting only applies with `in_order: true`",
         ))
     }
 }
 
 impl Scenario {
-    /// What can happen after the script. `None` if the file does not say.
+    /// Returns the scope that describes what can happen after the script, or `None` if the file has
+    /// no `may` section.
     pub fn scope(&self) -> Option<Scope> {
         let (may, _) = self.may.as_ref()?;
         // Each request has a client of its own. They come after those of the script.

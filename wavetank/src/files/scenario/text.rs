@@ -1,4 +1,4 @@
-//! Writes scenarios as text.
+//! Serializes scenarios to text.
 
 use wavetank_sim::{
     checking::invariants,

@@ -1,5 +1,5 @@
-//! Validates a scenario before it is played: its settings can run, its names exist, and it expects
-//! something.
+//! Validates a scenario before it runs. Its settings must be valid, every name it uses must exist,
+//! and it must contain an expectation.
 
 use wavetank_sim::{
     checking::invariants,
@@ -48,25 +48,25 @@ impl Scenario {
     }
 
     fn validate_story(&self) -> Result<(), Mistake> {
-        let expected = "expected what the scenario shows, in a sentence";
-        self.require(!self.story.trim().is_empty(), self.place_of("story"), "no story", expected)
+        let expected = "expected a sentence that describes what the scenario demonstrates";
+        self.require(!self.story.trim().is_empty(), self.place_of("story"), "empty story", expected)
     }
 
     fn validate_cluster(&self) -> Result<(), Mistake> {
         let ScenarioCluster { voters, learners, spares, clients, .. } = self.cluster;
-        let (title, has_names) = (format!("a cluster of {voters}"), (1..=MAX_NAMED).contains(&voters));
+        let (title, has_names) =
+            (format!("invalid number of voters: {voters}"), (1..=MAX_NAMED).contains(&voters));
         self.require(has_names, self.place_of("voters"), title, "expected 1 to 9 voters")?;
         let servers = self.cluster.servers();
         if MAX_NAMED < servers {
-            let title =
-                format!("a cluster of {voters} voters, {learners} learners and {spares} spare servers");
+            let title = format!("too many servers: {voters} voters, {learners} learners and {spares} spares");
             let word = if MAX_NAMED < voters.saturating_add(learners) { "learners" } else { "spares" };
             return Err(self.mistake(self.place_of(word), title, "expected at most 9 servers"));
         }
         if MAX_NAMED < clients {
             let (word, expected) = match &self.may {
                 Some((may, _)) if 0 < may.clients() => {
-                    ("may", "expected at most 9 clients: each `put` and `get` of `may` has one of its own")
+                    ("may", "expected at most 9 clients: each `put` and `get` in `may` uses its own client")
                 }
                 _ => ("clients", "expected at most 9 clients"),
             };
@@ -75,7 +75,7 @@ impl Scenario {
         self.cluster.cluster_options().validate().map_err(|unrunnable| {
             let place = self.place_of(&format!("{}:", unrunnable.name()));
             let expected = format!("`{}` {}", unrunnable.name(), unrunnable.problem);
-            self.mistake(place, "this cluster cannot run", expected)
+            self.mistake(place, "invalid cluster settings", expected)
         })
     }
 
@@ -83,12 +83,12 @@ impl Scenario {
     fn validate_given(&self) -> Result<(), Mistake> {
         for (position, (given, place)) in self.given.iter().enumerate() {
             self.validate_endpoints(given.endpoints(), *place)?;
-            let mistake = |expected| Err(self.mistake(*place, "no server can begin in this state", expected));
+            let mistake = |expected| Err(self.mistake(*place, "invalid initial server state", expected));
             if !matches!(given.server, Server::Number(_)) {
-                return mistake("expected a server named by number");
+                return mistake("expected a server number");
             }
             if self.given[..position].iter().any(|(other, _)| other.server == given.server) {
-                return mistake("expected one past for each server");
+                return mistake("expected at most one `given` entry per server");
             }
             if let Err(expected) = given.past() {
                 return mistake(expected);
@@ -111,7 +111,7 @@ impl Scenario {
                 EndpointName::Server(_) | EndpointName::Client(_) => continue,
             };
             let place = Place::find(&self.source, place, &name);
-            return Err(self.mistake(place, format!("there is no {name}"), expected));
+            return Err(self.mistake(place, format!("{name} does not exist"), expected));
         }
         Ok(())
     }
@@ -128,7 +128,7 @@ impl Scenario {
         let (others, last) = (voters.saturating_add(learners), self.cluster.servers());
         let remedy = match number.checked_sub(others) {
             Some(spares) if joins => format!("for n{number} to join, the cluster needs `spares: {spares}`"),
-            _ => "`voters`, `learners` and `spares` in `cluster` set how many".to_owned(),
+            _ => "to add servers, set `voters`, `learners` or `spares` in `cluster`".to_owned(),
         };
         format!("expected a server from n1 to n{last}; {remedy}")
     }
@@ -136,9 +136,9 @@ impl Scenario {
     /// Whether a client's operation has exactly the fields that it needs.
     fn validate_operation(&self, step: &Step, place: Place) -> Result<(), Mistake> {
         let is_whole = !matches!(step.operation(), Some((_, None)));
-        let expected = "expected a `value` for `put` and `append`, none for `get`, and for `cas` a `value` and, if \
-                        something must be there, what is `expected`";
-        self.require(is_whole, place, "these are not the fields of this request", expected)
+        let expected = "`put` and `append` require a `value`, `get` takes none, and `cas` requires a \
+                        `value`, plus `expected` if the key must already have a value";
+        self.require(is_whole, place, "wrong fields for this request", expected)
     }
 
     /// Whether a step picks its message in one way.
@@ -150,16 +150,16 @@ impl Scenario {
             return Ok(());
         };
         let is_clear = which.nth.is_none() || which.nth_last.is_none();
-        self.require(is_clear, place, "this picks two messages", "expected `nth` or `nth_last`, but not both")
+        self.require(is_clear, place, "ambiguous message", "expected `nth` or `nth_last`, but not both")
     }
 
     /// Whether a change of members changes something, and names each server once.
     fn validate_change(&self, step: &Step, place: Place) -> Result<(), Mistake> {
         let is_empty = matches!(step, Step::Change(change) if change.concerned().is_empty());
         let expected = "expected a server in `add`, `learn` or `remove`; `leave` ends a joint configuration";
-        self.require(!is_empty, place, "this changes nothing", expected)?;
-        let title = "a server cannot become two things at once";
-        self.require(!step.is_contradictory(), place, title, "expected each server once")
+        self.require(!is_empty, place, "empty membership change", expected)?;
+        let title = "conflicting changes for the same server";
+        self.require(!step.is_contradictory(), place, title, "expected each server at most once")
     }
 
     /// Whether `together` and `settle_among` are not empty, and `together` has only steps in which
@@ -167,11 +167,11 @@ impl Scenario {
     fn validate_group(&self, step: &Step, place: Place) -> Result<(), Mistake> {
         let (title, expected) = match step {
             Step::Together(steps) if steps.is_empty() || !steps.iter().all(Step::is_momentary) => (
-                "these cannot be taken together",
-                "expected steps in which no time passes and nothing is claimed, at least one",
+                "these steps cannot be combined",
+                "expected one or more steps that take no time and are not expectations",
             ),
             Step::SettleAmong(servers) if servers.is_empty() => {
-                ("no server takes part", "expected at least one server")
+                ("empty server list", "expected at least one server")
             }
             _ => return Ok(()),
         };
@@ -181,7 +181,7 @@ impl Scenario {
     /// Whether a step's duration is short enough to be counted in ticks.
     fn validate_span(&self, step: &Step, place: Place) -> Result<(), Mistake> {
         let Some(span) = step.duration() else { return Ok(()) };
-        let expected = format!("expected {MAX_SPAN} at most");
+        let expected = format!("expected at most {MAX_SPAN}");
         self.require(span <= MAX_SPAN, place, format!("{span} is too long"), expected)
     }
 
@@ -190,44 +190,45 @@ impl Scenario {
     fn validate_breaks(&self) -> Result<(), Mistake> {
         let Some((check, place)) = &self.breaks else {
             let Some(first) = self.then.first() else { return Ok(()) };
-            let expected = "expected `breaks` as well: what stands under `then` is there to break something";
-            return Err(self.mistake(first.place, "nothing is broken", expected));
+            let expected = "expected `breaks` to name the check that the steps in `then` violate";
+            return Err(self.mistake(first.place, "`then` requires `breaks`", expected));
         };
         if place.text(&self.source).starts_with('"') || invariants::of(check).is_some() {
             return Ok(());
         }
         let checks = invariants::checks().collect::<Vec<_>>();
-        Err(self.mistake(*place, format!("there is no check `{check}`"), choice(check, &checks)))
+        Err(self.mistake(*place, format!("unknown check `{check}`"), choice(check, &checks)))
     }
 
     /// Whether a search can take the steps of `may`.
     fn validate_scope(&self) -> Result<(), Mistake> {
         let Some((may, place)) = &self.may else { return Ok(()) };
         if let Some((_, given)) = self.given.first() {
-            let expected = "expected steps that lead to this state: a search cannot begin with `given`";
-            return Err(self.mistake(*given, "a search must know what was done", expected));
+            let expected = "expected steps that lead to this state instead";
+            return Err(self.mistake(*given, "model checking cannot start from `given`", expected));
         }
         if let Some((name, expected)) = may.contradiction() {
             let place = Place::find(&self.source, *place, name);
             return Err(self.mistake(place, format!("`{name}` has no effect here"), expected));
         }
         if let Some(shown) = self.then.first() {
-            let expected = "expected a scenario that shows a bug, or a scope, but not both";
-            return Err(self.mistake(shown.place, "a search begins when the script ends", expected));
+            let expected = "a file can either reproduce a bug or define a scope, but not both";
+            return Err(self.mistake(shown.place, "`then` cannot be combined with `may`", expected));
         }
         for step in &may.steps {
             self.validate_endpoints(step.endpoints(), *place)?;
             let place = &Place::find(&self.source, *place, step.name());
             self.validate_operation(step, *place)?;
             self.validate_change(step, *place)?;
-            let expected = "expected an order of an operator such as `transfer`, `change` or `snapshot`, or a request of a client";
-            self.require(step.is_single_action(), *place, "a search cannot take this step", expected)?;
+            let expected = "expected a client request, or an operator request such as `transfer`, `change` \
+                            or `snapshot`";
+            self.require(step.is_single_action(), *place, "this step is not allowed in `may`", expected)?;
         }
         let something = self.scope().is_some_and(|scope| {
             !scope.options.is_empty() || 0 < scope.power_losses || 0 < scope.slow_disks || scope.recovers
         });
-        let expected = "expected at least one thing, as in `may: (campaign: 2, put: 1)`";
-        self.require(something, *place, "nothing may happen", expected)
+        let expected = "expected at least one action, as in `may: (campaign: 2, put: 1)`";
+        self.require(something, *place, "`may` allows no actions", expected)
     }
 
     /// `recover` must be the last step, because it heals all faults and ends the run.
@@ -235,8 +236,8 @@ impl Scenario {
         let steps = self.script.iter().chain(&self.then).collect::<Vec<_>>();
         let early = steps.iter().rev().skip(1).find(|scripted| scripted.step == Step::Recover);
         early.map_or(Ok(()), |early| {
-            let expected = "expected nothing behind it: it mends everything and ends the scenario";
-            Err(self.mistake(early.place, "this is the end", expected))
+            let expected = "expected no further steps, because this heals all faults and ends the scenario";
+            Err(self.mistake(early.place, "`recover` must be the last step", expected))
         })
     }
 
@@ -252,8 +253,8 @@ impl Scenario {
             )
         };
         let has_aim = self.breaks.is_some() || self.may.is_some() || self.steps().any(expects);
-        let expected = "expected at least one `expect(..)`, or `may` for a search of every run";
-        self.require(has_aim, self.place_of("script"), "nothing is expected", expected)?;
+        let expected = "expected at least one `expect(..)`, or a `may` section for model checking";
+        self.require(has_aim, self.place_of("script"), "the scenario has no expectations", expected)?;
         Ok(self)
     }
 }
@@ -261,6 +262,6 @@ impl Scenario {
 fn expected_client(clients: u64) -> String {
     match clients {
         0 => "the cluster has no clients; set `clients` in `cluster`".to_owned(),
-        _ => format!("expected a client from c1 to c{clients}; `clients` in `cluster` sets how many"),
+        _ => format!("expected a client from c1 to c{clients}; to add clients, set `clients` in `cluster`"),
     }
 }

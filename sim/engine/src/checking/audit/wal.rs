@@ -1,35 +1,35 @@
-//! The auditor of the write-ahead log. It implements the format from this description alone, and shares no
-//! code with the log that it reads.
+//! The auditor for the write-ahead log. It is implemented solely from the format description below,
+//! and shares no code with the log that it reads.
 //!
-//! A log is in one of two files, and moves to the other file when it is compacted. A file is a
-//! sequence of *frames*. Each frame begins at a multiple of 512 bytes, and is padded with zeros to
-//! the next multiple. A frame has a header of 32 bytes, little endian, and a body:
+//! The log is stored in one of two files, and switches to the other file when it is compacted. Each
+//! file is a sequence of *frames*. A frame starts at a multiple of 512 bytes and is zero-padded to
+//! the next multiple. It consists of a 32-byte little-endian header followed by a body:
 //!
 //! | bytes | content |
 //! |---|---|
 //! | 0..4 | the magic `WTL2` |
 //! | 4..8 | the CRC-32 (IEEE) of everything from byte 8 to the end of the body |
 //! | 8..12 | the length of the body |
-//! | 12..16 | the checksum of the frame before, 0 in the first frame of a file |
-//! | 16..24 | the number of the frame, which starts at 1 and continues from file to file |
+//! | 12..16 | the checksum of the previous frame, or 0 in the first frame of a file |
+//! | 16..24 | the frame number, which starts at 1 and continues across files |
 //! | 24..32 | the offset up to which the file was durable when the frame was written |
 //!
-//! The offset in the last field is for recovery: it proves that a frame which cannot be read was
+//! The last field is used during recovery, to prove that an unreadable frame had already been made
 //! durable.
 //!
-//! The body is in the postcard encoding:
+//! The body is encoded with postcard and contains:
 //!
 //! - the hard state (term, vote) and the commit index,
-//! - optionally the name of a snapshot: what the snapshot covers, the number of its file, its
+//! - an optional snapshot reference: the entries that the snapshot covers, its file number and its
 //!   checksum,
-//! - optionally entries, with the id of the entry that they follow. They replace everything after
-//!   that entry, or the whole log if there is also a snapshot.
+//! - an optional list of entries, with the ID of the preceding entry. They replace everything after
+//!   that entry, or the entire log if the frame also has a snapshot reference.
 //!
-//! The first frame of a file may continue the log of the other file. Then the frame has everything
-//! that is left of that log. The present log is in the file whose first frame has the higher
+//! The first frame of a file may continue the log from the other file, in which case it contains
+//! all that remains of that log. The current log is in the file whose first frame has the higher
 //! number.
 //!
-//! A snapshot is in a file of its own:
+//! Each snapshot is stored in a separate file:
 //!
 //! | bytes | content |
 //! |---|---|
@@ -39,8 +39,8 @@
 //! | 16..32 | term and index of the last entry that the snapshot covers |
 //! | 32.. | the data |
 //!
-//! The log ends at the first frame that is not valid. Anything from this frame on is a torn write,
-//! or left over from an earlier log.
+//! The log ends at the first invalid frame. Everything from that frame onward is either a torn
+//! write or left over from an earlier log.
 
 use std::{collections::BTreeMap, num::NonZeroU64, ops::Range, sync::Arc};
 
@@ -52,8 +52,8 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::{Advance, AuditEntry, AuditSnapshot, Auditor, DurableState, Images};
 use crate::{checking::members::Members, environment::order::inserted};
 
-/// The digest of a payload: xxh3 with the number of the variant as the seed, 0 for no payload, 1
-/// for a command and 2 for a change of members.
+/// Computes the xxh3 digest of a payload. The seed identifies the variant: 0 for a no-op, 1 for a
+/// command and 2 for a membership change.
 pub fn payload_digest(payload: &Payload) -> u64 {
     match payload {
         Payload::Noop => digest(&PayloadBody::Noop),
@@ -73,7 +73,8 @@ fn digest(payload: &PayloadBody<'_>) -> u64 {
     }
 }
 
-/// The auditor of the ready-made write-ahead log. The header of its source file describes the format.
+/// The auditor for the built-in write-ahead log. The format is documented at the top of the source
+/// file.
 #[derive(Clone, Debug)]
 pub struct LogAudit {
     /// The two files of the log.
@@ -103,8 +104,8 @@ struct SnapshotPlace {
 }
 
 impl LogAudit {
-    /// An auditor that has read nothing. The files of the log have this name, with `.0` and `.1`
-    /// appended.
+    /// Creates an auditor that has not read anything yet. The two log files are named by appending
+    /// `.0` and `.1` to `name`.
     pub fn new(name: FileName) -> Self {
         Self {
             files: [0, 1].map(|number| FileName::from(format!("{name}.{number}").as_str())),
@@ -118,7 +119,7 @@ impl LogAudit {
         }
     }
 
-    /// Reads a log that was never compacted, from the content of its file.
+    /// Reads a log that has never been compacted from the contents of its file.
     pub fn of(image: &[u8]) -> Self {
         let mut audit = Self::new(FileName::from("log"));
         let images: BTreeMap<_, _> = inserted([(audit.files[0].clone(), image.to_vec())]);
@@ -126,37 +127,37 @@ impl LogAudit {
         audit
     }
 
-    /// The latest term.
+    /// Returns the latest term.
     pub fn term(&self) -> Term {
         self.state.term
     }
 
-    /// The vote in the latest term.
+    /// Returns the vote cast in the latest term.
     pub fn vote(&self) -> Option<NodeId> {
         self.state.vote
     }
 
-    /// The last commit index written.
+    /// Returns the most recently written commit index.
     pub fn commit(&self) -> LogIndex {
         self.state.commit
     }
 
-    /// The last entry, or the base.
+    /// Returns the ID of the last entry, or the base if the log is empty.
     pub fn last(&self) -> EntryId {
         self.state.last()
     }
 
-    /// The entry with this index.
+    /// Returns the entry at `index`.
     pub fn entry(&self, index: LogIndex) -> Option<AuditEntry> {
         self.state.entry(index)
     }
 
-    /// The entries after the base.
+    /// Returns the entries after the base.
     pub fn log(&self) -> &[AuditEntry] {
         &self.state.log
     }
 
-    /// Where the next frame begins: after the last valid one and its padding.
+    /// Returns the offset of the next frame, which follows the last valid frame and its padding.
     pub fn offset(&self) -> u64 {
         self.offset
     }
@@ -260,15 +261,15 @@ impl Auditor for LogAudit {
             return Some("its body is malformed".to_owned());
         };
         if let Some([before, entry]) = record.entries.as_ref().and_then(Entries::disorder) {
-            return Some(format!("it has the entry {entry} right after {before}"));
+            return Some(format!("it contains entry {entry} directly after {before}"));
         }
         let begins_file = frame.chain == 0 && record.can_begin();
         if begins_file || record.fits(&self.state) {
-            return Some("its header does not follow from the record before".to_owned());
+            return Some("its header is inconsistent with the previous record".to_owned());
         }
         Some(match (record.snapshot, record.entries) {
-            (Some(snapshot), _) => format!("its snapshot to {} does not fit the log", snapshot.last()),
-            (None, entries) => format!("its entries follow {}, which the log lacks", entries?.prev()),
+            (Some(snapshot), _) => format!("its snapshot at {} does not match the log", snapshot.last()),
+            (None, entries) => format!("its entries follow {}, which is not in the log", entries?.prev()),
         })
     }
 

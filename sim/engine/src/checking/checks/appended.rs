@@ -1,7 +1,7 @@
-//! Configurations of servers on which a change of members takes effect as soon as it is in the log.
+//! Tracks the configuration of servers that apply a membership change as soon as it is appended.
 //!
-//! This is the rule of the Raft paper (§6), and most implementations follow it. When the change is
-//! removed from the log again, the configuration before it is in force again.
+//! This is the behavior described in the Raft paper (§6), and most implementations follow it. If
+//! the change is later removed from the log, the server reverts to the previous configuration.
 
 use std::{
     hash::{Hash, Hasher},

@@ -1,5 +1,5 @@
-//! Followers that lag are brought up to date (§5.3): a leader keeps sending until these followers
-//! hold the leader's whole log.
+//! Checks that lagging followers catch up (§5.3): a leader keeps replicating until they have its
+//! entire log.
 
 use std::hash::{Hash, Hasher};
 
@@ -13,20 +13,21 @@ use wavetank_process::{
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
 use crate::checking::names;
 
-/// If a member replies but lacks entries of its leader's log, the leader sends this member entries
-/// or a snapshot, not only heartbeats. A leader that no longer has these entries, and has no
-/// snapshot yet, must make one first, within twenty election timeouts.
+/// Checks that a leader sends entries or a snapshot, not just heartbeats, to a member that responds
+/// but is missing entries. If the leader has discarded those entries and does not have a snapshot
+/// yet, it must create one within twenty election timeouts.
 ///
-/// Only replies of the leader's own term show what a member holds. An older reply may be about
-/// entries that the member has replaced since. A leader that counts these entries as held would
-/// never send the new ones. So after an older reply, the leader must send nothing. This is demanded
-/// only of implementations that [declare it](wavetank_process::Semantics::steps_down_as_etcd): a
-/// Raft that sends one request at a time may send the next request after any reply. Others get a
-/// warning if the older reply makes them commit.
+/// Only replies from the leader's current term reflect a member's log. An older reply may refer to
+/// entries that the member has since replaced, and a leader that counted them as replicated would
+/// never send the new ones. A leader must therefore not send anything in response to an older
+/// reply. This is only required of implementations that [declare
+/// it](wavetank_process::Semantics::steps_down_as_etcd), because a Raft that sends one request at a
+/// time may send its next request after any reply. Other implementations get a warning if an older
+/// reply causes them to commit.
 ///
-/// A leader may still be sending a snapshot that a member no longer needs. In correct runs, this
-/// lasts at most eight election timeouts. A Raft that sends its snapshots by itself only gets a warning.
-/// If most messages between the two are lost, the leader cannot know better.
+/// A leader may keep sending a snapshot after the member no longer needs it. In correct runs, this
+/// lasts at most eight election timeouts. A Raft that transfers snapshots itself only gets a
+/// warning. The leader is not at fault if most messages between the two servers are lost.
 #[derive(Clone, Debug, Default)]
 pub struct CatchUp {
     /// The reply of an earlier term that a leader has received last.
@@ -131,8 +132,8 @@ impl CatchUp {
             return if self.knows_heartbeats { Finding::Holds } else { Finding::Trivial };
         }
         Finding::violated(format!(
-            "{from} replies to its leader {} and has a log to index {held} only, not to index {last}, but is sent nothing \
-             but heartbeats",
+            "{from} responds to leader {} and its log ends at index {held} instead of {last}, but the leader \
+             only sends it heartbeats",
             leader.id
         ))
         .at([held])
@@ -163,7 +164,8 @@ impl CatchUp {
             return Finding::Unconcerned;
         }
         Finding::violated(format!(
-            "{} commits {} because of a reply of {}, in which it led before: what {} held then may have been replaced",
+            "{} committed index {} based on a stale reply from its earlier term {}: {} may have replaced \
+             those entries since then",
             server.id, now.commit, reply.term, reply.from
         ))
         .with([reply.from])
@@ -177,7 +179,8 @@ impl CatchUp {
         let reply = self.present_reply(server).filter(|reply| reply.from == to && server.gives_up_as_etcd);
         let Some(reply) = reply else { return Finding::Unconcerned };
         Finding::violated(format!(
-            "{} sends {to} entries because of a reply of {}, in which it led before: what {to} held then may have been replaced",
+            "{} sent entries to {to} in response to a stale reply from its earlier term {}: {to} may have \
+             replaced its entries since then",
             server.id, reply.term
         ))
         .in_terms([reply.term])
@@ -208,8 +211,8 @@ impl CatchUp {
             return Finding::Holds;
         }
         Finding::violated(format!(
-            "{} sends {to} snapshots again and again, although {to} has applied everything up to index {applied}, \
-             and the leader's log lacks no entry after that",
+            "{} keeps sending snapshots to {to}, although {to} has applied up to index {applied} and the \
+             leader's log contains all later entries",
             server.id
         ))
         .at([applied])
@@ -248,7 +251,9 @@ fn lag(leader: &ObservedServer, member: NodeId, cluster: &[ObservedServer]) -> O
 
 impl BuiltIn for CatchUp {
     const NAME: &str = names::CATCH_UP;
-    const INVARIANT: &str = "a leader keeps sending entries or a snapshot until a lagging follower has caught up, and then stops. Only replies of its own term tell it what a follower holds (paper, §5.3).";
+    const INVARIANT: &str = "a leader keeps sending entries or a snapshot until a lagging follower has \
+        caught up, and then stops. It only uses replies from its current term to track a follower's log \
+        (paper, §5.3).";
     const WANTS: &[FactKind] = &[FactKind::Received, FactKind::Sent, FactKind::Changed];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {

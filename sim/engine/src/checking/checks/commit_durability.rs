@@ -1,5 +1,5 @@
-//! Committed entries are on the disks of a majority (§3.6). This is what "committed" means, so this
-//! check finds a violation long before any data is lost.
+//! Checks that committed entries are durable on a majority of servers (§3.6). Since this is the
+//! definition of "committed", the check detects a violation long before any data is lost.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -17,9 +17,9 @@ use crate::checking::{
     names,
 };
 
-/// The latest committed entry, and everything before it, is on the disks of a majority, in a log or
-/// in a whole snapshot. This is a majority of the configuration by which the entry was committed.
-/// The disks of servers that are down count too.
+/// Checks that the latest committed entry, and every entry before it, is durable on a majority of
+/// servers, either in the log or in an intact snapshot. The majority is based on the configuration
+/// under which the entry was committed, and includes the disks of servers that are down.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct CommitDurability {
     /// The highest committed index.
@@ -79,11 +79,11 @@ impl CommitDurability {
             .map(|(server, now)| server.wrong_declaration(&now, |id| holders.contains(&id)))
             .unwrap_or_default();
         let held = match &holders[..] {
-            [] => "on no disk".to_owned(),
+            [] => "not durable on any server".to_owned(),
             holders => format!("durable on {}", listed(holders)),
         };
         Finding::violated(format!(
-            "the entry {}@{index}, which {by} took for committed, is {held}: that is {}{wrong_declaration}",
+            "entry {}@{index}, which {by} considers committed, is {held}: that is {}{wrong_declaration}",
             entry.term.0,
             sums.join("; or ")
         ))
@@ -186,7 +186,8 @@ fn replaced_after(committed: LogIndex, server: &ObservedServer, now: &Observatio
 
 impl BuiltIn for CommitDurability {
     const NAME: &str = names::COMMIT_DURABILITY;
-    const INVARIANT: &str = "a committed entry is on the disks of a majority (paper, §5.3). A leader counts itself only once its own disk has the entry.";
+    const INVARIANT: &str = "a committed entry is durable on a majority of servers (paper, §5.3). A leader \
+        only counts itself once the entry is on its own disk.";
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         let server = &cluster[position];

@@ -1,16 +1,16 @@
-//! What a leader may commit by counting replicas (§5.4.2 of the paper, §3.6.2): only entries of its
-//! own term. Everything before such an entry is committed with it.
+//! Checks that a leader only commits entries from its current term by counting replicas (§5.4.2 of
+//! the paper, §3.6.2). Committing such an entry also commits all entries before it.
 //!
-//! Figure 8 shows why: an entry of an earlier term can be on a majority and still be replaced by a
-//! later leader. Data is lost only after a long chain of accidents, but this check sees the wrong
-//! step at once.
+//! Figure 8 shows why this is necessary: an entry from an earlier term can be stored on a majority
+//! and still be overwritten by a later leader. It takes a long sequence of failures to actually
+//! lose data, but this check detects the incorrect commit immediately.
 
 use wavetank_process::{Observation, Role};
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
 use crate::checking::names;
 
-/// The entry at a leader's new commit index is of its own term.
+/// Checks that the entry at a leader's new commit index is from the leader's current term.
 #[derive(Clone, Debug, Hash)]
 pub struct CommitTerm;
 
@@ -40,7 +40,8 @@ fn evaluate(
             return Finding::Trivial;
         }
         return Finding::violated(format!(
-            "{}, the leader of {}, committed {} by counting, where an entry of {} stands: a later leader may lack it",
+            "{}, the leader of {}, committed index {} by counting replicas, but that entry is from {}: a \
+             later leader may not have it",
             server.id, now.term, now.commit, committed.term
         ))
         .at([now.commit])
@@ -56,7 +57,8 @@ fn evaluate(
 
 impl BuiltIn for CommitTerm {
     const NAME: &str = names::COMMIT_TERM;
-    const INVARIANT: &str = "a leader commits entries by counting replicas only if they are of its own term (paper, §5.4.2, Figure 8).";
+    const INVARIANT: &str = "a leader only commits entries by counting replicas if they are from its current \
+        term (paper, §5.4.2, Figure 8).";
     const WANTS: &[FactKind] = &[FactKind::Changed];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {

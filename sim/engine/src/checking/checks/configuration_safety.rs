@@ -1,10 +1,11 @@
-//! Changes of members (§4): servers that have applied the same entries have the same members, as
-//! the log says. Quorums of two successive configurations always share a server.
+//! Checks membership changes (§4). Servers that have applied the same entries have the same
+//! membership, as determined by the log, and the quorums of two consecutive configurations always
+//! overlap.
 //!
-//! Different servers may use different configurations at the same time. So a leader appends a
-//! change of voters only if the majorities of the new configuration overlap with those of every
-//! configuration that may still be in force (§4.1). Usually the leader waits until the previous
-//! change is committed.
+//! Different servers may use different configurations at the same time. A leader may therefore only
+//! append a change to the voters if the majorities of the new configuration overlap with those of
+//! every configuration that may still be in effect (§4.1). Usually, the leader ensures this by
+//! waiting until the previous change is committed.
 
 use std::sync::Arc;
 
@@ -16,15 +17,14 @@ use crate::checking::{
     names,
 };
 
-/// Three invariants:
+/// Checks three invariants:
 ///
-/// - The members that a server reports are those that the check calculates from the server's
-///   applied entries. Those that it reports to be in force are those that its design
-///   [takes](InForce) from its log.
-/// - The members are the same on every server that has applied the same entries.
-/// - Every quorum of a configuration shares a server with every quorum of the next one, and with
-///   every quorum of each configuration that may still be in force when a leader appends the next
-///   one.
+/// - The membership that a server reports matches the membership that the check computes from its
+///   applied entries. The configuration that it reports as active matches the one that its design
+///   [derives](InForce) from the log.
+/// - All servers that have applied the same entries have the same membership.
+/// - When a leader appends a new configuration, each of its quorums overlaps with every quorum of
+///   the previous configuration, and of any other configuration that may still be in effect.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct ConfigurationSafety {
     /// The configurations of the cluster, up to the highest index that any server has applied.
@@ -56,12 +56,13 @@ impl ConfigurationSafety {
             if !Arc::ptr_eq(first, members) && first != members {
                 let (first_id, id) = (agreed.by.0, server.id);
                 let others = if first_id == id {
-                    format!("the members there were ({first}) before")
+                    format!("it previously had ({first}) at that index")
                 } else {
-                    format!("those of {first_id} give ({first})")
+                    format!("{first_id} has ({first})")
                 };
                 let differ = format!(
-                    "at the applied index {applied}, the log and snapshot of {id} give the members ({members}), but {others}"
+                    "at applied index {applied}, {id} has the members ({members}) according to its log and \
+                     snapshot, but {others}"
                 );
                 return Finding::violated(differ).with([first_id]).at([applied]);
             }
@@ -82,7 +83,7 @@ impl ConfigurationSafety {
 
 fn apart(index: LogIndex, before: &Members, after: &Members) -> String {
     format!(
-        "with index {index} the members change from ({before}) to ({after}), and either could decide without the other"
+        "at index {index}, the membership changes from ({before}) to ({after}), which allows disjoint quorums"
     )
 }
 
@@ -100,7 +101,7 @@ fn check_reported_members(server: &ObservedServer, now: &Observation) -> Finding
     if snapshot.is_some_and(|snapshot| now.applied < snapshot.last.index && snapshot.members.are(reported)) {
         return Finding::Holds;
     }
-    let end = format!("the applied index {}", now.applied);
+    let end = format!("applied index {}", now.applied);
     Finding::violated(wrong_members(server, &Members::from(reported), &end, members))
 }
 
@@ -112,8 +113,8 @@ fn check_members_in_force(server: &ObservedServer, now: &Observation) -> Finding
     };
     // The changes up to the first index must be in force, and those up to the second one may be.
     let (must, may, end) = match server.semantics.configuration {
-        InForce::WhenApplied => (now.applied, now.commit, "the applied index"),
-        InForce::WhenAppended => (now.last.index, now.last.index, "the last index"),
+        InForce::WhenApplied => (now.applied, now.commit, "applied index"),
+        InForce::WhenAppended => (now.last.index, now.last.index, "last index"),
     };
     let all = server.configurations_in_log(now);
     // While a snapshot waits to be applied, the log does not tell the members before it.
@@ -127,17 +128,17 @@ fn check_members_in_force(server: &ObservedServer, now: &Observation) -> Finding
     let (since, members) = &all[first];
     let mut message = wrong_members(server, &Members::from(reported), &format!("{end} {must}"), members);
     if server.has_default_design() && all.last().is_some_and(|(_, latest)| latest.are(reported)) {
-        message += "\nhint: if a membership change takes effect as soon as it is in the log in this Raft, declare \
-                    that in `Semantics::configuration`";
+        message += "\nhint: if this Raft uses a new configuration as soon as it is appended to the log, \
+                    declare that in `Semantics::configuration`";
     }
     Finding::violated(message).at(Some(*since).filter(|since| LogIndex(0) < *since))
 }
 
 /// Says that a server reports other members than its log has up to this end.
 fn wrong_members(server: &ObservedServer, reported: &Members, end: &str, members: &Members) -> String {
-    let danger = if members.must_meet(reported) { "" } else { "; either could decide without the other" };
+    let danger = if members.must_meet(reported) { "" } else { "; the two allow disjoint quorums" };
     format!(
-        "{} uses the configuration ({reported}), but its log up to {end} leads to ({members}){danger}",
+        "{} uses the configuration ({reported}), but its log up to {end} results in ({members}){danger}",
         server.id
     )
 }
@@ -174,8 +175,8 @@ fn check_new_changes(
             all[committed..place].iter().find(|(_, other)| !members.must_meet(other))
         {
             return Finding::violated(format!(
-                "{} appended a change of voters at index {index}, to ({members}), although the configuration ({other}) of index \
-                 {earlier} may still be in force: it knows only index {commit} to be committed",
+                "{} appended a change of voters to ({members}) at index {index}, but the configuration \
+                 ({other}) from index {earlier} may still be in effect: its commit index is only {commit}",
                 server.id
             ))
             .at(all[committed + 1..=place].iter().map(|(uncommitted, _)| *uncommitted))
@@ -211,7 +212,8 @@ fn is_held_by_quorum(
 
 impl BuiltIn for ConfigurationSafety {
     const NAME: &str = names::CONFIGURATION_SAFETY;
-    const INVARIANT: &str = "the members are those that the log says. When they change, old and new majorities overlap (paper, §6; dissertation, §4.1).";
+    const INVARIANT: &str = "the log determines the membership. When the membership changes, the old and new \
+        majorities overlap (paper, §6; dissertation, §4.1).";
     const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Unchanged, FactKind::Recovered];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {

@@ -1,9 +1,9 @@
-//! The configurations of a server, read from its log by an [auditor](crate::audit).
+//! Tracks the configurations of a server, as read from its log by an [auditor](crate::audit).
 //!
-//! A configuration counts from the index at which the server has applied it. Elections, pre-votes
-//! and commits are checked by the configuration that the counting server had at that moment. The
-//! configuration that an implementation reports is only compared with the one from the log. The
-//! reported configuration is used only if no log can be read.
+//! A configuration takes effect at the index where the server applies it. Elections, pre-votes and
+//! commits are checked against the configuration that the server had when it counted the quorum.
+//! The configuration reported by the implementation is normally just compared with the one from the
+//! log. The checks only rely on it if the log cannot be read.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -1,8 +1,8 @@
-//! Elections (§5.2 of the paper, §3.4): the leader of a term has received the votes of a majority
-//! in that term.
+//! Checks that the leader of a term received votes from a majority in that term (§5.2 of the paper,
+//! §3.4).
 //!
-//! Even if an implementation counts votes wrongly, a term seldom gets two leaders. But this check
-//! sees every leader without a majority.
+//! Even if an implementation miscounts votes, two leaders are rarely elected in the same term. This
+//! check detects every leader that was elected without a majority.
 
 use std::collections::BTreeSet;
 
@@ -16,9 +16,9 @@ use wavetank_process::{
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
 use crate::checking::{members::listed, names};
 
-/// When a server begins to lead, it has received votes in that term from a majority of its
-/// configuration, and in a joint configuration from a majority of each half. A server whose
-/// messages could not be described may have voted for any candidate.
+/// Checks that a new leader received votes in its term from a majority of its configuration. A
+/// joint configuration requires a majority of both the old and the new voters. If a server's
+/// messages could not be described, the check assumes that it may have voted for any candidate.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct ElectionQuorum {
     /// For each candidate, the latest term in which it has received votes, and the servers that
@@ -83,14 +83,14 @@ impl ElectionQuorum {
         let sum = configurations().next().map(|members| members.sum(voted)).unwrap_or_default();
         let votes = match &voters[..] {
             [] => "no votes".to_owned(),
-            [voter] => format!("the vote of {voter}"),
-            voters => format!("the votes of {}", listed(voters)),
+            [voter] => format!("a vote from {voter}"),
+            voters => format!("votes from {}", listed(voters)),
         };
         let with_own = |id: NodeId| voted(id) || id == leader.id;
         let lacks_only_own = configurations().any(|members| members.is_quorum(with_own));
-        let cause = if lacks_only_own { "; it has not recorded a vote for itself" } else { "" };
+        let cause = if lacks_only_own { "; it did not record a vote for itself" } else { "" };
         Finding::violated(format!(
-            "{} leads {} with {votes}: that is {sum}{cause}{}",
+            "{} became leader of {} with {votes}: that is {sum}{cause}{}",
             leader.id,
             now.term,
             leader.wrong_declaration(now, may_have_voted)
@@ -101,7 +101,8 @@ impl ElectionQuorum {
 
 impl BuiltIn for ElectionQuorum {
     const NAME: &str = names::ELECTION_QUORUM;
-    const INVARIANT: &str = "the leader of a term got the votes of a majority in that term (paper, §5.2). A vote counts if its message names the candidate: `votes_for`, in Rust `Promise::Vote`.";
+    const INVARIANT: &str = "the leader of a term received votes from a majority in that term (paper, §5.2). \
+        A vote only counts if the message names the candidate in `votes_for` (`Promise::Vote` in Rust).";
     const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Received];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {

@@ -1,4 +1,4 @@
-//! Election Safety (Figure 3): no term has two leaders.
+//! Election Safety (Figure 3): each term has at most one leader.
 
 use litemap::LiteMap;
 
@@ -10,9 +10,10 @@ use wavetank_process::{
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
 use crate::checking::names;
 
-/// A term has at most one leader during the whole run. A leader whose term is not durable yet does
-/// not count: a lone voter may lead a term, lose power, and forget it. The check `Promises` makes
-/// sure that this server has not told others of the term.
+/// Checks that each term has at most one leader over the entire run. A leader whose term is not yet
+/// durable is ignored, because the only voter in a cluster may become leader, lose power, and
+/// forget that term. The `Promises` check ensures that such a server has not announced the term to
+/// others.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct ElectionSafety {
     leaders: LiteMap<Term, NodeId>,
@@ -20,7 +21,7 @@ pub struct ElectionSafety {
 
 impl BuiltIn for ElectionSafety {
     const NAME: &str = names::ELECTION_SAFETY;
-    const INVARIANT: &str = "a term has at most one leader (paper, Figure 3).";
+    const INVARIANT: &str = "each term has at most one leader (paper, Figure 3).";
     const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Unchanged, FactKind::Recovered];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
@@ -43,7 +44,7 @@ impl BuiltIn for ElectionSafety {
             None => Finding::Holds,
             Some(leader) if leader == id => Finding::Trivial,
             Some(leader) => {
-                Finding::violated(format!("{leader} has led {}, and {id} leads it too", now.term))
+                Finding::violated(format!("{leader} was elected leader of {}, and so was {id}", now.term))
                     .with([leader])
             }
         }

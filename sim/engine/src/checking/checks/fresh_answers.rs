@@ -1,8 +1,8 @@
-//! Answers are fresh (§6.4 of the dissertation): a leader that was deposed, but does not know this,
-//! must not answer clients.
+//! Checks that responses are not stale (§6.4 of the dissertation): a leader that has been deposed
+//! without noticing must not respond to clients.
 //!
-//! The clients' history proves a stale read only if a client has already seen something newer. This
-//! check finds the bug even if no client has.
+//! The client history only reveals a stale read if some client has already observed a newer value.
+//! This check detects the bug even if none has.
 
 use std::{iter, sync::Arc};
 
@@ -17,17 +17,18 @@ use crate::checking::{
     names,
 };
 
-/// Two rules for each answer, whether it answers a read or a write:
+/// Checks two rules for every response, to both reads and writes:
 ///
-/// - The server has applied everything that any server knew to be committed when the client sent the
-///   request for the first time.
-/// - The server has heard from a majority since the client sent the request. Otherwise another
-///   leader could have been elected before, and could have committed more. With leases, a majority
-///   within the longest election timeout before the request is enough.
+/// - The server has applied every entry that any server knew to be committed when the client first
+///   sent the request.
+/// - The server has heard from a majority since the client sent the request. Otherwise, another
+///   leader could already have been elected and committed more entries. With leases, it is enough
+///   to have heard from a majority within the maximum election timeout before the request.
 ///
-/// That is demanded of implementations that [declare
-/// it](wavetank_process::Semantics::confirms_answers). Others may apply entries later, relay the
-/// answer of their leader, or have leases of their own. They get a warning if they break what is left.
+/// These rules are only required of implementations that [declare
+/// them](wavetank_process::Semantics::confirms_answers). Other implementations may apply entries
+/// later, forward their leader's response, or use their own leases. They get a warning if they
+/// break the parts of the rules that still apply.
 #[derive(Clone, Debug, Hash)]
 pub struct FreshAnswers;
 
@@ -37,7 +38,8 @@ const LATEST: usize = 3;
 
 impl BuiltIn for FreshAnswers {
     const NAME: &str = names::FRESH_ANSWERS;
-    const INVARIANT: &str = "an answer reflects everything that was committed when the client asked, and the server has heard from a majority since then (dissertation, §6.4).";
+    const INVARIANT: &str = "a response reflects every entry that was committed when the client sent the \
+        request, and the server has heard from a majority since then (dissertation, §6.4).";
     const WANTS: &[FactKind] = &[];
 
     fn check(&mut self, _fact: &Fact<'_>, _subject: usize, _cluster: &[ObservedServer]) -> Finding {
@@ -49,14 +51,13 @@ impl BuiltIn for FreshAnswers {
         let client = answer.id.client;
         let finding = match missing_index(answer, server, cluster) {
             None => check_confirmation(answer, server, cluster),
-            Some(committed) => {
-                Finding::violated(format!(
-                    "{} answers {client} when it has applied {}, but {committed} was committed before {client} asked",
-                    server.id, answer.now.applied
-                ))
-                .at([committed])
-                .breaks("answer-current")
-            }
+            Some(committed) => Finding::violated(format!(
+                "{} responded to {client} at applied index {}, but index {committed} was committed \
+                     before {client} sent the request",
+                server.id, answer.now.applied
+            ))
+            .at([committed])
+            .breaks("answer-current"),
         };
         finding.about(|about| About { sent: Some(format!("{} answers {client}", server.id)), ..about })
     }
@@ -97,12 +98,13 @@ fn check_confirmation(answer: &Answer<'_>, server: &ObservedServer, cluster: &[O
     let rule = if confirms || has_heard_lately { "answer-confirmed" } else { "answer-recent" };
     let client = answer.id.client;
     let (since, has_heard) = match has_heard_lately || (confirms && !server.has_leases) {
-        true => (format!("since {client} asked"), answer.has_heard),
-        false => (format!("since an election timeout before {client} asked"), answer.has_heard_lately),
+        true => (format!("since {client} sent the request"), answer.has_heard),
+        false => (format!("since one election timeout before {client}'s request"), answer.has_heard_lately),
     };
     let heard = cluster.iter().map(|other| other.id).filter(|id| has_heard(*id)).collect::<Vec<_>>();
     Finding::violated(format!(
-        "{} answers {client} without a majority: {since}, at most {} can have confirmed that it leads, which is {}",
+        "{} responded to {client} without a majority: {since}, at most {} could have confirmed its \
+         leadership, which is {}",
         server.id,
         listed(&heard),
         server.members().sum(has_heard)

@@ -1,5 +1,5 @@
-//! Leader Append-Only (Figure 3): a leader never overwrites or removes entries of its log, it only
-//! appends.
+//! Leader Append-Only (Figure 3): a leader never overwrites or deletes entries in its log; it only
+//! appends new ones.
 
 use litemap::LiteMap;
 
@@ -11,8 +11,8 @@ use wavetank_process::{
 use super::{BuiltIn, Fact, Finding, ObservedServer};
 use crate::checking::names;
 
-/// While a server leads a term, its log only grows at the end, both in memory and in what it writes
-/// to its disk.
+/// Checks that a server only appends to its log, both in memory and on disk, for as long as it is
+/// the leader of a term.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct LeaderAppendOnly {
     /// For each leader that has replaced entries: its term, and the last index before them. Only
@@ -30,7 +30,7 @@ impl LeaderAppendOnly {
         }
         if let Some((_, kept)) = replaced.filter(|(term, _)| *term == now.term) {
             return Finding::violated(format!(
-                "{} leads {} and replaced its own log from {} on",
+                "{} is the leader of {} but overwrote its own log starting at index {}",
                 server.id,
                 now.term,
                 kept.next()
@@ -42,7 +42,7 @@ impl LeaderAppendOnly {
         let other = still.is_some_and(|entry| entry.term != last.term);
         if cut || other {
             return Finding::violated(format!(
-                "{} leads {}, and the entry {last} is gone from its log, which ends at {}",
+                "{} is the leader of {} but removed entry {last} from its log, which now ends at {}",
                 server.id, now.term, now.last
             ))
             .at([last.index]);
@@ -53,7 +53,7 @@ impl LeaderAppendOnly {
 
 impl BuiltIn for LeaderAppendOnly {
     const NAME: &str = names::LEADER_APPEND_ONLY;
-    const INVARIANT: &str = "a leader never overwrites or removes entries of its own log (paper, Figure 3).";
+    const INVARIANT: &str = "a leader never overwrites or deletes entries in its own log (paper, Figure 3).";
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
         let server = &cluster[position];

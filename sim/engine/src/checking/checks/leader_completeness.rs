@@ -1,4 +1,5 @@
-//! Leader Completeness (Figure 3): a committed entry is in the log of every leader of a later term.
+//! Leader Completeness (Figure 3): a committed entry is present in the logs of the leaders of all
+//! later terms.
 
 use litemap::LiteMap;
 
@@ -13,11 +14,12 @@ use crate::checking::{
     names,
 };
 
-/// A new leader holds everything that was committed in earlier terms, in its log or in a snapshot.
+/// Checks that a new leader has every entry committed in earlier terms, either in its log or in a
+/// snapshot.
 ///
-/// An entry of an earlier term may be committed even after the new leader's election: a deposed
-/// leader may not know that it is deposed, and still count old acknowledgements. So the check
-/// compares logs when a leader is elected, and again when an entry is committed.
+/// An entry can be committed in an earlier term even after the new leader is elected, because a
+/// deposed leader may not have noticed yet and may still be counting old acknowledgements. The
+/// check therefore compares logs both when a leader is elected and when an entry is committed.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct LeaderCompleteness {
     /// The committed entries, each with the first term in which a server knew that it was
@@ -41,7 +43,8 @@ impl LeaderCompleteness {
             .filter(|(_, _, committed_in)| *committed_in < term);
         match earlier.find(|(index, entry, _)| !log.holds(*index, *entry)) {
             Some((index, entry, committed_in)) => Finding::violated(format!(
-                "{leader} leads {term} without the entry {}@{index}, which was committed in {committed_in}",
+                "{leader} became leader of {term} without entry {}@{index}, which was committed in \
+                 {committed_in}",
                 entry.term.0
             ))
             .at([index]),
@@ -60,7 +63,7 @@ impl LeaderCompleteness {
                 let Some(entry) = server.written().and_then(|log| log.entry(index)) else { continue };
                 if !elected_with.holds(index, entry) {
                     return Finding::violated(format!(
-                        "{} commits the entry {}@{index} in {}, and {leader} was elected in {later} without it",
+                        "{} committed entry {}@{index} in {}, but {leader} was elected in {later} without it",
                         server.id, entry.term.0, now.term
                     ))
                     .with([*leader])
@@ -88,7 +91,7 @@ impl LeaderCompleteness {
 
 impl BuiltIn for LeaderCompleteness {
     const NAME: &str = names::LEADER_COMPLETENESS;
-    const INVARIANT: &str = "every later leader has all committed entries (paper, Figure 3, §5.4).";
+    const INVARIANT: &str = "a leader has every entry committed in earlier terms (paper, Figure 3, §5.4).";
     const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Unchanged, FactKind::Recovered];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {

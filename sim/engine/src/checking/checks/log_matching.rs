@@ -1,5 +1,5 @@
-//! Log Matching (Figure 3): logs that share an entry, by index and term, are the same up to that
-//! entry.
+//! Log Matching (Figure 3): if two logs contain an entry with the same index and term, they are
+//! identical up to that entry.
 
 use litemap::LiteMap;
 
@@ -8,13 +8,13 @@ use wavetank_process::raft_core::{EntryId, LogIndex, NodeId, Term};
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
 use crate::checking::names;
 
-/// Entries with the same index and term are equal, and so are the terms of the entries before them.
-/// By induction along the log, this implies Log Matching. This has to hold for every entry that was
-/// ever written, even if the entry has been replaced since.
+/// Checks that entries with the same index and term are identical, and that the entries preceding
+/// them have the same term. By induction, this implies Log Matching. It must hold for every entry
+/// ever written, including entries that were later overwritten.
 ///
-/// There is one exception: an entry does not count if only one server has written it and has lost
-/// it in a crash. The only voter of a cluster may lead a term, crash before anything of this term
-/// is durable, and lead the same term again.
+/// There is one exception: an entry is ignored if only one server wrote it and that server then
+/// lost it in a crash. The only voter in a cluster may become leader, crash before anything from
+/// that term is durable, and then become leader of the same term again.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct LogMatching {
     /// Every entry ever written, by its id.
@@ -53,7 +53,7 @@ impl LogMatching {
 
 impl BuiltIn for LogMatching {
     const NAME: &str = names::LOG_MATCHING;
-    const INVARIANT: &str = "logs that share an entry are the same up to that entry (paper, Figure 3).";
+    const INVARIANT: &str = "logs that share an entry are identical up to that entry (paper, Figure 3).";
     const WANTS: &[FactKind] = &[FactKind::Wrote, FactKind::Persisted, FactKind::Crashed];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
@@ -90,7 +90,7 @@ impl BuiltIn for LogMatching {
                 None => {
                     let (id, base) = (server.id, written.base);
                     return Finding::violated(format!(
-                        "the log of {id} begins behind {base}, which no server has written"
+                        "{id}'s log starts after entry {base}, which no server ever wrote"
                     ))
                     .at([base.index]);
                 }
@@ -113,13 +113,14 @@ impl BuiltIn for LogMatching {
                 } else {
                     format!("by {first} and {}", server.id)
                 };
-                let differ = format!("two different entries {id} were written, {by}");
+                let differ = format!("two different entries were written as {id}, {by}");
                 return Finding::violated(differ).with([first]).at([id.index]);
             }
             if seen.before != before {
-                let second = if first == server.id { "now".to_owned() } else { server.id.to_string() };
+                let second = if first == server.id { "later".to_owned() } else { server.id.to_string() };
                 return Finding::violated(format!(
-                    "{first} wrote the entry {id} after an entry of {}, and {second} after one of {before}",
+                    "{first} wrote entry {id} after an entry from {}, but {second} wrote it after an entry \
+                     from {before}",
                     seen.before
                 ))
                 .with([first])

@@ -1,5 +1,6 @@
-//! What never decreases (Figure 2: "increases monotonically"): the term, the commit index and the
-//! applied index within an incarnation, and the durable term over the whole run.
+//! Checks the values that must never decrease (Figure 2: "increases monotonically"). These are the
+//! term, commit index and applied index within an incarnation, and the durable term over the entire
+//! run.
 
 use litemap::LiteMap;
 
@@ -11,13 +12,13 @@ use wavetank_process::{
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, leader_of};
 use crate::checking::names;
 
-/// Terms, commit indexes and applied indexes never decrease, and no server replaces an entry that
-/// it knows to be committed (§3.6.2). A server keeps its vote until the term ends. There is one
-/// exception: it may replace its vote by the leader of that term. This is harmless, because that
-/// term already has its leader, so no other server can be elected in it.
+/// Checks that terms, commit indexes and applied indexes never decrease, and that a server never
+/// overwrites an entry that it knows is committed (§3.6.2). A server must also keep its vote until
+/// the term ends, except that it may change its vote to the leader of that term. This is harmless
+/// because the term already has a leader, so no other server can be elected in it.
 ///
-/// A server also keeps, until the term ends, the entries that it has acknowledged: the leader counts
-/// them, and never takes them back.
+/// Until the term ends, a server must also keep the entries that it has acknowledged, because the
+/// leader counts them as replicated and never reconsiders.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Monotonic {
     durable_terms: LiteMap<NodeId, Term>,
@@ -26,9 +27,9 @@ pub struct Monotonic {
     acknowledged: LiteMap<NodeId, (Term, LogIndex)>,
 }
 
-const TERMS_GROW: &str = "the term of a server only grows";
-const INDEXES_GROW: &str = "the commit index and the applied index of a running server only grow";
-const INDEXES_IN_ORDER: &str = "a server applies only what is committed, and commits only what its log holds";
+const TERMS_GROW: &str = "a server's term never decreases";
+const INDEXES_GROW: &str = "the commit index and applied index never decrease while a server is running";
+const INDEXES_IN_ORDER: &str = "a server only applies committed entries, and only commits entries in its log";
 const ACKNOWLEDGED_KEPT: &str = "within a term, a server keeps the entries that it has acknowledged";
 
 impl Monotonic {
@@ -37,7 +38,7 @@ impl Monotonic {
         let before = self.durable_terms.insert(server.id, durable.term).unwrap_or_default();
         if durable.term < before {
             return Finding::violated(format!(
-                "the term on the disk of {} went back from {before} to {}",
+                "{}'s durable term decreased from {before} to {}",
                 server.id, durable.term
             ))
             .in_terms([before, durable.term])
@@ -58,7 +59,8 @@ impl Monotonic {
         // Entries of a later term may be written before that term itself.
         (log.term == *term && last.term <= *term && last.index < *index).then(|| {
             format!(
-                "{} sent the leader of {term} an acknowledgement of the log up to {index}, and then cut it off after {}, still in {term}",
+                "{} acknowledged entries up to index {index} to the leader of {term}, then truncated its log \
+                 after index {} while still in {term}",
                 server.id, last.index
             )
         })
@@ -67,7 +69,9 @@ impl Monotonic {
 
 impl BuiltIn for Monotonic {
     const NAME: &str = names::MONOTONIC;
-    const INVARIANT: &str = "a server keeps its vote until the term ends; otherwise a term could have two leaders. It also keeps the entries that it has acknowledged. Terms and commit indexes only grow (paper, Figure 2, §5.2).";
+    const INVARIANT: &str = "a server keeps its vote until the term ends; otherwise a term could have two \
+        leaders. It also keeps the entries that it has acknowledged. Terms and commit indexes never decrease \
+        (paper, Figure 2, §5.2).";
     const WANTS: &[FactKind] = &[
         FactKind::Changed,
         FactKind::Unchanged,
@@ -125,7 +129,7 @@ impl BuiltIn for Monotonic {
 fn kept_committed(server: &ObservedServer, kept: LogIndex) -> Finding {
     match &server.observation {
         Some(before) if kept < before.commit => Finding::violated(format!(
-            "{} replaced its log from {} on, although it knew everything up to {} to be committed",
+            "{} overwrote its log starting at index {}, although its commit index was {}",
             server.id,
             kept.next(),
             before.commit
@@ -146,7 +150,7 @@ fn monotonic_values(shown: &Observation) -> (Term, Option<NodeId>, LogIndex, Log
 fn lost_vote(before: &Observation, now: &Observation, cluster: &[ObservedServer]) -> Option<String> {
     let was = before.vote.filter(|_| now.term == before.term && now.vote != before.vote)?;
     match now.vote {
-        None => Some(format!("it took back its vote for {was} in {}", now.term)),
+        None => Some(format!("it withdrew its vote for {was} in {}", now.term)),
         Some(is) if leader_of(now.term, cluster) == Some(is) => None,
         Some(is) => Some(format!("its vote in {} changed from {was} to {is}", now.term)),
     }
@@ -156,23 +160,23 @@ fn lost_vote(before: &Observation, now: &Observation, cluster: &[ObservedServer]
 fn regression(id: NodeId, before: &Observation, now: &Observation) -> Option<Finding> {
     let violated = |what: String, clause| Finding::violated(format!("{id}: {what}")).against(clause);
     if now.term < before.term {
-        let what = format!("its term went back from {} to {}", before.term, now.term);
+        let what = format!("its term decreased from {} to {}", before.term, now.term);
         return Some(violated(what, TERMS_GROW).in_terms([before.term]));
     }
     if now.commit < before.commit {
-        let what = format!("its commit index went back from {} to {}", before.commit, now.commit);
+        let what = format!("its commit index decreased from {} to {}", before.commit, now.commit);
         return Some(violated(what, INDEXES_GROW).at([before.commit]));
     }
     if now.applied < before.applied {
-        let what = format!("its applied index went back from {} to {}", before.applied, now.applied);
+        let what = format!("its applied index decreased from {} to {}", before.applied, now.applied);
         return Some(violated(what, INDEXES_GROW).at([before.applied]));
     }
     if now.commit < now.applied {
-        let what = format!("it applied {} with only {} committed", now.applied, now.commit);
+        let what = format!("its applied index {} exceeds its commit index {}", now.applied, now.commit);
         return Some(violated(what, INDEXES_IN_ORDER).at([now.applied]));
     }
     if now.last.index < now.commit {
-        let what = format!("it takes {} for committed, and its log ends at {}", now.commit, now.last);
+        let what = format!("its commit index is {}, but its log ends at {}", now.commit, now.last);
         return Some(violated(what, INDEXES_IN_ORDER).at([now.commit]));
     }
     None

@@ -1,4 +1,4 @@
-//! A server as the checks see it.
+//! The view of a server that is available to checks.
 
 use std::{collections::BTreeSet, convert::Infallible, fmt, hash::Hash, ops::Range, sync::Arc};
 
@@ -23,19 +23,19 @@ use crate::{
 /// An auditor that copies of a cluster share until it reads more.
 pub(crate) type SharedAuditor = Shared<dyn Auditor>;
 
-/// A server as the checks see it.
+/// The view of a server that is available to checks.
 pub struct ObservedServer {
-    /// The server.
+    /// The server's ID.
     pub id: NodeId,
-    /// The last state of the server's process, if the process is up and has recovered.
+    /// The most recent state of the server's process, if it is running and has finished recovery.
     pub observation: Option<Observation>,
-    /// What the server's clock showed when its process last got an input.
+    /// The server's local time when its process last received an input.
     pub clock: LocalTime,
-    /// The base of the server's election timeout, by its own clock.
+    /// The server's base election timeout, measured by its local clock.
     pub election_timeout: Span,
     /// See [`Semantics::steps_down_as_etcd`].
     pub gives_up_as_etcd: bool,
-    /// Where the design of the server's implementation differs from that of etcd.
+    /// The ways in which the implementation's design differs from etcd's.
     pub semantics: Semantics,
     /// The rules whose warnings fail a run.
     pub(crate) enforces: BTreeSet<String>,
@@ -43,15 +43,16 @@ pub struct ObservedServer {
     pub(crate) has_chosen_configuration: bool,
     /// See [`Declaration::is_program`].
     pub(crate) is_program: bool,
-    /// The configuration that the process has reported last, if the process reports any.
+    /// The configuration most recently reported by the process, if any.
     pub claimed: Option<Configuration>,
     /// The members by which the process counts, if it has reported them with its last change.
     pub(crate) claimed_in_force: Option<Configuration>,
-    /// Whether leaders may answer reads by a lease.
+    /// Whether leaders may serve lease-based reads.
     pub has_leases: bool,
-    /// Whether a leader steps down when it does not hear from a quorum.
+    /// Whether a leader steps down when it loses contact with a quorum.
     pub checks_quorum: bool,
-    /// Whether the server has sent messages that could not be described, with unknown promises.
+    /// Whether the server has sent messages that could not be described, so that their promises are
+    /// unknown.
     pub is_mute: bool,
     /// Whether the server has sent a snapshot in the chunks of a `Replica`.
     pub(crate) sends_chunks: bool,
@@ -222,9 +223,9 @@ impl ObservedServer {
         }
     }
 
-    /// The configuration in force on this server. If the server is down, the configuration that was
-    /// in force when it went down. An auditor reads the configuration from the applied part of the
-    /// log, or from the [whole log](InForce). Without an auditor, this is what the process reports.
+    /// Returns the configuration in effect on this server, or the last one in effect if the server
+    /// is down. An auditor derives it from either the applied part of the log or the [entire
+    /// log](InForce). Without an auditor, the configuration reported by the process is used.
     pub fn members(&self) -> &Members {
         self.shared_members()
     }
@@ -239,7 +240,8 @@ impl ObservedServer {
         }
     }
 
-    /// The configuration in force at an index that the server has applied since its last boot.
+    /// Returns the configuration in effect at an index that the server has applied since it last
+    /// started.
     pub fn members_at(&self, applied: LogIndex) -> &Members {
         self.configurations.at(applied)
     }
@@ -303,8 +305,8 @@ impl ObservedServer {
         match latest.filter(|latest| **latest != *self.members() && latest.is_quorum(agrees)) {
             None => String::new(),
             Some(latest) => format!(
-                "\nhint: it would be a majority of {latest}. If a membership change takes effect as soon as it is in the log in this \
-                 Raft, declare that in `Semantics::configuration`"
+                "\nhint: this would be a majority of {latest}. If this Raft uses a new configuration as soon \
+                 as it is appended to the log, declare that in `Semantics::configuration`"
             ),
         }
     }
@@ -314,7 +316,8 @@ impl ObservedServer {
         self.configurations.iter().rev().map(|(_, members)| members)
     }
 
-    /// What the process has handed to its disk, as an auditor reads it; `None` without an auditor.
+    /// Returns the state that the process has written to disk, whether synced or not. Returns
+    /// `None` if there is no auditor.
     pub fn written(&self) -> Option<&DurableState> {
         self.written.as_deref().map(Auditor::state)
     }
@@ -326,7 +329,7 @@ impl ObservedServer {
         Some(written.start.min(durable.start)..written.end.max(durable.end))
     }
 
-    /// What a loss of power would leave, as an auditor reads it; `None` without an auditor.
+    /// Returns the state that would survive a power loss, or `None` if there is no auditor.
     pub fn durable(&self) -> Option<&DurableState> {
         self.durable.as_deref().map(Auditor::state)
     }

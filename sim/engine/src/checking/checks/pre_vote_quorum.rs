@@ -1,8 +1,9 @@
-//! Pre-votes (§9.6 of the dissertation): after a pre-vote, a server campaigns only if a majority
-//! has granted this pre-vote. A server grants it only if the candidate's log could get its vote.
+//! Checks pre-votes (§9.6 of the dissertation). After a pre-vote, a server only starts an election
+//! if a majority granted the pre-vote. A server only grants a pre-vote if the candidate's log is
+//! recent enough to receive its real vote.
 //!
-//! A violation loses no data. Its only effect is that a working leader is sometimes deposed for no
-//! reason, so no other check would notice.
+//! A violation does not lose data. It only causes a healthy leader to be deposed unnecessarily from
+//! time to time, which no other check would detect.
 
 use std::collections::BTreeSet;
 
@@ -22,19 +23,19 @@ use crate::{
     environment::order::inserted,
 };
 
-/// A pre-candidate becomes a candidate only after a majority of its configuration, itself included,
-/// has answered since its pre-vote began.
+/// Checks that a pre-candidate only becomes a candidate after a majority of its configuration,
+/// including itself, has responded to its current pre-vote.
 ///
-/// Which answers count depends on the implementation:
+/// The responses that count depend on the implementation:
 ///
-/// - With etcd's rules, a granted answer names the term that the candidate would enter, and only
-///   answers with this term count. A refusal may name the same term, but then the pre-candidate
-///   enters that term as a follower, and does not campaign.
-/// - In other implementations, answers always name the voter's own term. Then every answer counts,
-///   because the check cannot tell a refusal from a granted one.
+/// - Under etcd's rules, a response that grants the pre-vote carries the term that the candidate
+///   would enter, and only responses with that term count. A rejection may carry the same term, but
+///   in that case the pre-candidate enters the term as a follower and does not campaign.
+/// - In other implementations, responses always carry the voter's own term. All responses count,
+///   because the check cannot distinguish a rejection from a grant.
 ///
-/// A server that grants a pre-vote has no later last entry than the candidate (§3.6.1). This is a
-/// warning, unless the rule is enforced.
+/// In addition, a server must not grant a pre-vote if its last entry is more recent than the
+/// candidate's (§3.6.1). Breaking this rule only produces a warning unless the rule is enforced.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct PreVoteQuorum {
     /// The pre-vote of each server, by the server's position.
@@ -114,7 +115,8 @@ impl PreVote {
         let granting = inserted::<_, BTreeSet<_>>(answers.chain([server.id]));
         let sum = server.in_force(before, now).next().map(|members| members.sum(agrees)).unwrap_or_default();
         Finding::violated(format!(
-            "{} campaigns in {} without a majority: {} can have granted its last pre-vote, which is {sum}{}",
+            "{} started an election in {} without a majority: at most {} could have granted its last \
+             pre-vote, which is {sum}{}",
             server.id,
             now.term,
             listed(&granting),
@@ -176,7 +178,8 @@ impl PreVoteQuorum {
             return Finding::Holds;
         }
         Finding::violated(format!(
-            "{} grants {to} a pre-vote, although it has a log to {own}, and {to} has asked with a log to {named} at most{}",
+            "{} granted a pre-vote to {to}, although its own log ends at {own} and {to}'s log ended at \
+             {named} or earlier{}",
             voter.id,
             misnamed_refusal(voter, reply)
         ))
@@ -187,7 +190,8 @@ impl PreVoteQuorum {
 
 impl BuiltIn for PreVoteQuorum {
     const NAME: &str = names::PRE_VOTE_QUORUM;
-    const INVARIANT: &str = "after a pre-vote, a server campaigns only if a majority has just granted it after comparing logs (dissertation, §9.6).";
+    const INVARIANT: &str = "after a pre-vote, a server only starts an election if a majority granted that \
+        pre-vote after comparing logs (dissertation, §9.6).";
     const WANTS_IDLE_SERVERS: bool = true;
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {

@@ -1,11 +1,11 @@
-//! Persist before send (§3.8): what a message promises is on the sender's disk when the message
-//! leaves.
+//! Persist before send (§3.8): the state that a message promises must be on the sender's disk
+//! before the message is sent.
 //!
-//! An acknowledgement is not checked if it is of an earlier term than the one on the disk. Such an
-//! acknowledgement may leave after a later leader has replaced the entries. A leader that was cut
-//! off may still count the acknowledgement. This is harmless: every quorum that has acknowledged
-//! the entries contains a server that voted for the later leader. When that server voted, it
-//! already had the entries in its log in memory, and compared this log with the candidate's.
+//! Acknowledgements from a term earlier than the one on disk are not checked. Such an
+//! acknowledgement may be sent after a later leader has overwritten the entries, and a partitioned
+//! leader may still count it. This is harmless, because every quorum that acknowledged the entries
+//! includes a server that voted for the later leader. When that server voted, it already had the
+//! entries in its in-memory log, which it compared with the candidate's.
 
 use wavetank_process::{
     Acknowledgement, Promise, Role,
@@ -15,20 +15,20 @@ use wavetank_process::{
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, leader_of};
 use crate::checking::{audit::DurableState, names};
 
-/// A vote or an acknowledgement leaves a server only when a loss of power can no longer make the
-/// server forget it. An acknowledged log is the same as the leader's log, unless the leader
-/// [compares the logs itself](wavetank_process::Acknowledgement::OwnLog).
+/// Checks that a server only sends a vote or an acknowledgement once it would survive a power loss.
+/// The acknowledged entries must also match the leader's log, unless the leader [compares the logs
+/// itself](wavetank_process::Acknowledgement::OwnLog).
 #[derive(Clone, Debug, Hash)]
 pub struct Promises;
 
 /// It also tells the author of an adapter that a refusal must not be described as an acknowledgement.
 const ONLY_LEADERS_ENTRIES: &str =
-    "a follower acknowledges only entries that equal the leader's, and a refusal acknowledges none";
+    "a follower only acknowledges entries that match the leader's, and a rejection acknowledges nothing";
 
 impl BuiltIn for Promises {
     const NAME: &str = names::PROMISES;
     const INVARIANT: &str =
-        "what a message promises is true, and durable before the message leaves (paper, Figure 2).";
+        "the state that a message promises is accurate, and is durable before it is sent (paper, Figure 2).";
     const WANTS: &[FactKind] = &[FactKind::Sent];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
@@ -48,7 +48,7 @@ impl BuiltIn for Promises {
                 return Finding::Unconcerned;
             }
             _ if durable.term < message.term => {
-                Some(format!("the disk is in {}, not in {}", durable.term, message.term))
+                Some(format!("the term on disk is {}, not {}", durable.term, message.term))
             }
             Promise::Vote { candidate } => {
                 let takes_its_place =
@@ -62,7 +62,7 @@ impl BuiltIn for Promises {
                 let other = receiver.and_then(|leader| other_entry(message.term, index, durable, leader));
                 if let (None, Some(other)) = (&missing, other) {
                     return Finding::violated(format!(
-                        "{} sent {to} an acknowledgement of the log up to {index}, but on the disk {other}",
+                        "{} acknowledged entries up to index {index} to {to}, but on disk {other}",
                         server.id
                     ))
                     .at([index])
@@ -73,10 +73,10 @@ impl BuiltIn for Promises {
         };
         let acknowledged = if let Promise::Holds { index } = message.promise { Some(index) } else { None };
         unkept.map_or(Finding::Holds, |unkept| {
-            let sent = format!("{} sent {to} its {} of {}", server.id, message.kind, message.term);
+            let sent = format!("{} sent {to} its {} for {}", server.id, message.kind, message.term);
             let finding = match acknowledged {
-                Some(index) => format!("{sent}, which acknowledges the log to index {index}, but {unkept}"),
-                None => format!("{sent} before it was durable: {unkept}"),
+                Some(index) => format!("{sent}, acknowledging entries up to index {index}, but {unkept}"),
+                None => format!("{sent} before persisting its state: {unkept}"),
             };
             Finding::violated(finding).at(acknowledged).breaks("written-before-sent")
         })
@@ -87,17 +87,16 @@ impl BuiltIn for Promises {
 /// one.
 fn forgotten_vote(term: Term, candidate: NodeId, durable: &DurableState) -> Option<String> {
     let forgotten = durable.term == term && durable.vote != Some(candidate);
-    forgotten.then(|| format!("the disk holds no vote for {candidate}"))
+    forgotten.then(|| format!("the vote for {candidate} is not on disk"))
 }
 
 fn missing_entries(index: LogIndex, durable: &DurableState) -> Option<String> {
     let last = durable.last().index;
     if last < index {
-        return Some(format!("the log on the disk ends at index {last}"));
+        return Some(format!("the log on disk ends at index {last}"));
     }
     let is_lost = LogIndex(0) < index && durable.entry(index).is_none() && !durable.covers(index);
-    is_lost
-        .then(|| format!("the log on the disk begins behind {}, and its snapshot is not whole", durable.base))
+    is_lost.then(|| format!("the log on disk starts after {}, and its snapshot is not intact", durable.base))
 }
 
 /// What is wrong if an acknowledged entry differs from the leader's. `LogMatching` compares the
@@ -115,7 +114,7 @@ fn other_entry(
     let (ours, theirs) = (durable.entry(index)?, leader.written()?.entry(index)?);
     (ours != theirs).then(|| {
         let (ours, theirs) = (ours.term, theirs.term);
-        format!("its entry {index} is one of {ours}, and {} has another one there, of {theirs}", leader.id)
+        format!("its entry {index} is from {ours}, while {} has a different entry from {theirs}", leader.id)
     })
 }
 

@@ -1,4 +1,4 @@
-//! Recovery: a restarted process starts from exactly what its disk holds.
+//! Checks that a restarted process recovers exactly the state stored on its disk.
 
 use wavetank_process::raft_core::{EntryId, LogIndex, LogSlice, NodeId, Term};
 
@@ -8,15 +8,15 @@ use crate::checking::{
     names,
 };
 
-/// The term, the vote and every entry of a recovered process equal what an auditor reads on its
-/// disk, and its state machine starts from the snapshot there. If a process cannot show its log,
-/// only the last entry is compared.
+/// Checks that the term, vote and log entries of a recovered process match the state that an
+/// auditor reads from its disk, and that its state machine starts from the snapshot on disk. If the
+/// process does not expose its log, only the last entry is compared.
 #[derive(Clone, Debug, Hash)]
 pub struct Recovery;
 
 impl BuiltIn for Recovery {
     const NAME: &str = names::RECOVERY;
-    const INVARIANT: &str = "a restarted server knows exactly what its disk holds (paper, Figure 2).";
+    const INVARIANT: &str = "a restarted server recovers exactly the state on its disk (paper, Figure 2).";
     const WANTS: &[FactKind] = &[FactKind::Recovered];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
@@ -42,14 +42,15 @@ impl BuiltIn for Recovery {
                 (server.id, told(recovered, in_memory), told(on_disk, Some(written)));
             let or_else = if server.has_disk_fault { ", or refuse to start" } else { "" };
             return Finding::violated(format!(
-                "{id} recovered {recovered}, but its disk holds {on_disk}: it must recover all of that{or_else}"
+                "{id} recovered {recovered}, but its disk contains {on_disk}: it must recover all of this \
+                 state{or_else}"
             ))
             .in_terms([disk.term]);
         }
         if let Some(log) = log.filter(|log| log.prev() != disk.base) {
             let (id, prev, base) = (server.id, log.prev(), disk.base);
             return Finding::violated(format!(
-                "{id} recovered a log that begins behind {prev}, and on its disk it begins behind {base}"
+                "{id} recovered a log that starts after {prev}, but the log on disk starts after {base}"
             ))
             .at([prev.index, base.index]);
         }
@@ -57,13 +58,13 @@ impl BuiltIn for Recovery {
         if now.applied < covered {
             let (id, applied) = (server.id, now.applied);
             return Finding::violated(format!(
-                "{id} started with what was applied up to {applied}, although the snapshot on its disk ends at {covered}"
+                "{id} started at applied index {applied}, but its snapshot on disk ends at index {covered}"
             ))
             .at([covered]);
         }
         if let Some(id) = log.and_then(|log| first_difference(log, disk)) {
             return Finding::violated(format!(
-                "{} recovered another entry {id} than its disk holds there",
+                "{} recovered an entry {id} that differs from the one on its disk",
                 server.id
             ))
             .at([id.index]);

@@ -1,4 +1,4 @@
-//! All checks of a run together.
+//! The set of checks used in a run.
 
 use std::collections::BTreeMap;
 

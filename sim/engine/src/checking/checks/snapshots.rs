@@ -1,21 +1,23 @@
-//! A log relies on a snapshot only once the snapshot is durable (§5.1): if the log on a disk names
-//! a snapshot, the disk holds it.
+//! Checks that a log only depends on a snapshot once the snapshot is durable (§5.1). If the log on
+//! disk refers to a snapshot, that snapshot must be on the disk too.
 //!
-//! No check can look into a snapshot. The entries that it covers count as held if the snapshot on
-//! the disk is whole. Other checks compare the term of the snapshot's last entry with the committed
-//! entry at that index, and the restored state machine with those of other servers at that index.
+//! Checks cannot inspect the contents of a snapshot. The entries that it covers are considered
+//! present as long as the snapshot on disk is intact. Other checks compare the term of the
+//! snapshot's last entry with the committed entry at that index, and compare the restored state
+//! machine with those of other servers at that index.
 
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
 use crate::checking::names;
 
-/// If the log on a disk names a snapshot, the disk holds that snapshot, whole. Otherwise a
-/// restarted process would have neither the entries nor the state that they lead to.
+/// Checks that any snapshot referenced by the log on disk is present and intact. Otherwise, a
+/// restarted process would have neither the entries nor the state that results from applying them.
 #[derive(Clone, Debug, Hash)]
 pub struct SnapshotDurability;
 
 impl BuiltIn for SnapshotDurability {
     const NAME: &str = names::SNAPSHOT_DURABILITY;
-    const INVARIANT: &str = "first a snapshot becomes durable, then the log names it, and then the entries that it covers are removed (dissertation, §5.1).";
+    const INVARIANT: &str = "a snapshot is durable before the log refers to it, and the entries that it \
+        covers are only removed after that (dissertation, §5.1).";
     const WANTS: &[FactKind] = &[FactKind::Persisted, FactKind::Crashed];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
@@ -27,7 +29,7 @@ impl BuiltIn for SnapshotDurability {
             None => Finding::Trivial,
             Some(snapshot) if snapshot.is_whole => Finding::Holds,
             Some(snapshot) => Finding::violated(format!(
-                "the log on the disk of {} names a snapshot of everything up to {}, which is not there",
+                "{}'s log on disk refers to a snapshot up to {}, but that snapshot is missing or damaged",
                 server.id, snapshot.last
             ))
             .at([snapshot.last.index]),

@@ -1,4 +1,4 @@
-//! State Machine Safety (Figure 3): all servers commit and apply the same entry at an index.
+//! State Machine Safety (Figure 3): all servers commit and apply the same entry at any given index.
 
 use litemap::LiteMap;
 
@@ -10,8 +10,8 @@ use wavetank_process::{
 use super::{BuiltIn, Fact, FactKind, Finding, Mentioned, ObservedServer};
 use crate::checking::{audit::AuditEntry, names};
 
-/// Committed entries are the same on all servers for the whole run. Servers with the same applied
-/// index have equal state machines.
+/// Checks that committed entries are identical on all servers throughout the run, and that servers
+/// with the same applied index have identical state machines.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct StateMachineSafety {
     /// What is known of every committed entry. Index i is at position i - 1.
@@ -50,7 +50,7 @@ impl StateMachineSafety {
             }
             if now.commit < log.base.index {
                 return Finding::violated(format!(
-                    "the log of {} begins behind {}, and only {} is committed",
+                    "{}'s log starts after {}, but its commit index is only {}",
                     server.id, log.base, now.commit
                 ))
                 .at([log.base.index]);
@@ -86,9 +86,10 @@ impl StateMachineSafety {
         let (Mentioned(by), is_first) = (first.by, first.by == entry.by);
         let differs = first.digest.zip(entry.digest).is_some_and(|(first, other)| first != other);
         if first.term != entry.term || differs {
-            let second = if by == entry.by.0 { "now".to_owned() } else { entry.by.0.to_string() };
+            let second = if by == entry.by.0 { "later".to_owned() } else { entry.by.0.to_string() };
             return Finding::violated(format!(
-                "{by} committed an entry of {} at index {index}, and {second} another one of {}",
+                "{by} committed an entry from {} at index {index}, but {second} committed a different entry \
+                 from {}",
                 first.term, entry.term
             ))
             .with([by])
@@ -111,16 +112,15 @@ impl StateMachineSafety {
             let mut known = self.state_machines.iter();
             let held = known.find(|(_, (digest, _))| *digest == now.machine_digest).map(|(held, _)| held);
             let differ = if opened {
-                let held = held.map_or("no known state".to_owned(), |held| format!("the state of {held}"));
-                format!("the disk of {id} holds the index {index}, and with it {held}")
+                let held = held.map_or("an unknown state".to_owned(), |held| format!("the state at {held}"));
+                format!("{id}'s disk records applied index {index}, but contains {held}")
             } else if first == id {
                 format!(
-                    "{id} has applied everything up to index {index}, and its state machine is not what it was there before"
+                    "{id} applied up to index {index}, but its state differs from its earlier state at that \
+                     index"
                 )
             } else {
-                format!(
-                    "{first} and {id} have applied everything up to index {index}, and their state machines differ"
-                )
+                format!("{first} and {id} both applied up to index {index}, but their state machines differ")
             };
             return Finding::violated(differ).with([first]).at([now.applied]);
         }
@@ -130,7 +130,8 @@ impl StateMachineSafety {
 
 impl BuiltIn for StateMachineSafety {
     const NAME: &str = names::STATE_MACHINE_SAFETY;
-    const INVARIANT: &str = "servers never apply different entries at the same index, and the same entries give the same state (paper, Figure 3).";
+    const INVARIANT: &str = "servers never apply different entries at the same index, and applying the same \
+        entries produces the same state (paper, Figure 3).";
     const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Recovered];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {

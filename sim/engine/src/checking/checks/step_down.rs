@@ -1,12 +1,13 @@
-//! When leaderships end: a leader steps down in its own term if, and only if, it has not heard from
-//! a quorum for an election timeout (§6.2 of the dissertation). It may also step down if its own disk
-//! lags behind those of a quorum, because it cannot apply what the others have committed. A follower
-//! campaigns only if it has not heard from its leader for an election timeout (§3.4). Until then it
-//! helps no other server to depose that leader either (§4.2.3, §9.6).
+//! Checks when a leader gives up or loses leadership. A leader steps down within its term if and
+//! only if it has not heard from a quorum for an election timeout (§6.2 of the dissertation). It
+//! may also step down if its disk lags behind a quorum, since it cannot apply the entries that the
+//! others have committed. A follower only starts an election if it has not heard from its leader
+//! for an election timeout (§3.4). Until then, it must not help another server depose that leader
+//! either (§4.2.3, §9.6).
 //!
-//! No other check would notice a violation. A cluster that often deposes working leaders still
-//! serves its clients in between, and is only slow. A leader that receives nothing, but whose
-//! messages still arrive, keeps the others from electing a new leader.
+//! No other check would detect a violation. A cluster that frequently deposes healthy leaders is
+//! slow, but still serves clients between elections. A leader that can send messages but not
+//! receive them prevents the other servers from electing a new leader.
 
 use std::sync::Arc;
 
@@ -26,28 +27,29 @@ use crate::{
     environment::time::Span,
 };
 
-/// Three rules for implementations that [declare
+/// Checks three rules for implementations that [declare
 /// them](wavetank_process::Semantics::steps_down_as_etcd):
 ///
-/// - A leader that is still a voter becomes a follower in its own term only if it has not heard
-///   from a quorum for an election timeout, or if its own disk lags behind. A server that has just
-///   been added counts as heard.
-/// - With CheckQuorum, a leader that has not heard from a quorum for several election timeouts
-///   sends no more heartbeats.
-/// - A follower that has heard from its leader within half an election timeout does not campaign,
-///   unless that leader or an operator has told it to.
+/// - A leader that is still a voter only steps down within its term if it has not heard from a
+///   quorum for an election timeout, or if its disk is lagging. A newly added server is treated as
+///   having been in contact.
+/// - With CheckQuorum, a leader stops sending heartbeats once it has not heard from a quorum for
+///   several election timeouts.
+/// - A follower that has heard from its leader within the last half election timeout does not start
+///   an election, unless the leader or an operator asked it to.
 ///
-/// Other implementations may have shorter timeouts, and other messages to transfer a leadership. They
-/// get a warning only if they have heard just now, and nothing else can be the reason.
+/// Other implementations may use shorter timeouts, or different messages for leadership transfer.
+/// They only get a warning if the last contact was very recent and there is no other explanation.
 ///
-/// Two more rules are warnings unless they are enforced. With CheckQuorum, a follower that hears from
-/// its leader, or a leader that hears from a quorum, protects this leadership:
+/// Two further rules only produce warnings unless they are enforced. With CheckQuorum, a follower
+/// that is in contact with its leader, or a leader that is in contact with a quorum, protects the
+/// current leader in two ways:
 ///
-/// - It grants no pre-vote.
-/// - It does not enter the later term of a request for its vote.
+/// - It does not grant pre-votes.
+/// - It does not advance its term when it receives a vote request with a higher term.
 ///
-/// Both allow for a candidate that was told to campaign, and for a follower that has forgotten its
-/// leader.
+/// Neither rule applies if the candidate was asked to campaign, or if the follower has forgotten
+/// its leader.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct StepDown {
     /// What each leader has heard, by the leader's position.
@@ -165,7 +167,7 @@ impl Follower {
         }
         let leader = before.leader.map(|leader| format!(" {leader},")).unwrap_or_default();
         Finding::violated(format!(
-            "{} campaigns in {}, although it has just heard from{leader} the leader of {}",
+            "{} started an election in {}, although it had just heard from{leader} the leader of {}",
             server.id, now.term, before.term
         ))
         .with(before.leader)
@@ -236,7 +238,8 @@ impl Leader {
             return if server.gives_up_as_etcd { Finding::Holds } else { Finding::Trivial };
         }
         Finding::violated(format!(
-            "{} still leads {}, although it has not heard from a majority of {members} for {SILENT_TIMEOUTS} election timeouts",
+            "{} is still the leader of {}, although it has not heard from a majority of {members} for \
+             {SILENT_TIMEOUTS} election timeouts",
             server.id, now.term
         ))
         .breaks("deaf-leader-steps-down")
@@ -282,7 +285,7 @@ impl StepDown {
         }
         let members = configurations().next().map(ToString::to_string).unwrap_or_default();
         Finding::violated(format!(
-            "{} gives up {}, which it led, although it has just heard from a quorum of {members}",
+            "{} stepped down as leader of {}, although it had just heard from a quorum of {members}",
             server.id, now.term
         ))
         .breaks("leadership-kept")
@@ -381,7 +384,7 @@ impl StepDown {
             return Finding::Unconcerned;
         };
         Finding::violated(format!(
-            "{} grants {to} a pre-vote, although {}{}",
+            "{} granted a pre-vote to {to}, although {}{}",
             server.id,
             has_just_heard(server, leader, shown.term),
             misnamed_refusal(server, reply)
@@ -410,7 +413,8 @@ impl StepDown {
             return Finding::Unconcerned;
         };
         Finding::violated(format!(
-            "{} follows the candidate {candidate} into {}, although {}, and {candidate} was not told to campaign",
+            "{} moved to {} on a vote request from {candidate}, although {}, and {candidate} was not asked \
+             to campaign",
             server.id,
             now.term,
             has_just_heard(server, leader, before.term)
@@ -424,15 +428,17 @@ impl StepDown {
 /// Why a server must protect this leader, in words.
 fn has_just_heard(server: &ObservedServer, leader: NodeId, term: Term) -> String {
     if leader == server.id {
-        format!("it leads {term} and has just heard from a quorum")
+        format!("it was the leader of {term} and had just heard from a quorum")
     } else {
-        format!("it has just heard from {leader}, the leader of {term}")
+        format!("it had just heard from {leader}, the leader of {term}")
     }
 }
 
 impl BuiltIn for StepDown {
     const NAME: &str = names::STEP_DOWN;
-    const INVARIANT: &str = "within its term, a leader steps down if no quorum has replied for an election timeout (dissertation, §6.2), or if its disk hangs, and for no other reason. A server that hears from its leader does not campaign or help others to (paper, §5.2; dissertation, §4.2.3).";
+    const INVARIANT: &str = "a leader steps down within its term if no quorum has replied for an election \
+        timeout (dissertation, §6.2) or if its disk hangs, and for no other reason. A server that is in \
+        contact with its leader does not start or support an election (paper, §5.2; dissertation, §4.2.3).";
     const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Received, FactKind::Sent, FactKind::Crashed];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {

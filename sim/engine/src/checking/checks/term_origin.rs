@@ -1,8 +1,8 @@
-//! Where terms come from (§5.1 of the paper, §3.3): a term begins with an election. So a server
-//! enters a term only if some server has campaigned in it.
+//! Checks that every term begins with an election (§5.1 of the paper, §3.3). A server may only
+//! enter a term if some server has campaigned in it.
 //!
-//! If a server enters a term without a campaign, it deposes a leader for no reason. No other check
-//! would notice this.
+//! A server that enters a term without an election deposes the leader unnecessarily, which no other
+//! check would detect.
 
 use std::collections::BTreeSet;
 
@@ -14,8 +14,8 @@ use wavetank_process::{
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer};
 use crate::checking::names;
 
-/// A server that enters a term campaigns in it, or another server has done so before. The term that
-/// a process recovers from its disk is accepted as it is.
+/// Checks that a server only enters a term if it campaigns in that term or another server already
+/// has. A term recovered from disk is accepted without checking.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct TermOrigin {
     /// The terms in which a server has campaigned.
@@ -36,7 +36,7 @@ impl TermOrigin {
         if self.contested.contains(&now.term) {
             return Finding::Holds;
         }
-        Finding::violated(format!("{id} entered {}, in which no server had campaigned", now.term))
+        Finding::violated(format!("{id} entered {}, but no server had campaigned in that term", now.term))
             .breaks("term-by-election")
     }
 }
@@ -48,7 +48,7 @@ fn wins_alone(server: &ObservedServer, term: Term) -> bool {
 
 impl BuiltIn for TermOrigin {
     const NAME: &str = names::TERM_ORIGIN;
-    const INVARIANT: &str = "a term begins when a server campaigns in it (paper, §5.1).";
+    const INVARIANT: &str = "every term begins with a server starting an election (paper, §5.1).";
     const WANTS: &[FactKind] = &[FactKind::Changed, FactKind::Recovered, FactKind::Sent];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {

@@ -1,8 +1,8 @@
-//! A request for a vote or a pre-vote, while the voter handles it.
+//! Tracks the vote or pre-vote request that a voter is currently handling.
 //!
-//! A reply does not say which request it answers. One that has waited for a write may be about an
-//! older request, and about an older state of the voter. So the checks blame a voter only for what
-//! it does with the very input that brings a request.
+//! A reply does not identify the request that it answers. A reply that was delayed by a write may
+//! belong to an older request and reflect an older state of the voter. The checks therefore only
+//! hold a voter responsible for what it does while handling the input that delivered the request.
 
 use wavetank_process::{
     Description, MessageKind,
@@ -60,5 +60,5 @@ pub(super) fn misnamed_refusal(voter: &ObservedServer, reply: &Description) -> &
     if voter.observation.is_some_and(|shown| shown.term < reply.term) {
         return "";
     }
-    "\nhint: if the reply is a refusal, give it another `type` than `RequestPreVoteReply`"
+    "\nhint: if this reply is a rejection, give it a `type` other than `RequestPreVoteReply`"
 }

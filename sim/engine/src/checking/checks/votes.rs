@@ -1,5 +1,5 @@
-//! Votes (Figure 2, "votedFor"; §3.4): a server votes once in a term, and a crash does not make it
-//! forget this vote.
+//! Checks votes (Figure 2, "votedFor"; §3.4): a server votes at most once per term, and remembers
+//! its vote after a crash.
 
 use litemap::LiteMap;
 
@@ -11,9 +11,10 @@ use wavetank_process::{
 use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, leader_of};
 use crate::checking::names;
 
-/// A server sends one vote in a term, and that vote survives every crash. There is one exception:
-/// some implementations record the leader of the term as their vote, and grant its late request.
-/// This is harmless, because no other server can be elected in that term.
+/// Checks that a server sends at most one vote per term, and that the vote survives crashes. There
+/// is one exception: some implementations record the leader of the term as their vote, and then
+/// grant a delayed vote request from that leader. This is harmless because no other server can be
+/// elected in that term.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Votes {
     /// For each term and server, the candidate that got the server's vote, according to the
@@ -33,8 +34,8 @@ impl Votes {
         if left.term < term || (left.term == term && !left.vote.is_some_and(is_kept)) {
             let vote = left.vote.map_or("nobody".to_owned(), |vote| vote.to_string());
             return Finding::violated(format!(
-                "{} had sent its vote for {candidate} in {term}, but after the crash its disk says {} and a \
-                 vote for {vote}: it can vote again",
+                "{} sent its vote for {candidate} in {term}, but after the crash its disk contains {} and a \
+                 vote for {vote}, so it could vote again",
                 server.id, left.term
             ))
             .in_terms([term])
@@ -47,7 +48,7 @@ impl Votes {
 impl BuiltIn for Votes {
     const NAME: &str = names::VOTES;
     const INVARIANT: &str =
-        "a server votes once in a term, and a crash does not take the vote back (paper, §5.2).";
+        "a server votes at most once per term, and its vote survives a crash (paper, §5.2).";
     const WANTS: &[FactKind] = &[FactKind::Sent, FactKind::Crashed];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
@@ -63,7 +64,7 @@ impl BuiltIn for Votes {
                         Finding::Holds
                     }
                     Some(first) => {
-                        Finding::violated(format!("{voter} voted for {first} and for {candidate} in {term}"))
+                        Finding::violated(format!("{voter} voted for both {first} and {candidate} in {term}"))
                     }
                 }
             }

@@ -1,5 +1,5 @@
-//! Implementations that are made of others: of two versions, for clusters that are upgraded while they
-//! work, or of one that is allowed to break a [rule](crate::invariants), or must keep it.
+//! Implementations that wrap other implementations. A wrapper either combines two versions to test
+//! rolling upgrades, or allows or enforces a [rule](crate::invariants).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,13 +12,13 @@ use wavetank_process::{Boot, Declaration, Description, Process, Recovered, disk:
 use super::{Audit, Implementation};
 use crate::{checking::invariants, environment::time::Span};
 
-/// In which directions servers change their version.
+/// The directions in which servers may change versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Upgrade {
-    /// Servers never return to the old version.
+    /// Servers are never downgraded to the old version.
     OneWay,
-    /// Servers may return to the old version, with everything that the new one has left on their
-    /// disks.
+    /// Servers may be downgraded to the old version, keeping any data that the new version wrote to
+    /// disk.
     ThereAndBack,
 }
 
@@ -48,11 +48,11 @@ impl Derived {
     }
 }
 
-/// The same implementation, allowed to break this [rule](crate::invariants). Reports show the
-/// reason. Every other violation is still found.
+/// Wraps an implementation so that it is allowed to break the given [rule](crate::invariants). The
+/// reason is shown in reports. All other violations are still detected.
 ///
 /// # Errors
-/// When there is no such rule.
+/// Returns an error if the rule does not exist.
 pub fn deviating(
     program: Arc<dyn Implementation>,
     rule: &str,
@@ -63,23 +63,23 @@ pub fn deviating(
     Ok(Arc::new(Derived { deviations, ..Derived::of(program) }))
 }
 
-/// The same implementation, whose runs fail instead of giving a warning about this
-/// [rule](crate::invariants).
+/// Wraps an implementation so that breaking the given [rule](crate::invariants) fails the run
+/// instead of producing a warning.
 ///
 /// # Errors
-/// When there is no such rule.
+/// Returns an error if the rule does not exist.
 pub fn enforcing(program: Arc<dyn Implementation>, rule: &str) -> Result<Arc<dyn Implementation>, String> {
     invariants::find(rule)?;
     let enforces = BTreeSet::from([rule.to_owned()]);
     Ok(Arc::new(Derived { enforces, ..Derived::of(program) }))
 }
 
-/// An implementation that is upgraded while the cluster works. All servers begin with the old
-/// version, and each one that restarts may get the new one. With
-/// [`ThereAndBack`](Upgrade::ThereAndBack), it may also return to the old one.
+/// Creates an implementation that undergoes a rolling upgrade. All servers start with the old
+/// version, and may switch to the new one when they restart. With
+/// [`ThereAndBack`](Upgrade::ThereAndBack), they may also be downgraded again.
 ///
 /// # Panics
-/// When one of the two is an upgrade itself.
+/// Panics if `old` or `new` is itself an upgrade.
 pub fn upgrade(
     old: Arc<dyn Implementation>,
     new: Arc<dyn Implementation>,
@@ -87,7 +87,7 @@ pub fn upgrade(
 ) -> Arc<dyn Implementation> {
     let name = format!("{} upgraded to {}", old.name(), new.name());
     let versions = vec![Arc::clone(&old), new];
-    assert!(versions.iter().all(|program| program.version(1).is_none()), "an upgrade has two versions");
+    assert!(versions.iter().all(|program| program.version(1).is_none()), "upgrades cannot be nested");
     Arc::new(Derived { name, versions, upgrade, ..Derived::of(old) })
 }
 

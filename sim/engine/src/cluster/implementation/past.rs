@@ -1,4 +1,5 @@
-//! The files of a server that starts from a given state, as its log store would have written them.
+//! Generates the files that a log store would have written, so that a server can start from a given
+//! state.
 
 use std::collections::BTreeMap;
 

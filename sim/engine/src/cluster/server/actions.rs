@@ -1,4 +1,4 @@
-//! What actions do to one server, such as switching it on and off.
+//! Applies actions that affect a single server, such as starting and stopping it.
 
 use std::{cell::RefCell, collections::BTreeMap, iter, rc::Rc, sync::Arc};
 

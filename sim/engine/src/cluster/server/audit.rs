@@ -1,4 +1,4 @@
-//! Reads a server's disk whenever it has changed, and shows the result to the checks.
+//! Reads a server's disk whenever it changes, and passes the result to the checks.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -105,7 +105,8 @@ impl SimulatedServer {
             if is_unreadable {
                 let flaw = flaw.map(|flaw| format!(", because {flaw}")).unwrap_or_default();
                 let message = format!(
-                    "{} wrote a record into `{}` that cannot be read back{flaw}: a restart would find the log to {legible} only",
+                    "{} wrote a record to `{}` that cannot be read back{flaw}: a restart would only recover \
+                     the log up to {legible}",
                     self.id,
                     file.as_str()
                 );
@@ -153,7 +154,7 @@ impl SimulatedServer {
     /// start at any time.
     fn check_legibility(&self, world: &mut World, illegible: Option<&str>, happened: &str) {
         if let Some(reason) = illegible {
-            let message = format!("if {} {happened}, it could not start again: {reason}", self.id);
+            let message = format!("if {} {happened}, it would fail to start: {reason}", self.id);
             self.violate(world, names::RECOVERY, message);
         }
     }
@@ -167,7 +168,7 @@ impl SimulatedServer {
         }
         let state = durable.state();
         let (server, term, vote, base, last) = (self.id, state.term, state.vote, state.base, state.last());
-        self.check_legibility(world, advance.illegible.as_deref(), "lost its power now");
+        self.check_legibility(world, advance.illegible.as_deref(), "lost power now");
         if advance.frames == 0 {
             return;
         }
@@ -192,6 +193,6 @@ impl SimulatedServer {
             durable.advance(&Durable(&self.disk, None));
         }
         self.trace_durable_log(world);
-        self.check_legibility(world, advance.illegible.as_deref(), "were switched on now");
+        self.check_legibility(world, advance.illegible.as_deref(), "were booted now");
     }
 }

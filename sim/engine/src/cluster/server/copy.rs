@@ -1,4 +1,4 @@
-//! Copies of servers.
+//! Copying of simulated servers.
 
 use std::{cell::RefCell, rc::Rc, sync::Arc};
 

@@ -1,7 +1,8 @@
-//! Disk requests that fail, and how the trace shows them.
+//! Handles failed disk requests and adds them to the trace.
 //!
-//! Blocking code runs ahead of its disk: a call returns before the disk has carried it out. So when the
-//! code calls for a sync, its simulated files must already know whether this sync will fail.
+//! Blocking code runs ahead of its disk, so a call returns before the disk has executed it. When
+//! the code requests a sync, its simulated files must therefore already know whether the sync will
+//! fail.
 
 use std::iter;
 
@@ -60,7 +61,7 @@ impl SimulatedServer {
             *words += match self.disk.options().file_system.failed_syncs {
                 FailedSyncs::Retried => "",
                 FailedSyncs::Forgotten => {
-                    ": reads still return the unwritten data, but no later sync writes it"
+                    ": reads still return the unwritten data, but later syncs will not persist it"
                 }
                 FailedSyncs::Reverted => ": the unwritten data is lost",
             };

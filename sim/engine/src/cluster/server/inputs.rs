@@ -1,4 +1,4 @@
-//! How a server handles an input, and carries out the outputs of its process.
+//! Passes inputs to a server's process and executes the resulting outputs.
 
 use std::{collections::VecDeque, mem};
 
@@ -81,14 +81,14 @@ impl SimulatedServer {
         world.fingerprint.absorb(digest(self.id, now, &input));
         if LIVELOCK_INPUTS < self.inputs_at_clock.1 {
             let message = format!(
-                "{} was busy {LIVELOCK_INPUTS} times when its clock showed {}, and time does not go on",
+                "{} handled {LIVELOCK_INPUTS} inputs at local time {} without time advancing",
                 self.id,
                 Time(now.0)
             );
             return self.violate(world, names::LIVELOCK, message);
         }
         if world.events.is_multiple_of(CUTOFF_EVERY) && cutoff::has_come() {
-            return self.violate(world, cutoff::CHECK, "the run was ended early".to_owned());
+            return self.violate(world, cutoff::CHECK, "the run was stopped early".to_owned());
         }
         let Some(process) = &mut self.process else { return };
         let mut outputs = mem::take(&mut world.outputs);
@@ -179,7 +179,7 @@ impl SimulatedServer {
                 world.tally.refused_messages += 1;
                 world.note(None, || What::Refused { server, from: Some(from), reason: reason.clone() });
                 if is_impossible {
-                    let message = format!("{server} refuses a message of {from}. It says: \"{reason}\"");
+                    let message = format!("{server} rejected a message from {from}: \"{reason}\"");
                     world.violate(
                         names::IMPOSSIBLE_MESSAGE,
                         message,
@@ -240,7 +240,7 @@ impl SimulatedServer {
             self.violate(
                 world,
                 names::HALT,
-                format!("{server} halts, although its disk has no fault now. It says: \"{reason}\""),
+                format!("{server} halted although its disk currently has no fault: \"{reason}\""),
             );
         }
     }

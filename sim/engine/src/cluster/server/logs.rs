@@ -1,4 +1,4 @@
-//! Shows changes of the servers' logs in the trace: whenever a log changes, its new entries.
+//! Adds the new entries to the trace whenever a server's log changes.
 
 use std::mem;
 

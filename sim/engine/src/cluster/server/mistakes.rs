@@ -1,15 +1,15 @@
-//! Mistakes of operators: a server is started with a wrong disk, or with other founding members.
+//! Operator errors, in which a server is started with the wrong disk or the wrong initial members.
 //!
-//! Raft guarantees nothing after such a mistake. So one of two things must hold:
+//! Raft makes no guarantees after such an error, so the simulator accepts either of two outcomes:
 //!
-//! - The server refuses to serve: it halts or panics. The operator can then
-//!   [correct](SimulatedServer::correct) the mistake, and the run goes on as if nothing had happened.
-//! - The server takes part, and the cluster loses nothing that it has acknowledged.
+//! - The server refuses to serve by halting or panicking. The operator can then
+//!   [correct](SimulatedServer::correct) the error, and the run continues normally.
+//! - The server participates in the cluster, and no acknowledged data is lost.
 //!
-//! Until the mistake is corrected, the checks look for such losses only.
+//! Until the error is corrected, the checks only look for such data loss.
 //!
-//! An implementation can declare that it [notices](wavetank_process::Semantics::notices) a mistake.
-//! Then the server must refuse to serve.
+//! If an implementation declares that it [detects](wavetank_process::Semantics::notices) an error,
+//! the server must refuse to serve.
 
 use std::mem;
 
@@ -120,7 +120,8 @@ impl SimulatedServer {
         let ObservedServer { id, semantics, .. } = &world.observed[self.id];
         if let Some(mistake) = mistake.kinds.intersection(&semantics.notices).next() {
             let message = format!(
-                "{id} was started with {}, and takes part. Its implementation declares that it notices this: it must refuse to serve",
+                "{id} was started with {} and participated in the cluster. Its implementation declares that \
+                 it detects this error, so it must refuse to serve",
                 words(*mistake)
             );
             self.violate(world, names::OPERATOR_MISTAKE, message);
@@ -132,7 +133,7 @@ fn words(mistake: OperatorMistake) -> &'static str {
     match mistake {
         OperatorMistake::EmptyDisk => "an empty disk",
         OperatorMistake::OldDisk => "an older copy of its disk",
-        OperatorMistake::OtherDisk => "the disk of another server",
-        OperatorMistake::OtherFounders => "other founding members",
+        OperatorMistake::OtherDisk => "another server's disk",
+        OperatorMistake::OtherFounders => "the wrong initial members",
     }
 }

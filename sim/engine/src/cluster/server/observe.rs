@@ -1,5 +1,5 @@
-//! Looks at a process after each event. Changes go into the fingerprint of the run, to the checks,
-//! and into the trace.
+//! Observes a process after each event. Changes are added to the run's fingerprint and trace, and
+//! are passed to the checks.
 
 use std::{ops::Bound, sync::Arc};
 
@@ -149,7 +149,7 @@ impl SimulatedServer {
             && let Some((now, acknowledged)) = world.observed[self.id].observation.zip(about.indexes.last())
             && now.last.index < *acknowledged
         {
-            message += &format!("; {} itself shows a log to {} only", self.id, now.last);
+            message += &format!("; {} itself reports that its log ends at {}", self.id, now.last);
         }
         world.violate(check, message, about.servers([self.id]));
     }
@@ -172,7 +172,7 @@ impl SimulatedServer {
             && let Some(now) = self.shown(|process| process.observe()).filter(is_late)
         {
             let message = format!(
-                "{} answers a client before its state machine has restored the state of index {}",
+                "{} responded to a client before restoring its state machine to index {}",
                 self.id, now.applied
             );
             self.violate(world, names::RECOVERY, message);
@@ -192,7 +192,7 @@ impl SimulatedServer {
                 )
             };
             let (shown, written) = (state(now.term, now.vote), state(*term, *vote));
-            let message = format!("{} shows {shown}, and has already written {written}", self.id);
+            let message = format!("{} reports {shown}, but has already written {written}", self.id);
             self.violate(world, names::OBSERVATION, message);
         }
     }

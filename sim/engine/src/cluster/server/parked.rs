@@ -1,4 +1,4 @@
-//! Inputs that arrive while a process is paused or busy.
+//! Queues inputs that arrive while a process is paused or busy.
 
 use litemap::LiteMap;
 use wavetank_process::{Description, Input, raft_core::NodeId};

@@ -1,4 +1,4 @@
-//! Recognises the state of a server.
+//! Hashes the state of a server, so that previously visited states can be recognised.
 
 use std::{hash::Hash, mem};
 
@@ -6,21 +6,21 @@ use wavetank_process::{StateHasher, raft_core::NodeId};
 
 use super::{SimulatedServer, Status};
 
-/// Why a state cannot be recognised.
+/// The reason why a state cannot be hashed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Unrecognised {
     /// See [`Process::hash_state`](wavetank_process::Process::hash_state).
-    #[error("the process of {0} does not implement `hash_state`, or has returned `false`")]
+    #[error("the process on {0} does not implement `hash_state`, or it returned `false`")]
     Process(NodeId),
     /// See [`Check::hash_state`](crate::checks::Check::hash_state).
     #[error("the check {0} does not implement `hash_state`")]
     Check(&'static str),
     /// See [`Recorder::hash_state`](crate::client::Recorder::hash_state).
-    #[error("the recorder of the clients does not implement `hash_state`")]
+    #[error("the client history recorder does not implement `hash_state`")]
     Recorder,
-    /// A server waits for its disk, or something else that seldom happens is not over.
-    #[error("{0} still waits for its disk, or is paused")]
+    /// A server is waiting for its disk, or is in some other uncommon transient state.
+    #[error("{0} is paused or still waiting for its disk")]
     Busy(NodeId),
 }
 

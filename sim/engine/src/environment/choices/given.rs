@@ -1,16 +1,16 @@
-//! A source that repeats recorded choices.
+//! A source that replays recorded choices.
 
 use std::collections::VecDeque;
 
 use super::{Site, Source};
 
-/// Repeats these choices for processes and disks, in order. All other choices are 0, the mildest,
-/// and so are all choices after the last recorded one.
+/// Replays the recorded choices of processes and disks, in order. All other choices, and any made
+/// after the recording runs out, take the mildest value, 0.
 #[derive(Clone, Debug, Default)]
 pub struct Given(VecDeque<u64>);
 
 impl Given {
-    /// A source with these choices.
+    /// Creates a source that replays the given choices.
     pub fn new(choices: &[u64]) -> Self {
         Self(choices.iter().copied().collect())
     }

@@ -9,22 +9,22 @@ use xxhash_rust::xxh3::xxh3_128_with_seed;
 use super::{Site, Source};
 use crate::environment::lookup::Lookup;
 
-/// The version of the mapping from seeds to choices. Two builds with the same version make the same
-/// choices:
+/// The version of the mapping from seeds to choices. Builds with the same version make the same
+/// choices, which are computed as follows:
 ///
-/// 1. The key of a site's stream is `xxh3_128(address, 0)` followed by `xxh3_128(address, 1)`, both
-///    little endian, where the address is five little-endian words of 64 bits: this version, the
-///    seed, the label, and the two words of the subject.
-/// 2. The stream is ChaCha with 8 rounds under that key, nonce and counter 0, read as little-endian
-///    words of 64 bits. Each choice takes one word.
-/// 3. The choice is `word * bound / 2^64`, rounded down. Its bias is below `bound / 2^64`.
+/// 1. The key for a site's stream is `xxh3_128(address, 0)` followed by `xxh3_128(address, 1)`,
+///    both little-endian. The address consists of five little-endian 64-bit words: this version,
+///    the seed, the label, and the two words of the subject.
+/// 2. The stream is 8-round ChaCha with that key and a nonce and counter of 0, read as
+///    little-endian 64-bit words. Each choice consumes one word.
+/// 3. The choice is `word * bound / 2^64`, rounded down. Its bias is less than `bound / 2^64`.
 ///
-/// Libraries are used only for these two published functions, so upgrading a library does not
-/// change which choices a seed gives.
+/// Libraries are only used for these two standardized functions, so upgrading a dependency does not
+/// change the choices that a seed produces.
 pub const MAPPING_VERSION: u64 = 1;
 
-/// Takes every choice from the key stream of its site, which depends only on the seed and the site.
-/// So one more choice at one site does not change the choices at other sites.
+/// A source that takes each choice from a per-site key stream. The stream depends only on the seed
+/// and the site, so an extra choice at one site does not affect any other site.
 #[derive(Debug)]
 pub struct Random {
     seed: u64,
@@ -32,7 +32,7 @@ pub struct Random {
 }
 
 impl Random {
-    /// The source for this seed.
+    /// Creates a source from the given seed.
     pub fn new(seed: u64) -> Self {
         Self { seed, streams: Lookup::default() }
     }

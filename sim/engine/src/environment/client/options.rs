@@ -1,39 +1,39 @@
-//! Options of a client: its operations and its timeouts.
+//! Client options.
 
 use serde::{Deserialize, Serialize};
 use wavetank_process::raft_core::NodeId;
 
 use crate::environment::time::Span;
 
-/// Options of a client: its operations and its timeouts.
+/// Configures a client's operations and timeouts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct ClientOptions {
-    /// How many keys there are, at least one. With fewer keys, more operations on the same key are
-    /// concurrent.
+    /// The number of keys. Must be at least 1. Fewer keys lead to more concurrent operations on the
+    /// same key.
     pub keys: u64,
-    /// How many of a hundred operations are reads.
+    /// The percentage of operations that are reads.
     pub read_percent: u64,
-    /// How many of a hundred operations are compare-and-sets.
+    /// The percentage of operations that are compare-and-sets.
     pub cas_percent: u64,
-    /// How many of a hundred operations are appends. The rest are puts.
+    /// The percentage of operations that are appends. The remaining operations are puts.
     pub append_percent: u64,
-    /// How many different values are written, at least one. If `None`, every value is written only
-    /// once in a run, so a read shows which write it saw.
+    /// The number of distinct values to write. Must be at least 1. If `None`, every written value
+    /// is unique within the run, so each read identifies the write it observed.
     pub values: Option<u64>,
-    /// How long the client waits for an operation before it is abandoned. Not zero.
+    /// The time after which the client abandons an operation. Must be nonzero.
     pub timeout: Span,
-    /// How long the client waits for an answer before it retries. Not zero.
+    /// The time that the client waits for a response before retrying. Must be nonzero.
     pub retry_after: Span,
-    /// The shortest pause between two operations.
+    /// The minimum pause between operations.
     pub think_min: Span,
-    /// The average pause between two operations, at least the shortest.
+    /// The average pause between operations. Must not be less than the minimum.
     pub think_mean: Span,
-    /// How many operations the client begins.
+    /// The number of operations that the client starts.
     pub operations: u64,
-    /// How many times a request is sent at most, at least once.
+    /// The maximum number of times a request is sent. Must be at least 1.
     pub attempts: u64,
-    /// If set, the client always asks this server first.
+    /// If set, the client always contacts this server first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub only: Option<NodeId>,
     /// If `true`, the client retries in rounds: it tries every server once before it tries any of them

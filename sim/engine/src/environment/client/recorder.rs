@@ -1,7 +1,7 @@
-//! Chooses what clients ask for, records the answers, and checks their history.
+//! Generates client requests, records the responses, and checks the resulting history.
 //!
-//! The simulator and its clients see requests and answers only as bytes. A [`Recorder`] knows what
-//! these bytes mean, so nothing else depends on the [`Workload`].
+//! The simulator and its clients treat requests and responses as opaque bytes. Only the
+//! [`Recorder`] interprets them, so no other code depends on the [`Workload`].
 
 use std::{any::Any, fmt, hash::Hash, rc::Rc, sync::Arc};
 
@@ -17,86 +17,90 @@ use wavetank_process::{ClientId, StateHasher};
 use super::{Turn, Workload};
 use crate::environment::{kv::Command, shared::Fork, time::Time};
 
-/// Chooses what clients ask for, records the answers, and checks their history.
+/// Generates client requests, records the responses, and checks the resulting history.
 pub trait Recorder {
-    /// The next request of a client.
+    /// Generates a client's next request.
     fn choose(&mut self, turn: &mut Turn<'_>) -> Bytes;
 
-    /// Records that a client begins an operation with this request.
+    /// Records that a client has started an operation with the given request.
     ///
     /// # Panics
-    /// When the state machine does not understand the request: see [`request`](Self::request).
+    /// Panics if the request is not valid for the state machine. See [`request`](Self::request).
     fn invoke(&mut self, client: ClientId, request: &[u8], now: Time) -> OperationId;
 
-    /// Records the answer to an operation. An answer that cannot be decoded is recorded as
-    /// unreadable. This is always a violation.
+    /// Records the response to an operation. A response that cannot be decoded is recorded as
+    /// unreadable, which is always a violation.
     fn complete(&mut self, operation: OperationId, answer: &[u8], now: Time);
 
     /// Records that an operation had no effect, and never will.
     fn fail(&mut self, operation: OperationId);
 
-    /// Records that the client has stopped waiting for the answer.
+    /// Records that the client has stopped waiting for a response.
     fn abandon(&mut self, operation: OperationId);
 
-    /// Whether it is certain that an operation without an answer had no effect. `None` if the
-    /// client has not stopped waiting for the answer.
+    /// Returns whether an operation that did not complete is known to have had no effect. Returns
+    /// `None` unless the client has stopped waiting for the response.
     fn was_refused(&self, operation: OperationId) -> Option<bool>;
 
-    /// How the operations ended.
+    /// Returns the number of operations with each outcome.
     fn outcomes(&self) -> OutcomeCounts;
 
-    /// Checks the answers since the last call. If one of them is a violation, returns an
-    /// explanation.
+    /// Checks the responses recorded since the previous call. Returns an explanation if one of them
+    /// is a violation.
     fn judge(&mut self) -> Option<String>;
 
-    /// From now on, explanations may be left out: [`judge`](Self::judge) then returns as soon as it
-    /// knows that an answer is a violation.
+    /// Allows explanations to be omitted from now on, so that [`judge`](Self::judge) can return as
+    /// soon as it detects a violation.
     fn be_brief(&mut self) {}
 
-    /// A copy that has recorded the same. `None` if there can be none.
+    /// Returns a copy with the same recorded history, or `None` if copying is not supported.
     fn fork(&self) -> Option<Box<dyn Recorder>> {
         None
     }
 
-    /// Adds everything that decides whether later answers are violations, for [exhaustive
-    /// searches](crate::exhaustive). Returns `false` if it cannot, which is the default.
+    /// Feeds all state that determines whether future responses are violations into the hasher, for
+    /// [model checking](crate::exhaustive). Returns `false` if this is not supported, which is the
+    /// default.
     fn hash_state(&self, state: &mut StateHasher) -> bool {
         _ = state;
         false
     }
 
-    /// How many answers were checked, and how many of them could have been wrong.
+    /// Returns the number of responses checked, and the number of those that could have been
+    /// incorrect.
     fn judged(&self) -> (u64, u64);
 
-    /// The verdict on the whole history.
+    /// Returns the verdict for the whole history.
     fn verdict(&self) -> Verdict;
 
-    /// Explains a violation. Operations are named as in traces: `c1 #5` is the fifth of c1.
+    /// Explains a violation. Operations use the same names as in traces, so `c1 #5` is the fifth
+    /// operation of client c1.
     fn explain(&self, violation: &Violation) -> String;
 
-    /// The history as a file for `wavetank check`. `None` if that command does not know these
-    /// operations.
+    /// Exports the history in the format of `wavetank check`. Returns `None` if that command does
+    /// not support these operations.
     fn write(&self) -> Option<String>;
 
-    /// A request in words.
+    /// Renders a request in human-readable form.
     ///
     /// # Errors
-    /// Why these bytes are not a request.
+    /// Returns an error if the bytes are not a valid request.
     fn request(&self, request: &[u8]) -> Result<String, String>;
 
-    /// The request as a command of the [key-value store](crate::kv), if it is one.
+    /// Decodes the request as a [key-value store](crate::kv) command, if it is one.
     fn command(&self, request: &[u8]) -> Option<Command>;
 
-    /// An answer in words.
+    /// Renders a response in human-readable form.
     ///
     /// # Errors
-    /// Why these bytes are not an answer.
+    /// Returns an error if the bytes are not a valid response.
     fn answer(&self, answer: &[u8]) -> Result<String, String>;
 
-    /// Reads a request from its [words](Self::request), or from its bytes in hexadecimal digits.
+    /// Parses a request from its [human-readable form](Self::request) or from its hex-encoded
+    /// bytes.
     ///
     /// # Errors
-    /// Why this text is not a request.
+    /// Returns an error if the string is not a valid request.
     fn parse(&self, text: &str) -> Result<Bytes, String>;
 }
 
@@ -106,10 +110,10 @@ impl Fork for dyn Recorder {
     }
 }
 
-/// Makes a recorder for each run.
+/// A factory that creates a recorder for each run.
 pub type MakeRecorder = Arc<dyn Fn() -> Box<dyn Recorder> + Send + Sync>;
 
-/// A new recorder for clients with this workload.
+/// Creates a recorder for clients that use the given workload.
 pub fn recorder<W: Workload>(workload: W) -> Box<dyn Recorder> {
     Box::new(Recorded::new(workload))
 }
@@ -180,7 +184,7 @@ impl<W: Workload> Recorder for Recorded<W> {
 
     fn invoke(&mut self, client: ClientId, request: &[u8], now: Time) -> OperationId {
         let input =
-            W::decode_input(request).unwrap_or_else(|error| panic!("a client asks for nothing: {error}"));
+            W::decode_input(request).unwrap_or_else(|error| panic!("invalid client request: {error}"));
         recorded(self.history.invoke(linearizability::ClientId(client.0), input, now.0))
     }
 
@@ -287,7 +291,7 @@ impl<W: Workload> Recorder for Recorded<W> {
 /// Recording never fails, because a client has one operation open at a time, and ends each
 /// operation that it has begun.
 fn recorded<T>(result: Result<T, RecordError>) -> T {
-    result.unwrap_or_else(|error| panic!("a client's record does not fit its history: {error}"))
+    result.unwrap_or_else(|error| panic!("a client event is inconsistent with the history: {error}"))
 }
 
 fn explain<I: fmt::Display, O: fmt::Display>(
@@ -301,22 +305,22 @@ fn explain<I: fmt::Display, O: fmt::Display>(
             history.operations().iter().filter(|other| other.client == *client && other.id <= *id).count();
         let ending = match ending {
             Ending::Completed { event, output, .. } if *event <= violation.first_bad => {
-                format!("was told `{output}`")
+                format!("received `{output}`")
             }
             Ending::Failed { event } if *event <= violation.first_bad => "was refused".to_owned(),
-            _ => "has no answer yet".to_owned(),
+            _ => "has no response yet".to_owned(),
         };
-        format!("c{} #{number} asked `{input}` and {ending}", client.0)
+        format!("c{} #{number} sent `{input}` and {ending}", client.0)
     };
     let last = history.events().get(violation.first_bad.0 as usize - 1);
     let last = last.and_then(|event| history.operation(event.operation)).map(told);
-    let last = last.unwrap_or_else(|| "an operation came out otherwise than it could".to_owned());
+    let last = last.unwrap_or_else(|| "an operation returned an impossible result".to_owned());
     let proof = violation.core.iter().filter_map(|id| history.operation(*id));
     let proof = proof.map(|operation| format!("\n  {}", told(operation))).collect::<String>();
-    let these = if proof.is_empty() { "" } else { "\nthese operations prove it, whatever the others did:" };
+    let these = if proof.is_empty() { "" } else { "\nthese operations alone prove the violation:" };
     let keys = violation.keys.join(", ");
     let refusal = wrongly_refused.and_then(|id| history.operation(id)).map(told);
     let refusal =
         refusal.map(|refused| format!("\n{refused}, but it seems to have taken effect")).unwrap_or_default();
-    format!("{last}, which no order of the operations on {keys} explains{these}{proof}{refusal}")
+    format!("{last}, which no ordering of the operations on {keys} can explain{these}{proof}{refusal}")
 }

@@ -1,9 +1,9 @@
-//! What clients ask for, and what the answers mean.
+//! Workloads, which generate client operations and interpret the responses.
 //!
-//! The simulator sees the requests and answers of a state machine only as bytes. A [`Workload`]
-//! gives them their meaning: it chooses the next operation, encodes it, reads the answer, and has
-//! the specification with which the history is checked. To test your own state machine, implement a
-//! `Workload` for it.
+//! The simulator treats a state machine's requests and responses as opaque bytes. A [`Workload`]
+//! gives them meaning: it chooses and encodes the next operation, decodes the response, and
+//! provides the specification that the history is checked against. To test your own state machine,
+//! implement a `Workload` for it.
 
 use std::{fmt, hash::Hash};
 
@@ -19,48 +19,50 @@ use crate::environment::{
     kv::{self, Command, KeyValue, Reply},
 };
 
-/// What a workload can use to choose the next operation.
+/// The context available to a workload when it chooses the next operation.
 #[derive(Debug)]
 pub struct Turn<'a> {
     /// The client.
     pub client: ClientId,
-    /// The sequence number of the request, from 1. Together with the client, it is unique in a run.
+    /// The sequence number of the request, starting at 1. The client and sequence number together
+    /// are unique within a run.
     pub sequence: u64,
-    /// The client's options. The options for keys, values and kinds of operations are meant for the
-    /// key-value store. Other workloads may use these options as they like.
+    /// The client's options. The key, value and operation mix options are designed for the
+    /// key-value store, but other workloads are free to interpret them in their own way.
     pub options: &'a ClientOptions,
     pub(super) choices: &'a mut Choices,
 }
 
 impl Turn<'_> {
-    /// A number below `bound`; 0 is the mildest choice. Choices with one label do not change the
-    /// choices with another label. The labels for this are [`labels::CLIENT_OPERATION`],
-    /// [`labels::CLIENT_KEY`] and [`labels::CLIENT_VALUE`].
+    /// Returns a number less than `bound`, where 0 is the mildest choice. Choices with different
+    /// labels are independent. Use the labels [`labels::CLIENT_OPERATION`], [`labels::CLIENT_KEY`]
+    /// and [`labels::CLIENT_VALUE`].
     ///
     /// # Panics
-    /// When `bound` is 0.
+    /// Panics if `bound` is 0.
     pub fn choose(&mut self, label: Label, bound: u64) -> u64 {
         self.choices.choose(Site::of(label, self.client.0), bound)
     }
 }
 
-/// The operations of a state machine, and how its clients use them. Every client has its own copy.
+/// Defines a state machine's operations and how clients use them. Each client has its own copy of
+/// the workload.
 pub trait Workload: Clone + fmt::Debug + Send + Sync + 'static {
-    /// A request.
+    /// The request type.
     type Input: Clone + fmt::Debug + fmt::Display + Ord + Hash + Send + Sync;
-    /// An answer.
+    /// The response type.
     type Output: Clone + fmt::Debug + fmt::Display + Eq + Hash + Send + Sync;
-    /// Says which answers are correct. A specification is written without looking at the
-    /// implementation.
+    /// Defines which responses are correct. The specification should be written independently of
+    /// the implementation.
     type Specification: Specification<Input = Self::Input, Output = Self::Output>;
 
-    /// The specification with which the history of all clients is checked.
+    /// Returns the specification that the combined history of all clients is checked against.
     fn specification(&self) -> Self::Specification;
 
-    /// The client's next request.
+    /// Generates the client's next request.
     fn next(&mut self, turn: &mut Turn<'_>) -> Self::Input;
 
-    /// Takes note of an answer, for later requests.
+    /// Observes a response, so that later requests can depend on it.
     fn learn(&mut self, input: &Self::Input, output: &Self::Output) {
         let _ = (input, output);
     }
@@ -71,32 +73,32 @@ pub trait Workload: Clone + fmt::Debug + Send + Sync + 'static {
     /// Decodes a request.
     ///
     /// # Errors
-    /// Why these bytes are not a request.
+    /// Returns an error if the bytes are not a valid request.
     fn decode_input(bytes: &[u8]) -> Result<Self::Input, String>;
 
-    /// Reads a request in a scenario. A workload may use its own words, such as those in which it
-    /// displays requests. By default, a scenario has the encoded request in hexadecimal digits.
+    /// Parses a request from a scenario. A workload can define its own syntax, such as the one it
+    /// uses to display requests. By default, the string is the encoded request in hexadecimal.
     ///
     /// # Errors
-    /// Why this text is not a request.
+    /// Returns an error if the string is not a valid request.
     fn parse(text: &str) -> Result<Self::Input, String> {
         let digits = text.as_bytes().chunks(2).map(|pair| str::from_utf8(pair).ok());
         let bytes = digits.map(|pair| u8::from_str_radix(pair?, 16).ok()).collect::<Option<Vec<_>>>();
-        Self::decode_input(&bytes.ok_or("expected the request as it travels, in hexadecimal digits")?)
+        Self::decode_input(&bytes.ok_or("expected the encoded request in hexadecimal")?)
     }
 
-    /// Decodes an answer.
+    /// Decodes a response.
     ///
     /// # Errors
-    /// Why these bytes are not an answer.
+    /// Returns an error if the bytes are not a valid response.
     fn decode_output(bytes: &[u8]) -> Result<Self::Output, String>;
 
-    /// What is recorded for an answer that cannot be decoded. The specification must reject this
-    /// output for every request.
+    /// Returns the placeholder that is recorded for a response that cannot be decoded. The
+    /// specification must reject this output for every request.
     fn unreadable() -> Self::Output;
 
-    /// The history as a file for `wavetank check`. `None` if that command does not know these
-    /// operations.
+    /// Exports the history in the format of `wavetank check`. Returns `None` if that command does
+    /// not support these operations.
     fn write_history(history: &History<Self::Input, Self::Output>) -> Option<String> {
         let _ = history;
         None
@@ -162,8 +164,8 @@ impl Workload for KvWorkload {
 
     fn decode_input(bytes: &[u8]) -> Result<Command, String> {
         match kv::decode(bytes)? {
-            Command::GetAll { keys } if keys.is_empty() => Err("names no key".to_owned()),
-            Command::PutAll { values } if values.is_empty() => Err("names no key".to_owned()),
+            Command::GetAll { keys } if keys.is_empty() => Err("contains no keys".to_owned()),
+            Command::PutAll { values } if values.is_empty() => Err("contains no keys".to_owned()),
             command => Ok(command),
         }
     }

@@ -1,4 +1,4 @@
-//! A disk for blocking code: its files have names in folders, and there is one operation at a time.
+//! Disk support for blocking code, which uses directories and performs one operation at a time.
 
 use wavetank_process::{
     disk::{FileName, RequestId},
@@ -32,8 +32,8 @@ pub(super) fn number_of(name: &FileName) -> Option<u64> {
 }
 
 impl SectorDisk {
-    /// Takes an operation of blocking code, and says when it completes. A sync takes as long as any
-    /// other request. All other operations reach only the page cache, and take a fraction of that
+    /// Submits an operation from blocking code and returns its completion time. A sync has the full
+    /// request latency. All other operations only touch the page cache and take a fraction of that
     /// time.
     pub fn submit_blocking(
         &mut self,
@@ -56,10 +56,7 @@ impl SectorDisk {
             return self.begin(id, name_of(file), operation, completes);
         }
         let previous = self.naming.replace((id, operation));
-        assert!(
-            previous.is_none(),
-            "a program that blocks has asked for {id:?} before {previous:?} was done"
-        );
+        assert!(previous.is_none(), "blocking code submitted {id:?} before {previous:?} had completed");
         completes
     }
 
@@ -82,7 +79,7 @@ impl SectorDisk {
         }
     }
 
-    /// The files that blocking code finds when it starts.
+    /// Returns the files that blocking code sees when it starts.
     pub fn process_files(&self) -> Files {
         let mut names = self.names.clone();
         let files: Vec<u64> = names.used().into_iter().filter(|node| !names.is_folder(*node)).collect();
@@ -98,14 +95,14 @@ impl SectorDisk {
         files
     }
 
-    /// A disk without faults that holds only what would certainly survive a loss of power here.
-    /// Everything on it is durable.
+    /// Returns a fault-free copy of this disk that contains only the data guaranteed to survive a
+    /// power loss. All data in the copy is durable.
     pub fn after_power_loss(&self) -> Self {
         self.copy(|file| &file.content.on_disk, false)
     }
 
-    /// A disk without faults that holds everything that a process would find here if it started
-    /// now.
+    /// Returns a fault-free copy of this disk that contains all the data a process would see if it
+    /// started now.
     pub fn after_kill(&self) -> Self {
         self.copy(|file| &file.content.now, true)
     }

@@ -1,4 +1,4 @@
-//! One file of a disk: its two images, and the requests under way.
+//! A single file on a disk, with its cached and durable images and its in-flight requests.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -99,7 +99,7 @@ impl File {
         if let Edit::Write(_, bytes) = &edit {
             if MAX_FILE_BYTES < end {
                 return Err(format!(
-                    "no space left: the file would grow to {end} bytes, over {MAX_FILE_BYTES}"
+                    "no space left: the file would grow to {end} bytes, but the limit is {MAX_FILE_BYTES}"
                 ));
             }
             if bytes.is_empty() {

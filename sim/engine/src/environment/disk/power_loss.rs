@@ -1,4 +1,4 @@
-//! Decides what is left of unsynced data after a loss of power.
+//! Decides which unsynced data survives a power loss.
 
 use ron::value::RawValue;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, de::IntoDeserializer as _};
@@ -10,37 +10,38 @@ use wavetank_process::{
     fs::disk::{Decide, Extent, overwrite},
 };
 
-/// What happens to a sector that is not durable when the power fails.
+/// The outcome of a power loss for a sector that is not durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Fate {
     /// The sector reaches the disk anyway.
     Kept,
-    /// The sector has its old content, or is missing.
+    /// The sector keeps its old contents, or is missing.
     Lost,
-    /// The sector has its new content up to some byte, and its old content after that.
+    /// The sector has its new contents up to some byte, and its old contents after that.
     Torn,
-    /// It is chosen at random, like that of everything else that was not synced.
+    /// The outcome is chosen at random, as it is for all other unsynced data.
     Chosen,
 }
 
-/// What happens to everything that was not synced: first to names, in the order of their changes,
-/// then to lengths and sectors, ordered by the names of their files and their positions. The first
-/// fate is for the first of these, and so on. The last fate is also for everything after it.
+/// The outcomes of a power loss for all unsynced data. They are assigned first to directory
+/// changes, in the order they were made, and then to file lengths and sectors, ordered by file name
+/// and offset. If there are more items than fates, the last fate applies to all remaining items.
 ///
-/// On a [strict](DiskOptions::strict) disk, a whole file has one fate. If it is torn, it lacks every
-/// other sector.
+/// On a [strict](DiskOptions::strict) disk, each fate applies to a whole file. A torn file is
+/// missing every other sector.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fates(Vec<Fate>);
 
 impl Fates {
-    /// These fates. `None` if the list is empty, or if only some of the fates are to be chosen.
+    /// Creates a list of fates. Returns `None` if the list is empty, or if it combines
+    /// [`Fate::Chosen`] with further fates.
     pub fn new(fates: Vec<Fate>) -> Option<Self> {
         let is_mixed = 1 < fates.len() && fates.contains(&Fate::Chosen);
         if fates.is_empty() || is_mixed { None } else { Some(Self(fates)) }
     }
 
-    /// These fates, unless they are to be chosen.
+    /// Returns the fates, or `None` if they are to be chosen at random.
     pub fn given(&self) -> Option<Self> {
         Some(self.clone()).filter(|fates| !fates.0.contains(&Fate::Chosen))
     }
@@ -51,13 +52,13 @@ impl Fates {
 }
 
 impl From<Fate> for Fates {
-    /// The same fate for everything.
+    /// Applies the same fate to all unsynced data.
     fn from(fate: Fate) -> Self {
         Self(vec![fate])
     }
 }
 
-/// Written as a single word, or as a list.
+/// Serialized as either a single word or a list.
 impl Serialize for Fates {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self.0[..] {
@@ -77,7 +78,7 @@ impl<'de> Deserialize<'de> for Fates {
         let fate = |word: &&RawValue| Fate::deserialize(word.trim().get_ron().into_deserializer());
         let fates = words.iter().map(fate).collect::<Result<_, _>>()?;
         Self::new(fates).ok_or_else(|| {
-            de::Error::custom("expected `chosen` alone, or `kept`, `lost` and `torn`, at least once")
+            de::Error::custom("expected either `chosen` alone, or one or more of `kept`, `lost` and `torn`")
         })
     }
 }

@@ -1,40 +1,42 @@
-//! Counts how often each fault of the network took effect.
+//! Counters for network faults.
 
 use serde::Serialize;
 
-/// How often each network fault took effect: an endpoint missed a message, or got one late or
-/// twice. The network does not know whether the endpoint was up.
+/// Counts how often each network fault took effect, meaning that an endpoint missed a message or
+/// received it late or twice. The counts include endpoints that were down, because the network does
+/// not track this.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct NetworkCounters {
-    /// Messages sent, without copies.
+    /// Messages sent, excluding copies.
     pub sent: u64,
-    /// Messages delivered, with copies.
+    /// Messages delivered, including copies.
     pub delivered: u64,
     /// Messages lost at random, on a link that was neither cut nor full.
     pub lost: u64,
-    /// Deliveries of a message that had been delivered before.
+    /// Repeated deliveries of a message.
     pub duplicated: u64,
     /// Messages that arrived after a message that was sent later on the same link.
     pub reordered: u64,
-    /// Messages sent into a cut link.
+    /// Messages sent on a cut link.
     pub cut_at_send: u64,
-    /// Messages in flight whose link was cut when they were due.
+    /// In-flight messages whose link was cut when they became due.
     pub cut_in_flight: u64,
-    /// Messages in flight that arrived although their link was cut.
+    /// In-flight messages that were delivered even though their link was cut.
     pub spared_by_cut: u64,
-    /// Messages sent into a full link.
+    /// Messages sent on a full link.
     pub queue_full: u64,
-    /// Messages and copies that take longer because of their [priority](super::NetworkOptions::priorities).
+    /// Messages and copies that were delayed because of their
+    /// [priority](super::NetworkOptions::priorities).
     pub slowed: u64,
 }
 
 impl NetworkCounters {
-    /// Adds other counters.
+    /// Adds another set of counters to this one.
     pub fn add(&mut self, other: Self) {
         *self = self.combined(other, |one, other| one + other);
     }
 
-    /// How much each counter has grown since `earlier`.
+    /// Returns the increase in each counter since `earlier`.
     #[must_use]
     pub fn since(self, earlier: Self) -> Self {
         self.combined(earlier, |now, earlier| now - earlier)

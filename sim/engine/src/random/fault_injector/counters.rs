@@ -1,4 +1,4 @@
-//! Counters of the faults of a run.
+//! Per-run fault counters.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,16 +7,16 @@ use crate::{
     environment::disk::DiskCounters,
 };
 
-/// How often a fault was planned, was injected, and took effect.
+/// Counts how often a fault was planned, was injected, and took effect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FaultCounters {
-    /// How often the fault was planned. For a fault with a rate, the number of runs in which the
-    /// rate was not zero.
+    /// The number of times the fault was planned. For a rate-based fault, this is the number of
+    /// runs with a nonzero rate.
     pub armed: u64,
-    /// How often the fault was injected.
+    /// The number of times the fault was injected.
     pub fired: u64,
-    /// How often the fault took effect.
+    /// The number of times the fault took effect.
     pub effective: u64,
 }
 

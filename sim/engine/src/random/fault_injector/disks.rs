@@ -1,29 +1,30 @@
-//! Disks that fail, fill up or become slow for a while, and disks with corrupted data.
+//! Disk faults: temporarily failing, full or slow disks, and data corruption.
 //!
-//! After a failed write or sync it is unknown what is durable. So a replica halts. An operator
-//! repairs the disk and restarts the server, which has to continue from what the disk holds. On a
-//! repaired disk, a process must not halt. Disks below blocking code fail only at syncs. When any
-//! other operation is simulated, such code has already run to completion.
+//! After a failed write or sync, a replica cannot know which data is durable, so it halts. An
+//! operator then repairs the disk and restarts the server, which must recover from whatever the
+//! disk contains. A process must not halt on a repaired disk. For blocking code, only syncs can
+//! fail, because the code has already run to completion by the time any other operation is
+//! simulated.
 //!
-//! When durable data is corrupted, the server halts permanently, unless everything that it has
-//! promised is still there:
+//! When durable data is corrupted, the server halts permanently unless all the data it has promised
+//! to keep is intact:
 //!
-//! | corrupted | the server |
+//! | corrupted data | server behaviour |
 //! |---|---|
-//! | what no reader needs: the padding of a frame, a file that the log has left, an outdated snapshot | continues |
-//! | a frame of the log, or the snapshot that it names | halts, and says which of them is corrupted |
-//! | what was written last | would take the damage for a torn tail, and forget the data. So random runs never corrupt it |
+//! | unused data: frame padding, an obsolete log file, an outdated snapshot | continues |
+//! | a log frame, or the snapshot that the log references | halts and reports which one is corrupted |
+//! | the most recent write | would discard it as a torn tail, so random runs never corrupt it |
 //!
-//! The last row is a limit of any log in a single file, as the documentation of `raft-wal`
-//! explains. The checks demand that a server which continues has lost nothing. They accept a server
-//! that halts without need.
+//! The last row is a limitation of any single-file log, as explained in the `raft-wal`
+//! documentation. The checks require that a server which continues has lost no data, but they allow
+//! a server to halt unnecessarily.
 //!
-//! A server that has halted permanently can no longer read its vote and its log. With an empty disk
-//! it could vote a second time in a term, and its old acknowledgements are still counted. So it
-//! stays down, and an operator replaces it by a spare server with another id, as with etcd. That is
-//! safe for any number of servers. To commit anything, the other members have to be a quorum. So
-//! there is at most one lost member at a time. A member is lost only while no change of members is
-//! undecided, and the next change removes this member.
+//! A server that has halted permanently can no longer read its vote or its log. If it restarted
+//! with an empty disk, it could vote twice in the same term, and its old acknowledgements would
+//! still be counted. It therefore stays down, and an operator replaces it with a spare server that
+//! has a different id, as in etcd. This is safe for any number of servers. However, the remaining
+//! members must form a quorum to commit anything, so at most one member is lost at a time. A member
+//! is only lost while no membership change is pending, and the next change removes it.
 
 use wavetank_process::raft_core::NodeId;
 

@@ -1,5 +1,5 @@
-//! Holds back messages of one kind until there is a new leader. When they arrive, their content is
-//! outdated.
+//! Holds back messages of one kind until a new leader is elected, so that they are stale when they
+//! arrive.
 
 use wavetank_process::raft_core::NodeId;
 

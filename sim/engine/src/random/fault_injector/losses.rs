@@ -1,10 +1,11 @@
-//! A server is lost permanently, when the phase with faults ends.
+//! Permanently takes down one server at the end of the fault phase.
 //!
-//! In half of the runs, the lost server is one that is already down, or any server. In the other
-//! half, two leaders fail one after the other. The first leader is cut off, and may append entries
-//! that no other server gets. As soon as its successor is elected, the successor is lost, with all
-//! messages that it has just sent. Then the first leader restarts. This leader may now have the
-//! longest log, while the others are in a later term: they can only elect a leader together.
+//! In half of the runs, the lost server is one that is already down, or a random one otherwise. In
+//! the other half, two leaders fail in succession. The first leader is partitioned off and may
+//! append entries that no other server receives. As soon as its successor is elected, the successor
+//! is lost along with all the messages it has just sent. The first leader then restarts. It may now
+//! have the longest log while the others are in a later term, so they can only elect a leader
+//! together.
 
 use wavetank_process::raft_core::{LogIndex, NodeId};
 

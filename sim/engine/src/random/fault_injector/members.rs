@@ -1,10 +1,10 @@
-//! An operator who changes the members, one by one and jointly, while everything else goes on.
-//! `process/src/replica/branches.rs` names each kind of change, and counts how often it took
-//! effect.
+//! Simulates an operator who makes single-server and joint membership changes while the cluster is
+//! running. Each kind of change has a name in `process/src/replica/branches.rs`, under which its
+//! occurrences are counted.
 //!
-//! Removed servers keep running and keep their disks. They may disturb the others, and join again.
-//! If an implementation has no protection against that, the operator [switches them
-//! off](wavetank_process::RemovedServer::SwitchedOff), and on again when they join.
+//! Removed servers keep running and keep their disks, so they can disrupt the others and may later
+//! rejoin. If an implementation has no protection against such disruption, the operator [shuts them
+//! down](wavetank_process::RemovedServer::SwitchedOff) and starts them again when they rejoin.
 
 use wavetank_process::{
     Control,

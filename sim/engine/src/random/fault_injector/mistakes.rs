@@ -1,8 +1,8 @@
-//! Servers that their operator starts with a wrong disk, or with other founding members.
+//! Operator errors: starting a server with the wrong disk or the wrong initial members.
 //!
-//! Random runs make only those mistakes that an implementation
-//! [notices](wavetank_process::Semantics::notices). The server then refuses to serve, and some time
-//! later the operator corrects the mistake.
+//! Random runs only inject the errors that an implementation
+//! [detects](wavetank_process::Semantics::notices). The server then refuses to serve until the
+//! operator corrects the error some time later.
 
 use wavetank_process::{OperatorMistake, raft_core::NodeId};
 

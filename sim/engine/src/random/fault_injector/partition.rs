@@ -1,4 +1,4 @@
-//! The shapes of network partitions, as lists of directed links to cut.
+//! Network partition topologies, expressed as lists of directed links to cut.
 
 use super::{Fault, Proof};
 use crate::{

@@ -1,11 +1,12 @@
-//! Holds threads of the servers between their critical sections.
+//! Preempts server threads between their critical sections.
 //!
-//! A held thread does harm only if its server changes meanwhile, and other faults bring that about. So
-//! preemption does not take turns with them: in a run that has it, every server waits for threads at a few
-//! places all the time, and most threads are held until their server has another term or role.
+//! A preempted thread only causes harm if its server's state changes in the meantime, which is what
+//! other faults bring about. Preemption therefore runs concurrently with those faults. In a run
+//! with preemption, every server always has a few preemption points armed, and most preempted
+//! threads stay suspended until their server's term or role changes.
 //!
-//! Each place that the run has come to is as likely as any other. A draw for each lock that is taken would
-//! nearly always hit the loops that run all the time, and hardly ever the code of an election.
+//! Every place that the run has reached is equally likely to be chosen. Making a random choice at
+//! each lock acquisition would almost always hit the hot loops, and hardly ever the election code.
 
 use litemap::LiteMap;
 use wavetank_process::{Observation, raft_core::NodeId};

@@ -1,8 +1,10 @@
-//! A quiet period: no new faults strike, and the cluster has to recover from the old ones.
+//! Quiet periods, during which no new faults are injected and the cluster must recover from earlier
+//! ones.
 //!
-//! Recovery is checked only at the end of a run, in the recovery phase. So if the cluster takes too
-//! long in a quiet period, the run goes to its recovery phase at once. A cluster can get stuck in
-//! many ways, and each quiet period is one more chance to notice this.
+//! Recovery is only checked in the recovery phase at the end of a run. If the cluster takes too
+//! long to recover during a quiet period, the run therefore enters its recovery phase immediately.
+//! A cluster can get stuck in many ways, and each quiet period is another opportunity to detect
+//! this.
 
 use wavetank_process::raft_core::LogIndex;
 

@@ -1,19 +1,18 @@
-//! The requests that follow a fault. They come from an operator, or from the library that sends the
-//! servers' messages.
+//! Requests that an operator or the transport library issues in response to a fault.
 //!
 //! | fault | request |
 //! |---|---|
 //! | the leader crashes or pauses | the other servers forget this leader, or one of them campaigns |
-//! | a link is cut | the sender gets the information that the receiver is unreachable |
+//! | a link is cut | the sender is notified that the receiver is unreachable |
 //! | a disk is full | the server takes a snapshot and compacts its log |
 //!
-//! A server may refuse any of these requests. They are part of the fault, and not counted as
-//! faults.
+//! A server may refuse any of these requests. They are considered part of the fault and are not
+//! counted separately.
 //!
-//! Random runs have to use every operation of an implementation. So add a request here for a new
-//! operation, unless something else already leads to it. Then add a line to
-//! `wavetank/tests/seeds/random.rs` or `wavetank/tests/programs/any_language.rs` that says what proves that the
-//! operation took effect.
+//! Random runs must exercise every operation that an implementation supports. When you add an
+//! operation, add a request for it here unless something else already triggers it. Then add a line
+//! to `wavetank/tests/seeds/random.rs` or `wavetank/tests/programs/any_language.rs` that verifies
+//! that the operation took effect.
 
 use wavetank_process::{Control, Role, raft_core::NodeId};
 

@@ -1,10 +1,11 @@
-//! A leader is deposed and leads again. Only then does it get the answers to messages of its first
-//! leadership.
+//! Deposes a leader and lets it regain leadership before it receives the replies from its earlier
+//! term.
 //!
-//! The messages on their way to the leader are held. Then the leader hands over its leadership, or
-//! is cut off until another server leads, which may lack the last entries. The successor gets an
-//! order to hand the leadership back. This fault is needed besides [`held`](super::held): messages
-//! that are held only until the next election would arrive at a follower.
+//! The in-flight messages to the leader are held back. The leader then either transfers leadership
+//! or is partitioned off until another server, which may lack the latest entries, is elected. The
+//! successor is asked to transfer leadership back. This fault is needed in addition to
+//! [`held`](super::held), because messages that are only held until the next election would arrive
+//! at a follower.
 
 use wavetank_process::{Control, raft_core::NodeId};
 

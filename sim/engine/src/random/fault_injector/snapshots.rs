@@ -1,9 +1,9 @@
-//! Cuts the power of a follower that has received a snapshot, before the snapshot is durable.
+//! Injects a power loss on a follower that has received a snapshot but not yet made it durable.
 //!
-//! The leader may already know that the snapshot has arrived, and the follower comes back without it.
-//! This moment is short, and many runs never have it. A power loss that waited for it would often
-//! not strike at all. So a power loss that is planned for later strikes early instead, and the run
-//! has as many faults as before.
+//! The leader may already have been told that the snapshot arrived, while the follower restarts
+//! without it. This window is short and does not occur in many runs, so a power loss that waited
+//! for it would often never be injected. Instead, a power loss that was planned for later is
+//! brought forward, which keeps the total number of faults unchanged.
 
 use super::{Fault, FaultCounters, FaultInjector, FaultKind, Planned, Proof};
 use crate::{

@@ -1,5 +1,4 @@
-//! Sums up the counters of a run: those of the injector, and those of the network, the disks and the
-//! clocks.
+//! Combines a run's fault counters from the injector, the network, the disks and the clocks.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +9,8 @@ use crate::{
 };
 
 impl FaultInjector {
-    /// The counters of all faults, including those of the network, the disks and the clocks. They
-    /// are complete when the run is over.
+    /// Returns the counters for all faults, including network, disk and clock faults. The counts
+    /// are only complete once the run has ended.
     pub fn counters(&self, cluster: &Cluster) -> BTreeMap<String, FaultCounters> {
         let mut counters: BTreeMap<String, FaultCounters> =
             inserted(self.counters.iter().map(|(name, counters)| ((*name).to_owned(), *counters)));

@@ -1,13 +1,16 @@
-//! Runs of short terms. In other runs servers wait for timers, and most events are heartbeats. Here no
-//! time passes: a candidate that can win is elected by the few servers that hear it, does a few
-//! things, and is cut off at any moment. What was not delivered may arrive in a later term.
+//! Runs that consist of short terms. In ordinary runs, servers wait for timers and most events are
+//! heartbeats. In these runs no time passes. A candidate that can win is elected by the few servers
+//! it can reach, performs a few actions, and is cut off at an arbitrary point. Undelivered messages
+//! may arrive in a later term.
 //!
-//! So a few hundred events reach states that take other runs many thousands: logs that differ in
-//! several terms, changes of members that are taken back, replies from three leaders ago. The choices
-//! look at the state of the cluster, since blind ones seldom elect a leader.
+//! As a result, a few hundred events can reach states that take many thousands in ordinary runs,
+//! such as logs that diverge across several terms, membership changes that are rolled back, and
+//! replies from three leaders ago. The choices take the cluster state into account, because purely
+//! random ones rarely elect a leader.
 //!
-//! Everything is done by [actions](crate::action), so these runs are recorded, played and shrunk like
-//! all others. The other faults of the budget only say which kinds of things happen.
+//! Everything is done through [actions](crate::action), so these runs are recorded, replayed and
+//! shrunk like any other. The other faults in the budget only determine which kinds of actions can
+//! occur.
 
 use wavetank_process::{Control, raft_core::NodeId};
 

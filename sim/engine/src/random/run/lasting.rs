@@ -1,9 +1,10 @@
-//! A fault that stays. In some runs, the recovery phase ends with as many faulty servers as Raft tolerates.
+//! Lasting faults. In some runs, the recovery phase ends with as many faulty servers as Raft can
+//! tolerate.
 //!
-//! Such a server is up, but its disk, its links or its process do not work as they should. The others
-//! must go on: elect a leader, answer clients that write all the time, and remove a faulty server.
-//! Nothing is demanded of the faulty ones. [`LastingFault`] says what the Raft paper and the
-//! dissertation promise.
+//! These servers are running, but their disks, links or processes are malfunctioning. The remaining
+//! servers must still elect a leader, serve clients that write continuously, and remove a faulty
+//! server. The faulty servers are not required to make progress. See [`LastingFault`] for the
+//! guarantees made by the Raft paper and the dissertation.
 
 use wavetank_process::{
     LastingFault,

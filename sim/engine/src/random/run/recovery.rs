@@ -1,7 +1,7 @@
-//! The recovery phase: what a cluster has to do once all faults are healed.
+//! The recovery phase, which checks that the cluster makes progress once all faults are healed.
 //!
-//! In some runs one server stays down, and the others have to recover without it. This finds bugs
-//! in which two servers refuse each other's log. A third server could hide such a bug.
+//! In some runs, one server stays down and the others must recover without it. This exposes bugs in
+//! which two servers reject each other's logs, which a third server could otherwise mask.
 
 use std::{collections::BTreeSet, iter, slice};
 
@@ -67,7 +67,7 @@ const STEPS: [RecoveryStep; 22] = [
     Run::serve_new_clients,
 ];
 
-/// How many of these steps it takes until the cluster has served new clients.
+/// The number of recovery steps up to and including the one that serves new clients.
 pub const STEPS_UNTIL_SERVICE: usize = 5;
 
 /// How long a working leader must keep leading after the recovery, in multiples of the longest

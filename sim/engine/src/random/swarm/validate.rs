@@ -1,8 +1,8 @@
-//! Which configurations can run. Everything that takes a configuration from outside checks it here
-//! first: saved runs, scenarios, fault models and the harness.
+//! Validates run configurations. All externally supplied configurations are checked here first,
+//! whether they come from saved runs, scenarios, fault models or the harness.
 //!
-//! A run with a valid configuration ends. If it has a violation, the implementation is wrong and
-//! not the configuration.
+//! A run with a valid configuration always terminates, and any violation it finds is the fault of
+//! the implementation rather than the configuration.
 
 use std::fmt::Display;
 
@@ -15,23 +15,23 @@ use crate::{
     random::model::ChosenAmounts,
 };
 
-/// An option that makes no sense.
+/// The error returned for an invalid option.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{option}` {problem}")]
 pub struct Unrunnable {
-    /// The path of the option, with dots between the names.
+    /// The dot-separated path of the option.
     pub option: String,
-    /// What is wrong with the option, and what is expected.
+    /// A description of the problem and of the expected value.
     pub problem: String,
 }
 
 impl Unrunnable {
-    /// An error about this option.
+    /// Creates an error for the given option.
     pub fn new(option: &str, problem: impl Into<String>) -> Self {
         Self { option: option.to_owned(), problem: problem.into() }
     }
 
-    /// The name of the option without its path.
+    /// Returns the name of the option without its path.
     pub fn name(&self) -> &str {
         self.option.rsplit('.').next().unwrap_or(&self.option)
     }
@@ -47,7 +47,7 @@ const MAX_EVENTS: u64 = 1 << 20;
 /// The most faults of one kind. After every event, the injector looks at each fault that waits for
 /// its moment.
 const MAX_FAULTS: u64 = 1_000;
-/// The longest time that a message or a client may take, and the longest jump of a clock.
+/// The upper limit for message latencies, client timeouts and pauses, and clock jumps.
 pub const MAX_SPAN: Span = Span::from_secs(3_600);
 /// The shortest and the longest tick.
 const MIN_TICK: Span = Span::from_millis(1);
@@ -61,17 +61,16 @@ const MIN_ELECTION_TIMEOUT: Span = Span::from_millis(10);
 const MAX_DRIFT: i64 = 500_000;
 
 impl RunOptions {
-    /// Whether a run with this configuration is possible. The names of the implementations are not
-    /// checked here.
+    /// Checks that this configuration can be run. Implementation names are not checked.
     ///
     /// # Errors
-    /// When an option makes no sense.
+    /// Returns an error if an option is invalid.
     pub fn validate(&self) -> Result<(), Unrunnable> {
         let Self { programs: _, tank: cluster, faults } = self;
         cluster.validate()?;
         let timeout = cluster.tick * cluster.raft.election_timeout_ticks;
         expect("tank.raft.election_timeout_ticks", MIN_ELECTION_TIMEOUT <= timeout, || {
-            format!("makes {timeout}; expected {MIN_ELECTION_TIMEOUT} or more")
+            format!("results in a timeout of {timeout}; expected {MIN_ELECTION_TIMEOUT} or more")
         })?;
         // Disk requests that are under way when the recovery phase begins must end within it.
         let longest = cluster.longest_election_timeout();
@@ -86,7 +85,7 @@ impl RunOptions {
         let clients = cluster.clients.len() as u64;
         let keys = cluster.clients.iter().map(|client| client.keys).min().unwrap_or(1);
         expect("tank.clients", clients <= keys.saturating_mul(MAX_CLIENTS_PER_KEY), || {
-            format!("are {clients} with {keys} keys; expected at most {MAX_CLIENTS_PER_KEY} for each key")
+            format!("has {clients} clients for {keys} keys; expected at most {MAX_CLIENTS_PER_KEY} per key")
         })?;
         within("faults.events", faults.events, 1, MAX_EVENTS)?;
         let mut counts = faults.counts().into_iter();
@@ -95,10 +94,10 @@ impl RunOptions {
 }
 
 impl ClusterOptions {
-    /// Whether a cluster can be set up with these options.
+    /// Checks that a cluster can be created with these options.
     ///
     /// # Errors
-    /// When an option makes no sense.
+    /// Returns an error if an option is invalid.
     pub fn validate(&self) -> Result<(), Unrunnable> {
         let Self {
             voters,
@@ -122,7 +121,7 @@ impl ClusterOptions {
         within("tank.clients", clients.len() as u64, 0, MAX_SERVERS)?;
         clients.iter().try_for_each(validate_client)?;
         expect("tank.lasting_fault", lasting_fault.is_none_or(|fault| promises_progress(fault, raft)), || {
-            "needs other settings; expected `pre_vote` and `check_quorum`, or for a busy state machine `max_busy_ticks`".to_owned()
+            "requires `pre_vote` and `check_quorum`, or `max_busy_ticks` for a busy state machine".to_owned()
         })
     }
 }
@@ -146,16 +145,16 @@ fn validate_raft(raft: &RaftOptions) -> Result<(), Unrunnable> {
     let Some(margin) = tuning.lease_margin_ticks else { return Ok(()) };
     let lease = "tank.raft.tuning.lease_margin_ticks";
     expect(lease, raft.check_quorum, || {
-        "makes a lease; expected `check_quorum`, which it rests on".to_owned()
+        "enables leases, which require `check_quorum` to be enabled".to_owned()
     })?;
     within(lease, margin, 0, election_timeout_ticks - 2)
 }
 
 impl Action {
-    /// Whether the options in this action make sense.
+    /// Checks the options contained in this action.
     ///
     /// # Errors
-    /// When an option makes no sense.
+    /// Returns an error if an option is invalid.
     pub fn validate(&self) -> Result<(), Unrunnable> {
         match self {
             Self::AddClient(client) => validate_client(client),
@@ -221,7 +220,7 @@ fn validate_client(client: &ClientOptions) -> Result<(), Unrunnable> {
     let percent =
         client.read_percent.saturating_add(client.cas_percent).saturating_add(client.append_percent);
     expect("tank.clients.read_percent", percent <= 100, || {
-        format!("makes {percent} with cas_percent and append_percent; expected 100 at most")
+        format!("adds up to {percent} with cas_percent and append_percent; expected at most 100")
     })?;
     not_zero("tank.clients.values", client.values.unwrap_or(1))?;
     within("tank.clients.timeout", client.timeout, Span(1), MAX_SPAN)?;
@@ -249,17 +248,17 @@ fn not_zero(option: &str, value: u64) -> Result<(), Unrunnable> {
 const MAX_AMOUNT: u64 = 1 << 20;
 
 impl FaultModel {
-    /// Whether every configuration that can be chosen from this model is valid.
+    /// Checks that every configuration that can be chosen from this model is valid.
     ///
     /// # Errors
-    /// When a configuration is not valid. The error names the option.
+    /// Returns an error that names the offending option if any configuration is invalid.
     pub fn validate(&self) -> Result<(), Unrunnable> {
         for (name, amount) in self.amounts() {
             match amount.bounds() {
                 // The numbers 0 to 2 stand for the three possible effects of a failed sync.
                 Some((_, most)) if name == "failed_syncs" => within(name, most, 0, 2)?,
                 Some((_, most)) => within(name, most, 0, MAX_AMOUNT)?,
-                None => return Err(Unrunnable::new(name, "is empty; expected something to draw from")),
+                None => return Err(Unrunnable::new(name, "is empty; expected at least one value")),
             }
         }
         // Each option has a lower and an upper limit, so it is enough to check the extremes. Where

@@ -1,4 +1,4 @@
-//! Findings about a cluster that elects no leader, or keeps none.
+//! Diagnoses a cluster that fails to elect a leader, or fails to keep one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,21 +43,21 @@ pub(super) fn leaders_are_deposed(period: &Period<'_>) -> Option<Stall> {
         return None;
     }
     let Some(cause) = cause else {
-        let seen = format!("a leader steps down {times} times without a later term");
-        let rule = "a leader keeps leading while a majority answers it (dissertation, §6.2)";
+        let seen = format!("a leader steps down {times} times without seeing a higher term");
+        let rule = "a leader stays in office as long as a majority responds to it (dissertation, §6.2)";
         return Some(Stall::during(period, &seen, rule));
     };
-    let seen = format!("a leader is deposed {times} times by a term that {cause} has begun");
+    let seen = format!("a leader is deposed {times} times because {cause} starts a new term");
     let latest = period.end.healthy.iter().max_by_key(|server| server.state.commit)?;
-    let ignores = "a server that hears its leader grants no vote or pre-vote, and keeps its term (dissertation, \
-                   §4.2.3, §9.6)";
+    let ignores = "a server that is in contact with its leader does not grant votes or pre-votes, and keeps \
+                   its term (dissertation, §4.2.3, §9.6)";
     let (more, rule) = if !latest.members.votes(cause) {
-        (format!(". {cause} is no voter"), ignores)
+        (format!(". {cause} is not a voter"), ignores)
     } else if period.healthy(cause).is_none() {
-        (format!(". {cause} has a fault"), ignores)
+        (format!(". {cause} is affected by a fault"), ignores)
     } else {
-        let rule = "a leader sends heartbeats more often than followers time out, and each one restarts their \
-                    election timer (paper, §5.2)";
+        let rule = "a leader sends heartbeats before its followers time out, and each heartbeat resets their \
+                    election timers (paper, §5.2)";
         (String::new(), rule)
     };
     Some(Stall::during(period, &(seen + &more), rule))
@@ -84,11 +84,12 @@ pub(super) fn majority_is_not_enough(period: &Period<'_>, candidate: &HealthySer
         }
         candidate.members.is_quorum(|voter| votes.contains(&voter)).then(|| Stall {
             seen: format!(
-                "{id} does not lead {term}, although it has the votes of {}, a majority of {}",
+                "{id} does not become leader in {term}, although it has votes from {}, a majority of {}",
                 listed(&votes),
                 candidate.members
             ),
-            rule: "a candidate leads as soon as a majority has voted for it, itself included (paper, §5.2)",
+            rule: "a candidate becomes leader as soon as it has a majority of the votes, including its own \
+                   (paper, §5.2)",
         })
     })
 }
@@ -102,8 +103,12 @@ pub(super) fn voter_is_not_asked(period: &Period<'_>, candidate: &HealthyServer)
     }
     let is_unasked = |voter: NodeId| period.sent(id, voter).iter().all(|sent| sent.known_kind().is_reply());
     let voter = voters.iter().map(|voter| voter.id).find(|voter| is_unasked(*voter))?;
-    let seen = format!("{id} campaigns, and never asks the voter {voter}");
-    Some(Stall::during(period, &seen, "a candidate asks every voter of its configuration (paper, §5.2, §6)"))
+    let seen = format!("{id} campaigns, but never requests a vote from voter {voter}");
+    Some(Stall::during(
+        period,
+        &seen,
+        "a candidate requests votes from all voters in its configuration (paper, §5.2, §6)",
+    ))
 }
 
 pub(super) fn votes_are_split(period: &Period<'_>, candidate: &HealthyServer) -> Option<Stall> {
@@ -121,10 +126,10 @@ pub(super) fn votes_are_split(period: &Period<'_>, candidate: &HealthyServer) ->
         REPEATED < shared && own.len() <= shared + 1
     })?;
     let seen = format!(
-        "{} and {} campaign at the same time in term after term, and each votes for itself",
+        "{} and {} repeatedly start elections at the same time, and each votes for itself",
         candidate.id, rival.id
     );
-    let rule = "a server draws a new random timeout for each election (paper, §5.2)";
+    let rule = "a server picks a new random timeout for each election (paper, §5.2)";
     Some(Stall::during(period, &seen, rule))
 }
 
@@ -134,11 +139,11 @@ pub(super) fn voter_is_silent(period: &Period<'_>, candidate: &HealthyServer) ->
         .find(|voter| REPEATED <= requests(period, id, voter.id) && !period.answers(voter.id, id))?;
     let request = period.arrived(id, voter.id).into_iter().rfind(|message| asks_for_vote(message))?.message;
     let seen = format!(
-        "{} answers no {request} of {id}, although it hears no leader and its log is not ahead",
+        "{} never replies to {request} from {id}, although it has no active leader and its log is not ahead",
         voter.id
     );
-    let rule =
-        "a server that hears no leader answers every candidate, whatever its own role (paper, Figure 2)";
+    let rule = "a server with no active leader replies to every candidate, regardless of its own role \
+                (paper, Figure 2)";
     Some(of_voter(period, candidate, voter, &seen, rule))
 }
 
@@ -160,21 +165,25 @@ pub(super) fn voter_refuses(period: &Period<'_>, candidate: &HealthyServer) -> O
             }
         }
         // The terms in which it has voted for none of their candidates.
-        asked.retain(|term| !vote(period, voter.id, *term).is_some_and(|chosen| stands(period, chosen, *term)));
+        asked.retain(|term| {
+            !vote(period, voter.id, *term).is_some_and(|chosen| stands(period, chosen, *term))
+        });
         let term = *asked.last().filter(|_| REPEATED <= asked.len())?;
-        let refuses = format!("{} does not vote for {id} in {} terms", voter.id, asked.len());
+        let refuses = format!("{} does not vote for {id} in {} separate terms", voter.id, asked.len());
         if let Some(old) = vote(period, voter.id, term) {
-            let seen = format!("{refuses}. In {term} it shows a vote for {old}, which is no candidate of {term}");
-            let rule = "a server that enters a new term has not voted in it (paper, Figure 2)";
+            let seen =
+                format!("{refuses}. In {term} it reports a vote for {old}, which did not campaign in {term}");
+            let rule = "a server clears its vote when it enters a new term (paper, Figure 2)";
             return Some(Stall::during(period, &seen, rule));
         }
         let seen = format!(
-            "{refuses}, although it has not voted in them and hears no leader. Its log ends at {}, and that of \
-             {id} at {}",
+            "{refuses}, although it has not voted in those terms and has no active leader. Its log ends at \
+             {}, and {id}'s log ends at {}",
             voter.state.last, candidate.state.last
         );
-        let rule = "a candidate names its last entry, and gets a free vote if that has a later term than the \
-                    voter's, or the same term and no lower index (paper, §5.4.1)";
+        let rule = "a candidate reports its last entry, and a server that has not voted yet votes for it if \
+                    that entry has a higher term than the server's last entry, or the same term and an equal \
+                    or higher index (paper, §5.4.1)";
         Some(of_voter(period, candidate, voter, &seen, rule))
     })
 }
@@ -190,7 +199,7 @@ pub(super) fn no_campaign(period: &Period<'_>, server: &HealthyServer) -> Option
     if asks || votes || state.role == Role::Leader || period.hears_leader(*id) {
         return None;
     }
-    let seen = format!("{id} hears no leader of its term, grants no vote, and does not campaign");
+    let seen = format!("{id} has no active leader in its term and grants no votes, but does not campaign");
     let disturbance = others().find_map(|other| {
         period.arrived(other, *id).into_iter().rfind(|message| !message.known_kind().is_reply())
     });
@@ -203,16 +212,21 @@ pub(super) fn no_campaign(period: &Period<'_>, server: &HealthyServer) -> Option
                 && !peer.members.is_quorum(|other| other != *id)
         });
         let rule = "a server campaigns until it knows that its removal is committed (dissertation, §4.2.2)";
-        (is_needed.then(|| format!(". It is no voter, and its change at {change} is not committed"))?, rule)
+        (
+            is_needed.then(|| {
+                format!(". It is not a voter, but the membership change at {change} is uncommitted")
+            })?,
+            rule,
+        )
     } else if state.role != Role::Follower {
-        let rule = "a candidate whose election times out begins another (paper, §5.2)";
-        (format!(" again. It stays a {} of {}", state.role.name(), state.term), rule)
+        let rule = "a candidate starts a new election when its current one times out (paper, §5.2)";
+        (format!(" again. It remains a {} in {}", state.role.name(), state.term), rule)
     } else if let Some(message) = disturbance {
-        let rule = "a follower campaigns when its election timer fires. Only the leader of its term and a \
-                    granted vote restart that timer (paper, Figure 2)";
-        (format!(". It gets {} of {}", message.message, message.from), rule)
+        let rule = "a follower campaigns when its election timer fires. The timer is reset only by hearing \
+                    from the current leader or by granting a vote (paper, Figure 2)";
+        (format!(". It receives {} from {}", message.message, message.from), rule)
     } else {
-        (String::new(), "a follower that hears no leader for an election timeout campaigns (paper, §5.2)")
+        (String::new(), "a follower campaigns if no leader contacts it for an election timeout (paper, §5.2)")
     };
     Some(Stall::during(period, &(seen + &more), rule))
 }
@@ -227,12 +241,12 @@ pub(super) fn pre_votes_lead_nowhere(period: &Period<'_>, candidate: &HealthySer
         return None;
     }
     let seen = format!(
-        "{id} asks {} for pre-votes, and never becomes a candidate, although none of them hears a leader or \
-         has a later log",
+        "{id} requests pre-votes from {} but never becomes a candidate, although none of them has an active \
+         leader or a more up-to-date log",
         listed(&asked)
     );
-    let rule = "such a voter grants a pre-vote or tells its later term, and a majority of pre-votes begins an \
-                election (dissertation, §9.6)";
+    let rule = "a voter in that state either grants the pre-vote or replies with its higher term, and a \
+                majority of pre-votes starts an election (dissertation, §9.6)";
     Some(Stall::during(period, &seen, rule))
 }
 
@@ -247,8 +261,8 @@ fn of_voter(
     let Some(stranger) = [candidate.id, voter.id].into_iter().find(|id| !voter.members.votes(*id)) else {
         return Stall::during(period, seen, rule);
     };
-    let seen = format!("{seen}. In the configuration of {}, {stranger} is no voter", voter.id);
-    let rule = "a server answers a candidate without consulting its own configuration (dissertation, §4.1)";
+    let seen = format!("{seen}. In {}'s configuration, {stranger} is not a voter", voter.id);
+    let rule = "a server replies to a candidate regardless of its own configuration (dissertation, §4.1)";
     Stall::during(period, &seen, rule)
 }
 

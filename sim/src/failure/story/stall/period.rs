@@ -1,4 +1,4 @@
-//! The last part of a run that is stuck, and what can be seen in it.
+//! Queries about the final period of a run in which the cluster is stuck.
 
 use wavetank_engine::{
     cluster::{

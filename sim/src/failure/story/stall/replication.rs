@@ -1,4 +1,4 @@
-//! Findings about a member that stays behind its leader.
+//! Diagnoses a member that fails to catch up with its leader.
 
 use wavetank_engine::cluster::backdrop::HealthyServer;
 
@@ -12,13 +12,14 @@ pub(super) fn nothing_is_sent(
     let is_silent = period.sent(leader.id, member.id).iter().all(|sent| sent.known_kind().is_reply());
     (is_silent && is_awaited(period, leader, member)).then(|| {
         let seen = format!(
-            "the leader {} sends the member {} no entries, snapshot or heartbeat",
+            "leader {} does not send any entries, snapshots or heartbeats to member {}",
             leader.id, member.id
         );
         let rule = if lacks_compacted(leader, member) {
             SENDS_SNAPSHOT
         } else {
-            "a leader sends every member entries or heartbeats, and repeats what gets no answer (paper, §5.3)"
+            "a leader sends entries or heartbeats to every member, and retries if there is no reply (paper, \
+             §5.3)"
         };
         Stall::during(period, &seen, rule)
     })
@@ -31,13 +32,13 @@ pub(super) fn later_term_is_not_learned(
 ) -> Option<Stall> {
     let is_later = leader.state.term < period.first_state(member.id).term;
     (is_later && !period.arrived(leader.id, member.id).is_empty()).then(|| {
-        let answers = if period.answers(member.id, leader.id) { "answers it" } else { "does not answer it" };
+        let answers = if period.answers(member.id, leader.id) { "replies" } else { "does not reply" };
         let seen = format!(
-            "{} keeps leading {}. The member {} is in {}, and {answers}",
+            "{} remains leader in {}. Member {} is in {} and {answers}",
             leader.id, leader.state.term, member.id, member.state.term
         );
-        let rule = "a server answers a request of an earlier term with its own term, and a leader that sees a \
-                    later term steps down (paper, §5.1)";
+        let rule = "a server replies to a request from an older term with its own term, and a leader that \
+                    sees a higher term steps down (paper, §5.1)";
         Stall::during(period, &seen, rule)
     })
 }
@@ -52,18 +53,19 @@ pub(super) fn member_is_silent(
     if period.answers(member.id, leader.id) || !is_awaited(period, leader, member) {
         return None;
     }
-    let seen = format!("{} answers no {} of its leader {}", member.id, last.message, leader.id);
+    let seen = format!("{} never replies to {} from its leader {}", member.id, last.message, leader.id);
     if !member.members.votes(leader.id) {
-        let seen = format!("{seen}. In the configuration of {}, {} is no voter", member.id, leader.id);
+        let seen = format!("{seen}. In {}'s configuration, {} is not a voter", member.id, leader.id);
         let rule = "a server follows a leader without consulting its own configuration (dissertation, §4.1)";
         return Some(Stall::during(period, &seen, rule));
     }
-    let rule =
-        "a follower answers every request of its leader, also one that brings nothing new (paper, Figure 2)";
+    let rule = "a follower replies to every request from its leader, even if it contains nothing new (paper, \
+         Figure 2)";
     Some(Stall::during(period, &seen, rule))
 }
 
-const SENDS_SNAPSHOT: &str = "a leader sends its snapshot whenever a follower needs compacted entries, and again if it is lost (paper, §7)";
+const SENDS_SNAPSHOT: &str = "a leader sends its snapshot whenever a follower needs compacted entries, and \
+                              resends it if it is lost (paper, §7)";
 
 pub(super) fn snapshot_does_not_help(
     period: &Period<'_>,
@@ -74,12 +76,12 @@ pub(super) fn snapshot_does_not_help(
         return None;
     }
     let arrived = period.arrived(leader.id, member.id);
-    let stays = format!("the log of {} stays at {}", member.id, member.state.last);
+    let stays = format!("{}'s log is stuck at {}", member.id, member.state.last);
     let is_needed = lacks_compacted(leader, member);
     if is_needed && arrived.iter().all(|message| message.known_kind().is_of_leader()) {
         let base = leader.durable.as_ref()?.base;
         let seen = format!(
-            "{stays}. The leader {} has compacted its own to {base}, and sends no snapshot",
+            "{stays}. Leader {} has compacted its log up to {base}, but does not send a snapshot",
             leader.id
         );
         return Some(Stall::during(period, &seen, SENDS_SNAPSHOT));
@@ -87,7 +89,7 @@ pub(super) fn snapshot_does_not_help(
     let snapshots = arrived.iter().filter(|message| message.known_kind().has_snapshot()).collect::<Vec<_>>();
     let [.., _, last] = snapshots[..] else { return None };
     let seen = format!(
-        "{stays}, although the leader {} sends it {} {} times",
+        "{stays}, although leader {} sends {} to it {} times",
         leader.id,
         last.message,
         snapshots.len()
@@ -95,7 +97,7 @@ pub(super) fn snapshot_does_not_help(
     let rule = if is_needed {
         "a follower installs a snapshot that is ahead of its log (paper, Figure 13)"
     } else {
-        "a follower acknowledges a snapshot, and its leader goes on with the entries after it (paper, §7)"
+        "a follower acknowledges a snapshot, and the leader then sends the entries that follow it (paper, §7)"
     };
     Some(Stall::during(period, &seen, rule))
 }
@@ -113,19 +115,19 @@ pub(super) fn entries_do_not_help(
     };
     let own = member.state.last;
     let seen = format!(
-        "the leader {} sends {} {sends} and gets answers, but the log of {} stays at {own}",
+        "leader {} sends {} {sends} and receives replies, but {}'s log is stuck at {own}",
         leader.id, member.id, member.id
     );
     let leaders_term = leader.durable.as_ref().and_then(|log| log.term_at(own.index));
     let conflicts = leader.state.last.index <= own.index || leaders_term.is_some_and(|term| term != own.term);
     if conflicts {
-        let rule = "after a refusal, a leader goes back until the logs agree, and the follower replaces the \
-                    entries that conflict (paper, §5.3)";
-        return Some(Stall::during(period, &format!("{seen}, an entry that the leader lacks"), rule));
+        let rule = "after a rejection, the leader backs up until the logs match, and the follower replaces \
+                    its conflicting entries (paper, §5.3)";
+        return Some(Stall::during(period, &format!("{seen}, an entry that the leader does not have"), rule));
     }
-    let rule = "a leader finds the end of a follower's log and sends what comes next, and the follower appends it, \
-                also after a snapshot (paper, §5.3)";
-    Some(Stall::during(period, &format!("{seen}, and the leader's ends at {}", leader.state.last), rule))
+    let rule = "a leader finds the end of a follower's log and sends the next entries, and the follower \
+                appends them. This also applies after a snapshot (paper, §5.3)";
+    Some(Stall::during(period, &format!("{seen}; the leader's log ends at {}", leader.state.last), rule))
 }
 
 pub(super) fn commit_is_not_passed_on(
@@ -135,10 +137,12 @@ pub(super) fn commit_is_not_passed_on(
 ) -> Option<Stall> {
     (member.state.last == leader.state.last && lacks_commit(period, leader, member)).then(|| {
         let seen = format!(
-            "the commit index of {} stays at {}, although it has the log of the leader {}, which has committed {}",
+            "{}'s commit index is stuck at {}, although it has the same log as leader {}, whose commit \
+             index is {}",
             member.id, member.state.commit, leader.id, leader.state.commit
         );
-        let rule = "a leader sends its commit index also with heartbeats, and a follower adopts it (paper, Figure 2)";
+        let rule = "a leader sends its commit index even in heartbeats, and followers update theirs to match \
+                    (paper, Figure 2)";
         Stall::during(period, &seen, rule)
     })
 }

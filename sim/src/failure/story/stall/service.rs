@@ -1,4 +1,5 @@
-//! Findings about a leader that does not commit, apply, answer, or do what its operator has asked.
+//! Diagnoses a leader that fails to commit entries, apply them, reply to clients, or carry out an
+//! operator's request.
 
 use wavetank_engine::{
     checking::members::listed,
@@ -37,11 +38,11 @@ pub(super) fn entry_is_not_committed(period: &Period<'_>, leader: &HealthyServer
     holders.sort_unstable();
     members.is_quorum(|voter| holders.contains(&voter)).then(|| {
         let seen = format!(
-            "the leader {id} does not commit {entry}, although it is durable on {}, a majority of {members}",
+            "leader {id} does not commit {entry}, although it is durable on {}, a majority of {members}",
             listed(&holders)
         );
-        let rule = "followers acknowledge what they hold, and a leader commits an entry of its term once a \
-                    majority of the voters holds it, itself included (paper, §5.3)";
+        let rule = "followers acknowledge the entries they store, and a leader commits an entry from its own \
+                    term once a majority of voters, including itself, has stored it (paper, §5.3)";
         Stall::during(period, &seen, rule)
     })
 }
@@ -52,8 +53,10 @@ pub(super) fn entries_are_not_applied(period: &Period<'_>, leader: &HealthyServe
             let first = period.first_state(server.id);
             server.state.applied == first.applied && first.applied < first.commit
         })?;
-    let seen =
-        format!("{id} applies nothing after {}, although it has committed {}", state.applied, state.commit);
+    let seen = format!(
+        "{id}'s applied index is stuck at {}, although its commit index is {}",
+        state.applied, state.commit
+    );
     Some(Stall::during(period, &seen, "a server applies every committed entry, in order (paper, Figure 2)"))
 }
 
@@ -61,8 +64,9 @@ pub(super) fn stays_joint(period: &Period<'_>, leader: &HealthyServer) -> Option
     let HealthyServer { id, state, members, .. } = leader;
     let is_idle = state.applied == state.last.index && !period.changes_log(*id);
     (members.is_joint() && members.leaves_by_itself && is_idle).then(|| {
-        let seen = format!("the leader {id} appends nothing, although its joint configuration is committed");
-        let rule = "once a joint configuration is committed, any leader appends the new one (paper, §6)";
+        let seen = format!("leader {id} appends no entries, although its joint configuration is committed");
+        let rule = "once a joint configuration is committed, the current leader appends the new \
+                    configuration (paper, §6)";
         Stall::during(period, &seen, rule)
     })
 }
@@ -85,29 +89,30 @@ pub(super) fn request_is_not_served(
     let waiting = period.since(first_try);
     let is_reply = |reply: &&Message| (reply.from, reply.to) == (Endpoint::from(id), Endpoint::from(client));
     let replies = waiting.events().iter().filter_map(arrival).filter(is_reply).count();
-    let words = format!("`{}` of {client}", request.words);
+    let words = format!("`{}` from {client}", request.words);
 
     if replies == 0 {
         let is_idle = leader.state.applied == leader.state.last.index;
-        let seen = format!("the leader {id} does not answer {words}, although it has applied its whole log");
-        let rule = "a leader appends a command, and answers when it has applied it. It answers a read once it has \
-                    committed in its term and heard from a majority (paper, §8)";
+        let seen = format!("leader {id} does not reply to {words}, although it has applied its entire log");
+        let rule = "a leader appends a command and replies after applying it. It serves a read once it has \
+                    committed an entry in its term and heard from a majority (paper, §8)";
         return (is_idle && waiting.is_long()).then(|| Stall::during(&waiting, &seen, rule));
     }
     if replies < REFUSALS && !period.end.refused.contains(&client) {
         return None;
     }
-    let seen = format!("the leader {id} refuses {words}");
+    let seen = format!("leader {id} rejects {words}");
     let Some((order, to)) = term.events().iter().rev().find_map(|event| Some((event, transfer(event)?)))
     else {
-        let rule = "a leader takes the commands and reads of clients (paper, §5.3, §8)";
+        let rule = "a leader accepts client commands and read requests (paper, §5.3, §8)";
         return Some(Stall { seen, rule });
     };
     let waited = term.events().iter().rfind(|event| is_try(event))?.time.since(order.time);
     // A leader may refuse requests while the transfer has its time.
     (period.timeout * 2 < waited).then(|| Stall {
-        seen: format!("{seen}, {} after it was told to transfer its leadership to {to}", period.timeouts(waited)),
-        rule: "a leader abandons a transfer after an election timeout, and takes commands again (dissertation, §3.10)",
+        seen: format!("{seen}, {} after being asked to transfer leadership to {to}", period.timeouts(waited)),
+        rule: "a leader aborts a leadership transfer after an election timeout, and resumes accepting \
+               commands (dissertation, §3.10)",
     })
 }
 
@@ -127,21 +132,24 @@ pub(super) fn transfer_fails(period: &Period<'_>) -> Option<Stall> {
         arrivals.any(|message| message.to == to.into() && message.known_kind() == MessageKind::TimeoutNow);
     let (seen, rule) = if has_role(Role::Candidate) {
         (
-            "campaigns, and is not elected",
-            "in a transfer, voters answer although they hear their leader (dissertation, §4.2.3)",
+            "campaigns but is not elected",
+            "during a leadership transfer, voters reply even if they have an active leader (dissertation, \
+             §4.2.3)",
         )
     } else if is_told {
         (
-            "gets TimeoutNow, and does not campaign",
-            "after TimeoutNow, a server campaigns at once, without a pre-vote (dissertation, §3.10)",
+            "receives TimeoutNow but does not campaign",
+            "a server that receives TimeoutNow campaigns immediately, without a pre-vote \
+             (dissertation, §3.10)",
         )
     } else {
         (
-            "gets no TimeoutNow",
-            "a leader brings its successor up to date, and then sends it TimeoutNow (dissertation, §3.10)",
+            "never receives TimeoutNow",
+            "a leader brings the transfer target up to date and then sends it TimeoutNow \
+             (dissertation, §3.10)",
         )
     };
-    Some(Stall::during(&period, &format!("the successor {to} {seen}"), rule))
+    Some(Stall::during(&period, &format!("transfer target {to} {seen}"), rule))
 }
 
 fn arrival(event: &Event) -> Option<&Message> {
