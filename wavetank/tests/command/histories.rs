@@ -446,3 +446,17 @@ fn a_character_that_cannot_be_seen_is_named() {
     let within = event.replace("\"x\"", "\"x\u{a0}y\"");
     wavetank(&["check", &file("nbsp-in-key.jsonl", &within)]).exited(0);
 }
+
+#[test]
+fn a_history_without_a_successful_operation_says_that_nothing_was_checked() {
+    let failed = "0\t:invoke\t:write\t1\n0\t:fail\t:write\t1\n1\t:invoke\t:read\tnil\n1\t:info\t:read\tnil\n";
+    let vacuous = file("vacuous.txt", failed);
+    wavetank(&["check", &vacuous]).exited(0).says("Nothing was checked");
+    let line = wavetank(&["check", &vacuous, "--json"]).exited(0).last_json();
+    assert_eq!((&line["verdict"], &line["nothing_checked"]), (&"linearizable".into(), &true.into()));
+
+    let answered = file("not-vacuous.txt", &failed.replace(":fail", ":ok"));
+    let line = wavetank(&["check", &answered, "--json"]).exited(0).last_json();
+    assert_eq!((&line["completed_operations"], &line["nothing_checked"]), (&1.into(), &false.into()));
+    assert_eq!(line.get("remarks"), None);
+}

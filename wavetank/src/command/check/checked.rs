@@ -32,6 +32,11 @@ pub(super) struct CheckedHistory<'a> {
 }
 
 impl CheckedHistory<'_> {
+    /// Returns `true` if the history passed only because it has no response that could be wrong.
+    fn is_vacuous(&self) -> bool {
+        matches!(self.report.verdict, Verdict::Linearizable { .. }) && self.recorded.summary().completed == 0
+    }
+
     fn exit(&self) -> Exit {
         match self.report.verdict {
             Verdict::Linearizable { .. } => Exit::Passed,
@@ -55,6 +60,12 @@ impl CheckedHistory<'_> {
     /// What the verdict rests on, in sentences.
     fn remarks(&self) -> Vec<String> {
         let mut remarks = Vec::new();
+        if self.is_vacuous() {
+            remarks.push(
+                "Nothing was checked: no operation succeeded, and such a history is always linearizable."
+                    .to_owned(),
+            );
+        }
         if let Verdict::Violation(violation) = &self.report.verdict
             && let Precision::AtMost { undecided_keys } = &violation.precision
         {
@@ -90,13 +101,15 @@ impl CheckedHistory<'_> {
             Verdict::Violation(violation) => ("violation", Some(violation.first_bad.0)),
             Verdict::Unknown { .. } => ("unknown", None),
         };
-        let Summary { events, contents, .. } = self.recorded.summary();
+        let Summary { events, completed, contents, .. } = self.recorded.summary();
         let line = Object::default()
             .with("file", self.task.path.display().to_string())
             .with("verdict", verdict)
             .with("first_violating_event", first_violating_event)
             .with("lines", contents.lines)
             .with("events", events)
+            .with("completed_operations", completed)
+            .with("nothing_checked", self.is_vacuous())
             .with("left_out", &contents.left_out)
             .with_any("otherwise", self.otherwise.as_ref())
             .with_any("remarks", Some(remarks).filter(|remarks| !remarks.is_empty()));

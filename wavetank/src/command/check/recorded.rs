@@ -41,6 +41,8 @@ pub(super) trait Recorded {
 /// What a [`Recording`] has beside its operations.
 pub(super) struct Summary<'a> {
     pub(super) operations: u64,
+    /// The operations that returned a response.
+    pub(super) completed: u64,
     pub(super) events: u64,
     pub(super) notes: u64,
     pub(super) contents: &'a Contents,
@@ -137,6 +139,7 @@ impl<S: Specification> Recorded for Typed<S> {
         let recording = &self.recording;
         Summary {
             operations: recording.history.operations().len() as u64,
+            completed: recording.history.counts().completed,
             events: recording.history.events().len() as u64,
             notes: recording.history.notes().len() as u64,
             contents: &recording.contents,
