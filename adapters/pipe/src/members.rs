@@ -84,6 +84,8 @@ impl TryFrom<JsonSnapshot> for SnapshotMeta {
 /// A membership change.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct JsonChange {
+    /// Encoders of protocol buffers leave out a field that is 0.
+    #[serde(default)]
     transition: u8,
     /// Go writes an empty list as `null`.
     changes: Option<Vec<JsonMemberChange>>,
@@ -91,7 +93,7 @@ pub(crate) struct JsonChange {
 
 #[derive(Debug, Serialize, Deserialize)]
 struct JsonMemberChange {
-    #[serde(rename = "type")]
+    #[serde(rename = "type", default)]
     kind: u8,
     node_id: NodeId,
 }
@@ -129,5 +131,19 @@ impl TryFrom<JsonChange> for ConfChange {
         let (transition, changes) =
             transition.zip(changes).ok_or("the log contains an invalid membership change")?;
         Ok(Self { transition, changes, context: Bytes::new() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fields_that_are_zero_may_be_left_out() {
+        let read = |text| ConfChange::try_from(serde_json::from_str::<JsonChange>(text).unwrap()).unwrap();
+        let whole = read(r#"{"transition":0,"changes":[{"type":0,"node_id":4}]}"#);
+        assert_eq!(whole.changes, [MemberChange::AddVoter(NodeId::new(4).unwrap())]);
+        assert_eq!(read(r#"{"changes":[{"node_id":4}]}"#), whole);
+        assert_eq!(read("{}"), read(r#"{"transition":0,"changes":[]}"#));
     }
 }
