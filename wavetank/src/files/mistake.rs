@@ -4,6 +4,7 @@
 mod wording;
 mod brackets;
 mod invisible;
+mod lookalikes;
 
 use std::{fmt, io};
 
@@ -189,7 +190,7 @@ impl Mistake {
             return Self::new(path, source, Place::whole(source), title, "the file is empty");
         }
         // The parser's own words would be about something that looks right.
-        if let Some((place, label)) = invisible::in_code(source) {
+        if let Some((place, label)) = invisible::in_code(source).or_else(|| lookalikes::in_code(source)) {
             return Self::new(path, source, place, title, label);
         }
         // A missing bracket confuses the parser. For every other error, its own message is better.

@@ -331,3 +331,19 @@ fn a_character_that_cannot_be_seen_is_named() {
     let saved = wavetank::saved::SavedRun::parse("run.ron", "(\u{a0}hash: None)").expect_err("it is none");
     assert!(saved.expected().contains("a no-break space"), "{saved}");
 }
+
+#[test]
+fn typographic_punctuation_is_named() {
+    for (script, wrong, label) in [
+        ("run_for(“1s”),", "“", "a curly quote"),
+        ("run_for(\"1s”),", "”", "a curly quote"),
+        ("run_for(‘1s’),", "‘", "a curly single quote"),
+        ("settle， heal,", "，", "a full-width comma"),
+    ] {
+        let mistake = mistake(&file("", script));
+        assert_eq!((mistake.line(), mistake.text()), (4, wrong), "{mistake}");
+        assert!(mistake.expected().contains(label), "{mistake}");
+    }
+    let in_a_string = "Scenario(story: \"A “quoted” word.\", script: [setle])";
+    assert_eq!(mistake(in_a_string).text(), "setle");
+}
