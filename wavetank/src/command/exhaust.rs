@@ -35,7 +35,7 @@ use super::{
     target::Target,
 };
 use crate::{
-    files::saved::SavedRun,
+    files::{generated, saved::SavedRun},
     minimize::Effort,
     search::{self, Unsearched},
 };
@@ -176,7 +176,8 @@ fn search(
         } else {
             // There is no time for a scenario, but the way to the violation must not be lost.
             let saved = SavedRun { hash: None, options: target.options.clone(), done: recording.clone() };
-            written = Some(files::write_text(&path, &saved.to_text()).map(|()| path.display().to_string()));
+            let text = generated::stamped(&saved.to_text());
+            written = Some(files::write_text(&path, &text).map(|()| path.display().to_string()));
             ended_early = cutoff.is_due();
         }
     }

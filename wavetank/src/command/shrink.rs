@@ -8,6 +8,7 @@ use std::{
 
 use crate::{
     files::{
+        generated,
         page::{self, Drawing},
         saved::SavedRun,
         scenario::{self, Scenario},
@@ -243,9 +244,9 @@ fn steps_of_shorter(
     cutoff.delayed(TIME_FOR_EARLIER).apply(still_fails).unwrap_or(true).then_some(steps)
 }
 
-/// The default file for the scenario of a run.
+/// Returns the default path for the scenario of a run. It is never the path of a file that a user has edited.
 pub(super) fn usual_path(folder: &Path, check: &str, target: &Target) -> PathBuf {
-    folder.join(format!("{}-{}.ron", check.to_lowercase(), target.short_name()))
+    generated::free_path(&folder.join(format!("{}-{}.ron", check.to_lowercase(), target.short_name())))
 }
 
 /// Writes the scenario to a file, or the list of actions if there is no scenario. Returns the path as
@@ -261,7 +262,7 @@ pub(super) fn write(path: &Path, found: &Found) -> Result<String, Mistake> {
             SavedRun { hash: None, options, done }.to_text()
         }
     };
-    files::write_text(path, &text)?;
+    files::write_text(path, &generated::stamped(&text))?;
     Ok(path.display().to_string())
 }
 

@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     files::{
-        io,
+        generated, io,
         mistake::Mistake,
         page::{self, Drawing},
     },
@@ -300,6 +300,11 @@ impl WrittenFile {
             Ok(()) => Self::Written(path),
             Err(error) => Self::Failed { path, reason: error.to_string() },
         }
+    }
+
+    /// Writes a scenario, under a different name if the user has edited the file at `path`.
+    pub(super) fn write_scenario(path: &Path, source: &str) -> Self {
+        Self::write(generated::free_path(path), &generated::stamped(source))
     }
 
     fn tell(&self, f: &mut fmt::Formatter<'_>, what: &str) -> fmt::Result {

@@ -124,7 +124,7 @@ impl Harness {
             };
             let folder =
                 self.directory.as_deref().or(kept).map_or_else(place::usual_directory, Path::to_owned);
-            WrittenFile::write(folder.join(name), scenario.source())
+            WrittenFile::write_scenario(&folder.join(name), scenario.source())
         });
         Some(MinimalScenario { found, account, file })
     }

@@ -218,7 +218,7 @@ impl Harness {
         if !scenario.has_file() {
             let folder = self.directory.clone().unwrap_or_else(place::usual_directory);
             let file = folder.join(place.script_file_name());
-            if let WrittenFile::Written(written) = WrittenFile::write(file, source) {
+            if let WrittenFile::Written(written) = WrittenFile::write_scenario(&file, source) {
                 path = written;
             }
         }

@@ -6,7 +6,11 @@ use std::{
     process::{Command, Stdio},
 };
 
-use super::{PASSES, file, path, sandbox::Sandbox, wavetank};
+use super::{
+    PASSES, file, path,
+    sandbox::{Sandbox, TWO_CANDIDATES, VOTES_TWICE},
+    wavetank,
+};
 
 #[test]
 fn an_option_that_is_taken_for_a_switch_destroys_nothing() {
@@ -95,4 +99,37 @@ fn no_file_takes_the_place_of_what_it_is_made_from() {
     wavetank(&["run", &other, &scenario, "--html", &scenario]).exited(2).complains(refused);
     assert_eq!(fs::read_to_string(&scenario).unwrap(), PASSES);
     assert_eq!([&saved, &history].map(|path| fs::read(path).unwrap()), before);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_scenario_that_the_user_has_edited_or_linked_is_kept() {
+    let sandbox = Sandbox::with_python("edited-scenario");
+    let program = sandbox.raft("raft.py", &[VOTES_TWICE]);
+    sandbox.write("bug.ron", TWO_CANDIDATES);
+    let written = || {
+        let shrunk = sandbox.wavetank(&["shrink", "bug.ron", &program, "--runs", "1", "--json"]);
+        shrunk.exited(1).last_json()["scenario"].as_str().expect("a path").to_owned()
+    };
+    let first = written();
+    assert_eq!(written(), first, "unedited output is replaced");
+
+    let edited = format!("// my notes\n{}", sandbox.read(&first));
+    sandbox.write(&first, &edited);
+    let second = written();
+    assert_eq!(second, first.replace(".ron", "-2.ron"));
+    assert_eq!((written(), sandbox.read(&first)), (second.clone(), edited));
+
+    fs::rename(sandbox.0.join(&second), sandbox.0.join("mine.ron")).expect("it exists");
+    std::os::unix::fs::symlink("../mine.ron", sandbox.0.join(&second)).expect("the name is free");
+    assert_eq!(written(), first.replace(".ron", "-3.ron"));
+}
+
+#[test]
+#[ignore = "needs node"]
+fn the_starter_in_javascript_runs_in_a_project_of_es_modules() {
+    let sandbox = Sandbox::new("es-modules");
+    sandbox.write("package.json", r#"{"type": "module"}"#);
+    sandbox.wavetank(&["new", "js", "my-raft"]).exited(0);
+    sandbox.wavetank(&["exam", "node ./my-raft/raft.js", "--only", "second-vote-in-a-term"]).exited(0);
 }
