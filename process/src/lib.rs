@@ -62,6 +62,8 @@ pub use process::{
     Choose, ClientId, Context, Control, Input, Label, LocalTime, Outcome, Output, Process, ProgramMistake,
     RequestId, Unsupported, handle,
 };
+#[doc(hidden)]
+pub use process::ProgramCrash;
 pub use raft_core;
 pub use raft_wal::{Values, disk};
 pub use replica::{LOST_ENTRIES, Replica, WRITE_UNDER_WAY, branches, frame_command, unframe_command};

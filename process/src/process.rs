@@ -307,6 +307,17 @@ pub fn handle(
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProgramMistake(pub String);
 
+/// The panic payload for a crash at a known source location, in a subprocess or on another thread.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProgramCrash {
+    /// A description of the crash.
+    pub report: String,
+    /// The file name and line number of the crash.
+    pub place: String,
+    /// The line that names the error.
+    pub error: String,
+}
+
 /// The panic payload for a feature that wavetank cannot simulate. The message states which feature
 /// the process used, where, and what to use instead. Reports present this as a limitation of
 /// wavetank rather than a bug in the process.

@@ -19,6 +19,7 @@ use wavetank_sim::{
         run::{Report, Verdict},
         swarm::RunOptions,
     },
+    signature::Signature,
 };
 
 use crate::{
@@ -67,13 +68,13 @@ impl Minimal {
         self.other_failures_among(|_| true)
     }
 
-    /// The same for some checks only.
-    pub(crate) fn other_failures_among(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
+    /// The same for some failures only.
+    pub(crate) fn other_failures_among(&self, is_wanted: impl Fn(&Signature) -> bool) -> Vec<String> {
         let line = |other: &wavetank_sim::failure::shrink::OtherFailure| {
             let finding = other.violation.message.lines().next().unwrap_or_default();
             in_one_line(&format!("a shorter run also violated {}: {finding}", other.violation.check))
         };
-        self.others.iter().filter(|other| is_wanted(&other.violation.check)).map(line).collect()
+        self.others.iter().filter(|other| is_wanted(&Signature::of(&other.violation))).map(line).collect()
     }
 }
 

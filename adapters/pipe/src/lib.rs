@@ -37,8 +37,10 @@ pub use piped::Piped;
 // For the simulator and its command.
 #[doc(hidden)]
 pub use program::{
-    ProgramCrash, command_line, end_programs, hangs, is_any_running, plain_words, start_as, stop_waiting_when,
+    command_line, end_programs, hangs, is_any_running, plain_words, start_as, stop_waiting_when,
 };
 pub use trial::cannot_start;
+#[doc(hidden)]
+pub use wavetank_process::ProgramCrash;
 #[doc(hidden)]
 pub use {answer::FailedCheck, wrong::CommittedRemoved};

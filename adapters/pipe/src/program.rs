@@ -20,7 +20,7 @@ use std::{
 
 use litemap::LiteMap;
 use raft_core::NodeId;
-use wavetank_process::{ProgramMistake, logging};
+use wavetank_process::{ProgramCrash, ProgramMistake}, logging};
 
 use crate::{
     answer::ProgramAnswer,
@@ -54,15 +54,6 @@ const MAX_AHEAD: usize = 4_000;
 
 /// How many characters of a line are shown.
 const SHOWN_LINE: usize = 600;
-
-/// The panic payload used when a program crashes at a known source location.
-#[derive(Debug)]
-pub struct ProgramCrash {
-    /// A description of the crash and the input that caused it.
-    pub report: String,
-    /// The file name and line number of the crash.
-    pub place: String,
-}
 
 /// Says whether the run on this thread is to end at once.
 static IS_ABANDONED: OnceLock<fn() -> bool> = OnceLock::new();
@@ -106,7 +97,7 @@ pub(crate) struct Program {
     has_ever_answered: bool,
     was_silent: bool,
     /// Where in its source the program has crashed, if it has said so.
-    crash_place: Option<String>,
+    crash: Option<ProgramCrash>,
     /// Whether the program has failed. The next run then starts another process.
     is_lost: bool,
 }
@@ -156,7 +147,7 @@ impl Program {
             is_for_runs: false,
             has_ever_answered: false,
             was_silent: false,
-            crash_place: None,
+            crash: None,
             is_lost: false,
         })
     }
@@ -255,8 +246,8 @@ impl Program {
 
     /// Ends the run, because the program has given no answer.
     pub(crate) fn fail(&mut self, report: String) -> ! {
-        match self.crash_place.take() {
-            Some(place) => panic_any(ProgramCrash { report, place }),
+        match self.crash.take() {
+            Some(crash) => panic_any(ProgramCrash { report, ..crash }),
             None => panic_any(ProgramMistake(report)),
         }
     }
@@ -334,7 +325,7 @@ impl Program {
             if let Some(place) = place {
                 what += &format!("\n  crashed at: {place}");
                 what.extend(callers.iter().map(|caller| format!("\n  called from: {caller}")));
-                self.crash_place = Some(place);
+                self.crash = Some(ProgramCrash { report: String::new(), place, error });
                 // That is a bug of the Raft. The report shows its input in words, and the trace its whole stack.
                 return format!("{}: {what}", self.name);
             }

@@ -45,7 +45,11 @@ fn note(payload: &dyn Any, place: &str) {
         true => Trouble::Unsupported(format!(
             "calls `block_in_place` at {place}. For this, set `Application::BLOCKS_IN_PLACE`"
         )),
-        false => Trouble::Panic(format!("a task that panicked at {place}: {text}")),
+        false => Trouble::Crash(ProgramCrash {
+            report: format!("a task that panicked at {place}: {text}"),
+            place: place.to_owned(),
+            error: text.lines().next().unwrap_or_default().to_owned(),
+        }),
     };
     threads::with_current(|thread| thread.note(trouble));
     AFTER_PANIC.get()();

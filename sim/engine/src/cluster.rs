@@ -43,6 +43,7 @@ mod membership;
 mod messages;
 mod clients;
 mod demand;
+mod stuck;
 mod apply;
 mod recording;
 mod copy;

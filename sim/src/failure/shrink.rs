@@ -47,7 +47,7 @@ pub use budget::{Progress, Work, first};
 pub(crate) use delta::without_needless_inputs;
 pub(crate) use oracle::Oracle;
 use oracle::{Attempt, Failing};
-pub use oracle::{Shrunk, violates};
+pub use oracle::{Shrunk, signature_of, violates};
 use outline::Outline;
 use sketch::Model;
 use wavetank_engine::{

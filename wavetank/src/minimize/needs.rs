@@ -10,6 +10,7 @@ use wavetank_sim::{
     failure::shrink,
     limits::cutoff::Cutoff,
     script::{Messages, Script, Step},
+    signature::Signature,
 };
 
 use super::{Account, Found};
@@ -37,6 +38,7 @@ impl Found {
             |step: &Step| cluster.by_hand.is_some() && matches!(step, Step::Complete(..) | Step::Skew { .. });
         let has_fault = |step: &Step| without_fault(step).is_some() && !is_usual(step);
         let faults = taken.filter(|place| has_fault(&steps[*place]));
+        let signature = Signature::of(&account.violation);
         let fails_without = |left_out: &[usize]| {
             let mut script = Script { cluster: cluster.clone(), steps: Vec::new() };
             for (place, step) in steps.iter().enumerate() {
@@ -45,7 +47,7 @@ impl Found {
                     Some(_) | None => script.steps.push(step.clone()),
                 }
             }
-            let violates = || shrink::violates(&script, subject(), &account.violation.check);
+            let violates = || shrink::signature_of(&script, subject()).as_ref() == Some(&signature);
             // A run that is cut off does not show that a fault is needed.
             Cutoff::current().apply(violates).unwrap_or(true)
         };

@@ -219,6 +219,14 @@ pub enum Finding {
     Violated(Box<ViolationDetails>),
 }
 
+/// One part of an invariant.
+#[derive(Clone, Copy)]
+struct Clause {
+    /// See [`About::kind`].
+    kind: &'static str,
+    text: &'static str,
+}
+
 /// The details of an invariant violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ViolationDetails {
@@ -261,10 +269,16 @@ impl Finding {
         self.about(|about| About { rule: Some(rule.to_owned()), ..about })
     }
 
-    /// Says which part of the check's invariant is broken.
+    /// Names the way in which the invariant is broken. See [`About::kind`].
     #[must_use]
-    fn against(self, clause: &str) -> Self {
-        self.about(|about| About { clause: Some(clause.into()), ..about })
+    fn of_kind(self, kind: &str) -> Self {
+        self.about(|about| About { kind: Some(kind.into()), ..about })
+    }
+
+    /// Attributes the violation to one part of the check's invariant.
+    #[must_use]
+    fn against(self, Clause { kind, text }: Clause) -> Self {
+        self.of_kind(kind).about(|about| About { clause: Some(text.into()), ..about })
     }
 
     fn about(mut self, add: impl FnOnce(About) -> About) -> Self {
@@ -300,6 +314,14 @@ pub struct About {
     /// rule.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clause: Option<Box<str>>,
+    /// An identifier for the way in which the invariant was broken, if the check distinguishes several,
+    /// such as `no-leader`. Unlike the messages, these identifiers stay the same in later versions,
+    /// because files of known failures store them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kind: Option<Box<str>>,
+    /// The implementation's own explanation, if it halted or rejected a message as impossible.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<Box<str>>,
     /// The message or client response that violated the invariant. It is never delivered, so it
     /// does not appear in the trace.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -321,6 +343,9 @@ pub struct Panicked {
     pub message: String,
     /// The source location of the panic.
     pub place: String,
+    /// The line that names the error, without the stack and the text that wavetank adds to `message`.
+    #[serde(default)]
+    pub error: String,
     /// Whether the implementation is written in another language.
     pub is_program: bool,
 }

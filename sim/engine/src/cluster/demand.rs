@@ -119,6 +119,7 @@ impl Cluster {
             let about = About {
                 rule: rule.map(str::to_owned),
                 clause: Some(clause(demand).into()),
+                kind: Some(self.stuck_kind(demand).into()),
                 ..self.concerned_by(demand)
             };
             let message = format!("{missing}, although {excuse}{}", self.halts());
@@ -298,9 +299,15 @@ impl Cluster {
 
     /// The first member that has not applied the same log as the leader.
     fn behind(&self, some_off: bool) -> Option<&ObservedServer> {
-        let leader = checks::leader(self.servers())?;
-        let (last, members) = (leader.observation?.last, leader.members());
-        self.servers().iter().find(|server| {
+        self.lagging(some_off).next()
+    }
+
+    /// All such members. There are none if there is no leader.
+    pub(super) fn lagging(&self, some_off: bool) -> impl Iterator<Item = &ObservedServer> {
+        let leader = checks::leader(self.servers());
+        let target = leader.and_then(|leader| Some((leader.observation?.last, leader.members())));
+        self.servers().iter().filter(move |server| {
+            let Some((last, members)) = target else { return false };
             let agrees = |now: Observation| now.last == last && now.applied == last.index;
             let is_excused =
                 self.is_faulty(server.id) || some_off && *self.simulated[server.id].status() == Status::Down;

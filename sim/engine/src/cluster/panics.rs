@@ -9,8 +9,8 @@ use std::{
     sync::Once,
 };
 
-use wavetank_pipe::{CommittedRemoved, FailedCheck, ProgramCrash};
-use wavetank_process::{ProgramMistake, Unsupported};
+use wavetank_pipe::{CommittedRemoved, FailedCheck};
+use wavetank_process::{ProgramCrash, ProgramMistake, Unsupported};
 
 use crate::checking::{
     checks::{About, Panicked, Violation},
@@ -32,7 +32,9 @@ pub(crate) enum Panic {
     /// Rust code has panicked.
     InRust { words: String, place: String },
     /// A program in another language has crashed, or has broken the protocol.
-    OfProgram { words: String, place: Option<String> },
+    OfProgram { words: String },
+    /// Such a program, or a task on a runtime of its own, has crashed at a known place.
+    Crashed(ProgramCrash),
     /// Such a program has removed a committed entry, and cannot go on.
     Removed(CommittedRemoved),
     /// Such a program has checks of its own, and one of them has failed.
@@ -45,7 +47,7 @@ impl Panic {
     /// The check under which this is reported.
     pub(crate) fn check(&self) -> &str {
         match self {
-            Self::InRust { .. } | Self::OfProgram { .. } => names::PANIC,
+            Self::InRust { .. } | Self::OfProgram { .. } | Self::Crashed(_) => names::PANIC,
             Self::Removed(_) => names::MONOTONIC,
             Self::Reported(failed) => &failed.check,
             Self::Unsupported(_) => names::UNSUPPORTED,
@@ -56,7 +58,7 @@ impl Panic {
     pub(crate) fn told_of(&self, who: impl Display) -> String {
         match self {
             Self::InRust { words, place } => format!("{words} ({who} panicked at {place})"),
-            Self::OfProgram { words, .. } => format!("{who} runs {words}"),
+            Self::OfProgram { words } | Self::Crashed(ProgramCrash { report: words, .. }) => format!("{who} runs {words}"),
             Self::Removed(CommittedRemoved { report: words, .. })
             | Self::Reported(FailedCheck { message: words, .. }) => format!("{who}: {words}"),
             Self::Unsupported(words) => format!("this is a wavetank limitation, not a bug: {who} {words}"),
@@ -67,7 +69,8 @@ impl Panic {
     pub(crate) fn about(&self) -> About {
         match self {
             Self::Removed(removed) => {
-                About { clause: Some(COMMITTED_KEPT.into()), ..About::default() }.indexes([removed.index])
+                let (clause, kind) = (Some(COMMITTED_KEPT.into()), Some("committed-entry-removed".into()));
+                About { clause, kind, ..About::default() }.indexes([removed.index])
             }
             Self::Reported(FailedCheck { invariant, .. }) => About {
                 clause: invariant.as_deref().map(Box::from),
@@ -80,18 +83,26 @@ impl Panic {
 
     /// What tells this panic from others; `None` if it has no place.
     fn details(&self) -> Option<Panicked> {
-        let (words, place) = match self {
-            Self::InRust { words, place } => (words, place),
-            Self::OfProgram { words, place } => (words, place.as_ref()?),
-            Self::Removed(_) | Self::Reported(_) | Self::Unsupported(_) => return None,
-        };
-        let is_program = matches!(self, Self::OfProgram { .. });
-        Some(Panicked { message: words.clone(), place: place.clone(), is_program })
+        match self {
+            Self::InRust { words, place } => Some(Panicked {
+                message: words.clone(),
+                place: place.clone(),
+                error: words.lines().next().unwrap_or_default().to_owned(),
+                is_program: false,
+            }),
+            Self::Crashed(ProgramCrash { report, place, error }) => Some(Panicked {
+                message: report.clone(),
+                place: place.clone(),
+                error: error.clone(),
+                is_program: true,
+            }),
+            Self::OfProgram { .. } | Self::Removed(_) | Self::Reported(_) | Self::Unsupported(_) => None,
+        }
     }
 
     fn new(payload: &dyn Any, location: Option<&Location<'_>>) -> Self {
         if let Some(ProgramMistake(words)) = payload.downcast_ref() {
-            return Self::OfProgram { words: words.clone(), place: None };
+            return Self::OfProgram { words: words.clone() };
         }
         if let Some(removed) = payload.downcast_ref::<CommittedRemoved>() {
             return Self::Removed(removed.clone());
@@ -102,8 +113,8 @@ impl Panic {
         if let Some(Unsupported(words)) = payload.downcast_ref() {
             return Self::Unsupported(words.clone());
         }
-        if let Some(ProgramCrash { report, place }) = payload.downcast_ref() {
-            return Self::OfProgram { words: report.clone(), place: Some(place.clone()) };
+        if let Some(crash) = payload.downcast_ref::<ProgramCrash>() {
+            return Self::Crashed(crash.clone());
         }
         let words = payload.downcast_ref::<&str>().copied();
         let words = words.or_else(|| payload.downcast_ref::<String>().map(String::as_str));

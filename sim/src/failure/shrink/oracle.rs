@@ -49,9 +49,16 @@ impl Shrunk {
 /// Returns `true` if the script violates the given check. Steps that cannot be executed are
 /// skipped.
 pub fn violates(script: &Script, subject: Subject<'_>, check: &str) -> bool {
-    let player = played(script, subject, Keep::default());
-    let verdict = conclude(player, run::RECOVERY_LIMIT).verdict;
-    matches!(verdict, Verdict::Fail(violation) if violation.check == check)
+    signature_of(script, subject).is_some_and(|signature| signature.check() == check)
+}
+
+/// Runs a script, and returns the signature of its violation. Impossible steps are skipped.
+#[doc(hidden)]
+pub fn signature_of(script: &Script, subject: Subject<'_>) -> Option<Signature> {
+    match conclude(played(script, subject, Keep::default()), run::RECOVERY_LIMIT).verdict {
+        Verdict::Fail(violation) => Some(Signature::of(&violation)),
+        Verdict::Pass | Verdict::Inconclusive(_) => None,
+    }
 }
 
 /// A player at the end of a script that only has to fail. Steps that cannot be taken are skipped.

@@ -31,6 +31,7 @@ use wavetank_sim::{
         run::{Report, Verdict},
         swarm::RunOptions,
     },
+    signature::Signature,
 };
 
 use super::first_line;
@@ -84,6 +85,8 @@ pub(in crate::command) struct Group {
     ended_early: bool,
     /// The file with the scenario.
     file: Option<String>,
+    #[serde(skip)]
+    signature: Option<Signature>,
     /// All lines of the violation.
     #[serde(skip)]
     details: String,
@@ -186,15 +189,16 @@ impl Group {
             ),
             _ => format!("to see the full trace: {command} replay {} {flag} --trace", outcome.seed),
         };
-        let details = match &outcome.verdict {
-            Verdict::Fail(violation) => violation.message.clone(),
-            verdict => verdict.to_string(),
+        let (details, signature) = match &outcome.verdict {
+            Verdict::Fail(violation) => (violation.message.clone(), Some(Signature::of(violation))),
+            verdict => (verdict.to_string(), None),
         };
         Self {
             check: check.to_owned(),
             seeds: 1,
             seed: outcome.seed,
             message: first_line(&outcome.verdict),
+            signature,
             details,
             command,
             ..Self::default()
@@ -225,9 +229,9 @@ impl Group {
         self.minimal.iter().flat_map(|minimal| minimal.found.notice_if_long(&self.longer_command)).collect()
     }
 
-    /// The other failures that shrinking has met, unless one of the `listed` groups has their check.
+    /// The other failures that shrinking has met, unless one of the `listed` groups has their signature.
     pub(super) fn failures_met(&self, listed: &[Self]) -> Vec<String> {
-        let is_new = |check: &str| listed.iter().all(|group| group.check != check);
+        let is_new = |met: &Signature| listed.iter().all(|group| group.signature.as_ref() != Some(met));
         self.minimal.iter().flat_map(|minimal| minimal.other_failures_among(is_new)).collect()
     }
 

@@ -64,14 +64,14 @@ impl ConfigurationSafety {
                     "at applied index {applied}, {id} has the members ({members}) according to its log and \
                      snapshot, but {others}"
                 );
-                return Finding::violated(differ).with([first_id]).at([applied]);
+                return Finding::violated(differ).of_kind("members-differ").with([first_id]).at([applied]);
             }
             return Finding::Trivial;
         }
         let mut before = Arc::clone(agreed.configurations.at(agreed.applied));
         for (index, after) in server.configurations.iter().filter(|(index, _)| agreed.applied < *index) {
             if !before.must_meet(after) {
-                return Finding::violated(apart(*index, &before, after)).at([*index]);
+                return Finding::violated(apart(*index, &before, after)).of_kind("quorums-disjoint").at([*index]);
             }
             before = Arc::clone(after);
             agreed.configurations.enter(*index, Arc::clone(after));
@@ -102,7 +102,7 @@ fn check_reported_members(server: &ObservedServer, now: &Observation) -> Finding
         return Finding::Holds;
     }
     let end = format!("applied index {}", now.applied);
-    Finding::violated(wrong_members(server, &Members::from(reported), &end, members))
+    Finding::violated(wrong_members(server, &Members::from(reported), &end, members)).of_kind("reported-members-wrong")
 }
 
 /// Whether a process counts by the members that its log puts into force.
@@ -131,7 +131,7 @@ fn check_members_in_force(server: &ObservedServer, now: &Observation) -> Finding
         message += "\nhint: if this Raft uses a new configuration as soon as it is appended to the log, \
                     declare that in `Semantics::configuration`";
     }
-    Finding::violated(message).at(Some(*since).filter(|since| LogIndex(0) < *since))
+    Finding::violated(message).of_kind("members-in-force-wrong").at(Some(*since).filter(|since| LogIndex(0) < *since))
 }
 
 /// Says that a server reports other members than its log has up to this end.

@@ -91,7 +91,7 @@ impl BuiltIn for LogMatching {
                     let (id, base) = (server.id, written.base);
                     return Finding::violated(format!(
                         "{id}'s log starts after entry {base}, which no server ever wrote"
-                    ))
+                    )).of_kind("unknown-base")
                     .at([base.index]);
                 }
             }
@@ -114,7 +114,7 @@ impl BuiltIn for LogMatching {
                     format!("by {first} and {}", server.id)
                 };
                 let differ = format!("two different entries were written as {id}, {by}");
-                return Finding::violated(differ).with([first]).at([id.index]);
+                return Finding::violated(differ).of_kind("entries-differ").with([first]).at([id.index]);
             }
             if seen.before != before {
                 let second = if first == server.id { "later".to_owned() } else { server.id.to_string() };
@@ -122,7 +122,7 @@ impl BuiltIn for LogMatching {
                     "{first} wrote entry {id} after an entry from {}, but {second} wrote it after an entry \
                      from {before}",
                     seen.before
-                ))
+                )).of_kind("predecessors-differ")
                 .with([first])
                 .at([id.index]);
             }

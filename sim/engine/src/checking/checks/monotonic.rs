@@ -9,7 +9,7 @@ use wavetank_process::{
     raft_core::{LogIndex, NodeId, Term},
 };
 
-use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, leader_of};
+use super::{BuiltIn, Clause, Fact, FactKind, Finding, ObservedServer, leader_of};
 use crate::checking::names;
 
 /// Checks that terms, commit indexes and applied indexes never decrease, and that a server never
@@ -27,10 +27,19 @@ pub struct Monotonic {
     acknowledged: LiteMap<NodeId, (Term, LogIndex)>,
 }
 
-const TERMS_GROW: &str = "a server's term never decreases";
-const INDEXES_GROW: &str = "the commit index and applied index never decrease while a server is running";
-const INDEXES_IN_ORDER: &str = "a server only applies committed entries, and only commits entries in its log";
-const ACKNOWLEDGED_KEPT: &str = "within a term, a server keeps the entries that it has acknowledged";
+const TERMS_GROW: Clause = Clause { kind: "term-decreased", text: "a server's term never decreases" };
+const INDEXES_GROW: Clause = Clause {
+    kind: "index-decreased",
+    text: "the commit index and applied index never decrease while a server is running",
+};
+const INDEXES_IN_ORDER: Clause = Clause {
+    kind: "indexes-out-of-order",
+    text: "a server only applies committed entries, and only commits entries in its log",
+};
+const ACKNOWLEDGED_KEPT: Clause = Clause {
+    kind: "acknowledged-entry-lost",
+    text: "within a term, a server keeps the entries that it has acknowledged",
+};
 
 impl Monotonic {
     fn durable_term(&mut self, server: &ObservedServer) -> Finding {

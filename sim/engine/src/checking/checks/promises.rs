@@ -12,7 +12,7 @@ use wavetank_process::{
     raft_core::{LogIndex, NodeId, Term},
 };
 
-use super::{BuiltIn, Fact, FactKind, Finding, ObservedServer, leader_of};
+use super::{BuiltIn, Clause, Fact, FactKind, Finding, ObservedServer, leader_of};
 use crate::checking::{audit::DurableState, names};
 
 /// Checks that a server only sends a vote or an acknowledgement once it would survive a power loss.
@@ -22,8 +22,7 @@ use crate::checking::{audit::DurableState, names};
 pub struct Promises;
 
 /// It also tells the author of an adapter that a refusal must not be described as an acknowledgement.
-const ONLY_LEADERS_ENTRIES: &str =
-    "a follower only acknowledges entries that match the leader's, and a rejection acknowledges nothing";
+const ONLY_LEADERS_ENTRIES: Clause = Clause { kind: "other-entry-acknowledged", text: "a follower only acknowledges entries that match the leader's, and a rejection acknowledges nothing" };
 
 impl BuiltIn for Promises {
     const NAME: &str = names::PROMISES;
@@ -78,7 +77,8 @@ impl BuiltIn for Promises {
                 Some(index) => format!("{sent}, acknowledging entries up to index {index}, but {unkept}"),
                 None => format!("{sent} before persisting its state: {unkept}"),
             };
-            Finding::violated(finding).at(acknowledged).breaks("written-before-sent")
+            let kind = if acknowledged.is_some() { "entries" } else { "term-or-vote" };
+            Finding::violated(finding).of_kind(kind).at(acknowledged).breaks("written-before-sent")
         })
     }
 }

@@ -52,7 +52,7 @@ impl StateMachineSafety {
                 return Finding::violated(format!(
                     "{}'s log starts after {}, but its commit index is only {}",
                     server.id, log.base, now.commit
-                ))
+                )).of_kind("uncommitted-compacted")
                 .at([log.base.index]);
             }
             // Only the last of the entries that this log has discarded is known. This server may be
@@ -91,7 +91,7 @@ impl StateMachineSafety {
                 "{by} committed an entry from {} at index {index}, but {second} committed a different entry \
                  from {}",
                 first.term, entry.term
-            ))
+            )).of_kind("commits-differ")
             .with([by])
             .at([index]);
         }
@@ -122,7 +122,7 @@ impl StateMachineSafety {
             } else {
                 format!("{first} and {id} both applied up to index {index}, but their state machines differ")
             };
-            return Finding::violated(differ).with([first]).at([now.applied]);
+            return Finding::violated(differ).of_kind("states-differ").with([first]).at([now.applied]);
         }
         if first == id { Finding::Trivial } else { Finding::Holds }
     }

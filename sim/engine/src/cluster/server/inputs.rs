@@ -180,11 +180,8 @@ impl SimulatedServer {
                 world.note(None, || What::Refused { server, from: Some(from), reason: reason.clone() });
                 if is_impossible {
                     let message = format!("{server} rejected a message from {from}: \"{reason}\"");
-                    world.violate(
-                        names::IMPOSSIBLE_MESSAGE,
-                        message,
-                        About::default().servers([server, from]),
-                    );
+                    let about = About { reason: Some(reason.into()), ..About::default() };
+                    world.violate(names::IMPOSSIBLE_MESSAGE, message, about.servers([server, from]));
                 }
             }
             Output::Reached { branch } => {
@@ -237,11 +234,9 @@ impl SimulatedServer {
         world.tally.noticed_mistakes += u64::from(is_mistaken);
         world.note(None, || What::Halted { server, reason: reason.clone() });
         if self.disk.is_sound() && !is_mistaken {
-            self.violate(
-                world,
-                names::HALT,
-                format!("{server} halted although its disk currently has no fault: \"{reason}\""),
-            );
+            let message = format!("{server} halted although its disk currently has no fault: \"{reason}\"");
+            let about = About { reason: Some(reason.into()), ..About::default() };
+            world.violate(names::HALT, message, about.servers([server]));
         }
     }
 }

@@ -1,0 +1,89 @@
+//! Classifies how a cluster is stuck, from its final state alone.
+//!
+//! Two bugs that both violate `Liveness` must not count as the same failure, or shrinking could swap
+//! one for the other, and a known failure could hide a new one. The demand that the cluster missed
+//! does not tell them apart, since a stuck cluster misses whichever demand comes first. The first
+//! broken link in the chain from election to reply does, and needs no trace.
+//!
+//! The names returned here are stored in users' files as [`About::kind`](crate::checks::About::kind),
+//! so they must not change.
+
+use wavetank_process::Observation;
+
+use super::{Cluster, action::Demand};
+use crate::checking::checks::{self, ObservedServer};
+
+impl Cluster {
+    /// Returns the reason why the cluster does not meet `demand`.
+    pub(super) fn stuck_kind(&self, demand: Demand) -> &'static str {
+        let otherwise = match demand {
+            // These are missed by clusters that keep working, so their state is just a moment.
+            Demand::Rest { .. } => return "leaders-deposed",
+            Demand::Leadership(_) => return "transfer-fails",
+            Demand::Replies(_) => return "request-dropped",
+            Demand::Membership { .. } | Demand::Settlement => "change-unfinished",
+            Demand::Answers | Demand::Service => "client-not-served",
+            Demand::Leader | Demand::Agreement | Demand::Applied(_) => "members-disagree",
+        };
+        self.broken_link().unwrap_or(otherwise)
+    }
+
+    /// Returns the first thing that keeps the members from applying the leader's whole log.
+    fn broken_link(&self) -> Option<&'static str> {
+        let Some((leader, led)) = checks::leader(self.servers()).and_then(|it| Some((it, it.observation?)))
+        else {
+            return Some("no-leader");
+        };
+        let lagging = self.lagging(true).map(|member| lag(leader, &led, member));
+        let members = leader.members();
+        let stays_joint = members.is_joint() && members.leaves_by_itself;
+        lagging.min().map(Lag::kind).or(stays_joint.then_some("joint-configuration-stays"))
+    }
+}
+
+/// What a member lacks. An earlier variant causes the later ones, on this member or on others.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Lag {
+    Stopped,
+    LaterTerm,
+    Snapshot,
+    Conflict,
+    Entries,
+    LeadersCommit,
+    OwnCommit,
+    Apply,
+}
+
+impl Lag {
+    fn kind(self) -> &'static str {
+        match self {
+            Self::Stopped => "member-not-running",
+            Self::LaterTerm => "member-in-later-term",
+            Self::Snapshot => "member-needs-snapshot",
+            Self::Conflict => "member-log-conflicts",
+            Self::Entries => "member-lacks-entries",
+            Self::LeadersCommit => "leader-does-not-commit",
+            Self::OwnCommit => "member-lacks-commit",
+            Self::Apply => "entries-not-applied",
+        }
+    }
+}
+
+/// Classifies a member that has not applied the log of its leader, whose state is `led`.
+fn lag(leader: &ObservedServer, led: &Observation, member: &ObservedServer) -> Lag {
+    let Some(now) = member.observation else { return Lag::Stopped };
+    if led.term < now.term {
+        return Lag::LaterTerm;
+    }
+    if now.last != led.last {
+        return match leader.written() {
+            Some(log) if now.last.index < log.base.index => Lag::Snapshot,
+            Some(log) if log.term_at(now.last.index) != Some(now.last.term) => Lag::Conflict,
+            Some(_) | None => Lag::Entries,
+        };
+    }
+    if led.commit < led.last.index {
+        return Lag::LeadersCommit;
+    }
+    if now.commit < led.commit { Lag::OwnCommit } else { Lag::Apply }
+}
