@@ -37,7 +37,7 @@ type Histories = Vec<(KeyValue, History<Command, Reply>)>;
 fn recorded() -> BTreeMap<String, Histories> {
     let mut sets = BTreeMap::<_, Histories>::new();
     let Some(directory) = env::var_os("LINEARIZABILITY_DIR") else {
-        println!("LINEARIZABILITY_DIR is not set: recorded histories are left out");
+        println!("LINEARIZABILITY_DIR is not set: skipping recorded histories");
         return sets;
     };
     let read = |name: &str| fs::read_to_string(Path::new(&directory).join(name)).expect("a file");
@@ -80,7 +80,7 @@ fn main() {
     }
     for (name, history) in hot_keys().into_iter().chain(millions()) {
         let Report { verdict, cost, .. } = judge(&history);
-        assert!(!matches!(verdict, Verdict::Unknown { .. }), "{name} is not decided: {verdict}");
+        assert!(!matches!(verdict, Verdict::Unknown { .. }), "{name} is inconclusive: {verdict}");
         row(&name, history.operations().len(), cost.nodes, cost.peak_bytes, best_time(|| judge(&history)));
     }
     for collection in [Collection::Set, Collection::Queue, Collection::Text] {

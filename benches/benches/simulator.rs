@@ -44,7 +44,7 @@ const BUSY_EVENTS: u64 = 20_000;
 fn judging(c: &mut Criterion) {
     let sample = busy(Vec::new());
     let (events, returns) = (sample.events(), sample.recorder().judged().0);
-    println!("{returns} returns in {events} events: {} in a thousand", 1_000 * returns / events);
+    println!("{returns} responses in {events} events ({} per thousand)", 1_000 * returns / events);
     let written = sample.recorder().write().expect("these are operations that `check` knows");
     let history = json_lines::read(&written).expect("it reads what it has written");
     let mut group = c.benchmark_group("5_servers_5_clients_10_keys");

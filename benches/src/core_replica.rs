@@ -53,7 +53,7 @@ impl Replica for CoreReplica {
             |envelope| send(envelope.to.number(), envelope),
             |apply| match apply {
                 Apply::Entries(entries) => applied += entries.len() as u64,
-                Apply::Snapshot(snapshot) => panic!("no replica lags, but there is {snapshot:?}"),
+                Apply::Snapshot(snapshot) => panic!("no replica is lagging, but got {snapshot:?}"),
             },
         )
         .unwrap_or_else(|never| match never {});

@@ -387,7 +387,10 @@ impl Network {
             )));
         }
         if to != self.id {
-            return Err(io::Error::other(format!("{from} tried to reach {to}, but this is {}", self.id)));
+            return Err(io::Error::other(format!(
+                "{from} tried to reach {to}, but this member is {}",
+                self.id
+            )));
         }
         if !self.admits(from, introduction) {
             return Ok(None);

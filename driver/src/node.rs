@@ -207,7 +207,7 @@ impl World {
             Output::ControlRefused { reason } => self.service.refused(reason),
             Output::MessageRefused { from, reason, is_impossible: _ } => {
                 if self.refused.get(&from) != Some(&reason) {
-                    log::warn!("refused a message from {from}: {reason}");
+                    log::warn!("rejected a message from {from}: {reason}");
                     self.refused.insert(from, reason);
                 }
             }

@@ -55,7 +55,7 @@ func main() {
 			// VerifyLeader "may be used to prevent returning stale data".
 			ConfirmsAnswers: *reads,
 			Deviations: map[string]string{
-				"committed-by-new-members": "a leader counts by the old members until it has written the change",
+				"committed-by-new-members": "a leader uses the old configuration until the change is durable",
 			},
 		},
 	})
@@ -150,7 +150,7 @@ func (n *node) Read() (uint64, error) {
 	}
 	commit := commitIndex(n.raft)
 	if commit == 0 || n.Log()[commit-1].Term != n.Term() {
-		return 0, errors.New("it has not committed an entry of its term")
+		return 0, errors.New("no entry from the current term is committed yet")
 	}
 	return commit, n.raft.VerifyLeader().Error()
 }
@@ -158,7 +158,7 @@ func (n *node) Read() (uint64, error) {
 // Transfer implements [wavetank.Transferer].
 func (n *node) Transfer(to wavetank.ID) error {
 	if !*transfers {
-		return errors.New("transfers are turned off")
+		return errors.New("leadership transfers are disabled")
 	}
 	return n.raft.LeadershipTransferToServer(serverID(to), serverAddress(to)).Error()
 }
@@ -166,7 +166,7 @@ func (n *node) Transfer(to wavetank.ID) error {
 // TakeSnapshot implements [wavetank.SnapshotTaker].
 func (n *node) TakeSnapshot() error {
 	if !*snapshots {
-		return errors.New("snapshots are turned off")
+		return errors.New("snapshots are disabled")
 	}
 	return n.raft.Snapshot().Error()
 }

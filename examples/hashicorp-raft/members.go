@@ -39,7 +39,7 @@ func member(id wavetank.ID, suffrage raft.ServerSuffrage) raft.Server {
 // Change implements [wavetank.Changer].
 func (n *node) Change(change wavetank.Change) error {
 	if len(change.Steps) != 1 || change.Transition != 0 {
-		return errors.New("it has no joint consensus")
+		return errors.New("joint consensus is not supported")
 	}
 	step := change.Steps[0]
 	id := serverID(step.Server)

@@ -99,14 +99,14 @@ type machine struct {
 func (m *machine) Apply(entry *raft.Log) any {
 	log := m.server.Log()
 	if entry.Index <= m.applied {
-		m.server.Fatalf("it applies entry %d after entry %d", entry.Index, m.applied)
+		m.server.Fatalf("the library applied entry %d after entry %d", entry.Index, m.applied)
 	}
 	if uint64(len(log)) < entry.Index || log[entry.Index-1].Command != string(entry.Data) {
-		m.server.Fatalf("it applies an entry %d of term %d, which is not in its log", entry.Index, entry.Term)
+		m.server.Fatalf("applied entry %d (term %d) is not in the log", entry.Index, entry.Term)
 	}
 	for index := m.applied + 1; index < entry.Index; index++ {
 		if log[index-1].Command != "" {
-			m.server.Fatalf("it applies entry %d, and has skipped entry %d", entry.Index, index)
+			m.server.Fatalf("the library applied entry %d but skipped entry %d", entry.Index, index)
 		}
 	}
 	m.applied = entry.Index

@@ -102,7 +102,7 @@ func (t *transport) InstallSnapshot(to raft.ServerID, _ raft.ServerAddress,
 		key := installation{to, request.Term, request.LastLogIndex}
 		t.installed[key]++
 		if t.installed[key] == maxInstallations {
-			t.node.Fatalf("it keeps sending one snapshot, which n%s has installed %d times", to, maxInstallations)
+			t.node.Fatalf("the leader resends a snapshot that n%s installed %d times", to, maxInstallations)
 		}
 	}
 	return err
@@ -118,7 +118,7 @@ func (t *transport) await(call *wavetank.Call, response any) error {
 		return err
 	}
 	if reply.Data == nil {
-		return errors.New("the receiver has answered with an error")
+		return errors.New("the receiver returned an error")
 	}
 	wavetank.Decode(reply.Data, response)
 	return nil

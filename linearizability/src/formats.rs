@@ -81,7 +81,7 @@ pub const CUT_OFF: &str = "an event that is cut off at the end of the file";
 
 /// The description used for a logged event that is skipped because it appears to be a quotation of
 /// an event.
-pub const NOT_FROM_WRITER: &str = "an event that is not from a logger that writes events";
+pub const NOT_FROM_WRITER: &str = "an event from a logger that does not record the history";
 
 impl Contents {
     fn of(text: &str) -> Self {

@@ -250,7 +250,7 @@ impl<'s, S: Specification> World<'s, S> {
         let looks =
             |input: &&S::Input| !matches!(self.spec.effect(input), Effect::Extend | Effect::Overwrite);
         for input in inputs.iter().filter(looks) {
-            let what = || format!("{input:?} depends on what {extension:?} has added to {state:?}");
+            let what = || format!("{input:?} depends on the data that {extension:?} added to {state:?}");
             let changes = self.spec.apply(state, input).into_iter().any(|(_, next)| next != *state);
             wrong_unless(!changes || self.spec.may_notice(extension, input, None), "may_notice", what)?;
             for answer in self.answers.values() {

@@ -251,7 +251,7 @@ impl<S: Specification> Online<S> {
         let story = match check(&self.spec, &history.prefix(event), self.budget).verdict {
             Verdict::Violation(violation) => {
                 let agrees = violation.first_bad <= event && violation.precision == Precision::Exact;
-                assert!(!agrees || violation.first_bad == event, "{} and not {event}", violation.first_bad);
+                assert!(!agrees || violation.first_bad == event, "{}, not {event}", violation.first_bad);
                 let violation = Violation { first_bad: event, precision: Precision::Exact, ..*violation };
                 return Standing::Violation(Box::new(violation));
             }
@@ -550,7 +550,7 @@ impl RunningOrder {
                     (class, returned)
                 }
                 KnownEnding::Open | KnownEnding::Abandoned => (unanswered, NEVER),
-                KnownEnding::Failed => panic!("an operation that failed is in no window"),
+                KnownEnding::Failed => panic!("a window cannot contain a failed operation"),
             };
             Call { name, class, invoked, returned }
         });

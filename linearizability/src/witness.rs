@@ -22,7 +22,7 @@ pub enum WitnessError {
     #[error("{0} failed, but appears in the order")]
     Failed(OperationId),
     /// An operation is ordered after another one that was not invoked until it had completed.
-    #[error("{0} completed before an operation that precedes it in the order was invoked")]
+    #[error("{0} is ordered after an operation that started after {0} had completed")]
     OutOfTime(OperationId),
     /// In this order, an operation would have returned a different response.
     #[error("{0} would have returned a different response")]

@@ -33,8 +33,8 @@ impl PowerLoss {
                 ("--power-losses", Some(count)) => self.plan.power_losses = count,
                 _ => {
                     eprintln!(
-                        "error: invalid argument {argument}; valid examples are --seed 7, \
-                         --power-losses 1000, --skip-creation, --ext4 and --json"
+                        "error: invalid argument {argument}; expected options such as --seed 7, \
+                         --power-losses 1000, --skip-creation, --ext4 or --json"
                     );
                     return ExitCode::from(2);
                 }

@@ -1,4 +1,4 @@
-//! A power-loss test for any store that runs as an ordinary `cargo test`.
+//! Tests any store against power loss, from an ordinary `cargo test`.
 //!
 //! Databases guarantee that acknowledged writes survive a power loss. This crate tests that
 //! guarantee on the unmodified store, including its threads, memory maps and file locks:

@@ -50,7 +50,7 @@ impl Adapter for LoneVoter {
     }
 
     fn step(&mut self, from: NodeId, _bytes: &[u8]) -> Result<(), String> {
-        Err(format!("{from} is no member"))
+        Err(format!("{from} is not a member"))
     }
 
     fn propose(&mut self, command: Bytes) -> Result<(), Refusal> {

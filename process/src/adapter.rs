@@ -298,7 +298,7 @@ pub trait Adapter: Sized + 'static {
 
     /// Coverage points in the implementation's own code, such as "a leader left a joint
     /// configuration". The implementation [reports](Outputs::reached) each point when it reaches
-    /// it. A test fails if no run reaches one of the points, just as it does if a check is never
+    /// it. A test fails if any of the points is never reached, just as it does if a check is never
     /// exercised.
     const MOMENTS: &'static [&'static str] = &[];
 

@@ -92,7 +92,7 @@ impl<D> fmt::Debug for OnDisk<D> {
 
 /// The result of a database's function. After a failure, the process must not continue.
 fn succeeded<T>(purpose: &str, result: io::Result<T>) -> T {
-    result.unwrap_or_else(|error| panic!("the database cannot be {purpose}: {error}"))
+    result.unwrap_or_else(|error| panic!("the database could not be {purpose}: {error}"))
 }
 
 impl<D: Database> StateMachine for OnDisk<D> {

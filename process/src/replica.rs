@@ -289,7 +289,7 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
             (Input::Disk { id, result }, _) => self.on_disk(id, result, context),
             (Input::Request { id, bytes: _ }, Phase::Recovering) => refuse(id, None, context),
             (Input::Control(_), Phase::Recovering) => {
-                context.emit(Output::ControlRefused { reason: "it is still recovering".to_owned() });
+                context.emit(Output::ControlRefused { reason: "recovery is in progress".to_owned() });
             }
             // A server that is still recovering ignores messages.
             (Input::Message { .. } | Input::Timer, Phase::Recovering) => (),

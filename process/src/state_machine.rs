@@ -77,9 +77,10 @@ pub trait StateMachine: Default + 'static {
     #[doc(hidden)]
     const IS_ON_DISK: bool = false;
 
-    /// Called after [`restore`](Self::restore), when a process starts or installs a snapshot that
-    /// covers the entries up to `restored`. Any newer on-disk state is kept. Returns the index of
-    /// the last entry that the state contains.
+    /// Called when a process starts and when it installs a snapshot. If there is a snapshot, it
+    /// covers the entries up to `restored` and has already been passed to
+    /// [`restore`](Self::restore). Any newer on-disk state is kept. Returns the index of the last
+    /// entry that the state contains.
     #[doc(hidden)]
     fn open(&mut self, restored: LogIndex) -> LogIndex {
         restored

@@ -79,7 +79,7 @@ impl LogStore for WalStore {
         let Persist { hard_state, commit, snapshot, entries } = write;
         let named = snapshot.as_ref().map(|meta| {
             let saved = wal.saved_snapshot(meta);
-            saved.unwrap_or_else(|| panic!("write {write_number} installs {}, which is not saved", meta.last))
+            saved.unwrap_or_else(|| panic!("write {write_number} installs unsaved snapshot {}", meta.last))
         });
         // An installed snapshot replaces the log. If the write has no entries, nothing follows the
         // snapshot.
@@ -96,7 +96,7 @@ impl LogStore for WalStore {
             Ok(record_number) => pending.push_back(PendingWrite { record_number, write_number }),
             // The caller of `complete` learns of the failure, and the write never becomes durable.
             Err(AppendError::Failed(_)) => (),
-            Err(AppendError::Record(error)) => panic!("write {write_number} cannot be logged: {error}"),
+            Err(AppendError::Record(error)) => panic!("failed to log write {write_number}: {error}"),
         }
     }
 
@@ -129,7 +129,7 @@ impl LogStore for WalStore {
     fn name_snapshot(&mut self, snapshot: &SnapshotMeta, disk: &mut DiskQueue) {
         let wal = self.open_wal();
         let saved = wal.saved_snapshot(snapshot);
-        let named = saved.unwrap_or_else(|| panic!("the snapshot of {} is not saved", snapshot.last));
+        let named = saved.unwrap_or_else(|| panic!("the snapshot of {} was never saved", snapshot.last));
         match wal.name_snapshot(named, |request| disk.submit(request)) {
             Ok(_) | Err(AppendError::Failed(_)) => (),
             Err(AppendError::Record(error)) => panic!("failed to record the snapshot in the log: {error}"),
@@ -147,7 +147,7 @@ impl LogStore for WalStore {
     fn compact(&mut self, to: LogIndex, disk: &mut DiskQueue) -> bool {
         match self.open_wal().compact(to, |request| disk.submit(request)) {
             Ok(moved) => moved.is_some(),
-            Err(error) => panic!("the log cannot be compacted: {error}"),
+            Err(error) => panic!("failed to compact the log: {error}"),
         }
     }
 

@@ -141,13 +141,13 @@ impl Configuration {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigurationError {
     /// One half of a joint configuration has no voters.
-    #[error("a half of a joint configuration has no voters")]
+    #[error("each half of a joint configuration must have at least one voter")]
     EmptyHalf,
     /// The configuration has two halves, but `leave` is `None`.
-    #[error("a joint configuration must say how it is left")]
+    #[error("a joint configuration requires `leave` to be set")]
     NoWayOut,
     /// `leave` is set, but the configuration has no outgoing half.
-    #[error("only a joint configuration can be left")]
+    #[error("`leave` is set, but the configuration is not joint")]
     NothingToLeave,
     /// A server is both a voter and a learner.
     #[error("{node} is both a voter and a learner")]
@@ -157,13 +157,13 @@ pub enum ConfigurationError {
     },
     /// A server in `learners_next` is either missing from the outgoing half or still in the
     /// incoming half.
-    #[error("{node} is to become a learner but is no voter of the outgoing half alone")]
+    #[error("{node} is in `learners_next`, so it must be an outgoing voter and not an incoming one")]
     NotOutgoing {
         /// The server.
         node: NodeId,
     },
     /// The configuration has learners but no voters.
-    #[error("there are learners but no voters")]
+    #[error("the configuration has learners but no voters")]
     LearnersOnly,
 }
 

@@ -230,7 +230,7 @@ impl core::fmt::Debug for LogSlice {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LogSliceError {
     /// A term is zero, too large, or lower than the previous term.
-    #[error("the entry at {index} has term {}, after an entry of term {}", term.0, previous.0)]
+    #[error("invalid term {} at index {index} (the previous entry has term {})", term.0, previous.0)]
     TermOutOfOrder {
         /// The index of the invalid entry.
         index: LogIndex,
@@ -240,7 +240,7 @@ pub enum LogSliceError {
         previous: Term,
     },
     /// The last index would be too large.
-    #[error("{len} entries after {prev} pass the largest index")]
+    #[error("appending {len} entries after {prev} would exceed the maximum log index")]
     IndexTooLarge {
         /// The entry that precedes the slice.
         prev: EntryId,

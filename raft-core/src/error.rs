@@ -16,7 +16,7 @@ pub enum StartError {
     Config(#[from] ConfigError),
     /// The commit index is past the end of the log. The storage either lost entries or kept a hard
     /// state that is newer than its log.
-    #[error("the recovered commit index {commit} lies beyond the recovered log, which ends at {last}")]
+    #[error("the recovered commit index {commit} is past the end of the log, which ends at {last}")]
     CommitBeyondLog {
         /// The recovered commit index.
         commit: LogIndex,
@@ -46,7 +46,7 @@ pub enum StartError {
     },
     /// A term or index is larger than any that a replica can reach, or exactly one of the last
     /// entry's term and index is zero.
-    #[error("no replica can have reached the recovered term {} and the last entry {last}", term.0)]
+    #[error("the recovered term {} or last entry {last} is out of range", term.0)]
     OutOfRange {
         /// The recovered term.
         term: Term,
@@ -55,7 +55,7 @@ pub enum StartError {
     },
     /// The last entry has a higher term than the hard state. The storage lost a term update, and
     /// possibly a vote.
-    #[error("the recovered term {} is older than the last entry {last}", term.0)]
+    #[error("the recovered term {} is lower than the term of the last log entry {last}", term.0)]
     TermBehindLog {
         /// The recovered term.
         term: Term,
@@ -69,7 +69,7 @@ pub enum StartError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StepError {
     /// The message is addressed to a different server.
-    #[error("the message is for {to}, this is {this}")]
+    #[error("the message is addressed to {to}, but this server is {this}")]
     WrongAddress {
         /// The server that the message is addressed to.
         to: NodeId,
@@ -84,19 +84,19 @@ pub enum StepError {
     },
     /// The reply comes from a server that is not a member. It may have been removed after the
     /// request was sent.
-    #[error("a reply from {from}, which is no member")]
+    #[error("received a reply from {from}, which is not a member")]
     UnknownPeer {
         /// The sender.
         from: NodeId,
     },
     /// The message has a term that its sender cannot be in.
-    #[error("a server in {term} has no reason to send this")]
+    #[error("a server in {term} cannot have sent this message")]
     ImpossibleTerm {
         /// The message's term.
         term: Term,
     },
     /// The entries have a higher term than the leader that sent them.
-    #[error("entries up to {last} cannot come from a leader of {term}")]
+    #[error("the leader of {term} cannot have sent entry {last}, which is from a later term")]
     EntriesFromTheFuture {
         /// The last entry sent.
         last: EntryId,
@@ -105,7 +105,7 @@ pub enum StepError {
     },
     /// The message claims that an entry is committed, but no server in the message's term could
     /// know of such an entry.
-    #[error("{committed} cannot be known to be committed in {term}")]
+    #[error("a server in {term} cannot know that entry {committed} is committed")]
     ImpossibleCommit {
         /// The entry that is claimed to be committed.
         committed: EntryId,
@@ -113,16 +113,14 @@ pub enum StepError {
         term: Term,
     },
     /// The snapshot's last entry cannot exist.
-    #[error("a snapshot cannot end with {last}")]
+    #[error("the snapshot has an invalid last entry {last}")]
     ImpossibleSnapshot {
         /// The last entry that the snapshot claims to cover.
         last: EntryId,
     },
     /// The sender claims to be the leader of a term that is already known to have a different
     /// leader, possibly this server.
-    #[error(
-        "{from} claims to lead {term}, of which this server knows another leader: two leaders in one term"
-    )]
+    #[error("two leaders in one term: {from} claims to be the leader of {term}, which already has a leader")]
     SecondLeader {
         /// The sender.
         from: NodeId,
@@ -131,7 +129,7 @@ pub enum StepError {
     },
     /// The message would replace a committed entry, or claims that a different entry is committed
     /// at the same index.
-    #[error("the entry {entry} conflicts with the log at or below the commit index {commit}")]
+    #[error("entry {entry} conflicts with a committed entry (the commit index is {commit})")]
     ConflictsWithCommitted {
         /// The conflicting entry from the message.
         entry: EntryId,
@@ -139,7 +137,7 @@ pub enum StepError {
         commit: LogIndex,
     },
     /// The leader believes that this server's log is longer than it is.
-    #[error("commit index {commit} lies beyond the end of the log at {last}: this log has lost entries")]
+    #[error("received commit index {commit}, but the log ends at {last}: this server has lost entries")]
     CommitBeyondLog {
         /// The commit index that the leader sent.
         commit: LogIndex,
@@ -147,7 +145,7 @@ pub enum StepError {
         last: EntryId,
     },
     /// A follower acknowledged an entry that was never sent.
-    #[error("{from} acknowledges index {index}, but the log ends at {last}")]
+    #[error("{from} acknowledged index {index}, but the leader's log ends at {last}")]
     AcknowledgesUnsent {
         /// The follower.
         from: NodeId,
@@ -157,7 +155,7 @@ pub enum StepError {
         last: EntryId,
     },
     /// A follower replied to a heartbeat that the leader has not sent yet.
-    #[error("{from} answers a heartbeat of {sent_at:?}, and it is {now:?}")]
+    #[error("{from} replied to a heartbeat sent at {sent_at:?}, but the current time is {now:?}")]
     AnswersUnsentHeartbeat {
         /// The follower.
         from: NodeId,
@@ -167,7 +165,7 @@ pub enum StepError {
         now: Ticks,
     },
     /// A forwarded proposal was rejected and had no effect.
-    #[error("a proposal of {from} was refused: {reason}")]
+    #[error("a proposal forwarded by {from} was rejected: {reason}")]
     ProposalRefused {
         /// The server that forwarded the proposal.
         from: NodeId,
@@ -175,7 +173,7 @@ pub enum StepError {
         reason: ProposeError,
     },
     /// A follower confirmed a read position that the leader never sent.
-    #[error("{from} confirms read position {position:?}, which was never sent")]
+    #[error("{from} confirmed read position {position:?}, which was never sent")]
     ConfirmsUnsentRead {
         /// The follower.
         from: NodeId,
@@ -195,7 +193,7 @@ pub enum ProposeError {
         leader: Option<NodeId>,
     },
     /// A leadership transfer is in progress. Retry shortly on the new leader.
-    #[error("the leadership is being transferred to {to}")]
+    #[error("a leadership transfer to {to} is in progress")]
     Transferring {
         /// The target of the transfer.
         to: NodeId,
@@ -204,14 +202,14 @@ pub enum ProposeError {
     #[error(transparent)]
     ConfChange(#[from] ConfChangeError),
     /// This leader was removed from the cluster. Retry on the next leader once it is elected.
-    #[error("{id} leads a cluster that it is no member of any more")]
+    #[error("the leader {id} is no longer a member of the cluster")]
     NotMember {
         /// This server.
         id: NodeId,
     },
     /// Too many bytes are waiting to be committed and applied. Retry after some of the pending
     /// entries have been applied.
-    #[error("{used} wait to be committed, and {quota} may")]
+    #[error("too much uncommitted data: {used} are pending, and the limit is {quota}")]
     QuotaExceeded {
         /// The number of pending bytes.
         used: ByteCount,
@@ -225,7 +223,7 @@ pub enum ProposeError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfChangeError {
     /// Another membership change may be in progress. Retry once that change has been applied.
-    #[error("up to {index} there may be a membership change, and only {applied} is applied")]
+    #[error("a membership change may be pending at or before index {index} (the applied index is {applied})")]
     Pending {
         /// The highest index that may contain the pending change.
         index: LogIndex,
@@ -241,7 +239,7 @@ pub enum ConfChangeError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ForgetLeaderError {
     /// This server is the leader.
-    #[error("{id} is the leader itself")]
+    #[error("{id} is the current leader")]
     IsLeader {
         /// This server.
         id: NodeId,
@@ -292,19 +290,19 @@ pub enum CampaignError {
     },
     /// A committed membership change has not been applied yet, and it might remove this server from
     /// the voters.
-    #[error("the membership change at {index} is not applied yet")]
+    #[error("the membership change at index {index} has not been applied yet")]
     ConfChangeUnapplied {
         /// The index of the change.
         index: LogIndex,
     },
     /// This server is temporarily withholding its vote because a leader may hold a lease.
-    #[error("it has heard from a leader that may hold a lease, for {left} more")]
+    #[error("a leader may hold a lease for another {left}")]
     LeaseMayHold {
         /// The time remaining until this server can vote again.
         left: Ticks,
     },
     /// The current term is the maximum possible term.
-    #[error("there is no term after {term}")]
+    #[error("{term} is the maximum term")]
     TermsExhausted {
         /// The current term.
         term: Term,
@@ -327,7 +325,7 @@ pub enum TransferError {
         to: NodeId,
     },
     /// The target is already the leader.
-    #[error("{to} leads already")]
+    #[error("{to} is already the leader")]
     AlreadyLeader {
         /// The target of the transfer.
         to: NodeId,
@@ -336,7 +334,7 @@ pub enum TransferError {
 
 /// The error returned when an election timeout is out of range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("an election timeout of {given} is outside {} to {} ticks", base.0, 2 * base.0 - 1)]
+#[error("the election timeout must be between {} and {} ticks, but is {given}", base.0, 2 * base.0 - 1)]
 pub struct TimeoutError {
     /// The timeout that was passed in.
     pub given: Ticks,
@@ -347,7 +345,8 @@ pub struct TimeoutError {
 /// The error returned when the driver reports an invalid applied index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "applied up to {given}, but only {applied} to {handed_out} can be: entries are applied in order, as handed out"
+    "invalid applied index {given}: must be between {applied} (already applied) and {handed_out} (last \
+     given to the driver)"
 )]
 pub struct AppliedError {
     /// The index that was passed in.
@@ -362,7 +361,10 @@ pub struct AppliedError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ApplyConfChangeError {
     /// The entry is not one of those currently being applied.
-    #[error("index {index} is not being applied: {applied} is applied and {handed_out} handed out")]
+    #[error(
+        "index {index} is not being applied: the applied index is {applied}, and the driver has received \
+         entries up to index {handed_out}"
+    )]
     NotHandedOut {
         /// The index that was passed in.
         index: LogIndex,
@@ -372,7 +374,7 @@ pub enum ApplyConfChangeError {
         handed_out: LogIndex,
     },
     /// This change or a later one has already been applied.
-    #[error("the change at {last} is in force already, and {index} comes too late")]
+    #[error("cannot apply the change at index {index}: the change at index {last} is already in effect")]
     InForce {
         /// The index that was passed in.
         index: LogIndex,
@@ -380,14 +382,14 @@ pub enum ApplyConfChangeError {
         last: LogIndex,
     },
     /// The entry is not a membership change.
-    #[error("the entry at {index} is not a membership change")]
+    #[error("the entry at index {index} is not a membership change")]
     NoConfChange {
         /// The index that was passed in.
         index: LogIndex,
     },
     /// This server does not know the configuration that was in effect at the start of its log.
     /// Start it with that configuration, or send it a snapshot first.
-    #[error("the change at {index} follows on a configuration that this server does not know")]
+    #[error("cannot apply the change at index {index}: the previous configuration is unknown")]
     Unfounded {
         /// The index that was passed in.
         index: LogIndex,
@@ -401,7 +403,7 @@ pub enum ApplyConfChangeError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
     /// The current snapshot already covers at least the same entries.
-    #[error("a snapshot up to {given} is of no use, as there is one up to {known}")]
+    #[error("the snapshot up to {given} is not newer than the current snapshot up to {known}")]
     Outdated {
         /// The last entry in the snapshot.
         given: EntryId,
@@ -409,7 +411,9 @@ pub enum SnapshotError {
         known: EntryId,
     },
     /// The snapshot covers entries that have not been given to the driver to apply.
-    #[error("a snapshot up to {given}, but only {handed_out} was handed out to be applied")]
+    #[error(
+        "the snapshot ends at {given}, but the driver has only received entries up to index {handed_out}"
+    )]
     NotHandedOut {
         /// The last entry in the snapshot.
         given: EntryId,
@@ -418,7 +422,7 @@ pub enum SnapshotError {
     },
     /// The snapshot covers entries that are applied but not yet durable on this server. After a
     /// restart, the log would end before the snapshot does.
-    #[error("a snapshot up to {given}, but only {durable} is durable")]
+    #[error("the snapshot ends at {given}, but the log is only durable up to index {durable}")]
     NotDurable {
         /// The last entry in the snapshot.
         given: EntryId,
@@ -427,7 +431,7 @@ pub enum SnapshotError {
     },
     /// The snapshot's last entry is not in this log. Either no entry has that index and term, or
     /// the entry was compacted.
-    #[error("a snapshot up to {given}, which is no entry of this log")]
+    #[error("the snapshot ends with entry {given}, which is not in the log")]
     NotInLog {
         /// The last entry in the snapshot.
         given: EntryId,
@@ -439,7 +443,7 @@ pub enum SnapshotError {
 pub enum CompactError {
     /// The latest snapshot does not cover these entries, so followers that need them could not
     /// catch up. Report a newer snapshot first.
-    #[error("entries up to {given} cannot be removed, as the latest snapshot ends with {covered}")]
+    #[error("cannot compact up to index {given}: the latest snapshot only covers up to index {covered}")]
     NotCovered {
         /// The index up to which compaction was requested.
         given: LogIndex,
@@ -447,7 +451,7 @@ pub enum CompactError {
         covered: LogIndex,
     },
     /// The entries have already been compacted.
-    #[error("entries up to {given} are removed already: the log begins behind {base}")]
+    #[error("entries up to index {given} are already compacted: the log starts after {base}")]
     Compacted {
         /// The index up to which compaction was requested.
         given: LogIndex,
@@ -466,13 +470,13 @@ pub enum ReportError {
         leader: Option<NodeId>,
     },
     /// There is no such follower.
-    #[error("{peer} is no member")]
+    #[error("{peer} is not a member")]
     NoMember {
         /// The server that the report is about.
         peer: NodeId,
     },
     /// No snapshot is being sent to this follower.
-    #[error("{peer} is not being sent a snapshot")]
+    #[error("no snapshot is being sent to {peer}")]
     NoSnapshot {
         /// The server that the report is about.
         peer: NodeId,
@@ -485,8 +489,8 @@ struct Hint(Option<NodeId>);
 impl core::fmt::Display for Hint {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         match self.0 {
-            Some(leader) => write!(f, "; {leader} is"),
-            None => f.write_str(", and none is known"),
+            Some(leader) => write!(f, "; the current leader is {leader}"),
+            None => f.write_str("; the current leader is unknown"),
         }
     }
 }

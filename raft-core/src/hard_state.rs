@@ -35,7 +35,7 @@ impl HardState {
     /// Enters a later term, in which the server has not voted yet.
     pub(crate) fn enter_term(&mut self, later: Term) {
         let earlier = core::mem::replace(self, Self::recovered(later, None)).term;
-        assert!(earlier < later, "terms only grow, but {later} was to follow {earlier}");
+        assert!(earlier < later, "terms must increase, but {later} follows {earlier}");
     }
 
     /// Votes for a candidate in the current term. Returns whether the vote is new. A candidate

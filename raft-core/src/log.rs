@@ -11,10 +11,9 @@
 //!
 //! With `persist_commit_of_changes`, a commit index that covers a membership change is written
 //! immediately. The change is applied only once that write is durable, unless
-//! `apply_before_durable` is set. Otherwise a server could restart and forget that the change is
-//! committed. The only other servers that know this may be the ones that the change removes, and
-//! they may no longer exist.
-//! other servers that know it may be those that the change removes, and they may no longer exist.
+//! `apply_before_durable` is set. Without that write, a server could restart and forget that the
+//! change is committed. The only other servers that know this may be the ones that the change
+//! removes, and they may no longer exist.
 
 use alloc::vec::Vec;
 
@@ -179,7 +178,7 @@ impl Log {
     /// How many of the kept entries have an index up to `index`, which must not be lower than
     /// `base`.
     fn count_up_to(&self, index: LogIndex) -> usize {
-        assert!(self.base.index <= index, "{index} was compacted, the log begins behind {}", self.base);
+        assert!(self.base.index <= index, "index {index} was compacted: the log starts after {}", self.base);
         usize::try_from(index.0 - self.base.index.0)
             .map_or(self.records.len(), |count| count.min(self.records.len()))
     }

@@ -189,7 +189,7 @@ impl Progress {
                 self.paused = inflights.is_full(limits);
             }
             ProgressState::Snapshot { pending } => {
-                panic!("entries up to {last} sent while a snapshot up to {pending} is under way")
+                panic!("sent entries up to {last} while a snapshot up to {pending} is in flight")
             }
         }
         self.commit_sent = commit;

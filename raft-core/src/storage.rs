@@ -90,7 +90,7 @@ fn apply_conf_changes(raft: &mut Raft, committed: &LogSlice) {
         if let Payload::ConfChange(_) = entry.payload {
             match raft.apply_conf_change(id.index) {
                 Ok(_) | Err(ApplyConfChangeError::Rejected(_)) => (),
-                Err(error) => panic!("entries are applied as they are handed out, but {error}"),
+                Err(error) => panic!("failed to apply a committed membership change: {error}"),
             }
         }
     }

@@ -225,7 +225,7 @@ pub enum ReceiptError {
         incarnation: Incarnation,
     },
     /// An earlier write has not been acknowledged yet. Writes must be acknowledged in order.
-    #[error("the receipt is for write {}, but write {} is due first", receipt.number.0, due.0)]
+    #[error("the receipt is for write {}, but write {} must be acknowledged first", receipt.number.0, due.0)]
     OutOfOrder {
         /// The rejected receipt. Pass it in again once all earlier writes are acknowledged.
         receipt: Receipt,

@@ -119,7 +119,7 @@ impl<'a> Newcomer<'a> {
             Ok(Mail::Join { restored, .. }) if restored != self.restored => {
                 self.new.remove(&from);
                 let reason =
-                    "its data differs: restore the same backup on all initial members, or on none of them";
+                    "its initial data differs: restore the same backup on all initial members or on none";
                 self.later.insert(from, reason.to_owned());
             }
             Ok(Mail::Join { folder, founders: same, .. }) if same == founders => {
@@ -129,8 +129,8 @@ impl<'a> Newcomer<'a> {
             Ok(Mail::Join { founders: other, .. }) => {
                 self.new.remove(&from);
                 let reason = format!(
-                    "its --peers lists {other:?}, but this member's lists {founders:?}: use the same --peers \
-                     on all members"
+                    "it has {other:?} in --peers, but this member has {founders:?}: use the same --peers on \
+                     all members"
                 );
                 self.later.insert(from, reason);
             }

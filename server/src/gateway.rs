@@ -217,7 +217,7 @@ impl Gateway {
         let deadline = Instant::now() + within;
         if self.has_met_only_other_clusters.load(Ordering::Relaxed) {
             return Err(Failure::NoEffect(
-                "this member's data folder belongs to another cluster: see the member's log output",
+                "this member's data folder belongs to a different cluster: see the member's log output",
             ));
         }
         let Some(busy) = self.client() else {
@@ -282,9 +282,9 @@ impl Gateway {
             let left = deadline.saturating_duration_since(Instant::now());
             if left.is_zero() {
                 return Err(if may_have_effect && !request.is_query() {
-                    Failure::Unknown("no answer came in time")
+                    Failure::Unknown("the request timed out")
                 } else {
-                    Failure::NoEffect("there is no leader, or it cannot be reached")
+                    Failure::NoEffect("no leader is reachable")
                 });
             }
             let (sender, answer) = oneshot::channel();
@@ -537,7 +537,7 @@ impl Service for Gateway {
         let what = match branch {
             branches::TAKEN => "took a snapshot of the store",
             branches::SENDING => {
-                "sending a snapshot to a member that needs entries that have already been compacted"
+                "sending a snapshot because a member needs entries that were already compacted"
             }
             branches::SENT => "finished sending the snapshot",
             branches::FAILED => "stopped sending the snapshot: the receiver is not responding",

@@ -60,7 +60,7 @@ impl From<Failure> for Problem {
                 status,
                 error: error.to_owned(),
                 effect: "unknown",
-                next: "read the key; with a header Idempotency-Key the same request can be sent again safely",
+                next: "read the key to check; requests with an Idempotency-Key header are safe to retry",
             },
         }
     }

@@ -179,7 +179,7 @@ async fn serve_member(arguments: Serve) -> io::Result<()> {
     let mut stop = std::pin::pin!(stop_signal());
 
     let (serves, when_it_serves) = watch::channel(None);
-    let (waits_for, missing) = watch::channel("it is still looking for its cluster".to_owned());
+    let (waits_for, missing) = watch::channel("cluster discovery is still in progress".to_owned());
     let (stops, has_stopped) = oneshot::channel::<()>();
     let clients = tokio::net::TcpListener::from_std(clients)?;
     let waiting = waiting::router(when_it_serves.clone(), missing);

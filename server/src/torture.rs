@@ -184,7 +184,7 @@ async fn run<S: Server>(arguments: &Torture, server: S) -> io::Result<bool> {
         }
         (true, true, 0) => {
             let passed =
-                "passed: nothing that was acknowledged was lost, and the cluster came back each time";
+                "passed: no acknowledged writes were lost, and the cluster recovered after every round";
             (true, passed.to_owned())
         }
     };

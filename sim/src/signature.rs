@@ -91,7 +91,8 @@ fn has_digit(word: &str) -> bool {
 
 /// Returns the first words of a message that cannot be a server, a term, an index or a path.
 fn constant_words(message: &str) -> String {
-    let is_constant = |word: &&str| word.contains(char::is_alphabetic) && !has_digit(word) && !word.contains('/');
+    let is_constant =
+        |word: &&str| word.contains(char::is_alphabetic) && !has_digit(word) && !word.contains('/');
     message.split_whitespace().filter(is_constant).take(MESSAGE_WORDS).collect::<Vec<_>>().join(" ")
 }
 

@@ -58,10 +58,10 @@ pub(crate) fn command(start: u64, request: &[u8]) -> Bytes {
 pub(crate) fn request_in(command: &[u8]) -> Result<(u64, &[u8]), String> {
     let later = match command {
         [LATER_COMMAND, 2, rest @ ..] => rest,
-        [LATER_COMMAND, format, ..] => return Err(format!("a command of format {format}")),
+        [LATER_COMMAND, format, ..] => return Err(format!("unsupported command format {format}")),
         _ => return Ok((0, command)),
     };
-    let (start, request) = later.split_first_chunk().ok_or("a command cut short")?;
+    let (start, request) = later.split_first_chunk().ok_or("the command is truncated")?;
     Ok((u64::from_le_bytes(*start), request))
 }
 
@@ -82,9 +82,10 @@ pub(crate) fn state_in(snapshot: &[u8]) -> Result<(&[u8], BTreeMap<u64, u64>), S
             Ok((state, starts))
         }
         Some([format, ..]) => Err(format!(
-            "it has format {format}, and this version reads {FORMAT} at most: start a newer version"
+            "the snapshot has format {format}, but this version only supports formats up to {FORMAT}: run a \
+             newer version"
         )),
-        Some([]) => Err("it is cut short".to_owned()),
+        Some([]) => Err("the snapshot is truncated".to_owned()),
     }
 }
 

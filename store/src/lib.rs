@@ -84,8 +84,8 @@ pub fn encode(message: &impl Serialize) -> Bytes {
 pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, String> {
     match postcard::take_from_bytes(bytes) {
         Ok((message, [])) => Ok(message),
-        Ok((_, rest)) => Err(format!("{} bytes too many", rest.len())),
-        Err(error) => Err(format!("not in the store's language: {error}")),
+        Ok((_, rest)) => Err(format!("{} trailing bytes", rest.len())),
+        Err(error) => Err(format!("invalid encoding: {error}")),
     }
 }
 

@@ -145,7 +145,7 @@ pub enum EncodeError {
     #[error(transparent)]
     Misfit(#[from] Misfit),
     /// The record's commit index is past the end of the log.
-    #[error("index {commit} cannot be committed in a log that ends with {last}")]
+    #[error("commit index {commit} is past the end of the log, which ends at {last}")]
     CommitBeyondLog {
         /// The commit index.
         commit: LogIndex,
@@ -153,7 +153,7 @@ pub enum EncodeError {
         last: EntryId,
     },
     /// The record is too large for a frame. Write fewer entries at a time.
-    #[error("a record of {len} bytes does not fit a frame")]
+    #[error("the record is too large for one frame ({len} bytes)")]
     TooLarge {
         /// The length of the encoded record, in bytes.
         len: u64,
@@ -167,7 +167,7 @@ pub enum CompactError {
     #[error(transparent)]
     Uncovered(#[from] Uncovered),
     /// The remaining log is too large for one frame. Compact more entries.
-    #[error("what is left of the log takes {len} bytes, which do not fit a frame")]
+    #[error("the log remaining after compaction is too large for one frame ({len} bytes)")]
     TooLarge {
         /// The length of the encoded record, in bytes.
         len: u64,

@@ -228,8 +228,8 @@
 //! the data at X. Consider any frame in that region. The process that wrote it knew that everything
 //! below its *durable before* offset was durable. None of that data has been overwritten since,
 //! because new frames are only appended. Those bytes are therefore still readable, so X is at least
-//! *durable before*. This holds for any number of crashes: a restarted process syncs the data it
-//! read before it continues, so X never decreases.
+//! *durable before*. This holds for any number of crashes: a restarted process makes the data it
+//! read durable before it continues, so X never decreases.
 //!
 //! *A torn tail never reappears.* To truncate the tail, recovery overwrites it with 0xff bytes,
 //! syncs, and then writes zeros, all before writing a new frame at X. If this is interrupted, the

@@ -130,7 +130,7 @@ impl LogState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Misfit {
     /// The log does not contain the entry that precedes the record's entries.
-    #[error("the entries follow {prev}, which a log that ends with {last} does not hold")]
+    #[error("the new entries follow {prev}, which is not in the log (the log ends at {last})")]
     Detached {
         /// The entry that precedes the record's entries.
         prev: EntryId,
@@ -138,7 +138,7 @@ pub enum Misfit {
         last: EntryId,
     },
     /// The log does not contain the snapshot's last entry.
-    #[error("the snapshot ends with {snapshot}, which a log that ends with {last} does not hold")]
+    #[error("the snapshot ends with {snapshot}, which is not in the log (the log ends at {last})")]
     SnapshotOutsideLog {
         /// The last entry that the snapshot covers.
         snapshot: EntryId,
@@ -151,7 +151,8 @@ pub enum Misfit {
 /// already removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "entries up to {to} cannot be left out of a log that begins behind {base} and whose snapshot ends at {covered}"
+    "cannot compact up to index {to}: the log starts after index {base}, and the snapshot ends at index \
+     {covered}"
 )]
 pub struct Uncovered {
     /// The index up to which compaction was requested.

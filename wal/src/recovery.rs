@@ -249,8 +249,8 @@ fn tail(bytes: &[u8], offset: u64) -> &[u8] {
 pub enum Damage {
     /// A frame that was durable cannot be read.
     #[error(
-        "the frame at offset {offset} is damaged or lost: the one at {witness} was written when everything \
-         before {durable_before} was durable"
+        "the frame at offset {offset} is corrupted or missing, although the frame at offset {witness} shows \
+         that the first {durable_before} bytes were durable"
     )]
     LostFrame {
         /// The offset of the first unreadable frame, in bytes.
@@ -270,7 +270,7 @@ pub enum Damage {
         reason: postcard::Error,
     },
     /// A frame's entries or snapshot are inconsistent with the log.
-    #[error("the frame at offset {offset} does not fit its log")]
+    #[error("the frame at offset {offset} is inconsistent with the log")]
     Misfit {
         /// The offset of the frame, in bytes.
         offset: u64,
@@ -279,7 +279,7 @@ pub enum Damage {
         misfit: Misfit,
     },
     /// The commit index is past the end of the log.
-    #[error("index {commit} is committed, and the log ends with {last}")]
+    #[error("the commit index is {commit}, but the log ends at {last}")]
     CommitBeyondLog {
         /// The commit index.
         commit: LogIndex,
@@ -288,7 +288,7 @@ pub enum Damage {
     },
     /// The snapshot that the log references is corrupted or missing, even though it was durable
     /// before it was referenced.
-    #[error("the snapshot of everything up to {last} is damaged or lost: {file} does not hold it")]
+    #[error("the snapshot up to {last} in {file} is corrupted or missing")]
     LostSnapshot {
         /// The last entry that the snapshot covers.
         last: EntryId,

@@ -329,7 +329,7 @@ pub enum AppendError {
     #[error(transparent)]
     Record(#[from] EncodeError),
     /// The log has failed.
-    #[error("the log has failed")]
+    #[error("the log is unusable after an earlier failure")]
     Failed(#[source] WalError),
 }
 

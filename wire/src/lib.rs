@@ -214,19 +214,19 @@ fn read(body: &[u8]) -> Result<Envelope, DecodeError> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The input is too short to contain a version and a checksum.
-    #[error("{len} bytes are too few for a message")]
+    #[error("the message is too short ({len} bytes)")]
     TooShort {
         /// The number of bytes.
         len: usize,
     },
     /// The sender uses a different layout version, or the first byte was corrupted.
-    #[error("the layout has version {version}, and only {VERSION} is known")]
+    #[error("unsupported layout version {version} (expected {VERSION})")]
     UnknownVersion {
         /// The version found.
         version: u8,
     },
     /// The body was corrupted in transit.
-    #[error("the body has checksum {computed:#010x} and should have {stated:#010x}")]
+    #[error("checksum mismatch: expected {stated:#010x}, computed {computed:#010x}")]
     ChecksumMismatch {
         /// The checksum stored in the message.
         stated: u32,
@@ -234,10 +234,10 @@ pub enum DecodeError {
         computed: u32,
     },
     /// The checksum is correct, but the body is not a valid envelope.
-    #[error("the body is malformed")]
+    #[error("the message body is malformed")]
     Malformed(#[from] postcard::Error),
     /// The input has trailing bytes after the envelope.
-    #[error("{len} bytes follow the message")]
+    #[error("{len} trailing bytes after the message")]
     TrailingBytes {
         /// The number of trailing bytes.
         len: usize,

@@ -64,7 +64,7 @@ pub(crate) enum Reply<C: Types> {
 /// ids. So what Raft calls a term is both numbers together. For example, term 302 is openraft's term
 /// 3, led by server 2.
 pub(crate) fn term(leader: LeaderId) -> Term {
-    assert!(leader.node_id < SERVERS, "the term of server {} would be that of another one", leader.node_id);
+    assert!(leader.node_id < SERVERS, "server id {} is too large to encode in a term", leader.node_id);
     Term(leader.term * SERVERS + leader.node_id)
 }
 

@@ -292,7 +292,7 @@ fn run<F: Future>(main: &mut Pin<&mut F>) -> Option<F::Output> {
             with_current(|runtime| runtime.tasks.remove(&next));
         }
     }
-    panic!("tasks wake one another for ever, and no time passes");
+    panic!("livelock: tasks keep waking each other without time advancing");
 }
 
 /// After a sleep of at most this time, a task goes on as soon as the others wait: the clock of the

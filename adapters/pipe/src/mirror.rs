@@ -171,7 +171,7 @@ impl Mirror {
     fn install(&mut self, snapshot: &SnapshotMeta) -> Result<(), String> {
         if self.snapshots.offered.take() != Some(snapshot.last) {
             return Err(format!(
-                "cannot install the snapshot up to {}: it was never received",
+                "the program installed a snapshot up to {} that it never received",
                 snapshot.last
             ));
         }

@@ -285,7 +285,7 @@ impl Adapter for Piped {
             let said = self.mirror.applied.own_index;
             if said != index.0 {
                 self.conversation.complain(format!(
-                    "the program was asked to apply up to index {index}, but `applied` has index {said}"
+                    "the program was asked to apply up to index {index}, but reported {said} in `applied`"
                 ));
             }
         }

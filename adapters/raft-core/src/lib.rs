@@ -60,8 +60,8 @@ impl RaftCore {
                 Level::Debug,
                 "raft-core",
                 format_args!(
-                    "the message begins before the commit index {commit}, so nothing is appended and {commit} is \
-                     acknowledged; the leader sends the rest again"
+                    "the entries start before commit index {commit}: acknowledging {commit} without \
+                     appending; the leader will resend the rest"
                 ),
             );
         }
@@ -135,7 +135,7 @@ impl Adapter for RaftCore {
         (self.excuses_peer, self.has_lost_entries) = (false, false);
         let envelope = message::decode(from, bytes)?;
         if let Message::InstallSnapshot { .. } = envelope.message {
-            return Err("a snapshot without its bytes".to_owned());
+            return Err("received a snapshot message without the snapshot data".to_owned());
         }
         self.deliver(envelope)
     }
@@ -153,7 +153,7 @@ impl Adapter for RaftCore {
         let envelope = message::decode(from, bytes)?;
         match &envelope.message {
             Message::InstallSnapshot { snapshot } if snapshot.last == last => self.deliver(envelope),
-            _ => Err(format!("no message with a snapshot of {last}")),
+            _ => Err(format!("expected a message for the snapshot up to {last}")),
         }
     }
 
@@ -220,7 +220,11 @@ impl Adapter for RaftCore {
         };
         let changes = self.raft.peers().any(sends_ahead);
         self.raft.report_unreachable(peer).map_err(|error| Refusal::Other(error.to_string()))?;
-        if changes { Ok(()) } else { Err(Refusal::Other(format!("nothing is sent ahead to {peer}"))) }
+        if changes {
+            Ok(())
+        } else {
+            Err(Refusal::Other(format!("the leader is not pipelining entries to {peer}")))
+        }
     }
 
     fn drain(&mut self, outputs: &mut Outputs) {

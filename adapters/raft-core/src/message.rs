@@ -26,7 +26,7 @@ pub(crate) fn decode(from: NodeId, bytes: &[u8]) -> Result<Envelope, String> {
     if envelope.from == from || matches!(envelope.message, Message::Propose { .. }) {
         Ok(envelope)
     } else {
-        Err(format!("{from} sent a message in the name of {}", envelope.from))
+        Err(format!("{from} sent a message that claims to be from {}", envelope.from))
     }
 }
 

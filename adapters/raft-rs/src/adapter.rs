@@ -108,7 +108,11 @@ impl Adapter for RaftRs {
 
     fn set_election_timeout(&mut self, ticks: u64) {
         let least = self.node.raft.election_timeout() as u64;
-        assert!(least <= ticks && ticks < 2 * least, "{ticks} ticks are not in {least}..{}", 2 * least);
+        assert!(
+            least <= ticks && ticks < 2 * least,
+            "an election timeout of {ticks} ticks is outside the range {least}..{}",
+            2 * least
+        );
         self.election_timeout = ticks as usize;
         self.timed = Some((self.node.raft.term, self.node.raft.state));
     }
@@ -116,7 +120,9 @@ impl Adapter for RaftRs {
     fn step(&mut self, from: NodeId, bytes: &[u8]) -> Result<(), String> {
         let message = message::decode_for(&self.node.raft, from, bytes)?;
         match message.msg_type {
-            MessageType::MsgSnapshot => return Err("a snapshot without its bytes".to_owned()),
+            MessageType::MsgSnapshot => {
+                return Err("received a snapshot message without the snapshot data".to_owned());
+            }
             MessageType::MsgTimeoutNow if self.writes.installs_snapshot() => {
                 return Err(INSTALLING.to_owned());
             }
@@ -128,7 +134,7 @@ impl Adapter for RaftRs {
     fn install_snapshot(&mut self, from: NodeId, last: EntryId, bytes: &[u8]) -> Result<(), String> {
         let message = message::decode_for(&self.node.raft, from, bytes)?;
         if message.msg_type != MessageType::MsgSnapshot || snapshot::last(message.get_snapshot()) != last {
-            return Err(format!("no message with a snapshot of {last}"));
+            return Err(format!("expected a message for the snapshot up to {last}"));
         }
         self.node.step(message).map_err(|error| error.to_string())
     }
@@ -136,7 +142,7 @@ impl Adapter for RaftRs {
     fn propose(&mut self, command: Bytes) -> Result<(), Refusal> {
         self.require_leadership()?;
         if command.is_empty() {
-            return Err(Refusal::Other("an empty command cannot be told from a no-op".to_owned()));
+            return Err(Refusal::Other("an empty command is indistinguishable from a no-op".to_owned()));
         }
         self.node.propose(Vec::new(), command.into()).map_err(|error| Refusal::Other(error.to_string()))
     }
@@ -144,7 +150,7 @@ impl Adapter for RaftRs {
     fn read(&mut self, id: RequestId) -> Result<(), Refusal> {
         self.require_leadership()?;
         if !self.node.raft.commit_to_current_term() {
-            return Err(Refusal::Other("nothing of this term is committed yet".to_owned()));
+            return Err(Refusal::Other("no entry from the current term has been committed yet".to_owned()));
         }
         self.last_read += 1;
         let context = self.last_read.to_be_bytes().to_vec();
@@ -155,9 +161,9 @@ impl Adapter for RaftRs {
 
     fn campaign(&mut self) -> Result<(), Refusal> {
         match self.require_leadership() {
-            Ok(()) => Err(Refusal::Other("it leads already".to_owned())),
+            Ok(()) => Err(Refusal::Other("already the leader".to_owned())),
             Err(_) if self.writes.installs_snapshot() => Err(Refusal::Other(INSTALLING.to_owned())),
-            Err(_) if !self.node.raft.promotable() => Err(Refusal::Other("it has no vote".to_owned())),
+            Err(_) if !self.node.raft.promotable() => Err(Refusal::Other("not a voter".to_owned())),
             Err(_) => self.node.campaign().map_err(|error| Refusal::Other(error.to_string())),
         }
     }
@@ -165,7 +171,7 @@ impl Adapter for RaftRs {
     fn transfer(&mut self, to: NodeId) -> Result<(), Refusal> {
         self.require_leadership()?;
         if to.number() == self.node.raft.id || !self.node.raft.prs().conf().voters().contains(to.number()) {
-            return Err(Refusal::Other(format!("{to} is no other voter")));
+            return Err(Refusal::Other(format!("{to} is already the leader or is not a voter")));
         }
         self.node.transfer_leader(to.number());
         Ok(())
@@ -175,7 +181,7 @@ impl Adapter for RaftRs {
         self.require_leadership()?;
         let progress = self.node.raft.prs().get(peer.number());
         if progress.is_none_or(|progress| progress.state != ProgressState::Replicate) {
-            return Err(Refusal::Other(format!("nothing is sent ahead to {peer}")));
+            return Err(Refusal::Other(format!("the leader is not pipelining entries to {peer}")));
         }
         self.node.report_unreachable(peer.number());
         Ok(())

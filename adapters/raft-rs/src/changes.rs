@@ -13,8 +13,8 @@ use crate::{log, members, storage::MemoryStorage};
 /// When another change may be under way, or this one does not fit.
 pub(crate) fn propose(node: &mut RawNode<MemoryStorage>, change: &ConfChange) -> Result<(), Refusal> {
     let other = |reason: String| Refusal::Other(reason);
-    let translated =
-        members::change_of_crate(change).ok_or_else(|| other("the crate knows no such change".to_owned()))?;
+    let translated = members::change_of_crate(change)
+        .ok_or_else(|| other("raft-rs does not support this membership change".to_owned()))?;
     if node.raft.has_pending_conf() {
         return Err(Refusal::ChangePending);
     }
@@ -34,7 +34,8 @@ pub(crate) fn apply(node: &mut RawNode<MemoryStorage>, id: EntryId) -> Result<bo
     let entries = node.raft.raft_log.slice(index, index + 1, None, GetEntriesContext::empty(false));
     let entries = entries.map_err(|error| error.to_string())?;
     let Some(change) = entries.first().and_then(log::change) else { return Ok(false) };
-    let translated = members::change_of_crate(&change?).ok_or("a change that the crate does not know")?;
+    let translated =
+        members::change_of_crate(&change?).ok_or("raft-rs does not support this membership change")?;
     match node.apply_conf_change(&translated) {
         Ok(_) => (),
         Err(raft::Error::ConfChangeError(_)) => return Ok(false),

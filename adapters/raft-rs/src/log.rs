@@ -18,7 +18,7 @@ pub(crate) fn log_slice(prev: EntryId, entries: &[eraftpb::Entry]) -> Result<Log
     let slice = LogSlice::new(prev, converted).map_err(|error| error.to_string())?;
     for (entry, (id, _)) in entries.iter().zip(slice.iter()) {
         if entry.index != id.index.0 {
-            return Err(format!("{} in the place of {id}", entry.index));
+            return Err(format!("found an entry with index {} where {id} was expected", entry.index));
         }
     }
     Ok(slice)
@@ -54,7 +54,9 @@ fn command(entry: &eraftpb::Entry) -> Option<Bytes> {
 pub(crate) fn change(entry: &eraftpb::Entry) -> Option<Result<ConfChange, String>> {
     match entry.entry_type {
         EntryType::EntryNormal => None,
-        EntryType::EntryConfChange => Some(Err("a membership change in the older form".to_owned())),
+        EntryType::EntryConfChange => {
+            Some(Err("membership changes in the legacy format are not supported".to_owned()))
+        }
         EntryType::EntryConfChangeV2 => Some(members::change_in(&entry.data)),
     }
 }

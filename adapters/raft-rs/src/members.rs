@@ -76,7 +76,7 @@ pub(crate) fn change_in(data: &[u8]) -> Result<ConfChange, String> {
     let ConfChangeV2 { transition, changes, context, .. } =
         ConfChangeV2::parse_from_bytes(data).map_err(|error| error.to_string())?;
     let step = |single: &ConfChangeSingle| {
-        let id = NodeId::new(single.node_id).ok_or("a change of n0")?;
+        let id = NodeId::new(single.node_id).ok_or("the membership change has the invalid node id 0")?;
         Ok::<_, String>(match single.change_type {
             ConfChangeType::AddNode => MemberChange::AddVoter(id),
             ConfChangeType::AddLearnerNode => MemberChange::AddLearner(id),

@@ -27,15 +27,16 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Rc<(Message, Description)>, String> {
 fn decode(bytes: &[u8]) -> Result<(Message, Description), String> {
     let message = Message::parse_from_bytes(bytes).map_err(|error| error.to_string())?;
     let term = Term(message.term);
-    let (kind, promise) = meaning(&message).ok_or_else(|| format!("no peer sends {:?}", message.msg_type))?;
+    let (kind, promise) =
+        meaning(&message).ok_or_else(|| format!("unexpected message type {:?}", message.msg_type))?;
     if term == Term(0) || Term::MAX < term {
-        return Err(format!("{kind} of {term}"));
+        return Err(format!("{kind} has the invalid term {term}"));
     }
     log_slice(EntryId::new(message.log_term, message.index), &message.entries)?;
     if message.msg_type == MessageType::MsgSnapshot {
         let last = snapshot::description(message.get_snapshot())?.last;
         if last.index == LogIndex(0) || last.term == Term(0) || term < last.term {
-            return Err(format!("{kind} of {term} with a snapshot of {last}"));
+            return Err(format!("{kind} in {term} has a snapshot with the invalid last entry {last}"));
         }
     }
     Ok((message, Description { kind, term, promise }))
@@ -46,14 +47,17 @@ pub(crate) fn decode_for(raft: &Raft<MemoryStorage>, from: NodeId, bytes: &[u8])
     let known = read(bytes)?;
     let (message, Description { kind, .. }) = &*known;
     if (message.from, message.to) != (from.number(), raft.id) {
-        return Err(format!("{kind} from n{} to n{}", message.from, message.to));
+        return Err(format!(
+            "{kind} has the wrong sender or receiver (from n{} to n{})",
+            message.from, message.to
+        ));
     }
     let answers = message.msg_type == MessageType::MsgRequestPreVoteResponse && !message.reject;
     if raft.state == StateRole::PreCandidate && answers && message.term <= raft.term {
-        return Err(format!("{from} answers an earlier pre-vote"));
+        return Err(format!("{from} replied to an earlier pre-vote"));
     }
     if message.from == raft.id {
-        return Err(format!("{from} is no peer"));
+        return Err(format!("the message claims to come from {from}, which is this server"));
     }
     Ok(message.clone())
 }

@@ -19,7 +19,8 @@ fn config(boot: &Boot, applied: LogIndex) -> Result<Config, String> {
     let usual = Config::new(boot.id.number());
     if 1 << 32 < election_timeout_ticks || 1 << 16 < max_inflight_messages {
         return Err(format!(
-            "{election_timeout_ticks} ticks or {max_inflight_messages} messages are too many"
+            "the election timeout ({election_timeout_ticks} ticks) or the in-flight limit \
+             ({max_inflight_messages} messages) is too large"
         ));
     }
     Ok(Config {
@@ -47,7 +48,8 @@ fn storage(boot: &Boot, recovered: &Recovered) -> Result<MemoryStorage, String> 
     let is_whole = log.prev().index <= covered.index && covered.index <= last.index;
     if !is_whole || last.index < *commit || hard_state.term() < last.term {
         return Err(format!(
-            "{hard_state:?} and commit {commit} with a log from {} to {last} and a snapshot of {covered}",
+            "the recovered state is inconsistent: {hard_state:?}, commit index {commit}, log from {} to \
+             {last}, snapshot up to {covered}",
             log.prev()
         ));
     }

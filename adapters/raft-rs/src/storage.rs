@@ -34,7 +34,12 @@ impl MemoryStorage {
     pub(crate) fn append(&mut self, entries: &[Entry]) {
         let Some(first) = entries.first() else { return };
         let place = self.place(first.index).expect("the crate appends behind what is committed");
-        assert!(place <= self.entries.len(), "{} leaves a gap behind {}", first.index, self.entries.len());
+        assert!(
+            place <= self.entries.len(),
+            "appending index {} would leave a gap after the {} stored entries",
+            first.index,
+            self.entries.len()
+        );
         self.entries.truncate(place);
         self.entries.extend_from_slice(entries);
     }

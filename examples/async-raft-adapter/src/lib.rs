@@ -169,7 +169,7 @@ impl Application for AsyncRaft {
         let has_learners = !next.learners().is_empty() || !next.learners_next().is_empty();
         let is_same = next.voters().incoming() == now.voters().incoming();
         if has_learners || is_same || now.is_joint() || next.leave() == Some(Leave::Explicit) {
-            return Err("async-raft only replaces voters".to_owned());
+            return Err("async-raft only supports changing the set of voters".to_owned());
         }
         let voters = storage::ids(next.voters().incoming());
         self.raft.change_membership(voters).await.map_err(|error| error.to_string())

@@ -96,7 +96,7 @@ impl Storage {
     }
 
     pub fn take_snapshot(&self) -> Result<Snapshot> {
-        anyhow::ensure!(0 < self.store.applied(), "nothing is applied yet");
+        anyhow::ensure!(0 < self.store.applied(), "no entries have been applied yet");
         Ok(self.store.take_snapshot())
     }
 }
@@ -109,7 +109,7 @@ impl RaftStorage<Command, Reply> for Storage {
     async fn get_membership_config(&self) -> Result<MembershipConfig> {
         Ok(match self.store.last().index.0 {
             0 => MembershipConfig::new_initial(self.id),
-            last => membership(&self.store.members(last).context("the log has its last entry")?),
+            last => membership(&self.store.members(last).context("no configuration for the last entry")?),
         })
     }
 

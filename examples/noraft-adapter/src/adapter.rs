@@ -154,7 +154,7 @@ impl Adapter for Noraft {
         // This does no harm: no other candidate of that term has such entries, so none gets its
         // vote.
         let reason =
-            "a leader that has removed itself forgets its vote, but keeps entries of the term in its log";
+            "a leader that removes itself forgets its vote, but its log keeps the entries from that term";
         let rules = ["vote-kept", "vote-durable"];
         Semantics {
             configuration: InForce::WhenAppended,
@@ -246,7 +246,7 @@ impl Adapter for Noraft {
             Body::AppendEntriesReply { last } => {
                 Call::AppendEntriesReply { from, term, last_position: position(last) }
             }
-            Body::InstallSnapshot { .. } => return Err("a snapshot without its bytes".to_owned()),
+            Body::InstallSnapshot { .. } => return Err("a snapshot message without snapshot data".to_owned()),
         };
         self.handle(&call);
         Ok(())
@@ -271,7 +271,7 @@ impl Adapter for Noraft {
             return Err(Refusal::ChangePending);
         }
         if change.transition == Transition::JointExplicit {
-            return Err(other("noraft ends a joint configuration by itself"));
+            return Err(other("noraft always leaves a joint configuration automatically"));
         }
         let to = |change: &ConfChange| {
             let next = change.apply_to(&before).map_err(|rejection| other(&rejection.to_string()))?;
@@ -284,16 +284,16 @@ impl Adapter for Noraft {
             after = to(&change)?;
         }
         if !after.learners_next().is_empty() {
-            return Err(other("noraft cannot make a voter a learner in one change"));
+            return Err(other("noraft cannot demote a voter to a learner in a single change"));
         }
         let voters = before.voters().incoming().voters();
         if voters.len() < 3 && !voters.iter().all(|id| after.voters().incoming().contains(*id)) {
             // `tests/removed_leader.rs` shows this.
-            return Err(other("if one of so few voters is removed, noraft may never elect a leader again"));
+            return Err(other("with fewer than 3 voters, removing one can leave noraft leaderless forever"));
         }
         let id = self.next_id();
         if self.node.propose_config(config(&after)) == LogPosition::INVALID {
-            return Err(other("noraft does not take this change"));
+            return Err(other("noraft rejected the membership change"));
         }
         self.payloads.insert(id, Payload::ConfChange(Box::new(change_to(&after, change))));
         Ok(())
@@ -346,7 +346,7 @@ impl Adapter for Noraft {
     fn install_snapshot(&mut self, _from: NodeId, last: EntryId, bytes: &[u8]) -> Result<(), String> {
         let Message { from, term, body: Body::InstallSnapshot { members }, .. } = message::decode(bytes)?
         else {
-            return Err("no message that goes with a snapshot".to_owned());
+            return Err("expected an InstallSnapshot message".to_owned());
         };
         let known = self.handed_out.0.max(self.node.commit_index().get());
         if term < self.term() || last.index.0 <= known {

@@ -107,7 +107,7 @@ impl<C: RaftTypeConfig> LogStore<C> {
     pub fn sync(&self) -> io::Result<()> {
         let mut log = self.log();
         if log.has_failed {
-            return Err(io::Error::other("an earlier sync has failed: restart the server"));
+            return Err(io::Error::other("an earlier sync failed: restart the server"));
         }
         let synced = log.file.sync_data();
         log.has_failed = synced.is_err();

@@ -43,7 +43,7 @@ impl Operation {
         let (kind, words) = match self {
             Self::File(_, operation) => describe_file_operation(operation, &file),
             Self::Name(naming) => describe_naming(naming, &file, names),
-            Self::SyncFolder(_) => ("sync_folder", format!("syncs {file}, a folder")),
+            Self::SyncFolder(_) => ("sync_folder", format!("syncs the folder {file}")),
         };
         (kind, file, words)
     }
@@ -74,7 +74,7 @@ fn describe_file_operation(operation: &FileOperation, file: &str) -> (&'static s
         FileOperation::Sync { .. } => ("sync", format!("syncs {file}")),
         FileOperation::LateError => ("sync", format!("syncs {file}, which reports an earlier error")),
         FileOperation::FailedSync => ("failed_sync", format!("fails to sync {file}")),
-        FileOperation::FailedWriteBack => ("failed_write_back", format!("has a failed write-back of {file}")),
+        FileOperation::FailedWriteBack => ("failed_write_back", format!("fails to write back {file}")),
     }
 }
 

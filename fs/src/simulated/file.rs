@@ -201,7 +201,7 @@ impl Handle {
         match (self.is_folder, allowed) {
             (true, _) => Err(ErrorKind::IsADirectory.into()),
             (_, true) => Ok(self.node),
-            _ => Err(io::Error::new(ErrorKind::PermissionDenied, "the file was opened without this access")),
+            _ => Err(io::Error::new(ErrorKind::PermissionDenied, "file not opened for this operation")),
         }
     }
 

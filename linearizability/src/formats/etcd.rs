@@ -195,8 +195,7 @@ impl Report {
         self.operations.retain(|asked| {
             let is_kept = kept.next() == Some(true);
             if !is_kept {
-                contents
-                    .leave_out("a change without an answer, of which the watches show no effect", asked.line);
+                contents.leave_out("an unanswered write whose effect no watch observed", asked.line);
             }
             is_kept
         });

@@ -214,7 +214,7 @@ where
     K: Clone + Ord + Hash + Debug + Send + Sync,
     T: Clone + Ord + Hash + Debug + Send + Sync,
 {
-    /// The key of a set, plus one element if the set's elements can be checked independently.
+    /// The key of a set, paired with an element if its elements are checked independently.
     type Key = (K, Option<T>);
     type Input = (K, Input<T>);
     type Output = Output<T>;

@@ -41,13 +41,13 @@ pub const JOINT_ENTERED: &str = "joint_entered";
 pub const JOINT_LEFT_AUTOMATICALLY: &str = "joint_left_automatically";
 /// The cluster left a joint configuration on request.
 pub const JOINT_LEFT_ON_REQUEST: &str = "joint_left_on_request";
-/// A new server was added as a learner.
+/// A server that was not a member was added as a learner.
 pub const LEARNER_ADDED: &str = "learner_added";
 /// A learner became a voter.
 pub const LEARNER_PROMOTED: &str = "learner_promoted";
 /// A voter became a learner.
 pub const VOTER_DEMOTED: &str = "voter_demoted";
-/// A new server was added as a voter.
+/// A server that was not a member was added as a voter.
 pub const VOTER_ADDED: &str = "voter_added";
 /// A change that updates a member took effect. This is counted by the simulator, because the
 /// replica only compares the configurations before and after a change, and an update leaves them

@@ -287,7 +287,7 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
     /// new to save, or the members are unknown.
     pub(super) fn take_snapshot<L: LogStore>(&mut self, io: &mut Io<'_, '_, L>) -> Result<(), &'static str> {
         if !L::keeps_snapshots() {
-            return Err("its log store does not support snapshots");
+            return Err("the log store does not support snapshots");
         }
         if let Some(obstacle) = self.raft.lacks_snapshots().or_else(|| self.snapshot_obstacle()) {
             return Err(obstacle);
@@ -401,7 +401,7 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
     pub(super) fn compact<L: LogStore>(&mut self, io: &mut Io<'_, '_, L>) -> Result<(), &'static str> {
         let covered = self.snapshots.covered();
         if covered <= self.snapshots.base {
-            return Err("none of its log entries are covered by a snapshot");
+            return Err("no entry in the log is covered by a snapshot");
         }
         self.compact_to(covered, io);
         Ok(())

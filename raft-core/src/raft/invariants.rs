@@ -41,6 +41,6 @@ impl Raft {
     /// Checks that the driver is asked for a new snapshot if this follower can be sent neither
     /// entries nor the latest snapshot. Otherwise the follower would never catch up.
     pub(super) fn assert_wants_snapshot(&self, follower: NodeId) {
-        assert!(self.wants_snapshot(), "{follower} needs a snapshot that nobody is asked for");
+        assert!(self.wants_snapshot(), "{follower} needs a snapshot, but none was requested");
     }
 }

@@ -170,7 +170,7 @@ impl Gateway {
     fn wrong_folder_reason(&self, other: NodeId) -> String {
         let (id, remedy) = (self.id, how_to_replace(self.id));
         format!(
-            "its data folder and {other} belong to different clusters. Either {id} was started with a \
+            "the data folder belongs to a different cluster than {other}. Either {id} was started with a \
              folder from another cluster, or --peers lists members of another cluster. {remedy}"
         )
     }

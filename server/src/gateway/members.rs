@@ -27,7 +27,7 @@ impl Gateway {
     /// When the change is not in force in time. The error says why, as far as this is known.
     pub(crate) async fn change(&self, change: &ConfChange, within: Duration) -> Result<(), String> {
         let deadline = Instant::now() + within;
-        let mut refusal = "there is no leader, or it cannot be reached".to_owned();
+        let mut refusal = "no leader is reachable".to_owned();
         let mut is_done = false;
         while Instant::now() < deadline {
             let Some(view) = self.view().await else { break };

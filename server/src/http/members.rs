@@ -75,7 +75,7 @@ async fn check_address(gateway: &Gateway, id: NodeId, address: &str) -> Result<(
     let members = view.map(|view| gateway.addresses(&view)).unwrap_or_default();
     if let Some((other, _)) = members.iter().find(|(other, at)| **other != id && *at == address) {
         let error = format!("{other} already uses the address {address}");
-        return Err(Problem::bad(error, "each member needs a unique address: specify the new member's"));
+        return Err(Problem::bad(error, "specify a unique address for the new member"));
     }
     // The new member may still be starting.
     let reached = timeout(REACHING, async {

@@ -57,7 +57,7 @@ pub(super) async fn health(State(gateway): State<Arc<Gateway>>) -> Result<Respon
     if HEALTHY <= silence {
         return Err(Problem::new(
             StatusCode::SERVICE_UNAVAILABLE,
-            format!("the disk of this member has not responded for {} s", silence.as_secs()),
+            format!("this member's disk has not responded for {} s", silence.as_secs()),
             "check the system log for disk errors; other members can still serve clients",
         ));
     }

@@ -269,7 +269,10 @@ impl Cluster {
         mut choices: Choices,
         keep: Keep,
     ) -> Self {
-        assert!(!programs.is_empty() && 0 < options.voters, "a cluster needs an implementation and a voter");
+        assert!(
+            !programs.is_empty() && 0 < options.voters,
+            "a cluster needs at least one implementation and one voter"
+        );
         let options = match programs.iter().find_map(|program| program.declared().setup.election_ticks) {
             Some(ticks) => options.with_election_ticks(ticks),
             None => options,

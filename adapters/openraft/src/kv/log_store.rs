@@ -157,7 +157,7 @@ impl Log {
     /// is opened again.
     fn sync(&mut self) -> io::Result<()> {
         if self.has_failed {
-            return Err(io::Error::other("an earlier sync has failed: restart the server"));
+            return Err(io::Error::other("an earlier sync failed: restart the server"));
         }
         self.file.sync_data().inspect_err(|_| self.has_failed = true)
     }

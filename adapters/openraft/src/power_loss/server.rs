@@ -143,7 +143,10 @@ async fn take_snapshot<C: UsualTypes, S: RaftStateMachine<C>>(
     machine: &mut S,
 ) -> io::Result<SmSnapshotOf<C, S>> {
     let builder = machine.try_create_snapshot_builder(true).await;
-    builder.ok_or_else(|| io::Error::other("a required snapshot was refused"))?.build_snapshot().await
+    builder
+        .ok_or_else(|| io::Error::other("the state machine refused to build a required snapshot"))?
+        .build_snapshot()
+        .await
 }
 
 impl<C, L, S, V, O, K, R> ServerUnderTest<(C, L, S, V), O, K, R>
@@ -369,7 +372,7 @@ async fn apply_log<C: UsualTypes, L: RaftLogStorage<C>, S: RaftStateMachine<C>>(
     if applied < purged {
         let [purged, applied] =
             [purged, applied].map(|id| id.map_or("no entry".to_owned(), |id| format!("entry {}", id.index)));
-        let wrong = format!("the log is purged up to {purged}, but the last applied is {applied}");
+        let wrong = format!("the log is purged up to {purged}, but the last one applied is {applied}");
         return Err(io::Error::other(wrong));
     }
     let [first, unapplied, end] = [purged, applied, last].map(|id| id.map_or(0, |id| id.index + 1));
@@ -379,7 +382,7 @@ async fn apply_log<C: UsualTypes, L: RaftLogStorage<C>, S: RaftStateMachine<C>>(
     let ids: Vec<_> = entries.iter().map(|entry| entry.log_id).collect();
     if !ids.iter().map(|id| id.index).eq(first..end) {
         let found: Vec<_> = ids.iter().map(|id| id.index.to_string()).collect();
-        let wrong = format!("the log has the entries {}, expected {first}..{end}", found.join(", "));
+        let wrong = format!("the log contains entries {}, expected {first}..{end}", found.join(", "));
         return Err(io::Error::other(wrong));
     }
     entries.retain(|entry| unapplied <= entry.log_id.index);

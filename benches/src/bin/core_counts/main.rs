@@ -38,9 +38,9 @@ fn operations<R: Replica + 'static>() -> [Operation; 5] {
     [
         ("one command, 16 B", 4_096, commit::<R, 16>),
         ("one command, 4096 B", 4_096, commit::<R, 4_096>),
-        ("idle tick of 3", 1_000, tick::<R>),
-        ("start and election of 3", 333, elect::<R, 3>),
-        ("start and election of 51", 19, elect::<R, 51>),
+        ("idle tick, 3 replicas", 1_000, tick::<R>),
+        ("startup and election, 3 replicas", 333, elect::<R, 3>),
+        ("startup and election, 51 replicas", 19, elect::<R, 51>),
     ]
 }
 
@@ -65,9 +65,9 @@ fn instructions(replica: usize, operation: usize, rounds: u64) -> u64 {
         .output()
         .expect("valgrind has to be installed, for example with apt-get install valgrind");
     let said = String::from_utf8_lossy(&run.stderr);
-    assert!(run.status.success(), "valgrind failed; it said:\n{said}");
+    assert!(run.status.success(), "valgrind failed with this output:\n{said}");
     let total = said.lines().find_map(|line| line.split_once("Collected :")?.1.trim().parse().ok());
-    total.unwrap_or_else(|| panic!("valgrind did not count instructions; it said:\n{said}"))
+    total.unwrap_or_else(|| panic!("valgrind printed no instruction count:\n{said}"))
 }
 
 /// The counts of both implementations, and their ratio.
@@ -83,13 +83,13 @@ fn main() {
         let (_, repetitions, prepare) = all[replica][operation];
         return repeat(&mut prepare(), rounds as u64 * repetitions);
     }
-    println!("{:26} {:>30} {:>30}", "raft-core, raft, ratio", "instructions", "allocations");
+    println!("{:33} {:>30} {:>30}", "raft-core, raft, ratio", "instructions", "allocations");
     for (place, (name, repetitions, _)) in all[0].iter().enumerate() {
         let cost = |replica| instructions(replica, place, 3).saturating_sub(instructions(replica, place, 2));
         let instructions = pair([0, 1].map(|replica| cost(replica) / repetitions), |count| count.to_string());
         let allocations = pair(all.map(|operations| allocations(operations[place])), |count| {
             format!("{}.{:02}", count / 100, count % 100)
         });
-        println!("{name:26} {instructions} {allocations}");
+        println!("{name:33} {instructions} {allocations}");
     }
 }

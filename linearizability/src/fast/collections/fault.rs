@@ -156,7 +156,7 @@ impl Fault {
                 let before = was_there(element, shown_by);
                 let [early, element] = [early, element].map(|element| names.one(element));
                 let found = format!("{} found {early} {relation} {element} in {collection}", client(by));
-                format!("{found}, although {before}, before {early} was {added}.")
+                format!("{found}, although {before}, and {early} was only {added} later.")
             }
             Self::Skipped { by, early, ref held } => {
                 let early = names.one(early);

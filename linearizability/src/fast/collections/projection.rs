@@ -62,7 +62,7 @@ fn try_orders(prefix: &Prefix<'_>, positions: &[u32], matters: &dyn Fn(&Element)
                 found.extend(all.iter().copied().filter(matters).map(|element| element as usize));
                 (set::Input::Elements, set::Output::Elements(found))
             }
-            Access::Take(_) | Access::Nothing => unreachable!("{action:?} shows nothing of a set"),
+            Access::Take(_) | Access::Nothing => unreachable!("{action:?} is not a set operation"),
         }),
         Shape::List => {
             try_as(&append_list::AppendLists::default(), prefix, positions, |action| match *action {
@@ -73,7 +73,7 @@ fn try_orders(prefix: &Prefix<'_>, positions: &[u32], matters: &dyn Fn(&Element)
                     let found = all.iter().copied().filter(matters).collect();
                     (append_list::Input::Read(()), append_list::Output::Elements(found))
                 }
-                _ => unreachable!("{action:?} shows nothing of a list"),
+                _ => unreachable!("{action:?} is not a list operation"),
             })
         }
         Shape::Queue => try_as(&queue::Queues::default(), prefix, positions, |action| match *action {
@@ -81,7 +81,7 @@ fn try_orders(prefix: &Prefix<'_>, positions: &[u32], matters: &dyn Fn(&Element)
             Access::Take(taken) => {
                 (queue::Input::Dequeue(()), taken.map_or(queue::Output::Empty, queue::Output::Dequeued))
             }
-            _ => unreachable!("{action:?} shows nothing of a queue"),
+            _ => unreachable!("{action:?} is not a queue operation"),
         }),
     }
 }

@@ -265,7 +265,7 @@ impl Finding {
     /// Attributes the violation to a [rule](RULES) that a correct Raft may deliberately break.
     #[must_use]
     pub fn breaks(self, rule: &str) -> Self {
-        debug_assert!(RULES.iter().any(|known| known.name == rule), "there is no rule {rule}");
+        debug_assert!(RULES.iter().any(|known| known.name == rule), "unknown rule {rule}");
         self.about(|about| About { rule: Some(rule.to_owned()), ..about })
     }
 

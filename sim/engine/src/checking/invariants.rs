@@ -28,8 +28,8 @@ const OTHERS: &[(&str, &str)] = &[
     (names::IMPOSSIBLE_MESSAGE, "no server sends a message that a correct server could not send."),
     (
         names::PANIC,
-        "no input causes a process to panic, or an implementation in another language to return an invalid \
-         response.",
+        "regardless of the input, a process never panics, and an implementation in another language never \
+         returns an invalid response.",
     ),
     (names::LIVELOCK, "a process never stays busy for so long that virtual time stops advancing."),
     (names::FLOOD, "a server does not send messages faster than its peers can receive them."),

@@ -111,12 +111,12 @@ pub const RULES: [Rule; 23] = [
     rule(
         "committed-by-new-members",
         names::COMMIT_DURABILITY,
-        "If membership changes take effect on append, committing one requires a majority of the new members.",
+        "A membership change that takes effect when appended needs a majority of the new members to commit.",
     ),
     rule(
         "one-change-at-a-time",
         names::CONFIGURATION_SAFETY,
-        "A leader only changes the set of voters after the previous such change has been committed.",
+        "A leader only changes the voters after the previous change to the voters has been committed.",
     ),
     rule(
         "answer-current",

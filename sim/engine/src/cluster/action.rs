@@ -440,7 +440,7 @@ pub enum Impossible {
     NoMistake,
     #[error("the server has no operator error to correct")]
     NoMistakeMade,
-    #[error("the server has made promises since the operator error that are missing from its original disk")]
+    #[error("the server has participated since the operator error, so its original disk is out of date")]
     HasTakenPart,
     #[error("the server is not paused")]
     NotPaused,
@@ -469,7 +469,7 @@ pub enum Impossible {
     NoLinkToCut,
     #[error("no links are cut")]
     AllWhole,
-    #[error("the message is no longer in flight")]
+    #[error("the message is no longer available")]
     Gone,
     #[error("the message is being held")]
     Held,
@@ -479,7 +479,9 @@ pub enum Impossible {
     LinkCut,
     #[error("the message was lost because its receiver is down")]
     ReceiverDown,
-    #[error("client messages cannot be duplicated: a rejection would not be final if a copy could arrive")]
+    #[error(
+        "client messages cannot be duplicated, because a copy of a rejected request could still take effect"
+    )]
     OfClient,
     #[error("messages are still in flight after {0} deliveries")]
     NeverSettles(u64),
@@ -489,7 +491,7 @@ pub enum Impossible {
     NoCommand(String),
     #[error("the server cannot restart because its implementation does not persist state yet")]
     SavesNothing,
-    #[error("the server is still starting, or has no preemptible threads (as a Raft written in Go does)")]
+    #[error("the server is still starting or, unlike a Raft written in Go, has no preemptible threads")]
     NotPreemptible,
 }
 

@@ -62,7 +62,10 @@ impl Cluster {
                         && server.observation.is_none_or(|shown| shown.applied < index)
                 })?;
                 let applied = late.observation.map_or_else(Default::default, |shown| shown.applied);
-                Some(tell(format_args!("{} has applied up to index {applied} instead of {index}", late.id)))
+                Some(tell(format_args!(
+                    "{} has only applied up to index {applied}, but must reach index {index}",
+                    late.id
+                )))
             }
             Demand::Leadership(server) => {
                 let leads = checks::leader(self.servers()).is_some_and(|leader| leader.id == server);
@@ -328,7 +331,9 @@ fn clause(demand: Demand) -> &'static str {
         Demand::Settlement => {
             "once all faults are healed, membership changes complete and all members apply the same log"
         }
-        Demand::Membership { .. } => "membership changes complete, and all members apply the leader's log",
+        Demand::Membership { .. } => {
+            "requested membership changes complete, and all members apply the leader's log"
+        }
         Demand::Leadership(_) => "a requested leadership transfer completes",
         Demand::Replies(_) => "a leader either answers or rejects every request",
         Demand::Rest { .. } => "in the absence of faults, the leader does not change",

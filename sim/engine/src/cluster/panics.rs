@@ -18,7 +18,7 @@ use crate::checking::{
 };
 
 /// The rule `committed-kept` says the same, but a program cannot declare that it breaks it.
-const COMMITTED_KEPT: &str = "a server keeps the entries that it knows to be committed";
+const COMMITTED_KEPT: &str = "a server never removes entries that it knows are committed";
 
 thread_local! {
     /// The panic of the process that is being called on this thread, if it has panicked.
@@ -58,7 +58,9 @@ impl Panic {
     pub(crate) fn told_of(&self, who: impl Display) -> String {
         match self {
             Self::InRust { words, place } => format!("{words} ({who} panicked at {place})"),
-            Self::OfProgram { words } | Self::Crashed(ProgramCrash { report: words, .. }) => format!("{who} runs {words}"),
+            Self::OfProgram { words } | Self::Crashed(ProgramCrash { report: words, .. }) => {
+                format!("{who} runs {words}")
+            }
             Self::Removed(CommittedRemoved { report: words, .. })
             | Self::Reported(FailedCheck { message: words, .. }) => format!("{who}: {words}"),
             Self::Unsupported(words) => format!("this is a wavetank limitation, not a bug: {who} {words}"),

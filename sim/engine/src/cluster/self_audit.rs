@@ -189,9 +189,11 @@ fn start(process: &mut dyn Process, disk: &mut SectorDisk, files: &Rc<RefCell<Fi
 fn caught<T>(act: impl FnOnce() -> T) -> Result<T, Unread> {
     panics::catch(act).map_err(|panic| match panic {
         Panic::Unsupported(_) => Unread::Unsupported(panic.told_of("it")),
-        Panic::InRust { .. } | Panic::OfProgram { .. } | Panic::Crashed(_) | Panic::Removed(_) | Panic::Reported(_) => {
-            Unread::Illegible(panic.told_of("it"))
-        }
+        Panic::InRust { .. }
+        | Panic::OfProgram { .. }
+        | Panic::Crashed(_)
+        | Panic::Removed(_)
+        | Panic::Reported(_) => Unread::Illegible(panic.told_of("it")),
     })
 }
 

@@ -333,7 +333,7 @@ impl SectorDisk {
         if let Some((_, operation)) = self.naming.take_if(|(open, _)| *open == id) {
             return Ok(self.complete_naming(&operation));
         }
-        let Some(name) = self.open.remove(&id) else { panic!("{id:?} is not open") };
+        let Some(name) = self.open.remove(&id) else { panic!("{id:?} is not in flight") };
         let strict = self.options.strict;
         let FileSystem { failed_syncs, copies_on_write, .. } = self.options.file_system;
         let file = self.files.get_mut(&name).expect("a request makes its file");

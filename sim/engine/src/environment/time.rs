@@ -27,7 +27,7 @@ impl Time {
     pub const fn since(self, earlier: Self) -> Span {
         match self.0.checked_sub(earlier.0) {
             Some(nanoseconds) => Span(nanoseconds),
-            None => panic!("the supplied instant is later than self"),
+            None => panic!("`earlier` is later than `self`"),
         }
     }
 }

@@ -191,7 +191,7 @@ impl Position {
         let ends_wait = matches!(action, Action::Answer { .. } | Action::LosePower { .. } | Action::Crash(_));
         let still_waits = place.is_some() && !ends_wait;
         if still_waits && interruption.is_some() {
-            return Err("this can happen when the disk answers".to_owned());
+            return Err("this step must wait until the disk responds".to_owned());
         }
         let is_slow = still_waits || interruption.is_some_and(|(what, _)| what == Interruption::SlowDisk);
         let before = match place {
@@ -212,7 +212,7 @@ impl Position {
         self.cluster.deliver_to_clients();
         if let Some((interruption, answers)) = interruption {
             let place = scope.place_of(interruption).filter(|place| 0 < self.left[*place]);
-            let (place, server) = place.zip(server).ok_or("it cannot happen any more")?;
+            let (place, server) = place.zip(server).ok_or("the limit for this fault is reached")?;
             self.interrupt(server, answers).ok_or("there is nothing to interrupt")?;
             self.left[place] -= 1;
             if interruption == Interruption::PowerLoss {

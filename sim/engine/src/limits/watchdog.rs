@@ -93,7 +93,7 @@ fn watch() {
                 run.looks.store(0, Ordering::Relaxed);
             } else if event_seconds <= run.looks.fetch_add(1, Ordering::Relaxed) {
                 let what = format!(
-                    "the event after {event} hangs: it is still running or blocked after {event_seconds} s"
+                    "the run hangs: the event after {event} has not finished within {event_seconds} s"
                 );
                 end(run, &what, "WAVETANK_EVENT_SECONDS", 1);
             }

@@ -132,8 +132,8 @@ impl CatchUp {
             return if self.knows_heartbeats { Finding::Holds } else { Finding::Trivial };
         }
         Finding::violated(format!(
-            "{from} responds to leader {} and its log ends at index {held} instead of {last}, but the leader \
-             only sends it heartbeats",
+            "{from} is responding, but leader {} only sends it heartbeats, although its log ends at index \
+             {held} and the leader's ends at {last}",
             leader.id
         ))
         .at([held])

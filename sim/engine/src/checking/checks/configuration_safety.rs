@@ -23,8 +23,9 @@ use crate::checking::{
 ///   applied entries. The configuration that it reports as active matches the one that its design
 ///   [derives](InForce) from the log.
 /// - All servers that have applied the same entries have the same membership.
-/// - When a leader appends a new configuration, each of its quorums overlaps with every quorum of
-///   the previous configuration, and of any other configuration that may still be in effect.
+/// - The quorums of two consecutive configurations always overlap. When a leader appends a new
+///   configuration, its quorums also overlap with those of every configuration that may still be in
+///   effect.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct ConfigurationSafety {
     /// The configurations of the cluster, up to the highest index that any server has applied.
@@ -71,7 +72,9 @@ impl ConfigurationSafety {
         let mut before = Arc::clone(agreed.configurations.at(agreed.applied));
         for (index, after) in server.configurations.iter().filter(|(index, _)| agreed.applied < *index) {
             if !before.must_meet(after) {
-                return Finding::violated(apart(*index, &before, after)).of_kind("quorums-disjoint").at([*index]);
+                return Finding::violated(apart(*index, &before, after))
+                    .of_kind("quorums-disjoint")
+                    .at([*index]);
             }
             before = Arc::clone(after);
             agreed.configurations.enter(*index, Arc::clone(after));
@@ -102,7 +105,8 @@ fn check_reported_members(server: &ObservedServer, now: &Observation) -> Finding
         return Finding::Holds;
     }
     let end = format!("applied index {}", now.applied);
-    Finding::violated(wrong_members(server, &Members::from(reported), &end, members)).of_kind("reported-members-wrong")
+    Finding::violated(wrong_members(server, &Members::from(reported), &end, members))
+        .of_kind("reported-members-wrong")
 }
 
 /// Whether a process counts by the members that its log puts into force.
@@ -131,7 +135,9 @@ fn check_members_in_force(server: &ObservedServer, now: &Observation) -> Finding
         message += "\nhint: if this Raft uses a new configuration as soon as it is appended to the log, \
                     declare that in `Semantics::configuration`";
     }
-    Finding::violated(message).of_kind("members-in-force-wrong").at(Some(*since).filter(|since| LogIndex(0) < *since))
+    Finding::violated(message)
+        .of_kind("members-in-force-wrong")
+        .at(Some(*since).filter(|since| LogIndex(0) < *since))
 }
 
 /// Says that a server reports other members than its log has up to this end.
@@ -175,8 +181,8 @@ fn check_new_changes(
             all[committed..place].iter().find(|(_, other)| !members.must_meet(other))
         {
             return Finding::violated(format!(
-                "{} appended a change of voters to ({members}) at index {index}, but the configuration \
-                 ({other}) from index {earlier} may still be in effect: its commit index is only {commit}",
+                "{} appended the configuration ({members}) at index {index} while its commit index was only \
+                 {commit}, so the configuration ({other}) from index {earlier} may still be in effect",
                 server.id
             ))
             .at(all[committed + 1..=place].iter().map(|(uncommitted, _)| *uncommitted))

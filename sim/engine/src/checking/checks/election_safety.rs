@@ -44,7 +44,7 @@ impl BuiltIn for ElectionSafety {
             None => Finding::Holds,
             Some(leader) if leader == id => Finding::Trivial,
             Some(leader) => {
-                Finding::violated(format!("{leader} was elected leader of {}, and so was {id}", now.term))
+                Finding::violated(format!("{leader} and {id} both became leader of {}", now.term))
                     .with([leader])
             }
         }

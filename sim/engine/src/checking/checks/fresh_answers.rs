@@ -103,8 +103,8 @@ fn check_confirmation(answer: &Answer<'_>, server: &ObservedServer, cluster: &[O
     };
     let heard = cluster.iter().map(|other| other.id).filter(|id| has_heard(*id)).collect::<Vec<_>>();
     Finding::violated(format!(
-        "{} responded to {client} without a majority: {since}, at most {} could have confirmed its \
-         leadership, which is {}",
+        "{} responded to {client} without a majority: {since}, its leadership could only have been \
+         confirmed by {}, which is {}",
         server.id,
         listed(&heard),
         server.members().sum(has_heard)

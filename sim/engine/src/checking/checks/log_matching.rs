@@ -91,7 +91,8 @@ impl BuiltIn for LogMatching {
                     let (id, base) = (server.id, written.base);
                     return Finding::violated(format!(
                         "{id}'s log starts after entry {base}, which no server ever wrote"
-                    )).of_kind("unknown-base")
+                    ))
+                    .of_kind("unknown-base")
                     .at([base.index]);
                 }
             }
@@ -122,7 +123,8 @@ impl BuiltIn for LogMatching {
                     "{first} wrote entry {id} after an entry from {}, but {second} wrote it after an entry \
                      from {before}",
                     seen.before
-                )).of_kind("predecessors-differ")
+                ))
+                .of_kind("predecessors-differ")
                 .with([first])
                 .at([id.index]);
             }

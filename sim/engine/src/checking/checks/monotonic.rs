@@ -68,8 +68,8 @@ impl Monotonic {
         // Entries of a later term may be written before that term itself.
         (log.term == *term && last.term <= *term && last.index < *index).then(|| {
             format!(
-                "{} acknowledged entries up to index {index} to the leader of {term}, then truncated its log \
-                 after index {} while still in {term}",
+                "{} sent the leader of {term} an acknowledgement up to index {index}, then truncated its \
+                 log after index {} while still in {term}",
                 server.id, last.index
             )
         })

@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// Checks that a pre-candidate only becomes a candidate after a majority of its configuration,
-/// including itself, has responded to its current pre-vote.
+/// including itself, has responded since its pre-vote started.
 ///
 /// The responses that count depend on the implementation:
 ///
@@ -115,8 +115,8 @@ impl PreVote {
         let granting = inserted::<_, BTreeSet<_>>(answers.chain([server.id]));
         let sum = server.in_force(before, now).next().map(|members| members.sum(agrees)).unwrap_or_default();
         Finding::violated(format!(
-            "{} started an election in {} without a majority: at most {} could have granted its last \
-             pre-vote, which is {sum}{}",
+            "{} started an election in {} without a majority: its last pre-vote could only have been \
+             granted by {}, which is {sum}{}",
             server.id,
             now.term,
             listed(&granting),

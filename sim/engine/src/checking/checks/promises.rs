@@ -22,12 +22,15 @@ use crate::checking::{audit::DurableState, names};
 pub struct Promises;
 
 /// It also tells the author of an adapter that a refusal must not be described as an acknowledgement.
-const ONLY_LEADERS_ENTRIES: Clause = Clause { kind: "other-entry-acknowledged", text: "a follower only acknowledges entries that match the leader's, and a rejection acknowledges nothing" };
+const ONLY_LEADERS_ENTRIES: Clause = Clause {
+    kind: "other-entry-acknowledged",
+    text: "a follower only acknowledges entries that match the leader's, and a rejection acknowledges nothing",
+};
 
 impl BuiltIn for Promises {
     const NAME: &str = names::PROMISES;
-    const INVARIANT: &str =
-        "the state that a message promises is accurate, and is durable before it is sent (paper, Figure 2).";
+    const INVARIANT: &str = "any state that a message promises is accurate, and is durable before the \
+        message is sent (paper, Figure 2).";
     const WANTS: &[FactKind] = &[FactKind::Sent];
 
     fn check(&mut self, fact: &Fact<'_>, position: usize, cluster: &[ObservedServer]) -> Finding {
@@ -61,7 +64,7 @@ impl BuiltIn for Promises {
                 let other = receiver.and_then(|leader| other_entry(message.term, index, durable, leader));
                 if let (None, Some(other)) = (&missing, other) {
                     return Finding::violated(format!(
-                        "{} acknowledged entries up to index {index} to {to}, but on disk {other}",
+                        "{} sent {to} an acknowledgement up to index {index}, but {other}",
                         server.id
                     ))
                     .at([index])
@@ -114,7 +117,10 @@ fn other_entry(
     let (ours, theirs) = (durable.entry(index)?, leader.written()?.entry(index)?);
     (ours != theirs).then(|| {
         let (ours, theirs) = (ours.term, theirs.term);
-        format!("its entry {index} is from {ours}, while {} has a different entry from {theirs}", leader.id)
+        format!(
+            "its entry {index} on disk is from {ours}, while {} has a different entry from {theirs}",
+            leader.id
+        )
     })
 }
 

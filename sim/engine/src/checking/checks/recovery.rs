@@ -44,14 +44,16 @@ impl BuiltIn for Recovery {
             return Finding::violated(format!(
                 "{id} recovered {recovered}, but its disk contains {on_disk}: it must recover all of this \
                  state{or_else}"
-            )).of_kind("state-lost")
+            ))
+            .of_kind("state-lost")
             .in_terms([disk.term]);
         }
         if let Some(log) = log.filter(|log| log.prev() != disk.base) {
             let (id, prev, base) = (server.id, log.prev(), disk.base);
             return Finding::violated(format!(
                 "{id} recovered a log that starts after {prev}, but the log on disk starts after {base}"
-            )).of_kind("log-start-wrong")
+            ))
+            .of_kind("log-start-wrong")
             .at([prev.index, base.index]);
         }
         let covered = disk.snapshot.as_ref().map_or(LogIndex(0), |snapshot| snapshot.last.index);
@@ -59,14 +61,16 @@ impl BuiltIn for Recovery {
             let (id, applied) = (server.id, now.applied);
             return Finding::violated(format!(
                 "{id} started at applied index {applied}, but its snapshot on disk ends at index {covered}"
-            )).of_kind("applied-index-wrong")
+            ))
+            .of_kind("applied-index-wrong")
             .at([covered]);
         }
         if let Some(id) = log.and_then(|log| first_difference(log, disk)) {
             return Finding::violated(format!(
                 "{} recovered an entry {id} that differs from the one on its disk",
                 server.id
-            )).of_kind("entry-differs")
+            ))
+            .of_kind("entry-differs")
             .at([id.index]);
         }
         if disk.last() == EntryId::ORIGIN { Finding::Trivial } else { Finding::Holds }

@@ -52,7 +52,8 @@ impl StateMachineSafety {
                 return Finding::violated(format!(
                     "{}'s log starts after {}, but its commit index is only {}",
                     server.id, log.base, now.commit
-                )).of_kind("uncommitted-compacted")
+                ))
+                .of_kind("uncommitted-compacted")
                 .at([log.base.index]);
             }
             // Only the last of the entries that this log has discarded is known. This server may be
@@ -91,7 +92,8 @@ impl StateMachineSafety {
                 "{by} committed an entry from {} at index {index}, but {second} committed a different entry \
                  from {}",
                 first.term, entry.term
-            )).of_kind("commits-differ")
+            ))
+            .of_kind("commits-differ")
             .with([by])
             .at([index]);
         }
@@ -112,7 +114,8 @@ impl StateMachineSafety {
             let mut known = self.state_machines.iter();
             let held = known.find(|(_, (digest, _))| *digest == now.machine_digest).map(|(held, _)| held);
             let differ = if opened {
-                let held = held.map_or("an unknown state".to_owned(), |held| format!("the state at {held}"));
+                let held =
+                    held.map_or("an unknown state".to_owned(), |held| format!("the state from index {held}"));
                 format!("{id}'s disk records applied index {index}, but contains {held}")
             } else if first == id {
                 format!(

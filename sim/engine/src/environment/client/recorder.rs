@@ -317,10 +317,14 @@ fn explain<I: fmt::Display, O: fmt::Display>(
     let last = last.unwrap_or_else(|| "an operation returned an impossible result".to_owned());
     let proof = violation.core.iter().filter_map(|id| history.operation(*id));
     let proof = proof.map(|operation| format!("\n  {}", told(operation))).collect::<String>();
-    let these = if proof.is_empty() { "" } else { "\nthese operations alone prove the violation:" };
+    let these = if proof.is_empty() {
+        ""
+    } else {
+        "\nthese operations prove the violation, regardless of what the others did:"
+    };
     let keys = violation.keys.join(", ");
     let refusal = wrongly_refused.and_then(|id| history.operation(id)).map(told);
     let refusal =
         refusal.map(|refused| format!("\n{refused}, but it seems to have taken effect")).unwrap_or_default();
-    format!("{last}, which no ordering of the operations on {keys} can explain{these}{proof}{refusal}")
+    format!("{last}, which no order of the operations on {keys} can explain{these}{proof}{refusal}")
 }

@@ -83,7 +83,7 @@ impl File {
     /// Removes a request that completes.
     pub(super) fn take(&mut self, id: RequestId) -> OpenRequest {
         let request = self.place_of(id).and_then(|place| self.open.remove(place));
-        request.unwrap_or_else(|| panic!("{id:?} cannot complete before others to the same file"))
+        request.unwrap_or_else(|| panic!("{id:?} must wait for earlier requests to the same file"))
     }
 
     /// Whether the file would grow by an operation.

@@ -1,7 +1,7 @@
 //! Injects a power loss on a follower that has received a snapshot but not yet made it durable.
 //!
 //! The leader may already have been told that the snapshot arrived, while the follower restarts
-//! without it. This window is short and does not occur in many runs, so a power loss that waited
+//! without it. This window is short and many runs never reach it, so a power loss that waited
 //! for it would often never be injected. Instead, a power loss that was planned for later is
 //! brought forward, which keeps the total number of faults unchanged.
 

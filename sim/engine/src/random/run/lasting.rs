@@ -111,7 +111,7 @@ impl KeptFault {
             LastingFault::Load if is_on => vec![Action::Crash(server)],
             LastingFault::Load => vec![Action::Start(server)],
             LastingFault::HangingDisk => vec![Action::Stall { server, after: 0 }],
-            fault => unreachable!("no actions are known for {}", fault.name()),
+            fault => unreachable!("no actions are defined for {}", fault.name()),
         }
     }
 }
