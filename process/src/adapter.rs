@@ -435,7 +435,7 @@ pub trait Adapter: Sized + 'static {
     /// # Errors
     /// Returns an error if this server cannot currently start an election.
     fn campaign(&mut self) -> Result<(), Refusal> {
-        Err(Refusal::Other(format!("{} does not support campaigning on request", Self::NAME)))
+        Err(Refusal::Other(format!("{} campaigns only when its timer says so", Self::NAME)))
     }
 
     /// Transfers leadership to another server.
@@ -443,7 +443,7 @@ pub trait Adapter: Sized + 'static {
     /// # Errors
     /// Returns an error if this server is not the leader, or if the target cannot take over.
     fn transfer(&mut self, _to: NodeId) -> Result<(), Refusal> {
-        Err(Refusal::Other(format!("{} does not support leadership transfer", Self::NAME)))
+        Err(Refusal::Other(format!("{} cannot hand its leadership over", Self::NAME)))
     }
 
     /// Forgets the current leader while remaining in the same term. An operator requests this when
@@ -454,7 +454,7 @@ pub trait Adapter: Sized + 'static {
     /// Returns an error if this server is the leader, has no known leader, or is not allowed to
     /// forget it.
     fn forget_leader(&mut self) -> Result<(), Refusal> {
-        Err(Refusal::Other(format!("{} does not support forgetting its leader", Self::NAME)))
+        Err(Refusal::Other(format!("{} cannot forget its leader", Self::NAME)))
     }
 
     /// Reports to a leader that `peer` is unreachable. The most recent messages to `peer` were
@@ -464,7 +464,7 @@ pub trait Adapter: Sized + 'static {
     /// Returns an error if the report has no effect, for example because this server is not the
     /// leader.
     fn report_unreachable(&mut self, _peer: NodeId) -> Result<(), Refusal> {
-        Err(Refusal::Other(format!("{} does not use reports of unreachable peers", Self::NAME)))
+        Err(Refusal::Other(format!("{} needs no reports about the network", Self::NAME)))
     }
 
     // Membership changes.
@@ -476,7 +476,7 @@ pub trait Adapter: Sized + 'static {
     /// Returns an error if the change was not appended and never will be. An implementation with
     /// fixed membership always returns an error.
     fn propose_change(&mut self, _change: ConfChange) -> Result<(), Refusal> {
-        Err(Refusal::Other(format!("{} does not support membership changes", Self::NAME)))
+        Err(Refusal::Other(format!("the members of {} never change", Self::NAME)))
     }
 
     /// Applies the committed entry `id`, which carries no command. If the entry is a membership

@@ -148,7 +148,8 @@ pub enum Output {
     },
     /// An operator's request was refused.
     ControlRefused {
-        /// A human-readable reason.
+        /// A human-readable reason. The condition `refuses` in scenarios compares it exactly, so
+        /// rewording a reason breaks the scenarios that quote it.
         reason: String,
     },
     /// A message from a peer was refused and had no effect.

@@ -136,7 +136,7 @@ struct Read {
 
 /// The reason given when a replica refuses an operator request because a pending write must be
 /// durable [before the next input](Writes::BeforeNextInput). The operator may retry the request.
-pub const WRITE_UNDER_WAY: &str = "a write is in progress";
+pub const WRITE_UNDER_WAY: &str = "a write is under way";
 
 /// The reason given when a replica [halts because it has lost entries](Replica::halting_on_loss).
 pub const LOST_ENTRIES: &str = "it has lost entries that it had acknowledged";
@@ -289,7 +289,7 @@ impl<A: Adapter, L: LogStore, S: StateMachine> Replica<A, L, S> {
             (Input::Disk { id, result }, _) => self.on_disk(id, result, context),
             (Input::Request { id, bytes: _ }, Phase::Recovering) => refuse(id, None, context),
             (Input::Control(_), Phase::Recovering) => {
-                context.emit(Output::ControlRefused { reason: "recovery is in progress".to_owned() });
+                context.emit(Output::ControlRefused { reason: "it is still recovering".to_owned() });
             }
             // A server that is still recovering ignores messages.
             (Input::Message { .. } | Input::Timer, Phase::Recovering) => (),
@@ -549,9 +549,9 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         let reason = match taken {
             Ok(()) => return,
             Err(Refusal::NotLeader { leader: Some(leader) }) => format!("not the leader; {leader} is"),
-            Err(Refusal::NotLeader { leader: None }) => "not the leader, and no leader is known".to_owned(),
+            Err(Refusal::NotLeader { leader: None }) => "not the leader, and none is known".to_owned(),
             Err(Refusal::ChangePending) => "another change of members may be under way".to_owned(),
-            Err(Refusal::ThroughLog) => "this can only be done through the log".to_owned(),
+            Err(Refusal::ThroughLog) => "it cannot be done but by a command".to_owned(),
             Err(Refusal::Other(reason)) => reason,
         };
         io.context.emit(Output::ControlRefused { reason });

@@ -114,22 +114,22 @@ pub struct Reconfiguration {
 pub enum Rejection {
     /// The configuration is already joint. The cluster must leave it before entering a new joint
     /// configuration.
-    #[error("the configuration is already joint: leave the joint configuration first")]
+    #[error("the configuration is joint already: leave it first")]
     AlreadyJoint,
     /// There is no joint configuration to leave.
     #[error("the configuration is not joint")]
     NotJoint,
     /// The configuration is joint, so the only allowed change is to leave it.
-    #[error("cannot change members in a joint configuration: leave the joint configuration first")]
+    #[error("the configuration is joint: leave it before anything else is changed")]
     SimpleWhileJoint,
     /// The current configuration has no voters, so it cannot agree on a change.
-    #[error("cannot enter a joint configuration: the current configuration has no voters")]
+    #[error("a configuration without voters cannot become joint")]
     NoVotersBefore,
     /// The change would remove all voters.
-    #[error("the change would remove all voters")]
+    #[error("the change removes all voters")]
     NoVotersAfter,
     /// The change affects more than one voter, so the old and new majorities might not overlap.
-    #[error("changing {count} voters in one step requires a joint configuration")]
+    #[error("{count} voters change at once, which takes a joint configuration")]
     TooManyVotersChanged {
         /// The number of voters that are added or removed.
         count: usize,

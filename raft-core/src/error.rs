@@ -193,7 +193,7 @@ pub enum ProposeError {
         leader: Option<NodeId>,
     },
     /// A leadership transfer is in progress. Retry shortly on the new leader.
-    #[error("a leadership transfer to {to} is in progress")]
+    #[error("the leadership is being transferred to {to}")]
     Transferring {
         /// The target of the transfer.
         to: NodeId,
@@ -202,14 +202,14 @@ pub enum ProposeError {
     #[error(transparent)]
     ConfChange(#[from] ConfChangeError),
     /// This leader was removed from the cluster. Retry on the next leader once it is elected.
-    #[error("the leader {id} is no longer a member of the cluster")]
+    #[error("{id} leads a cluster that it is no member of any more")]
     NotMember {
         /// This server.
         id: NodeId,
     },
     /// Too many bytes are waiting to be committed and applied. Retry after some of the pending
     /// entries have been applied.
-    #[error("too much uncommitted data: {used} are pending, and the limit is {quota}")]
+    #[error("{used} wait to be committed, and {quota} may")]
     QuotaExceeded {
         /// The number of pending bytes.
         used: ByteCount,
@@ -223,7 +223,7 @@ pub enum ProposeError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfChangeError {
     /// Another membership change may be in progress. Retry once that change has been applied.
-    #[error("a membership change may be pending at or before index {index} (the applied index is {applied})")]
+    #[error("up to {index} there may be a membership change, and only {applied} is applied")]
     Pending {
         /// The highest index that may contain the pending change.
         index: LogIndex,
@@ -239,7 +239,7 @@ pub enum ConfChangeError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ForgetLeaderError {
     /// This server is the leader.
-    #[error("{id} is the current leader")]
+    #[error("{id} is the leader itself")]
     IsLeader {
         /// This server.
         id: NodeId,
@@ -290,19 +290,19 @@ pub enum CampaignError {
     },
     /// A committed membership change has not been applied yet, and it might remove this server from
     /// the voters.
-    #[error("the membership change at index {index} has not been applied yet")]
+    #[error("the membership change at {index} is not applied yet")]
     ConfChangeUnapplied {
         /// The index of the change.
         index: LogIndex,
     },
     /// This server is temporarily withholding its vote because a leader may hold a lease.
-    #[error("a leader may hold a lease for another {left}")]
+    #[error("it has heard from a leader that may hold a lease, for {left} more")]
     LeaseMayHold {
         /// The time remaining until this server can vote again.
         left: Ticks,
     },
     /// The current term is the maximum possible term.
-    #[error("{term} is the maximum term")]
+    #[error("there is no term after {term}")]
     TermsExhausted {
         /// The current term.
         term: Term,
@@ -325,7 +325,7 @@ pub enum TransferError {
         to: NodeId,
     },
     /// The target is already the leader.
-    #[error("{to} is already the leader")]
+    #[error("{to} leads already")]
     AlreadyLeader {
         /// The target of the transfer.
         to: NodeId,
@@ -470,13 +470,13 @@ pub enum ReportError {
         leader: Option<NodeId>,
     },
     /// There is no such follower.
-    #[error("{peer} is not a member")]
+    #[error("{peer} is no member")]
     NoMember {
         /// The server that the report is about.
         peer: NodeId,
     },
     /// No snapshot is being sent to this follower.
-    #[error("no snapshot is being sent to {peer}")]
+    #[error("{peer} is not being sent a snapshot")]
     NoSnapshot {
         /// The server that the report is about.
         peer: NodeId,
@@ -489,8 +489,8 @@ struct Hint(Option<NodeId>);
 impl core::fmt::Display for Hint {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         match self.0 {
-            Some(leader) => write!(f, "; the current leader is {leader}"),
-            None => f.write_str("; the current leader is unknown"),
+            Some(leader) => write!(f, "; {leader} is"),
+            None => f.write_str(", and none is known"),
         }
     }
 }

@@ -52,7 +52,7 @@ pub(crate) fn request(change: &ConfChange, now: &Configuration) -> Result<Change
     let next = change.apply_to(now).map_err(|rejection| rejection.to_string())?.configuration;
     match (change.step(), &change.changes[..]) {
         (_, changes) if changes.iter().any(|step| matches!(step, MemberChange::Update(_))) => {
-            Err("updating a member is not supported, because members have no addresses".to_owned())
+            Err("members have no addresses here that could change".to_owned())
         }
         (ChangeStep::LeaveJoint, _) => {
             Ok(ChangeCall::ChangeMembership(ChangeMembers::AddVoterIds(BTreeSet::new())))
@@ -62,10 +62,10 @@ pub(crate) fn request(change: &ConfChange, now: &Configuration) -> Result<Change
         }
         (ChangeStep::Simple, _) => Ok(ChangeCall::AppendMembership(listed(&next))),
         (ChangeStep::EnterJoint(_), _) if next.voters().incoming() == now.voters().incoming() => {
-            Err("openraft does not use joint consensus for changes that only affect learners".to_owned())
+            Err("openraft changes learners without a joint configuration".to_owned())
         }
         (ChangeStep::EnterJoint(_), _) if !next.learners_next().is_empty() => {
-            Err("openraft's log cannot represent demoting a voter through joint consensus".to_owned())
+            Err("openraft's log does not tell which old voters will be learners".to_owned())
         }
         (ChangeStep::EnterJoint(_), _) => {
             let removed = now.learners().iter().filter(|id| !next.contains(**id)).map(|id| id.number());

@@ -277,15 +277,15 @@ impl<A: Application> Openraft<A> {
         };
         let pre_vote = self.boot.options.pre_vote;
         match *control {
-            Control::Campaign if leads => Err("already the leader".to_owned()),
-            Control::Campaign if !votes(self.boot.id) => Err("not a voter".to_owned()),
+            Control::Campaign if leads => Err("it leads already".to_owned()),
+            Control::Campaign if !votes(self.boot.id) => Err("it has no vote".to_owned()),
             Control::Campaign => {
                 self.spawn(async move { _ = raft.trigger().elect(pre_vote).await });
                 Ok(())
             }
             Control::Transfer(_) if !leads => Err("not the leader".to_owned()),
             Control::Transfer(to) if to == self.boot.id || !votes(to) => {
-                Err(format!("{to} is already the leader or is not a voter"))
+                Err(format!("{to} is no other voter"))
             }
             Control::Transfer(to) => {
                 self.spawn(async move { _ = raft.trigger().transfer_leader(to.number()).await });
@@ -301,9 +301,7 @@ impl<A: Application> Openraft<A> {
                 self.spawn(async move { _ = raft.trigger().purge_log(covered.index).await });
                 Ok(())
             }
-            Control::ForgetLeader | Control::Unreachable(_) => {
-                Err("openraft does not support this request".to_owned())
-            }
+            Control::ForgetLeader | Control::Unreachable(_) => Err("openraft has no such request".to_owned()),
             Control::Change(ref change) => self.change_members(raft, change),
         }
     }

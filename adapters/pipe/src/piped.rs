@@ -96,7 +96,7 @@ impl Piped {
     /// Refuses what an older program may not understand.
     fn require_support(&self, extra: Extra) -> Result<(), Refusal> {
         let name = serde_json::to_string(&extra).expect("it is a name");
-        let reason = || Refusal::Other(format!("the program does not list {name} in `supports`"));
+        let reason = || Refusal::Other(format!("its program does not list {name} in `supports`"));
         if self.supports(extra) { Ok(()) } else { Err(reason()) }
     }
 
@@ -221,7 +221,7 @@ impl Adapter for Piped {
         let Some(members) =
             self.mirror.members.clone().filter(|_| self.mirror.declaration.common.members_change)
         else {
-            return Err(Refusal::Other("the program does not support membership changes".to_owned()));
+            return Err(Refusal::Other("its members never change".to_owned()));
         };
         self.require_leadership()?;
         if change.changes.iter().any(|step| matches!(step, MemberChange::Update(_))) {
@@ -315,10 +315,10 @@ impl Adapter for Piped {
 
     fn lacks_snapshots(&self) -> Option<&'static str> {
         if self.mirror.declaration.own_snapshots {
-            return Some("the program decides when to take its own snapshots");
+            return Some("it takes snapshots only by itself");
         }
         (!self.mirror.declaration.takes_snapshots())
-            .then_some("the program does not list \"snapshots\" in `supports`")
+            .then_some("its program does not list \"snapshots\" in `supports`")
     }
 
     fn take_own_snapshot(&mut self) -> Option<Result<(), Refusal>> {

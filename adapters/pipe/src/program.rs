@@ -20,7 +20,7 @@ use std::{
 
 use litemap::LiteMap;
 use raft_core::NodeId;
-use wavetank_process::{ProgramCrash, ProgramMistake}, logging};
+use wavetank_process::{ProgramCrash, ProgramMistake, logging};
 
 use crate::{
     answer::ProgramAnswer,

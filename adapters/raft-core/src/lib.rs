@@ -220,11 +220,7 @@ impl Adapter for RaftCore {
         };
         let changes = self.raft.peers().any(sends_ahead);
         self.raft.report_unreachable(peer).map_err(|error| Refusal::Other(error.to_string()))?;
-        if changes {
-            Ok(())
-        } else {
-            Err(Refusal::Other(format!("the leader is not pipelining entries to {peer}")))
-        }
+        if changes { Ok(()) } else { Err(Refusal::Other(format!("nothing is sent ahead to {peer}"))) }
     }
 
     fn drain(&mut self, outputs: &mut Outputs) {

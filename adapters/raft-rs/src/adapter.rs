@@ -150,7 +150,7 @@ impl Adapter for RaftRs {
     fn read(&mut self, id: RequestId) -> Result<(), Refusal> {
         self.require_leadership()?;
         if !self.node.raft.commit_to_current_term() {
-            return Err(Refusal::Other("no entry from the current term has been committed yet".to_owned()));
+            return Err(Refusal::Other("nothing of this term is committed yet".to_owned()));
         }
         self.last_read += 1;
         let context = self.last_read.to_be_bytes().to_vec();
@@ -161,9 +161,9 @@ impl Adapter for RaftRs {
 
     fn campaign(&mut self) -> Result<(), Refusal> {
         match self.require_leadership() {
-            Ok(()) => Err(Refusal::Other("already the leader".to_owned())),
+            Ok(()) => Err(Refusal::Other("it leads already".to_owned())),
             Err(_) if self.writes.installs_snapshot() => Err(Refusal::Other(INSTALLING.to_owned())),
-            Err(_) if !self.node.raft.promotable() => Err(Refusal::Other("not a voter".to_owned())),
+            Err(_) if !self.node.raft.promotable() => Err(Refusal::Other("it has no vote".to_owned())),
             Err(_) => self.node.campaign().map_err(|error| Refusal::Other(error.to_string())),
         }
     }
@@ -171,7 +171,7 @@ impl Adapter for RaftRs {
     fn transfer(&mut self, to: NodeId) -> Result<(), Refusal> {
         self.require_leadership()?;
         if to.number() == self.node.raft.id || !self.node.raft.prs().conf().voters().contains(to.number()) {
-            return Err(Refusal::Other(format!("{to} is already the leader or is not a voter")));
+            return Err(Refusal::Other(format!("{to} is no other voter")));
         }
         self.node.transfer_leader(to.number());
         Ok(())
@@ -181,7 +181,7 @@ impl Adapter for RaftRs {
         self.require_leadership()?;
         let progress = self.node.raft.prs().get(peer.number());
         if progress.is_none_or(|progress| progress.state != ProgressState::Replicate) {
-            return Err(Refusal::Other(format!("the leader is not pipelining entries to {peer}")));
+            return Err(Refusal::Other(format!("nothing is sent ahead to {peer}")));
         }
         self.node.report_unreachable(peer.number());
         Ok(())

@@ -13,8 +13,8 @@ use crate::{log, members, storage::MemoryStorage};
 /// When another change may be under way, or this one does not fit.
 pub(crate) fn propose(node: &mut RawNode<MemoryStorage>, change: &ConfChange) -> Result<(), Refusal> {
     let other = |reason: String| Refusal::Other(reason);
-    let translated = members::change_of_crate(change)
-        .ok_or_else(|| other("raft-rs does not support this membership change".to_owned()))?;
+    let translated =
+        members::change_of_crate(change).ok_or_else(|| other("the crate knows no such change".to_owned()))?;
     if node.raft.has_pending_conf() {
         return Err(Refusal::ChangePending);
     }

@@ -269,13 +269,13 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         // The store distinguishes saved snapshots only by their last entries.
         let is_received = received.as_ref().is_some_and(|received| received.last == self.applied);
         if taking.is_some() || !installing.is_empty() || is_received {
-            return Some("another snapshot is still being saved");
+            return Some("another snapshot is on its way to the disk");
         }
         if self.ahead_to.is_some() {
-            return Some("the configuration at the last applied entry is not known yet");
+            return Some("its members are not known up to the last applied entry");
         }
         if self.applied.index <= self.snapshots.covered() {
-            return Some("the latest snapshot already covers all applied entries");
+            return Some("the latest snapshot covers all that is applied");
         }
         None
     }
@@ -287,15 +287,13 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
     /// new to save, or the members are unknown.
     pub(super) fn take_snapshot<L: LogStore>(&mut self, io: &mut Io<'_, '_, L>) -> Result<(), &'static str> {
         if !L::keeps_snapshots() {
-            return Err("the log store does not support snapshots");
+            return Err("its log store keeps no snapshots");
         }
         if let Some(obstacle) = self.raft.lacks_snapshots().or_else(|| self.snapshot_obstacle()) {
             return Err(obstacle);
         }
-        let configuration = self
-            .raft
-            .configuration()
-            .ok_or("snapshots are not supported because `configuration` is `None`")?;
+        let configuration =
+            self.raft.configuration().ok_or("it supports no snapshots, as its `configuration` is `None`")?;
         let last = self.applied;
         // Committed entries never change, so the index of the last one identifies the state.
         let meta = SnapshotMeta { last, configuration, handle: SnapshotHandle(last.index.0) };
@@ -401,7 +399,7 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
     pub(super) fn compact<L: LogStore>(&mut self, io: &mut Io<'_, '_, L>) -> Result<(), &'static str> {
         let covered = self.snapshots.covered();
         if covered <= self.snapshots.base {
-            return Err("no entry in the log is covered by a snapshot");
+            return Err("no snapshot covers an entry of its log");
         }
         self.compact_to(covered, io);
         Ok(())
