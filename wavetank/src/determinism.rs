@@ -1,7 +1,12 @@
-//! Error messages for nondeterministic runs.
+//! Explains a run that is not deterministic.
+//!
+//! Two hashes alone tell a user nothing. So the run is repeated with traces, which show the violation
+//! that it may have, and the first event in which the two runs differ.
 
+use wavetank_process::Observation;
 use wavetank_sim::{
     checking::{checks::Violation, names},
+    cluster::event::{Event, What},
     random::run::Verdict,
 };
 
@@ -10,11 +15,47 @@ pub(crate) const CAUSES: &str = "\
 The implementation uses randomness that is not derived from its `seed`, reads a clock, or depends on
 hash map order. Failures cannot be reproduced or shrunk until it depends only on its inputs.";
 
-/// The violation of a run that was another one the second time. `verdict` is that of the first time.
-pub(crate) fn unrepeatable(title: &str, verdict: &Verdict) -> Violation {
-    let mut message = format!("{title} is not deterministic\n{CAUSES}");
-    if let Verdict::Fail(Violation { check, message: found, .. }) = verdict {
-        message += &format!("\nThe first run violated {check}: {}", found.lines().next().unwrap_or_default());
-    }
+/// The verdict and the trace of one run.
+pub(crate) type Traced = (Verdict, Vec<Event>);
+
+/// Returns the violation for a run that differed when it was repeated. `run` runs it again with a trace.
+pub(crate) fn unrepeatable(title: &str, run: impl Fn() -> Option<Traced>) -> Violation {
+    let message = format!("{title} is not deterministic\n{CAUSES}{}", evidence(run));
     Violation::new(names::DETERMINISM, 0, message)
+}
+
+/// Calls `run` twice, and describes what the runs show. Each finding begins with a line break.
+pub(crate) fn evidence(run: impl Fn() -> Option<Traced>) -> String {
+    let Some(((verdict, first), (_, second))) = run().zip(run()) else { return String::new() };
+    let mut text = first_difference(&first, &second).map(|found| format!("\n{found}")).unwrap_or_default();
+    if let Verdict::Fail(violation) = verdict {
+        text += &format!("\nThe run also violates {}: {}", violation.check, violation.finding().trim_end());
+    }
+    text
+}
+
+/// Describes the first event in which two traces differ.
+fn first_difference(first: &[Event], second: &[Event]) -> Option<String> {
+    // Log lines may contain addresses or times, and never affect a run.
+    let decides = |event: &&Event| event.what.is_in_json() && !matches!(event.what, What::Logged { .. });
+    let mut pairs = first.iter().filter(decides).zip(second.iter().filter(decides));
+    let (one, other) = pairs.find(|(one, other)| one != other)?;
+    let event = one.event;
+    Some(match (&one.what, &other.what) {
+        (What::State { server, now, .. }, What::State { now: then, .. })
+            if differ_only_in_digest(now, then) =>
+        {
+            format!(
+                "The runs first differ at event {event}: {server} has applied the same entries, up to index {}, \
+                 but its state machine has a different state. Look for a clock, a random number or a hash map \
+                 in `apply`, `restore` and `digest`.",
+                now.applied
+            )
+        }
+        _ => format!("The runs first differ at event {event}:\n  first run:  {one}\n  second run: {other}"),
+    })
+}
+
+fn differ_only_in_digest(one: &Observation, other: &Observation) -> bool {
+    one != other && *one == Observation { machine_digest: one.machine_digest, ..*other }
 }

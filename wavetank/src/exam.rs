@@ -15,7 +15,7 @@ mod ending;
 pub(crate) use blame::{Directness, grouped};
 pub(crate) use ending::Ending;
 #[cfg(feature = "cli")]
-pub(crate) use ending::{Explanation, REPORT_LINES, RandomRuns};
+pub(crate) use ending::{Explanation, RandomRuns};
 #[cfg(feature = "cli")]
 pub(crate) use grading::Answer;
 pub(crate) use grading::{Candidate, ExamOutcome, Supervisor};

@@ -654,7 +654,7 @@ impl Harness {
         let options = self.options(seed);
         let hash = || self.report(&options, seed, Keep::default()).hash;
         let (first, second) = rayon::join(hash, hash);
-        if first == second { Ok(()) } else { Err(Failure::NotRepeatable { seed, first, second }) }
+        if first == second { Ok(()) } else { Err(self.not_repeatable(seed, first, second)) }
     }
 
     /// Prints the warnings of these runs. Those that do not apply to the implementation are removed.

@@ -1,7 +1,8 @@
 //! Formats failure reports. A failing test and `explore` print the same report.
 //!
-//! A report fits on one screen. It shows the violation and the invariant, the faults required to
-//! trigger the failure, as many of the steps leading up to it as will fit, and the final state.
+//! A report shows the violation and the invariant, the faults required to trigger the failure, the
+//! steps that lead up to it, and the final state. It has no limit on its length: the command prints
+//! the most important failure last, where a terminal shows it first.
 
 mod line;
 mod legend;
@@ -9,6 +10,8 @@ mod run;
 
 pub(crate) use line::{Line, Tone};
 pub(crate) use run::describe;
+
+use std::mem;
 
 use wavetank_sim::{
     checking::{checks::Violation, invariants},
@@ -27,40 +30,27 @@ use crate::{
     minimize::{Account, Found, Minimal},
 };
 
-/// About how many lines a report has at most.
-pub(crate) const MAX_LINES: usize = 28;
-
 /// The most characters of a line of a report.
 const WIDTH: usize = 100;
 
-/// The most lines of a violation's message. If a history is not linearizable, the message has a
-/// line for each operation.
-const MAX_MESSAGE_LINES: usize = 11;
+/// The most lines of a violation's message. An implementation's own output can be of any length.
+const MAX_MESSAGE_LINES: usize = 40;
 
 /// The most characters of a text on a single line; the trace has the whole text.
 const MAX_CHARACTERS: usize = 180;
 
 /// The most characters of a line of a violation, unless it is a panic. The sentences of checks and their
 /// hints are shorter, so only the words of an implementation are cut.
-const MAX_SENTENCE: usize = 300;
-
-/// The most lines for the state of the servers.
-const MAX_STATE_LINES: usize = 4;
-
-/// The fewest lines for the steps, however long the rest is.
-const MIN_STEP_LINES: usize = 4;
-
-/// The most steps and events for which a second line is kept free.
-const MAX_CONTINUED: usize = 3;
+pub(crate) const MAX_SENTENCE: usize = 300;
 
 /// How steps and events are indented, and their second lines.
 const STORY_INDENT: &str = "  ";
 const CONTINUED_INDENT: &str = "          ";
 
 impl Minimal {
-    /// The report of the failure, in about `most` lines.
-    pub(crate) fn report(&self, most: usize) -> Vec<Line> {
-        steps(&self.account, self.found.settings(), most)
+    /// Returns the report of the failure.
+    pub(crate) fn report(&self) -> Vec<Line> {
+        steps(&self.account, self.found.settings())
     }
 
     /// A line for each other failure that shrinking has met.
@@ -78,40 +68,25 @@ impl Minimal {
     }
 }
 
-/// The report of a failure with the steps that lead to it, in about `most` lines. `settings` are
-/// the settings of the cluster.
-pub(crate) fn steps(account: &Account, settings: Option<String>, most: usize) -> Vec<Line> {
+/// Returns the report of a failure with the steps that lead to it. `settings` are those of the cluster.
+pub(crate) fn steps(account: &Account, settings: Option<String>) -> Vec<Line> {
     let Account { violation, trace, needs, .. } = account;
-    fitted(violation, trace, most, |mut report| {
-        // The list may be incomplete: some faults cannot be left out to see whether the run still fails.
-        if !needs.is_empty() {
-            report.extend(paragraph(&needed(needs)));
-        }
-        report.push(Line::EMPTY);
-        report.extend(paragraph(&account.heading(settings.clone())));
-        add_story(&mut report, violation, trace, most);
-        report
-    })
+    let mut report = cause(violation, trace);
+    // The list may be incomplete: some faults cannot be left out to see whether the run still fails.
+    if !needs.is_empty() {
+        let needs = needs.iter().map(|need| cut(need, WIDTH)).collect::<Vec<_>>();
+        report.extend(paragraph(&format!("required faults: {}", needs.join("; "))));
+    }
+    report.push(Line::EMPTY);
+    report.extend(paragraph(&account.heading(settings)));
+    report.extend(story(violation, trace));
+    report
 }
 
-/// A report that begins with the cause of a violation, and that `complete` makes whole. If the fewest steps
-/// leave it too long, the violation's message gets less room.
-fn fitted(
-    violation: &Violation,
-    trace: &[Event],
-    most: usize,
-    complete: impl Fn(Vec<Line>) -> Vec<Line>,
-) -> Vec<Line> {
+/// The beginning of a report: what happened, and which invariant forbids it.
+fn cause(violation: &Violation, trace: &[Event]) -> Vec<Line> {
     let invariant = invariants::broken_by(violation).map(|text| paragraph(&format!("invariant: {text}")));
-    let cause = [invariant.unwrap_or_default(), stall(violation, trace)].concat();
-    let with = |message: Vec<Line>| complete([message, cause.clone()].concat());
-    let longest = message(violation, MAX_MESSAGE_LINES.min(most / 2 - 2));
-    let room = longest.len();
-    let report = with(longest);
-    match report.len().saturating_sub(most) {
-        0 => report,
-        excess => with(message(violation, room.saturating_sub(excess))),
-    }
+    [message(violation), invariant.unwrap_or_default(), stall(violation, trace)].concat()
 }
 
 /// Where progress stops, if the violation is that a cluster is stuck.
@@ -121,20 +96,8 @@ fn stall(violation: &Violation, trace: &[Event]) -> Vec<Line> {
     [seen, paragraph(&format!("in Raft, {rule}"))].concat()
 }
 
-/// The faults that a failure needs, as many as two lines hold.
-fn needed(needs: &[String]) -> String {
-    let mut text = format!("required faults: {}", cut(&needs[0], WIDTH));
-    for (place, need) in needs.iter().enumerate().skip(1) {
-        if MAX_CHARACTERS < text.len() + need.len() {
-            return format!("{text}; and {} more", needs.len() - place);
-        }
-        text += &format!("; {need}");
-    }
-    shortened(&text)
-}
-
 /// The report of a failure that was not reduced to a few steps.
-pub(crate) fn whole(options: &RunOptions, run: &Report, most: usize) -> Vec<Line> {
+pub(crate) fn whole(options: &RunOptions, run: &Report) -> Vec<Line> {
     let Report { verdict, events, virtual_time, trace, .. } = run;
     let time = Time::ZERO + *virtual_time;
     let complete = |mut report: Vec<Line>, violation: &Violation| {
@@ -142,17 +105,15 @@ pub(crate) fn whole(options: &RunOptions, run: &Report, most: usize) -> Vec<Line
         let event = violation.event;
         report.push(Line::plain(format!("after event {event}, at virtual time {time}, in this run:")));
         report.extend(describe(options, run).iter().flat_map(|line| indented(line)));
-        let heading = report.len();
-        add_story(&mut report, violation, trace, most - 1);
-        if heading < report.len() {
-            report.insert(heading, Line::plain("most recent related events:"));
-        }
+        let story = story(violation, trace);
+        report.extend((!story.is_empty()).then(|| Line::plain("most recent related events:")));
+        report.extend(story);
         report
     };
     // A run without a violation is told up to its last event.
     let at_the_end = Violation::new("", *events, String::new());
     match verdict {
-        Verdict::Fail(violation) => fitted(violation, trace, most, |report| complete(report, violation)),
+        Verdict::Fail(violation) => complete(cause(violation, trace), violation),
         Verdict::Pass => complete(paragraph("no violation was found"), &at_the_end),
         Verdict::Inconclusive(reason) => {
             let advice = "An inconclusive run does not count as a pass. To accept such runs, use \
@@ -162,32 +123,22 @@ pub(crate) fn whole(options: &RunOptions, run: &Report, most: usize) -> Vec<Line
     }
 }
 
-/// The message of a violation, without its middle if there is no room. The first line and the last one always
-/// stay: that is a hint, or the error of a program.
-fn message(violation: &Violation, room: usize) -> Vec<Line> {
+fn message(violation: &Violation) -> Vec<Line> {
     let longest = if violation.about.panic.is_some() { MAX_CHARACTERS } else { MAX_SENTENCE };
     // The steps end with the message that was sent.
-    let lines = violation.finding().trim_end().lines();
-    let lines = lines.map(|line| indented(&cut(line, longest))).collect::<Vec<_>>();
-    let length = |part: &[Vec<Line>]| part.iter().map(Vec::len).sum::<usize>();
-    if length(&lines) <= room || lines.len() <= 2 {
-        return lines.concat();
+    message_lines(violation.finding(), longest)
+}
+
+/// Wraps a message whose lines have at most `longest` characters. Of a very long message the middle is
+/// omitted, since a program's error may be at either end.
+pub(crate) fn message_lines(message: &str, longest: usize) -> Vec<Line> {
+    let mut lines = message.trim_end().lines().map(|line| cut(line, longest)).collect::<Vec<_>>();
+    if MAX_MESSAGE_LINES < lines.len() {
+        let middle = MAX_MESSAGE_LINES / 2..=lines.len() - MAX_MESSAGE_LINES / 2;
+        let omitted = format!("({} lines omitted)", middle.clone().count());
+        lines.splice(middle, [omitted]);
     }
-    let mut first = 1;
-    let mut last = lines.len() - 1;
-    // One line says what is left out.
-    let fits = |first, last| first < last && length(&lines[..first]) + length(&lines[last..]) < room;
-    while fits(first + 1, last) && length(&lines[..=first]) <= room * 2 / 3 {
-        first += 1;
-    }
-    while fits(first, last - 1) {
-        last -= 1;
-    }
-    let left_out = match last - first {
-        1 => "(1 line omitted)".to_owned(),
-        count => format!("({count} lines omitted)"),
-    };
-    [lines[..first].concat(), indented(&left_out), lines[last..].concat()].concat()
+    lines.iter().flat_map(|line| indented(line)).collect()
 }
 
 /// The rule that the violation breaks, if an implementation may break it on purpose.
@@ -200,35 +151,20 @@ fn rule(violation: &Violation) -> Option<String> {
     Some(format!("rule: {name}. If this is intentional, allow it in `semantics.deviations`"))
 }
 
-/// Adds the events that led to a violation, as far as there is room, and explains the words in
-/// them.
-fn add_story(report: &mut Vec<Line>, violation: &Violation, trace: &[Event], most: usize) {
+/// The steps and events that led to a violation, the final state, and a legend for both.
+fn story(violation: &Violation, trace: &[Event]) -> Vec<Line> {
+    let outline = story::for_report(violation, trace);
+    let lines = outline.iter().flat_map(|(level, line)| story_line(*level, &line.text)).collect();
     let rule = rule(violation).as_deref().map(paragraph).unwrap_or_default();
-    let state = state(violation);
-    let room = most.saturating_sub(report.len() + state.len() + rule.len());
-    // The legend and the ends of long lines take room from the lines, and depend on them. So these are chosen
-    // twice.
-    let all_lines = story::Story::of(violation, trace);
-    let first = all_lines.outline(room.max(MIN_STEP_LINES));
-    let long_lines = first.iter().filter(|(_, line)| is_long(line)).count().min(MAX_CONTINUED);
-    let room_for_lines = room.saturating_sub(legend(&first, violation, trace).len());
-    let outline = all_lines.outline(room_for_lines.saturating_sub(long_lines).max(MIN_STEP_LINES));
-    let lines = story(&outline, room_for_lines.saturating_sub(outline.len()));
-    report.extend([lines, state, legend(&outline, violation, trace), rule].concat());
+    [lines, state(violation), legend(&outline, violation, trace), rule].concat()
 }
 
 /// The state of the servers that a violation is about.
 fn state(violation: &Violation) -> Vec<Line> {
-    const MORE: &str = " (and more)";
     let heading = if violation.ends_process() { "state before: " } else { "state: " };
     let indent = " ".repeat(heading.len());
     let mut lines =
         violation.about.state.iter().flat_map(|state| wrapped_behind(&indent, state)).collect::<Vec<_>>();
-    if MAX_STATE_LINES < lines.len() {
-        lines.truncate(MAX_STATE_LINES);
-        let last = lines.last_mut().expect("there are several");
-        *last = cut(last, WIDTH - MORE.len()) + MORE;
-    }
     if let Some(first) = lines.first_mut() {
         first.replace_range(..heading.len(), heading);
     }
@@ -238,28 +174,20 @@ fn state(violation: &Violation) -> Vec<Line> {
 /// Steps and their consequences.
 type Outline<'t> = [(Level, story::Line<'t>)];
 
-/// The lines of an outline. The last `spare` long ones go on in a second line, and earlier ones are cut.
-fn story(outline: &Outline<'_>, mut spare: usize) -> Vec<Line> {
+/// A step or an event. If it is too long for one line, it continues on further ones.
+fn story_line(level: Level, text: &str) -> Vec<Line> {
+    let styled = match level {
+        Level::Step => Line::strong,
+        Level::Consequence => Line::plain,
+    };
+    let mut rest = format!("{STORY_INDENT}{}", cut(text, MAX_SENTENCE));
     let mut lines = Vec::new();
-    for (level, line) in outline.iter().rev() {
-        let styled = match level {
-            Level::Step => Line::strong,
-            Level::Consequence => Line::plain,
-        };
-        let mut text = format!("{STORY_INDENT}{}", line.text).replace('\n', " ");
-        if is_long(line) && 0 < spare {
-            spare -= 1;
-            let end = split_at_width(&mut text);
-            lines.push(styled(cut(&format!("{CONTINUED_INDENT}{end}"), WIDTH)));
-        }
-        lines.push(styled(cut(&text, WIDTH)));
+    while WIDTH < rest.chars().count() {
+        let end = split_at_width(&mut rest);
+        lines.push(styled(mem::replace(&mut rest, format!("{CONTINUED_INDENT}{end}"))));
     }
-    lines.reverse();
+    lines.push(styled(rest));
     lines
-}
-
-fn is_long(line: &story::Line<'_>) -> bool {
-    WIDTH < STORY_INDENT.len() + line.text.chars().count()
 }
 
 /// Removes the words that do not fit into a line, and returns them.
@@ -448,7 +376,7 @@ mod tests {
         let mut account = account("Monotonic", "n2: it took back its vote", &["wake(n1)", "settle"]);
         account.violation.about = About { rule: Some("vote-kept".to_owned()), ..About::default() };
         account.needs = vec!["n2 crashes".to_owned(), "together(…)".repeat(90)];
-        let report = steps(&account, Some("(voters: 2)".to_owned()), MAX_LINES);
+        let report = steps(&account, Some("(voters: 2)".to_owned()));
         let expected = [
             "  n2: it took back its vote",
             "invariant: a server keeps its vote until the term ends (paper, Figure 2).",
@@ -474,30 +402,31 @@ mod tests {
     }
 
     #[test]
-    fn a_report_has_whole_hints_and_a_few_lines_of_state() {
+    fn a_report_has_whole_hints_and_the_state_of_every_server() {
         let hint = format!("hint: {}this", "declare ".repeat(30));
         let mut account = account("Own", &format!("it is wrong\n{hint}"), &["settle"]);
         account.violation.about.state =
             (1..=6).map(|server| format!("n{server}: t{server} leader")).collect();
-        let report = texts(&steps(&account, None, MAX_LINES));
+        let report = texts(&steps(&account, None));
         assert!(report.iter().any(|line| line.ends_with("declare this")), "{report:#?}");
         let state = [
             "state: n1: t1 leader",
             "       n2: t2 leader",
             "       n3: t3 leader",
-            "       n4: t4 leader (and more)",
+            "       n4: t4 leader",
+            "       n5: t5 leader",
+            "       n6: t6 leader",
         ];
         assert!(report.windows(state.len()).any(|lines| lines == state), "{report:#?}");
     }
 
     #[test]
-    fn the_last_long_lines_go_on_in_a_second_one() {
-        let long = (10..40).map(|number| format!("{number} {}end", "entry ".repeat(20))).collect::<Vec<_>>();
-        let long = long.iter().map(String::as_str).collect::<Vec<_>>();
-        let report = texts(&steps(&account("Own", "it is wrong", &long), None, 20));
-        assert!(report.len() <= 20 && report.iter().all(|line| line.chars().count() <= WIDTH), "{report:#?}");
-        assert_eq!(report.last().unwrap(), "          entry entry entry entry entry end");
-        assert!(report.iter().any(|line| line.ends_with('…')), "{report:#?}");
+    fn a_long_step_continues_on_a_second_line() {
+        let long = format!("10 {}end", "entry ".repeat(20));
+        let report = texts(&steps(&account("Own", "it is wrong", &[&long, &long]), None));
+        assert!(report.iter().all(|line| line.chars().count() <= WIDTH), "{report:#?}");
+        let ends = report.iter().filter(|line| *line == "          entry entry entry entry entry end");
+        assert_eq!(ends.count(), 2, "{report:#?}");
     }
 
     #[test]
@@ -508,8 +437,7 @@ mod tests {
         account.needs = vec!["n2 crashes, and so on".repeat(4); 2];
         account.violation.about.state = vec!["n1: t1 leader, log 1@1".to_owned(); 4];
         let settings = format!("({})", "voters: 2, ".repeat(12));
-        let report = texts(&steps(&account, Some(settings), MAX_LINES));
-        assert!(report.len() <= MAX_LINES, "{report:#?}");
+        let report = texts(&steps(&account, Some(settings)));
         assert!(report.iter().all(|line| line.chars().count() <= WIDTH), "{report:#?}");
         assert!(report[1].starts_with(r#"    it answered: {"term":1},"#), "{report:#?}");
         assert!(report.contains(&"    KeyError".to_owned()), "{report:#?}");
@@ -524,24 +452,24 @@ mod tests {
 
     #[test]
     fn a_message_that_arrives_again_is_explained() {
-        let report =
-            texts(&steps(&account("Own", "it is wrong", &["redeliver(to: n2, nth_last: 2)"]), None, 20));
+        let report = texts(&steps(&account("Own", "it is wrong", &["redeliver(to: n2, nth_last: 2)"]), None));
         let legend =
             "(redeliver: an old message arrives, perhaps again; nth_last: 1: the one that was sent last)";
         assert_eq!(report.last().unwrap(), legend);
     }
 
     #[test]
-    fn a_report_is_short_however_long_the_run() {
-        let message = (0..40).map(|line| format!("line {line}\n")).collect::<String>();
-        let many = (0..90).map(|number| format!("put(key: \"{number}\")")).collect::<Vec<_>>();
-        let many = many.iter().map(String::as_str).collect::<Vec<_>>();
-        for (message, most) in [("it is wrong", 21), (&message, 21), ("it is wrong", 12), (&message, 12)] {
-            let report = texts(&steps(&account("Panic", message, &many), None, most));
-            assert!((most - 2..=most).contains(&report.len()), "{report:#?}");
-            assert_eq!(report.last().unwrap(), "  put(key: \"89\")");
-            assert!(report.iter().any(|line| line == "  line 39") || message == "it is wrong", "{report:#?}");
-            assert!(report.iter().any(|line| line.ends_with("steps are left out here)")), "{report:#?}");
-        }
+    fn every_step_is_shown_unless_the_script_is_long() {
+        let report = |count: usize, message: &str| {
+            let script = (0..count).map(|number| format!("put(key: \"{number}\")")).collect::<Vec<_>>();
+            let script = script.iter().map(String::as_str).collect::<Vec<_>>();
+            texts(&steps(&account("Panic", message, &script), None))
+        };
+        let long_message = (0..90).map(|line| format!("line {line}\n")).collect::<String>();
+        let whole = report(40, &long_message);
+        assert_eq!(whole.iter().filter(|line| line.starts_with("  put(")).count(), 40, "{whole:#?}");
+        assert_eq!(whole[19..22], ["  line 19", "  (51 lines omitted)", "  line 71"]);
+        let long = report(90, "it is wrong");
+        assert_eq!(long[long.len() - 2..], ["  (89 steps omitted)", "  put(key: \"89\")"]);
     }
 }

@@ -69,9 +69,6 @@ pub(crate) struct Warning {
     report: Vec<Line>,
 }
 
-/// How many lines a warning has beside its [report](Warning::report).
-const OWN_LINES: usize = 4;
-
 impl Warning {
     /// The warnings for the rules that a single run has broken, without steps. `like` are its options.
     pub(crate) fn of_run<'a>(
@@ -153,7 +150,7 @@ impl Warning {
         }
         // The warning itself says how to allow the rule.
         minimal.account.violation.about.rule = None;
-        self.report = minimal.report(report::MAX_LINES - OWN_LINES);
+        self.report = minimal.report();
     }
 
     /// The first run that has broken the rule.
@@ -163,12 +160,6 @@ impl Warning {
             (None, Some(question)) => format!("question {question}"),
             (None, None) => self.run.as_deref().unwrap_or("this run").to_owned(),
         }
-    }
-
-    /// The warning in one sentence.
-    pub(crate) fn brief(&self) -> Line {
-        let sentence = format!(": {} breaks the rule {}: {}", self.first_run(), self.rule, self.message);
-        Line::new(Tone::Open, "warning", sentence)
     }
 
     /// Which runs have broken which rule.

@@ -4,11 +4,7 @@ use std::{cell::RefCell, mem, rc::Rc};
 
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::{
-    input::ProgramInput,
-    program::{Program, ServerLog},
-    wrong::WrongAnswer,
-};
+use crate::{input::ProgramInput, program::Program, wrong::WrongAnswer};
 
 /// One server's share of a program. The program is told when this is dropped.
 #[derive(Debug)]
@@ -22,7 +18,6 @@ pub(crate) struct Conversation {
     digest: u128,
     /// A buffer for computing it.
     digested: Vec<u8>,
-    log: ServerLog,
 }
 
 /// Carries out the line that answers an input. Returns the reason if the program refuses.
@@ -32,7 +27,7 @@ pub(crate) type Listener<'a> =
 impl Conversation {
     pub(crate) fn new(program: Rc<RefCell<Program>>) -> Self {
         let server = program.borrow_mut().new_server();
-        Self { program, server, untold_ticks: 0, digest: 0, digested: Vec::new(), log: ServerLog::default() }
+        Self { program, server, untold_ticks: 0, digest: 0, digested: Vec::new() }
     }
 
     pub(crate) fn digest(&self) -> u128 {
@@ -67,7 +62,7 @@ impl Conversation {
         let line = match read(&mut program) {
             Ok(line) => line,
             Err(report) => {
-                program.log_to(&mut self.log);
+                program.log_output();
                 program.fail(report)
             }
         };
@@ -76,7 +71,7 @@ impl Conversation {
         self.digested.extend_from_slice(line.as_bytes());
         self.digest = xxh3_128(&self.digested);
         let heard = listener(input, line);
-        program.log_to(&mut self.log);
+        program.log_output();
         heard.unwrap_or_else(|wrong| wrong.end(&mut program))
     }
 

@@ -32,7 +32,6 @@ use errors::LastWords;
 use group::ProcessGroup;
 pub use group::is_any_running;
 use logs::Printed;
-pub(crate) use logs::ServerLog;
 use pipes::{Broken, MAX_LINE_MIB, Pipes, Wait};
 pub use words::plain_words;
 
@@ -201,12 +200,12 @@ impl Program {
     }
 
     /// Passes what the program has printed for its last answer to the trace, if one is kept.
-    pub(crate) fn log_to(&mut self, log: &mut ServerLog) {
+    pub(crate) fn log_output(&mut self) {
         if self.pipes.printed.is_some() {
             self.pipes.read_waiting_errors();
         }
         if let Some(printed) = &mut self.pipes.printed {
-            log.write(printed);
+            printed.log();
         }
     }
 

@@ -12,6 +12,8 @@ use std::{
     thread,
 };
 
+use wavetank_process::ProgramCrash;
+
 use crate::{system, threads, trouble::Trouble};
 
 pub(crate) type AnyHook = Box<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;

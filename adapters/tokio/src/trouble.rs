@@ -5,15 +5,15 @@ use std::{
     panic::{self, AssertUnwindSafe},
 };
 
-use wavetank_process::{ProgramMistake, Unsupported};
+use wavetank_process::{ProgramCrash, Unsupported};
 
 use crate::{caller::caller, warning};
 
 /// What ends a run.
 #[derive(Debug)]
 pub(crate) enum Trouble {
-    /// A bug of the Raft, in words that follow "n1 runs".
-    Panic(String),
+    /// A bug of the Raft. Its report follows "n1 runs".
+    Crash(ProgramCrash),
     /// A limit of wavetank, in words that follow "n1".
     Unsupported(String),
 }
@@ -27,9 +27,9 @@ impl Trouble {
     /// Tells the simulator. Only its own thread may call this.
     pub(crate) fn report(self) -> ! {
         match self {
-            Self::Panic(words) => {
-                warning::of_failure(&words);
-                panic::panic_any(ProgramMistake(words))
+            Self::Crash(crash) => {
+                warning::of_failure(&crash.report);
+                panic::panic_any(crash)
             }
             Self::Unsupported(words) => panic::panic_any(Unsupported(words)),
         }

@@ -16,7 +16,6 @@
 mod scratch;
 mod patch;
 mod bug;
-mod screen;
 mod subject;
 mod exploration;
 mod others;
@@ -106,7 +105,7 @@ struct Arguments {
     #[arg(long, conflicts_with_all = ["lay_out", "scopes", "shrink", "write"])]
     exam: bool,
     /// Instead of the bugs of raft-core, take the mutants in quality/mutants/others through `wavetank exam`.
-    /// It has to find them, and to say so in few lines. With --shrink, shrink the failures of those that are programs
+    /// It has to find them. With --shrink, shrink the failures of those that are programs
     #[arg(long, conflicts_with_all = ["lay_out", "scopes", "exam"])]
     others: bool,
     /// The same for a change of each comparison, condition and statement of the Raft in Python
@@ -187,9 +186,7 @@ fn examine(arguments: &Arguments) -> Result<bool, String> {
     }
     if measures {
         let page = if arguments.others { "others.md" } else { "automatic.md" };
-        let are_found = measure::measure(&mutants, arguments.write.then_some(page), &scratch)?;
-        let passes_are_short = !arguments.others || measure::passes_are_short(&sources, &scratch)?;
-        return Ok(are_found && passes_are_short);
+        return measure::measure(&mutants, arguments.write.then_some(page), &scratch);
     }
     if arguments.scopes {
         return search(&selected, &scratch);

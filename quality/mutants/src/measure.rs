@@ -5,7 +5,7 @@ use std::{fmt::Write as _, fs};
 
 use crate::{
     others::{JAVASCRIPT, JOINT, Mutant, Origin, PYTHON},
-    scratch::{Scratch, Sources, at, workspace},
+    scratch::{Scratch, at, workspace},
 };
 
 /// How the exam finds a mutant.
@@ -56,7 +56,7 @@ impl Found {
 type Row<'m> = (&'m Mutant, Found);
 
 /// Takes each mutant through the exam, and prints how it is found. With `writes`, replaces the tables of
-/// this page. Returns whether each is found as its file says, and its exam is short.
+/// this page. Returns whether each is found as its file says.
 ///
 /// # Errors
 /// When the exam cannot be run, or the page cannot be written.
@@ -76,9 +76,6 @@ pub(crate) fn measure(mutants: &[&Mutant], page: Option<&str>, scratch: &Scratch
             found.words(&mutant.origin)
         );
         as_expected &= is_expected;
-        if !matches!(mutant.origin, Origin::Automatic { .. }) {
-            as_expected &= is_short(mutant, scratch)?;
-        }
         rows.push((mutant, found));
     }
     if let Some(page) = page {
@@ -88,26 +85,6 @@ pub(crate) fn measure(mutants: &[&Mutant], page: Option<&str>, scratch: &Scratch
         fs::write(&path, introduction.to_owned() + &tables(&rows)).map_err(at(&path))?;
     }
     Ok(as_expected)
-}
-
-/// Whether the exams of the correct programs are short.
-///
-/// # Errors
-/// When the exam cannot be run.
-pub(crate) fn passes_are_short(sources: &Sources, scratch: &Scratch) -> Result<bool, String> {
-    let mut are_short = true;
-    for file in [JAVASCRIPT, JOINT, PYTHON] {
-        are_short &= is_short(&Mutant::unchanged(file, sources), scratch)?;
-    }
-    Ok(are_short)
-}
-
-fn is_short(mutant: &Mutant, scratch: &Scratch) -> Result<bool, String> {
-    let excess = mutant.subject(scratch)?.excess(scratch)?;
-    if let Some(excess) = &excess {
-        println!("FAILED {}: {excess}", mutant.name);
-    }
-    Ok(excess.is_none())
 }
 
 /// A section for each origin that has rows.

@@ -70,12 +70,6 @@ impl Mutant {
         Ok(Self { name, file, origin, question: patch.field("Question:").map(str::to_owned), change })
     }
 
-    /// The program in this file, without a bug.
-    pub(crate) fn unchanged(file: &'static str, sources: &Sources) -> Self {
-        let change = Change::Program(String::from_utf8_lossy(&sources[file]).into_owned());
-        Self { name: file.to_owned(), file, origin: Origin::Known, question: None, change }
-    }
-
     /// What has to be compiled for it, if anything.
     pub(crate) fn switched(&self) -> Option<&Bug> {
         if let Change::Switched(bug) = &self.change { Some(bug) } else { None }

@@ -8,7 +8,7 @@ use std::{
 
 use serde::Deserialize;
 
-use crate::{scratch::Scratch, screen};
+use crate::scratch::Scratch;
 
 /// A Raft with a bug, or without.
 #[derive(Clone, Debug)]
@@ -95,16 +95,6 @@ impl Subject {
         _ = exam.kill();
         exam.wait().map_err(unusable)?;
         Ok(found.map(|violation| violation.check))
-    }
-
-    /// How what an exam with its defaults prints for people is too long or too wide, if it is.
-    ///
-    /// # Errors
-    /// When the exam cannot be run.
-    pub(crate) fn excess(&self, scratch: &Scratch) -> Result<Option<String>, String> {
-        let output =
-            self.exam(scratch).output().map_err(|error| format!("the exam does not run: {error}"))?;
-        Ok(screen::excess(&output))
     }
 
     fn exam(&self, scratch: &Scratch) -> Command {

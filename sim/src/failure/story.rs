@@ -7,7 +7,6 @@
 
 mod logs;
 mod distance;
-mod timers;
 mod stall;
 mod topic;
 mod wording;
@@ -55,144 +54,95 @@ pub enum Level {
 }
 
 /// A line, and how far it is from the violation. The nearest lines are shown.
-#[derive(Clone)]
-struct ToldLine<'t> {
+struct StoryLine<'t> {
     line: Line<'t>,
     distance: usize,
-    /// How long the server had waited for this. Lines that differ only in that say the same.
-    waited: Option<String>,
 }
 
-/// A step of a scenario, and what followed from it. Before the first step, there is none.
-#[derive(Clone, Default)]
-struct ToldStep<'t> {
+/// A step of a scenario, and its effects. The effects before the first step have no `words`.
+#[derive(Default)]
+struct StoryStep<'t> {
     words: Option<Line<'t>>,
-    /// Whether the step is a fault or an order.
-    intervenes: bool,
-    /// How often this step was done in a row.
-    times: usize,
-    consequences: Vec<ToldLine<'t>>,
-    /// Whether some consequences are left out.
+    consequences: Vec<StoryLine<'t>>,
+    /// Whether some consequences are omitted.
     is_shortened: bool,
-    /// How many steps are left out between the one above and this one.
-    gap: usize,
 }
 
-/// Returns lines that describe how a violation came about: the steps of the scenario, each followed
-/// by its relevant effects. If the result would exceed `most` lines, log lines are dropped first,
-/// then repeated lines are merged, and finally the effects least related to the violation are
-/// dropped.
+/// A script with up to this many steps is shown whole.
+const WHOLE_SCRIPT: usize = 60;
+
+/// The number of effects that a report shows. A single step can have thousands.
+const EFFECTS: usize = 24;
+
+/// Returns the steps that led to a violation, each followed by its most relevant effects.
+#[doc(hidden)]
+pub fn for_report<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<(Level, Line<'t>)> {
+    with_effects(violation, build_steps(violation, trace), EFFECTS)
+}
+
+/// Returns at most `most` lines that describe how a violation came about: the steps of the scenario,
+/// each followed by its relevant effects. The effects least related to the violation are dropped
+/// first, and then the earliest lines.
 pub fn lines<'t>(violation: &Violation, trace: &'t [Event], most: usize) -> Vec<Line<'t>> {
     outline(violation, trace, most).into_iter().map(|(_, line)| line).collect()
 }
 
 /// Like [`lines`], but also returns the level of each line.
 pub fn outline<'t>(violation: &Violation, trace: &'t [Event], most: usize) -> Vec<(Level, Line<'t>)> {
-    Story::of(violation, trace).outline(most)
-}
-
-/// All lines that could help explain a violation. Outlines of different lengths can be built from
-/// them.
-#[expect(missing_debug_implementations, reason = "its outline shows it")]
-#[doc(hidden)]
-pub struct Story<'t> {
-    steps: Vec<ToldStep<'t>>,
-    /// Whether the violation is that something does not happen.
-    is_stuck: bool,
-}
-
-impl<'t> Story<'t> {
-    pub fn of(violation: &Violation, trace: &'t [Event]) -> Self {
-        Self { steps: told(violation, trace), is_stuck: names::is_about_inaction(&violation.check) }
+    let steps = build_steps(violation, trace);
+    let headings = steps.iter().filter(|step| step.words.is_some()).count();
+    let mut lines = with_effects(violation, steps, most.saturating_sub(headings).max(most / 2));
+    if most < lines.len() {
+        let omitted = lines.len() - most.saturating_sub(1);
+        lines.splice(..omitted, [omission(omitted, "line")]);
     }
+    lines
+}
 
-    /// See [`outline`].
-    pub fn outline(&self, most: usize) -> Vec<(Level, Line<'t>)> {
-        let mut steps = self.steps.clone();
-        let is_long = |steps: &[ToldStep<'_>]| most < steps.iter().map(ToldStep::lines).sum();
-        if is_long(&steps) {
-            let is_event = |told: &ToldLine<'_>| {
-                told.line.event.is_none_or(|event| !matches!(event.what, What::Logged { .. }))
-            };
-            steps.iter_mut().for_each(|step| step.consequences.retain(is_event));
-        }
-        if is_long(&steps) {
-            steps.iter_mut().for_each(|step| step.join(self.is_stuck));
-            let near = |told: &ToldLine<'_>| told.distance <= FEW.max(most / 2);
-            steps.iter_mut().for_each(|step| step.keep(near));
-            steps = joined(steps);
-        }
-        let consequences = steps.iter().map(|step| step.consequences.len()).sum::<usize>();
-        let count_steps = |steps: &[ToldStep<'_>]| steps.iter().filter(|step| step.words.is_some()).count();
-        // What the servers did explains more than the steps that set the scene.
-        let least = consequences.min(most / 2);
-        // A line that says what is left out would take the place of a single step.
-        if count_steps(&steps) + least <= most.saturating_add(1) {
-            let room = most.saturating_sub(count_steps(&steps));
-            keep_nearest(&mut steps, room);
-            return steps.into_iter().flat_map(ToldStep::into_lines).collect();
-        }
-        let (left_out, steps) = deciding(steps, most.saturating_sub(1));
-        let gap = match left_out {
-            0 => None,
-            1 => Some("(1 step omitted)".to_owned()),
-            count => Some(format!("({count} steps omitted)")),
+fn omission<'t>(count: usize, thing: &str) -> (Level, Line<'t>) {
+    let text = format!("({count} {thing}{} omitted)", if count == 1 { "" } else { "s" });
+    (Level::Step, Line { text, event: None })
+}
+
+/// Returns the steps with at most this many effects in total.
+fn with_effects<'t>(
+    violation: &Violation,
+    mut steps: Vec<StoryStep<'t>>,
+    effects: usize,
+) -> Vec<(Level, Line<'t>)> {
+    let are_too_many =
+        |steps: &[StoryStep<'_>]| effects < steps.iter().map(|step| step.consequences.len()).sum();
+    if are_too_many(&steps) {
+        let is_event = |told: &StoryLine<'_>| {
+            told.line.event.is_none_or(|event| !matches!(event.what, What::Logged { .. }))
         };
-        gap.map(|text| (Level::Step, Line { text, event: None }))
-            .into_iter()
-            .chain(steps.into_iter().flat_map(ToldStep::into_lines))
-            .collect()
+        steps.iter_mut().for_each(|step| step.consequences.retain(is_event));
     }
-}
+    if are_too_many(&steps) {
+        let is_stuck = names::is_about_inaction(&violation.check);
+        steps.iter_mut().for_each(|step| step.join(is_stuck));
+        keep_nearest(&mut steps, effects);
+    }
 
-/// Chooses among steps that have no room together. Also returns how many are left out before the first.
-///
-/// The steps with the nearest consequences come first. The room that is left goes to *bare* steps, which
-/// are shown without consequences: first to the wanted ones, and among equals to the latest.
-fn deciding(mut steps: Vec<ToldStep<'_>>, room: usize) -> (usize, Vec<ToldStep<'_>>) {
-    // The last step, the faults and the orders are wanted also without consequences.
-    let mut is_wanted = steps.iter().map(|step| step.intervenes).collect::<Vec<_>>();
-    is_wanted[steps.len() - 1] = true;
-
-    let spare = make_room(&mut steps, &is_wanted, room);
-    let mut bare = (0..steps.len()).rev().filter(|place| steps[*place].is_bare()).collect::<Vec<_>>();
-    bare.sort_by_key(|place| !is_wanted[*place]);
-    bare.truncate(spare);
-
-    let mut shown = Vec::new();
+    // Of a longer script, only the last step and those with an effect on display are shown.
+    let is_whole = steps.iter().filter(|step| step.words.is_some()).count() <= WHOLE_SCRIPT;
+    let last = steps.len() - 1;
+    let mut lines = Vec::new();
     let mut gap = 0;
-    for (place, step) in steps.into_iter().enumerate() {
-        if step.has_consequences() || bare.contains(&place) {
-            shown.push(ToldStep { gap: mem::take(&mut gap), ..step });
+    for (position, step) in steps.into_iter().enumerate() {
+        if is_whole || position == last || !step.consequences.is_empty() {
+            lines.extend((0 < gap).then(|| omission(mem::take(&mut gap), "step")));
+            lines.extend(step.into_lines());
         } else {
-            gap += step.times;
+            gap += usize::from(step.words.is_some());
         }
     }
-    let left_out = shown.first_mut().map_or(gap, |first| mem::take(&mut first.gap));
-    (left_out, shown)
-}
-
-/// Drops the furthest consequences, until the others fit into the room with their steps and with some wanted
-/// bare steps. Returns how many lines are left for bare steps.
-fn make_room(steps: &mut [ToldStep<'_>], is_wanted: &[bool], room: usize) -> usize {
-    // Each consequence may need a line for its step too.
-    let most_consequences = room * 2 / 3;
-    let most_reserved = room.div_ceil(4);
-    for consequences in (0..=most_consequences).rev() {
-        keep_nearest(steps, consequences);
-        let used = steps.iter().filter(|step| step.has_consequences()).map(ToldStep::lines).sum::<usize>();
-        let wanted = steps.iter().zip(is_wanted).filter(|(step, is_wanted)| **is_wanted && step.is_bare());
-        let reserved = wanted.count().min(most_reserved);
-        if used + reserved <= room {
-            return room - used;
-        }
-    }
-    room
+    lines
 }
 
 /// Keeps this many consequences, those that are nearest to the violation. Of those that are equally
 /// far away, the last ones stay.
-fn keep_nearest(steps: &mut [ToldStep<'_>], room: usize) {
+fn keep_nearest(steps: &mut [StoryStep<'_>], room: usize) {
     let consequences = steps.iter().flat_map(|step| &step.consequences);
     let mut distances = consequences.map(|told| told.distance).collect::<Vec<_>>();
     distances.sort_unstable();
@@ -234,35 +184,26 @@ fn explaining(
 }
 
 enum ToldAs {
-    Step {
-        intervenes: bool,
-    },
-    /// With its distance from the violation, and how long it was [waited](ToldLine::waited) for.
-    Consequence(usize, Option<String>),
+    Step,
+    /// With its distance from the violation.
+    Consequence(usize),
 }
 
 /// All steps, each with everything that followed and explains the violation.
-fn told<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<ToldStep<'t>> {
+fn build_steps<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<StoryStep<'t>> {
     let changes = logs::changes(trace);
     let early = topic::early_arrivals(trace);
     let chosen = explaining(violation, trace, &changes, &early);
     let needed = chosen.keys().map(|place| &trace[*place]).collect::<Vec<_>>();
     let has_steps = needed.iter().any(|event| matches!(event.what, What::Step { .. }));
     let mut texts = wording::texts(violation, trace, &changes, &early);
-    let mut waits = timers::waits(violation, trace);
-    let mut steps = vec![ToldStep::default()];
+    let mut steps = vec![StoryStep::default()];
     let mut tell = |text: String, event: &'t Event, told_as: ToldAs| {
         let line = Line { text, event: Some(event) };
         match told_as {
-            ToldAs::Step { intervenes } => {
-                steps.push(ToldStep { words: Some(line), intervenes, times: 1, ..ToldStep::default() });
-            }
-            ToldAs::Consequence(distance, waited) => {
-                steps.last_mut().expect("there is one").consequences.push(ToldLine {
-                    line,
-                    distance,
-                    waited,
-                });
+            ToldAs::Step => steps.push(StoryStep { words: Some(line), ..StoryStep::default() }),
+            ToldAs::Consequence(distance) => {
+                steps.last_mut().expect("there is one").consequences.push(StoryLine { line, distance });
             }
         }
     };
@@ -280,44 +221,40 @@ fn told<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<ToldStep<'t>> {
         // then.
         while answers.front().is_some_and(|(sent, ..)| *sent < event.event + u64::from(begins)) {
             let (_, answer, text, distance) = answers.pop_front().expect("it is there");
-            tell(text, answer, ToldAs::Consequence(distance, None));
+            tell(text, answer, ToldAs::Consequence(distance));
         }
         match &event.what {
             What::Step { words } => {
                 // A program of an earlier release adds only the heading to a trace.
                 let step = Event::step_at(trace, place).cloned().or_else(|| event.what.step());
                 recovers = step == Some(Step::Recover);
-                tell(
-                    words.clone(),
-                    event,
-                    ToldAs::Step { intervenes: step.is_some_and(|step| step.intervenes()) },
-                );
+                tell(words.clone(), event, ToldAs::Step);
             }
             // The step already says what was done. Only immediate consequences are added.
             What::Done { effect: Effect::Crashed(_), .. } if has_steps => {
-                tell(event.what.to_string(), event, ToldAs::Consequence(distance, None));
+                tell(event.what.to_string(), event, ToldAs::Consequence(distance));
             }
             What::Done { .. } if has_steps && !recovers => (),
             // Without a scenario, the actions are the steps.
             what @ What::Done { .. } if !has_steps => {
-                tell(what.to_string(), event, ToldAs::Step { intervenes: false });
+                tell(what.to_string(), event, ToldAs::Step);
             }
             What::Violation { .. } => (),
             what @ What::Message(message)
                 if message.known_kind() == MessageKind::Reply && answered.contains(&event.event) =>
             {
-                tell(what.to_string(), event, ToldAs::Consequence(FAR, None));
+                tell(what.to_string(), event, ToldAs::Consequence(FAR));
             }
             what => tell(
                 texts.remove(&place).unwrap_or_else(|| what.to_string()),
                 event,
-                ToldAs::Consequence(distance, waits.campaigns.remove(&place)),
+                ToldAs::Consequence(distance),
             ),
         }
     }
     let silent = names::is_about_inaction(&violation.check).then(|| silence(violation, trace));
-    let last = act.into_iter().chain(silent.into_iter().flatten()).chain(waits.overdue);
-    let last = last.map(|text| ToldLine { line: Line { text, event: None }, distance: 0, waited: None });
+    let last = act.into_iter().chain(silent.into_iter().flatten());
+    let last = last.map(|text| StoryLine { line: Line { text, event: None }, distance: 0 });
     steps.last_mut().expect("there is one").consequences.extend(last);
     steps
 }
@@ -377,24 +314,8 @@ fn silence(violation: &Violation, trace: &[Event]) -> impl Iterator<Item = Strin
 /// What happens this often is what a cluster does all the time.
 const OFTEN: usize = 10;
 
-/// Consequences up to this distance may be shown, however little room there is.
-const FEW: usize = 8;
-
-impl<'t> ToldStep<'t> {
-    fn lines(&self) -> usize {
-        usize::from(self.words.is_some()) + self.consequences.len()
-    }
-
-    fn has_consequences(&self) -> bool {
-        !self.consequences.is_empty()
-    }
-
-    /// Whether this is a step without consequences. What stands before the first step is no step.
-    fn is_bare(&self) -> bool {
-        self.words.is_some() && !self.has_consequences()
-    }
-
-    fn keep(&mut self, is_kept: impl FnMut(&ToldLine<'t>) -> bool) {
+impl<'t> StoryStep<'t> {
+    fn keep(&mut self, is_kept: impl FnMut(&StoryLine<'t>) -> bool) {
         let all = self.consequences.len();
         self.consequences.retain(is_kept);
         self.is_shortened |= self.consequences.len() < all;
@@ -424,22 +345,12 @@ impl<'t> ToldStep<'t> {
     }
 
     fn into_lines(self) -> impl Iterator<Item = (Level, Line<'t>)> {
-        let Self { times, gap, .. } = self;
         let is_shortened = self.is_shortened && !self.consequences.is_empty();
         let words = self.words.map(|mut line| {
-            if 1 < times {
-                line.text += &format!(", {times} times");
-            }
-            match (gap, is_shortened) {
-                (0, false) => (),
-                (0, true) => line.text += " (some events omitted)",
-                (1, _) => line.text += " (after 1 omitted step)",
-                _ => line.text += &format!(" (after {gap} omitted steps)"),
-            }
+            line.text.extend(is_shortened.then_some(" (some events omitted)"));
             (Level::Step, line)
         });
-        words.into_iter().chain(self.consequences.into_iter().map(|ToldLine { mut line, waited, .. }| {
-            line.text.extend(waited.map(|waited| format!(", {waited}")));
+        words.into_iter().chain(self.consequences.into_iter().map(|StoryLine { mut line, .. }| {
             line.text.insert_str(0, "    ");
             (Level::Consequence, line)
         }))
@@ -457,22 +368,6 @@ fn shape(text: &str) -> String {
         !counts
     });
     words.join(" ")
-}
-
-/// Joins equal steps in a row of which no consequences are shown.
-fn joined(steps: Vec<ToldStep<'_>>) -> Vec<ToldStep<'_>> {
-    let mut joined = Vec::<ToldStep<'_>>::new();
-    for step in steps {
-        let same = joined.last_mut().filter(|last| {
-            let [last_words, words] = [&**last, &step].map(|step| step.words.as_ref().map(|line| &line.text));
-            last_words == words && last.consequences.is_empty() && step.consequences.is_empty()
-        });
-        match same {
-            Some(last) => last.times += step.times,
-            None => joined.push(step),
-        }
-    }
-    joined
 }
 
 /// The servers' answers to clients, each with the event that sent it. Answers that arrive at once

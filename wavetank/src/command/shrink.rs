@@ -94,9 +94,6 @@ const PREVIEW_INTERVAL: Duration = Duration::from_secs(5);
 /// How long after the cutoff an earlier scenario may still be played.
 const TIME_FOR_EARLIER: Duration = Duration::from_millis(300);
 
-/// The most lines that `shrink` prints after a report, beyond the one of `explore`.
-const CLOSING_LINES: usize = 3;
-
 /// A preview has fewer steps than this.
 const PREVIEW_STEPS: usize = 40;
 
@@ -351,7 +348,7 @@ pub(super) fn print(minimal: &Minimal, longer: &str, output: &mut Output) {
         after.push("shrinking stopped early: more time or runs may produce a shorter scenario".to_owned());
     }
     before.iter().for_each(|line| output.line(line));
-    output.report(&minimal.report(report::MAX_LINES - CLOSING_LINES - before.len() - after.len()));
+    output.report(&minimal.report());
     after.iter().for_each(|line| output.line(line));
 }
 

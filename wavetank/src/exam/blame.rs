@@ -1,10 +1,11 @@
-//! Picks the failed question that most likely points to the root cause of the other failures.
+//! Decides which failed question to explain.
 //!
-//! A single bug can fail many questions. Some questions hit the bug during their setup steps; these
-//! are reported as *stopped*. Among the rest, an invariant violation ranks above a failed
-//! expectation, and a simple question ranks above one that builds on it.
+//! One bug fails many questions. Some fail while they are still setting up; these are *stopped*. A bug
+//! that stops many questions comes first, because it hides their results. Next come violations of
+//! safety, and then the rest. Among equals, the question whose own rule is broken comes first, and a
+//! simple question comes before one that builds on it.
 
-use std::collections::BTreeMap;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use wavetank_sim::{
     checking::{checks::Violation, names},
@@ -77,13 +78,31 @@ pub(super) fn failures(answers: &[Answer]) -> Vec<Failure<'_>> {
         let alike = alike.map(|(other, _)| other).collect::<Vec<_>>();
         failures.push(Failure { answer, violation, is_own: has_own_bug(answer, &alike) });
     }
-    failures.sort_by_key(|Failure { answer, violation, is_own }| {
-        // If others have failed beside it, the Raft cannot write yet, and its author knows that.
+    let stopped_by = |violation: &Violation| {
+        let stopped = failed.clone().filter(|(other, _)| !other.was_decisive);
+        let count = stopped.filter(|(_, other)| is_same_failure(violation, other)).count();
+        if MANY_STOPPED <= count { count } else { 0 }
+    };
+    failures.sort_by_cached_key(|Failure { answer, violation, is_own }| {
+        // A Raft that cannot write yet fails a basic question, and its author knows that already.
+        let is_unfinished = answer.ends_exam();
         let is_explained = failed.clone().any(|(other, _)| builds_on(answer, other));
         let steps = answer.question.steps().count();
-        (answer.ends_exam(), Directness::of(&violation.check), !is_own, is_explained, steps)
+        let check = &*violation.check;
+        let importance = (Reverse(stopped_by(violation)), !is_about_safety(check));
+        (is_unfinished, importance, Directness::of(check), !is_own, is_explained, steps)
     });
     failures
+}
+
+/// A failure that stops this many questions is explained first.
+const MANY_STOPPED: usize = 10;
+
+/// Returns `true` unless a violation of this check only costs availability.
+fn is_about_safety(check: &str) -> bool {
+    let disruptions = [names::STEP_DOWN, names::PRE_VOTE_QUORUM, names::TERM_ORIGIN];
+    let stops = [names::PANIC, names::HALT, names::IMPOSSIBLE_MESSAGE, names::LIVELOCK, names::FLOOD];
+    !(names::is_about_inaction(check) || disruptions.contains(&check) || stops.contains(&check))
 }
 
 /// Questions that also need the rule of a longer one, each with that one.

@@ -1,10 +1,6 @@
 //! Formats the exam output that follows the table: warnings, one line per failure, one detailed
 //! failure report, the verdict, and a suggested command. The most important information is printed
 //! last, where it is most visible in a terminal.
-//!
-//! Invariant: except in verbose mode, the whole exam output, including the table, takes at most
-//! [`MAX_LINES`] lines, or [`MAX_LINES_OF_A_PASS`] if the exam passes. Space is allocated to the
-//! detailed report first, and the lists use what remains.
 
 use wavetank_sim::checking::{checks::Violation, names};
 
@@ -19,12 +15,6 @@ use crate::{
     report::{self, Line, Tone},
     warning::{Warning, blind_spot::BlindSpots},
 };
-
-const MAX_LINES: usize = 70;
-const MAX_LINES_OF_A_PASS: usize = 20;
-
-/// The most lines of the report of a failure. With its title and the verdict, it fits on a screen of 50.
-pub(crate) const REPORT_LINES: usize = 40;
 
 /// A failure in full.
 pub(crate) struct Explanation {
@@ -78,13 +68,7 @@ impl Ending<'_> {
         let last_screen = self.last_screen();
         let lists = match self.table.detail {
             Detail::Verbose => self.everything_else(),
-            Detail::Chapters | Detail::Questions => {
-                let most =
-                    if self.outcome() == ExamOutcome::Passed { MAX_LINES_OF_A_PASS } else { MAX_LINES };
-                // Questions that were asked by name have their rows, however many they are.
-                let table = if self.table.detail == Detail::Chapters { self.table.lines().len() } else { 0 };
-                self.lists(most.saturating_sub(table + last_row.len() + last_screen.len()))
-            }
+            Detail::Chapters | Detail::Questions => self.lists(),
         };
         [last_row, lists, last_screen].concat()
     }
@@ -99,8 +83,7 @@ impl Ending<'_> {
     /// The most likely cause, the verdict, and the next command.
     fn last_screen(&self) -> Vec<Line> {
         let remarks = self.remarks();
-        let room = REPORT_LINES.saturating_sub(remarks.len());
-        let of_question = self.cause().map(|cause| self.explanation(cause, room));
+        let of_question = self.cause().map(|cause| self.explanation(cause));
         let explanation = of_question.as_ref().or(self.runs.and_then(|runs| runs.explanation.as_ref()));
         let mut lines = explanation.map(Explanation::lines).unwrap_or_default();
         if self.outcome() != ExamOutcome::Passed {
@@ -117,7 +100,7 @@ impl Ending<'_> {
         self.table.failures.iter().find(|failure| has_steps(failure.violation))
     }
 
-    fn explanation(&self, failure: &Failure<'_>, room: usize) -> Explanation {
+    fn explanation(&self, failure: &Failure<'_>) -> Explanation {
         let Failure { answer, violation, .. } = *failure;
         let breaks_its_rule = failure.breaks_its_rule();
         let question = &answer.question;
@@ -137,7 +120,7 @@ impl Ending<'_> {
 
         let account = Account::of(violation.clone(), answer.trace.clone(), answer.events);
         let settings = self.candidate.settings_read_in(answer);
-        let report = report::steps(&account, settings, room.saturating_sub(seen.len()));
+        let report = report::steps(&account, settings);
         let command = (self.table.ask_again)(&format!("--only {} --trace", question.name()));
         Explanation {
             title,
@@ -162,7 +145,12 @@ impl Ending<'_> {
         if let Some(answer) = answers.iter().find(|answer| answer.is_unrepeatable) {
             let remark = format!(": running {} twice gave different results", answer.question.name());
             lines.push(Line::new(Tone::Failed, "not deterministic", remark));
-            lines.extend(determinism::CAUSES.lines().map(Line::plain));
+            let details = match answer.violation().filter(|violation| !has_steps(violation)) {
+                // Its first line repeats the remark.
+                Some(violation) => violation.message.split_once('\n').unwrap_or_default().1,
+                None => determinism::CAUSES,
+            };
+            lines.extend(details.lines().map(Line::plain));
         }
         lines.iter().flat_map(report::fitting).collect()
     }
@@ -186,26 +174,23 @@ impl Ending<'_> {
         let failures = self.table.failures.iter().filter(|failure| has_steps(failure.violation));
         let kinds = grouped(failures.map(|failure| (failure.violation, failure)));
         for alike in kinds.iter().skip(1).rev() {
-            let explanation = self.explanation(alike[0], REPORT_LINES);
+            let explanation = self.explanation(alike[0]);
             lines.extend(explanation.lines());
             lines.extend(report::command(&explanation.command));
         }
         lines
     }
 
-    /// The warnings and the other failures, in at most this many lines.
-    fn lists(&self, room: usize) -> Vec<Line> {
+    /// The warnings, and a row for each failure that is not explained.
+    fn lists(&self) -> Vec<Line> {
+        let mut lines = self.whole_warnings();
+        lines.extend(self.runs.iter().flat_map(|runs| runs.remarks.clone()));
         let others = self.other_failures();
-        if others.is_empty() {
-            return self.warnings_within(room);
+        if !others.is_empty() {
+            lines.extend([Line::EMPTY, Line::plain("other failures, which may have the same cause:")]);
+            lines.extend(others);
         }
-        let heading = [Line::EMPTY, Line::plain("other failures, which may have the same cause:")];
-        let room = room.saturating_sub(heading.len());
-        // A blind spot may be the reason for all failures, so warnings get up to half of the room.
-        let warnings = self.warnings_within(room.saturating_sub(others.len()).max(room / 2));
-        let left_out = |count| Line::plain(format!("  and {count} more (use --verbose to list them)"));
-        let others = first_of(others.iter().map(report::fitting).collect(), room - warnings.len(), left_out);
-        [warnings, heading.to_vec(), others].concat()
+        lines.iter().flat_map(report::fitting).collect()
     }
 
     /// A row for each question that has failed by its own bug, and one for all that one bug has stopped.
@@ -226,7 +211,6 @@ impl Ending<'_> {
             };
             rows.push(row(Tone::Failed, "stopped", &format!("{questions} ({})", alike[0].violation.check)));
         }
-        // The rows that stand for many come first, so that they are not left out.
         rows.extend(self.runs.iter().flat_map(|runs| runs.others.clone()));
         for Failure { answer, violation, .. } in own {
             rows.push(row(
@@ -243,62 +227,9 @@ impl Ending<'_> {
         lines.extend(self.warnings.iter().flat_map(Warning::lines));
         lines
     }
-
-    /// The warnings in full if they have room, and otherwise a sentence of each.
-    fn warnings_within(&self, room: usize) -> Vec<Line> {
-        let remarks = self.runs.map_or(&[][..], |runs| &runs.remarks);
-        let whole = [&self.whole_warnings(), remarks].concat();
-        let whole = whole.iter().flat_map(report::fitting).collect::<Vec<_>>();
-        if whole.len() <= room {
-            return whole;
-        }
-        let mut brief = self.blind_spots.brief();
-        brief.extend(self.warnings.iter().map(Warning::brief));
-        brief.extend_from_slice(remarks);
-        let left_out = |count| Line::plain(format!("and {count} more"));
-        let mut lines =
-            first_of(brief.iter().map(report::fitting).collect(), room.saturating_sub(1), left_out);
-        if 0 < room {
-            lines.push(Line::hint("use --verbose for details on these warnings"));
-        }
-        lines
-    }
 }
 
 /// The steps of a run that is not the same twice show nothing. A remark gives the causes instead.
 fn has_steps(violation: &Violation) -> bool {
     violation.check != names::DETERMINISM
-}
-
-/// As many of these items as have room, and a line that counts the others.
-fn first_of(mut items: Vec<Vec<Line>>, room: usize, left_out: impl Fn(usize) -> Line) -> Vec<Line> {
-    let length = |items: &[Vec<Line>]| items.iter().map(Vec::len).sum::<usize>();
-    if length(&items) <= room {
-        return items.concat();
-    }
-    if room == 0 {
-        return Vec::new();
-    }
-    let all = items.len();
-    while room <= length(&items) {
-        items.pop();
-    }
-    items.push(vec![left_out(all - items.len())]);
-    items.concat()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_list_never_takes_more_than_its_room() {
-        let items = [1, 2, 1].map(|lines| vec![Line::plain("item"); lines]).to_vec();
-        let listed = |room| {
-            let lines = first_of(items.clone(), room, |count| Line::plain(format!("{count} more")));
-            lines.iter().map(Line::to_string).collect::<Vec<_>>().join(", ")
-        };
-        let expected = ["", "3 more", "item, 2 more", "item, 2 more", "item, item, item, item"];
-        assert_eq!([0, 1, 2, 3, 4].map(listed), expected);
-    }
 }

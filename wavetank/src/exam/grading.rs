@@ -268,7 +268,11 @@ impl Candidate<'_, '_> {
             answer.is_unrepeatable = play().is_some_and(|again| again.hash != answer.hash);
         }
         if answer.is_unrepeatable && !fails {
-            answer.grade = Grade::Failed(determinism::unrepeatable(question.name(), &Verdict::Pass));
+            let traced = || {
+                wavetank_pipe::end_programs();
+                play().map(|again| (again.verdict(), again.trace))
+            };
+            answer.grade = Grade::Failed(determinism::unrepeatable(question.name(), traced));
         }
         (supervisor.progress)(question);
         Some(answer)

@@ -107,8 +107,7 @@ pub enum Failure {
          reproduced. Common causes are HashMap or HashSet iteration order, the system clock, a separate \
          random number generator, statics, and threads. Use a BTreeMap, count ticks, and let the simulator \
          supply election timeouts.\n\
-         To find the first event that differs, enable wavetank's `cli` feature and run `cargo test` with \
-         WAVETANK='replay {seed} --check-determinism'."
+         The output above shows where the two runs first differ."
     )]
     NotRepeatable {
         /// The seed.
@@ -192,9 +191,6 @@ fn idle_reason(check: &str) -> Option<&'static str> {
     })
 }
 
-/// How many lines below the report of a whole run say what to do next.
-const NEXT_LINES: usize = 6;
-
 /// The details of a failed or inconclusive run.
 #[derive(Debug)]
 pub struct FailedRun {
@@ -247,7 +243,7 @@ impl fmt::Display for BrokenScenario {
         let Self { program, path, account, place } = self;
         let path = from_here(path);
         writeln!(f, "{program} violates {} in {}", account.violation.check, path.display())?;
-        write_lines(f, &report::steps(account, None, report::MAX_LINES))?;
+        write_lines(f, &report::steps(account, None))?;
         // proptest puts a full stop after the message, which must not become part of the command.
         writeln!(f, "\nto reproduce   {}", place.scenario_command(path))
     }
@@ -425,10 +421,9 @@ impl fmt::Display for FailedRun {
             Some(MinimalScenario { found, account, .. }) => {
                 let notice = found.notice_if_long(&self.longer_command());
                 notice.iter().try_for_each(|line| writeln!(f, "{line}"))?;
-                let other_lines = notice.len().max(usize::from(found.ended_early));
-                report::steps(account, found.settings(), report::MAX_LINES - other_lines)
+                report::steps(account, found.settings())
             }
-            None => report::whole(&self.options, &self.report, report::MAX_LINES - NEXT_LINES),
+            None => report::whole(&self.options, &self.report),
         };
         write_lines(f, &report)?;
         self.write_next(f)

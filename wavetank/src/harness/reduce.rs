@@ -9,7 +9,7 @@ use std::{
 
 use wavetank_sim::{
     checking::{checks::Violation, names},
-    cluster::{Entry, Keep},
+    cluster::{Entry, Keep, event::Fingerprint},
     failure::shrink::Progress,
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     random::{
@@ -25,7 +25,10 @@ use super::{
     BrokenScenario, FailedRun, Failure, Harness, MinimalScenario, Origin, Place, WrittenFile, announce,
     directions, place,
 };
-use crate::minimize::{ACCOUNT_LINES, Account, Effort, FailingRun, Limit, Minimal, minimize};
+use crate::{
+    determinism,
+    minimize::{ACCOUNT_LINES, Account, Effort, FailingRun, Limit, Minimal, minimize},
+};
 
 /// The time between two lines of progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
@@ -49,7 +52,7 @@ impl Harness {
         let options = self.options(seed);
         let report = self.report(&options, seed, Keep { trace: true, ..Keep::default() });
         if report.hash != outcome.hash {
-            return Failure::NotRepeatable { seed, first: outcome.hash, second: report.hash };
+            return self.not_repeatable(seed, outcome.hash, report.hash);
         }
         let origin = Origin::Explored {
             kinds: summary.kinds(),
@@ -57,6 +60,17 @@ impl Harness {
             runs: summary.looked_at(),
         };
         self.failure(options, seed, report, origin, place, kept)
+    }
+
+    /// Returns the failure for a seed that gave these two different runs, and prints how they differ.
+    pub(super) fn not_repeatable(&self, seed: u64, first: Fingerprint, second: Fingerprint) -> Failure {
+        let evidence = determinism::evidence(|| {
+            let report = self.report(&self.options(seed), seed, Keep { trace: true, ..Keep::default() });
+            Some((report.verdict, report.trace))
+        });
+        // The variant is released and cannot get another field. Test runners show this above the panic.
+        eprintln!("seed {seed} of {} is not deterministic.{evidence}", self.program.name());
+        Failure::NotRepeatable { seed, first, second }
     }
 
     /// The failure for a run with its trace. The run is shrunk, and written to files.

@@ -77,12 +77,6 @@ impl BlindSpots {
         self.spots.iter().any(|spot| spot.checks.contains(&check))
     }
 
-    /// A sentence for each blind spot.
-    pub(crate) fn brief(&self) -> Vec<Line> {
-        let sentence = |spot: &Explained| format!(": {}: {}", spot.message, spot.advice);
-        self.spots.iter().map(|spot| Line::new(Tone::Open, "warning", sentence(spot))).collect()
-    }
-
     /// The warning, and an empty line. Nothing if there is no blind spot.
     pub(crate) fn lines(&self) -> Vec<Line> {
         if self.spots.is_empty() {

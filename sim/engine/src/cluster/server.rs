@@ -3,6 +3,7 @@
 mod audit;
 mod failures;
 mod logs;
+mod log_limit;
 mod preemption;
 mod observe;
 mod inputs;
@@ -110,6 +111,7 @@ pub(super) struct SimulatedServer {
     /// What the server's clock showed when the process last got an input, and how many inputs the
     /// process has got at this reading.
     inputs_at_clock: (LocalTime, u64),
+    log_limit: log_limit::LogLimit,
     /// The files of the process. The process may read these files whenever it is called.
     files: Rc<RefCell<Files>>,
     /// An input that the process has not finished.
@@ -206,6 +208,7 @@ impl SimulatedServer {
             is_skewed: false,
             recorded_clock: LocalTime(0),
             inputs_at_clock: (LocalTime(0), 0),
+            log_limit: log_limit::LogLimit::default(),
             files: Rc::default(),
             unfinished: None,
             interrupted: None,

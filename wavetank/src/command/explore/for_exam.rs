@@ -19,7 +19,7 @@ use crate::{
         output::Output,
         render::{count, number},
     },
-    exam::{ExamOutcome, Explanation, REPORT_LINES, RandomRuns, row},
+    exam::{ExamOutcome, Explanation, RandomRuns, row},
     minimize::Effort,
     report::{self, Line, Tone},
     warning::Warning,
@@ -118,8 +118,7 @@ fn explain(
     let title = format!("{} violates {}", seeds(alike), shortest.check().unwrap_or_default());
     let before = group.notice_if_long().iter().flat_map(|line| report::command(line)).collect::<Vec<_>>();
     let after = group.failures_met(&[]).into_iter().map(Line::plain).collect::<Vec<_>>();
-    let room = REPORT_LINES.saturating_sub(before.len() + after.len());
-    let report = [before, group.report(room), after].concat();
+    let report = [before, group.report(), after].concat();
     Ok((Explanation { title, report, command: group.next_command() }, group.unwritten))
 }
 

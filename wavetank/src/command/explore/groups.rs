@@ -39,9 +39,6 @@ use super::first_line;
 /// How many failures of a group are tried, if the first ones cannot be shrunk.
 const TRIED: usize = 3;
 
-/// How many kinds of failures are listed after the first one, which is reported in full.
-const MAX_LISTED: usize = 3;
-
 /// With more steps than this, further shrinking is suggested instead of the trace.
 const MANY_STEPS: usize = 20;
 
@@ -240,15 +237,12 @@ impl Group {
         format!("{}{}", if self.ended_early { "shrinking stopped early; " } else { "" }, self.command)
     }
 
-    /// The report of this group, in about `most` lines at most.
-    pub(super) fn report(&self, most: usize) -> Vec<Line> {
+    /// Returns the report of this group.
+    pub(super) fn report(&self) -> Vec<Line> {
         match (&self.minimal, &self.whole) {
-            (Some(minimal), _) => minimal.report(most),
-            (None, Some((options, whole))) => report::whole(options, whole, most),
-            (None, None) => {
-                let lines = self.details.lines().flat_map(|line| report::indented(&report::shortened(line)));
-                lines.take(most).collect()
-            }
+            (Some(minimal), _) => minimal.report(),
+            (None, Some((options, whole))) => report::whole(options, whole),
+            (None, None) => report::message_lines(&self.details, report::MAX_SENTENCE),
         }
     }
 }
@@ -324,9 +318,10 @@ impl First {
     }
 }
 
-/// Reports the first group in full, and lists the others.
+/// Lists the other groups, and then reports the first one in full, so that it is on the last screen.
 pub(super) fn print(implementation: &str, groups: &[Group], output: &mut Output) {
     let Some((first, others)) = groups.split_first() else { return };
+    print_others(others, output);
     let Group { check, seeds, others: more, seed, .. } = first;
     let alike = match seeds + more - 1 {
         0 => String::new(),
@@ -336,13 +331,11 @@ pub(super) fn print(implementation: &str, groups: &[Group], output: &mut Output)
     output.styled(FAILED, format_args!("seed {seed} of {implementation} violates {check}"), alike);
     let before = first.notice_if_long();
     let after = first.failures_met(others);
-    let room = report::MAX_LINES - 2 * others.len().min(MAX_LISTED) - before.len() - after.len();
     before.iter().for_each(|line| output.line(line));
-    output.report(&first.report(room));
+    output.report(&first.report());
     after.iter().for_each(|line| output.line(line));
     output.line(first.next_command());
     output.line("");
-    print_others(others, output);
 }
 
 /// Lists the groups that are not reported in full, each with the file that shows it.
@@ -351,18 +344,12 @@ fn print_others(others: &[Group], output: &mut Output) {
         return;
     }
     output.styled(HEADING, "other failures", "");
-    for group in others.iter().take(MAX_LISTED) {
+    for group in others {
         let Group { check, seeds, others, seed, file, .. } = group;
         let seeds = count(seeds + others, "seed");
         let example = file.clone().unwrap_or_else(|| format!("seed {seed}"));
         output.styled(FAILED, format_args!("  {check}"), format_args!(" in {seeds}, e.g. {example}:"));
         output.line(report::in_one_line(&format!("    {}", group.finding())));
-    }
-    if MAX_LISTED < others.len() {
-        let more = others[MAX_LISTED..].iter().map(|group| format!("{} (seed {})", group.check, group.seed));
-        let more = more.collect::<Vec<_>>().join(", ");
-        let more = report::shortened(&format!("  and {more}; use --json for details"));
-        output.report(&report::paragraph(&more));
     }
     output.line("");
 }

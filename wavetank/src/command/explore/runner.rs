@@ -3,6 +3,7 @@
 
 use std::{
     collections::BTreeMap,
+    slice,
     sync::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicBool, Ordering},
@@ -10,9 +11,9 @@ use std::{
 };
 
 use wavetank_sim::{
-    cluster::implementation::Implementation,
+    cluster::{Keep, implementation::Implementation},
     limits::cutoff::Cutoff,
-    random::run::{Report, Verdict},
+    random::run::{self, Report, Verdict},
 };
 
 use crate::{command::implementations::Implementations, determinism, hangs::Hangs};
@@ -66,7 +67,7 @@ impl<'a> Runner<'a> {
                 wavetank_pipe::end_programs();
             }
             if run().is_some_and(|again| again.hash != report.hash) {
-                let violation = determinism::unrepeatable(&format!("seed {seed}"), &report.verdict);
+                let violation = determinism::unrepeatable(&format!("seed {seed}"), || self.run_traced(seed));
                 report.verdict = Verdict::Fail(violation);
                 self.is_unrepeatable.store(true, Ordering::Relaxed);
             }
@@ -75,6 +76,16 @@ impl<'a> Runner<'a> {
             self.failures.lock().unwrap_or_else(PoisonError::into_inner).insert(seed, report.clone());
         }
         Some(report)
+    }
+
+    /// Runs a seed with a trace, in a new subprocess if the implementation is one.
+    fn run_traced(&self, seed: u64) -> Option<determinism::Traced> {
+        wavetank_pipe::end_programs();
+        let (options, keep) =
+            (self.known.options(&**self.program, seed), Keep { trace: true, ..Keep::default() });
+        let subject = self.known.subject(slice::from_ref(self.program));
+        let report = self.cutoff.apply(|| run::run(&options, subject, seed, keep))?;
+        Some((report.verdict, report.trace))
     }
 
     /// The runs that have failed since the last call.

@@ -11,7 +11,7 @@ use wavetank_process::{
 };
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{BLOCKING, SimulatedServer, Status, Unfinished, panics};
+use super::{BLOCKING, SimulatedServer, Status, Unfinished, log_limit::LogLimit, panics};
 use crate::{
     checking::{
         checks::{About, Fact},
@@ -69,6 +69,9 @@ impl SimulatedServer {
         let observed = &mut world.observed[self.id];
         observed.clock = now;
         observed.inputs += 1;
+        if input == Input::Start {
+            self.log_limit = LogLimit::default();
+        }
         // A busy process gets the order later than the operator gives it.
         if input == Input::Control(Control::Campaign) {
             observed.told_to_campaign = Some(now);
@@ -101,7 +104,7 @@ impl SimulatedServer {
         let call = || panics::catch(|| handle(&mut **process, input, &self.files, &mut context));
         let (handled, logged) =
             if world.trace.is_some() { logging::collect(call) } else { (call(), Vec::new()) };
-        for line in logged {
+        for line in self.log_limit.apply(logged) {
             world.note(None, || What::Logged { server: self.id, line });
         }
         if self.declared.is_preemptible {

@@ -13,8 +13,6 @@ use wavetank_process::{
     raft_core::{LogIndex, NodeId},
 };
 
-use super::super::timers;
-
 /// A period has at most this many election timeouts. Before them, the cluster may have made progress.
 pub(super) const MAX_TIMEOUTS: u64 = 10;
 
@@ -77,7 +75,8 @@ impl<'t> Period<'t> {
 
     /// A span in words, as election timeouts.
     pub(super) fn timeouts(&self, span: Span) -> String {
-        timers::timeouts(span.as_nanos().saturating_mul(10) / self.timeout.as_nanos().max(1))
+        let tenths = span.as_nanos().saturating_mul(10) / self.timeout.as_nanos().max(1);
+        format!("{}.{} election timeouts", tenths / 10, tenths % 10)
     }
 
     pub(super) fn events(&self) -> &'t [Event] {
