@@ -1,10 +1,12 @@
 //! An adapter to copy into a test. Replace every `todo!` and every example value.
 
-use bytes::Bytes;
-use wavetank_process::{
-    Adapter, Boot, Committed, Description, Observation, Outputs, Persist, Promise, Recovered, Refusal, Role,
-    Semantics, message,
-    raft_core::{Entry, EntryId, HardState, LogIndex, LogSlice, NodeId, Term},
+use wavetank::{
+    Adapter,
+    process::{
+        Boot, Bytes, Committed, Description, Observation, Outputs, Persist, Promise, Recovered, Refusal,
+        Role, Semantics, message,
+        raft_core::{Entry, EntryId, HardState, LogIndex, LogSlice, NodeId, Term},
+    },
 };
 
 pub struct MyRaft {

@@ -16,7 +16,7 @@ use crate::{
     hash::Members,
     history::{ClientId, History, OperationId, RecordError},
 };
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub use invisible::invisible_in;
 pub use order::Order;
 

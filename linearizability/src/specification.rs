@@ -109,7 +109,7 @@ pub trait Specification: Sync {
 
     /// Hint: translates the operations in one part of a history into operations on a set, queue or
     /// list. Only the specifications in this crate implement this.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     fn collection<'a>(
         &self,
         _operations: &[Observed<'a, Self::Input, Self::Output>],

@@ -630,7 +630,7 @@ pub trait Adapter: Sized + 'static {
 
     /// See [`Process::preemption`](crate::Process::preemption). Preemption requests are executed in
     /// [`drain`](Self::drain).
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     fn preemption(&mut self) -> Option<&mut Preemption> {
         None
     }
@@ -657,11 +657,11 @@ pub trait Adapter: Sized + 'static {
 
     /// The value of [`Semantics::removed_leader_stays`], unless [`semantics`](Self::semantics) is
     /// overridden. `false` means that [`Tuning::removed_leader_stays`](crate::Tuning::removed_leader_stays) decides.
-    #[doc(hidden)]
+    #[doc(hidden)] // Released.
     const REMOVED_LEADER_STAYS: bool = false;
 
     /// The value of [`Semantics::steps_down_as_etcd`], unless [`semantics`](Self::semantics) is
     /// overridden.
-    #[doc(hidden)]
+    #[doc(hidden)] // Released.
     const GIVES_UP_AS_ETCD: bool = false;
 }

@@ -85,7 +85,7 @@ pub struct Vocabulary {
 }
 
 /// A visitor that receives each declarable field along with its name in the pipe protocol.
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub trait DeclaredFields {
     fn field<T: DeserializeOwned>(&mut self, name: &'static str, value: &mut T);
 
@@ -94,7 +94,7 @@ pub trait DeclaredFields {
 }
 
 impl Declaration {
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn for_each_field(&mut self, fields: &mut impl DeclaredFields) {
         // The pipe works out by itself what is ignored here.
         let Self {

@@ -19,9 +19,9 @@
 //! returns, so the same inputs produce the same outputs on every machine.
 
 pub mod logging;
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub mod waiting;
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub mod preemption;
 mod state_hasher;
 mod message_kind;
@@ -48,17 +48,18 @@ mod compat;
 pub use adapter::{
     Adapter, Boot, Committed, Outputs, Persist, ReadOutcome, Recovered, Refusal, SnapshotSend, StoredSnapshot,
 };
+pub use bytes::Bytes;
 #[doc(hidden)]
 pub use compat::Chance;
 pub use database::{Database, OnDisk};
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub use declaration::DeclaredFields;
 pub use declaration::{Declaration, Vocabulary};
 pub use log_store::{DiskQueue, LogStore, StoreError, StoreEvent};
 pub use message_kind::MessageKind;
 pub use observation::{Description, Observation, Promise, Role};
 pub use options::{RaftOptions, Setup, SnapshotOptions, Tuning};
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub use process::ProgramCrash;
 pub use process::{
     Choose, ClientId, Context, Control, Input, Label, LocalTime, Outcome, Output, Process, ProgramMistake,

@@ -58,7 +58,7 @@ pub struct Observation {
 impl Observation {
     /// A placeholder digest for a process that has started but whose state machine has not yet been
     /// restored up to `applied`. The process must not respond to clients in this state.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub const NOT_RESTORED: u128 = u128::from_be_bytes(*b"not restored yet");
 }
 

@@ -425,14 +425,14 @@ pub trait Process {
 
     /// Returns `true` if this incoming message will be dropped before it reaches the Raft. This
     /// happens to the response to an RPC that has timed out.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     fn discards(&self, _message: &[u8]) -> bool {
         false
     }
 
     /// Returns the preemption state if the process's threads can be preempted. The process receives
     /// an [`Input::Timer`] after new requests are added.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     fn preemption(&mut self) -> Option<&mut Preemption> {
         None
     }

@@ -74,20 +74,20 @@ pub trait StateMachine: Default + 'static {
 
     // The next three items are for a `Database`.
     /// Whether the state is on disk.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     const IS_ON_DISK: bool = false;
 
     /// Called when a process starts and when it installs a snapshot. If there is a snapshot, it
     /// covers the entries up to `restored` and has already been passed to
     /// [`restore`](Self::restore). Any newer on-disk state is kept. Returns the index of the last
     /// entry that the state contains.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     fn open(&mut self, restored: LogIndex) -> LogIndex {
         restored
     }
 
     /// Sets the log index of the next command to be applied.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     #[inline]
     fn begin_entry(&mut self, _index: LogIndex) {}
 

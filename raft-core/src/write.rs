@@ -94,7 +94,7 @@ pub struct Write {
 impl Write {
     /// Duplicates this write for a clone of its replica, for use in a simulator. Each of the two
     /// replicas must be given the receipt of its own write.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     #[must_use]
     pub fn for_copy(&self) -> Self {
         let Self { receipt, hard_state, commit, commits_change, snapshot, entries, gated } = self;

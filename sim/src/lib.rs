@@ -15,7 +15,7 @@
 //! 2. What makes a [`failure`] easy to understand: its story, a shorter run, its turning point.
 
 pub mod cluster;
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub mod signature;
 pub mod random;
 pub mod failure;

@@ -4,10 +4,9 @@
 //! second test shows that the check can fire: a partitioned server keeps starting new elections.
 
 use wavetank::{
-    checks::{Check, Fact, Finding, ObservedServer},
-    harness::Harness,
+    Amount, Check, FaultModel, Harness,
+    checks::{Fact, Finding, ObservedServer},
     process::raft_core::Term,
-    swarm::{Amount, FaultModel},
 };
 use wavetank_raft_core::RaftCore;
 
@@ -70,7 +69,7 @@ fn main() {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wavetank::harness::Failure;
+    use wavetank::Failure;
 
     #[test]
     fn without_faults_a_cluster_keeps_its_leader() {

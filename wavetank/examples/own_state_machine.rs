@@ -10,11 +10,11 @@ use std::{collections::BTreeMap, fmt};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use wavetank::{
-    choices::labels,
-    client::{Turn, Workload},
-    harness::Harness,
+    Harness, StateMachine, Workload,
+    client::Turn,
     linearizability::{Effect, Keys, Outcomes, Specification},
-    process::{ClientId, RequestId, RestoreError, StateHasher, StateMachine, message},
+    process::{ClientId, RequestId, RestoreError, StateHasher, message},
+    sim::choices::labels,
 };
 use wavetank_raft_core::RaftCore;
 
@@ -178,7 +178,7 @@ fn main() {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wavetank::harness::Failure;
+    use wavetank::Failure;
 
     #[test]
     fn a_counter_counts() {

@@ -8,9 +8,9 @@
 
 use bytes::Bytes;
 use wavetank::{
-    harness::Harness,
+    Harness, StateMachine,
     implementation::Upgrade,
-    process::{ClientId, RequestId, RestoreError, StateMachine},
+    process::{ClientId, RequestId, RestoreError},
 };
 use wavetank_raft_core::RaftCore;
 
@@ -81,7 +81,7 @@ fn main() {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wavetank::harness::Failure;
+    use wavetank::Failure;
 
     #[test]
     fn a_server_that_misreads_what_the_next_version_has_written_is_found() {

@@ -71,6 +71,7 @@ use render::Object;
     name = "wavetank",
     version,
     mut_subcommands = usage::with_both_spellings,
+    help_template = usage::help_template::<Subcommands>(&EVERYDAY),
     after_help = concat!(
         "Examples:\n",
         "  wavetank exam ./my-raft              Test your implementation for known Raft bugs\n",
@@ -94,6 +95,9 @@ struct Arguments {
     #[arg(long, global = true, display_order = 100, value_name = "N", value_parser = value_parser!(u64).range(1..=MAX_THREADS))]
     threads: Option<u64>,
 }
+
+/// The subcommands that `--help` lists first, in this order.
+const EVERYDAY: [&str; 5] = ["exam", "explore", "replay", "shrink", "run"];
 
 /// The most threads that can be requested.
 const MAX_THREADS: u64 = 1_024;

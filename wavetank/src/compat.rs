@@ -12,7 +12,14 @@ use crate::{
 };
 
 pub(crate) mod root {
-    pub use wavetank_sim::{chance, program, storm, tank};
+    pub use wavetank_process::logging;
+    pub use wavetank_sim::{
+        action, audit, chance, choices, clock, cluster, disk, event, exhaustive, explain, explore,
+        fault_injector, invariants, members, network, program, run, shrink, stopwatch, storm, story, swarm,
+        tank, time,
+    };
+
+    pub use crate::files::{mistake, page, saved};
 }
 
 pub(crate) mod harness {

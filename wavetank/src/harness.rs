@@ -7,7 +7,7 @@
 //!
 //! ```
 //! # use wavetank_raft_core::RaftCore as MyRaft;
-//! use wavetank::harness::Harness;
+//! use wavetank::Harness;
 //!
 //! // In your test: #[test] fn my_raft_keeps_its_promises() {
 //! Harness::adapter::<MyRaft>().seeds(0..40).run();
@@ -33,7 +33,7 @@
 //! The durability checks need to read the contents of each disk. If the simulator does not support
 //! the on-disk format, it opens a copy of the disk with the log store under test, and `explore`
 //! prints a note about this. In that case, the checks miss bugs in the code that the store uses to
-//! read its own files. To catch those bugs too, write an [`Auditor`](crate::audit::Auditor) for the
+//! read its own files. To catch those bugs too, write an [`Auditor`](crate::sim::audit::Auditor) for the
 //! format.
 //!
 //! # When a test fails
@@ -75,7 +75,7 @@
 //!   output goes to that logger instead. Install it with `try_init`: a process can have only one
 //!   logger, so `init` panics if the simulator has already installed its own to record a trace.
 //! - To use `slog`, enable the `slog` feature and pass
-//!   `slog::Logger::root(wavetank::logging::SlogDrain, slog::o!())` to your implementation as its
+//!   `slog::Logger::root(wavetank::process::logging::SlogDrain, slog::o!())` to your implementation as its
 //!   root logger.
 //!
 //! # When a test passes
@@ -106,10 +106,7 @@
 //!
 //! ```
 //! # use wavetank_raft_core::RaftCore as MyRaft;
-//! use wavetank::{
-//!     harness::Harness,
-//!     swarm::{Amount, FaultModel},
-//! };
+//! use wavetank::{Amount, FaultModel, Harness};
 //!
 //! // Three-server clusters with message loss, one partition, and no other faults.
 //! let model = FaultModel {
@@ -130,8 +127,8 @@
 //! ```
 //! # use wavetank_raft_core::RaftCore as MyRaft;
 //! use wavetank::{
-//!     checks::{Check, Fact, Finding, ObservedServer},
-//!     harness::Harness,
+//!     Check, Harness,
+//!     checks::{Fact, Finding, ObservedServer},
 //! };
 //!
 //! /// Checks that a follower never considers itself the leader.
@@ -407,7 +404,7 @@ impl Harness {
     }
 
     /// Allows a power loss to leave a disk in any state that the man pages permit. See
-    /// [`crate::disk::DiskOptions::strict`].
+    /// [`crate::sim::disk::DiskOptions::strict`].
     pub fn strict_disks(mut self) -> Self {
         self.has_strict_disks = true;
         self
@@ -434,7 +431,7 @@ impl Harness {
         self
     }
 
-    /// Allows the implementation to deliberately break a [rule](crate::invariants). The report
+    /// Allows the implementation to deliberately break a [rule](crate::sim::invariants). The report
     /// shows `reason` and the number of times the rule was broken. The check that covers the rule
     /// still reports all other violations.
     ///
@@ -446,7 +443,7 @@ impl Harness {
         self
     }
 
-    /// Treats breaking the given [rule](crate::invariants) as a failure instead of a warning.
+    /// Treats breaking the given [rule](crate::sim::invariants) as a failure instead of a warning.
     ///
     /// # Panics
     /// Panics if the rule does not exist.

@@ -1,43 +1,51 @@
-//! Runs whole Raft clusters in a simulation, on one thread and in virtual time, and checks them.
+//! Deterministic simulation testing for Raft.
 //!
-//! The simulator controls time, network, disks and crashes. So one seed determines everything that
-//! happens in a run, and a failing run can be repeated, inspected event by event, and kept as a
-//! test. wavetank is named after the basins in which models of ships are tested in waves.
+//! wavetank runs your implementation as a whole cluster, on one thread and in virtual time. It
+//! injects crashes, power loss, partitions, disk faults and membership changes, and checks Raft's
+//! invariants after every event. A seed determines the entire run, so every failure can be replayed,
+//! shrunk to a few steps, and kept as a regression test.
 //!
-//! # From a test
+//! # Example
 //!
-//! Implement [`Adapter`](wavetank_process::Adapter) for your Raft library and pass it to a
-//! [`harness`]. The page of that module explains the rest. To test a whole server with its own
-//! storage, implement [`Process`](wavetank_process::Process) and
-//! [`Server`](wavetank_process::Server).
+//! Implement [`Adapter`] for your Raft, and pass it to a [`Harness`]. This example tests the adapter
+//! of wavetank's reference Raft:
 //!
 //! ```
-//! # use wavetank_raft_core::RaftCore as MyRaft;
-//! use wavetank::harness::Harness;
+//! use wavetank::{Amount, FaultModel, Harness};
+//! use wavetank_raft_core::RaftCore as MyRaft;
 //!
-//! // Each seed determines a cluster, a network and faults.
-//! Harness::adapter::<MyRaft>().seeds(0..40).run();
+//! // Random runs. Each seed determines a cluster, a network and faults.
+//! let faults = FaultModel { voters: Amount::exactly(3), ..FaultModel::default() };
+//! let harness = Harness::adapter::<MyRaft>().faults(faults).seeds(0..40);
+//! harness.run();
+//!
+//! // A cluster that the test drives step by step, with the same checks.
+//! let mut cluster = harness.cluster(3);
+//! cluster.elect(1).settle().put("x", "1").settle();
+//! cluster.lose_power(1).restart(1).settle();
 //! ```
 //!
-//! # What a test uses
+//! If a run violates an invariant, the test panics with the steps that reproduce the failure. The
+//! [`harness`] module explains the report, and the environment variables that replay a run.
 //!
-//! | module | for |
-//! |---|---|
-//! | [`harness`] | every test |
-//! | [`swarm`] | choosing faults and the size of clusters |
-//! | [`checks`] | a check of your own |
-//! | [`client`], [`linearizability`] | a state machine of your own, and what its clients ask |
-//! | [`implementation`] | a server that is no Raft library, an upgrade, a program in another language |
-//! | [`scenario`] | playing scenario files in a way of your own |
-//! | [`process`] | what an adapter implements |
+//! # Where to start
 //!
-//! The simulator below is a crate of its own, [`wavetank_sim`], which this crate exports as well.
+//! | to test | implement | see |
+//! |---|---|---|
+//! | a Raft library | [`Adapter`] | [`Harness::adapter`], and [`process`] for the types in its methods |
+//! | a log store | [`Storage`] | [`Harness::storage`] |
+//! | a state machine | [`StateMachine`] or [`Database`], and a [`Workload`] | [`Harness::state_machine`], [`client`], [`kv`], [`linearizability`] |
+//! | an invariant of your own | [`Check`] | [`Harness::check`], [`checks`] |
+//! | a whole server, an upgrade, or a Raft in another language | | [`implementation`] |
 //!
-//! # What may grow
+//! Use a [`FaultModel`] to choose the faults, and [`scenario`] to run scripts from files. Most tests
+//! need nothing from [`sim`], which exposes the simulator itself.
 //!
-//! Later versions add variants to enums, and fields to structs that have a default. So match with a
-//! last arm `_ =>` and with `..` for further fields, and build such structs with
-//! `..Default::default()`, and a `raft_core::Config` with `..Config::new(id)`.
+//! # Compatibility
+//!
+//! Later versions may add variants to enums, and fields to structs that implement `Default`. End each
+//! `match` with a `_ =>` arm, use `..` in struct patterns, and build such structs with
+//! `..Default::default()`. Build a `raft_core::Config` with `..Config::new(id)`.
 
 mod files;
 mod play;
@@ -52,26 +60,25 @@ mod exam;
 mod export;
 pub mod scenario;
 #[cfg(feature = "cli")]
-#[doc(hidden)]
+#[doc(hidden)] // Released.
 pub mod command;
 pub mod harness;
 #[cfg(feature = "proptest")]
 pub mod strategies;
 mod compat;
 
-pub use linearizability;
-pub use wavetank_process::{self as process, logging};
-pub use wavetank_sim::{checks, client, implementation, swarm};
-
-// What drives the simulator itself. It is documented there.
-#[doc(no_inline)]
+#[doc(inline)]
+pub use harness::{Failure, Harness, TestCluster};
+pub use wavetank_process::{Adapter, Database, StateMachine, Storage};
 pub use wavetank_sim::{
-    action, audit, choices, clock, cluster, disk, event, exhaustive, explain, explore, fault_injector,
-    invariants, kv, members, network, run, shrink, stopwatch, story, time,
+    checks::Check,
+    client::{KvWorkload, Workload},
+    swarm::{Amount, FaultModel},
 };
+
+pub use wavetank_sim::{checks, client, implementation, kv};
+#[doc(inline)]
+pub use {linearizability, wavetank_process as process, wavetank_sim as sim};
 
 #[doc(hidden)]
 pub use compat::root::*;
-// Only the command uses these.
-#[doc(hidden)]
-pub use files::{mistake, page, saved};

@@ -3,7 +3,7 @@
 //!
 //! [`minimize`] performs four steps, all within a single [`Limit`]:
 //!
-//! 1. The simulator [shrinks](crate::shrink) the run to a script.
+//! 1. The simulator [shrinks](crate::sim::shrink) the run to a script.
 //! 2. The script is converted to a scenario and run to produce an [`Account`] of what happens
 //!    (`found.rs`).
 //! 3. Each fault is removed in turn to find out which ones the failure requires (`needs.rs`).
@@ -124,7 +124,7 @@ pub(crate) fn minimize(
 
 /// Shrinks a run with the default settings, for use by tools that benchmark the shrinker. The
 /// search stops as soon as `enough` or fewer steps remain.
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub fn minimize_as_usual(run: &FailingRun<'_, '_>, enough: usize) -> Option<Found> {
     let is_short = Arc::new(AtomicBool::new(false));
     let seen = Arc::clone(&is_short);

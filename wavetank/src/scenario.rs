@@ -7,7 +7,7 @@
 //! - `given`: the initial [disk contents](Given) of the servers, if any;
 //! - `script`: the [steps](Step) to execute. The scenario fails if an `expect` step does not hold;
 //! - `may`: what can happen after the script. `wavetank model-check` uses this to try [every
-//!   possible run](crate::exhaustive) from that point.
+//!   possible run](crate::sim::exhaustive) from that point.
 //!
 //! Only the events in the script happen. There are no random faults, disk requests complete
 //! immediately, and messages stay queued until a step delivers them explicitly or advances time.
@@ -28,8 +28,8 @@
 //! )
 //! "#;
 //! let scenario = wavetank::scenario::parse("election.ron", file).map_err(|mistake| println!("{mistake}")).unwrap();
-//! let outcome = wavetank::scenario::play(&scenario, wavetank::run::Subject::new(&programs));
-//! assert_eq!(outcome.verdict, Ok(wavetank::run::Verdict::Pass));
+//! let outcome = wavetank::scenario::play(&scenario, wavetank::sim::run::Subject::new(&programs));
+//! assert_eq!(outcome.verdict, Ok(wavetank::sim::run::Verdict::Pass));
 //! ```
 //!
 //! # Scenarios that reproduce bugs
@@ -87,7 +87,7 @@ pub use wavetank_sim::{
 
 #[doc(hidden)]
 pub use crate::compat::scenario::*;
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub use crate::minimize::minimize_as_usual;
 pub use crate::{
     files::{

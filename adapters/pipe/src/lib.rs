@@ -35,12 +35,12 @@ mod compat;
 pub use compat::{enforces, members_change, moments, untold_settings};
 pub use piped::Piped;
 // For the simulator and its command.
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub use program::{
     command_line, end_programs, hangs, is_any_running, plain_words, start_as, stop_waiting_when,
 };
 pub use trial::cannot_start;
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub use wavetank_process::ProgramCrash;
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub use {answer::FailedCheck, wrong::CommittedRemoved};

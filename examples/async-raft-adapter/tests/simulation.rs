@@ -4,11 +4,12 @@ use std::{env, process::Command, slice, thread};
 
 use async_raft_adapter::AsyncRaft;
 use wavetank::{
-    choices::{Choices, Random},
-    harness::{Failure, Harness},
-    implementation,
-    run::{self, Keep, Subject},
-    swarm::{Amount, FaultModel, RunOptions},
+    Amount, Failure, FaultModel, Harness, implementation,
+    sim::{
+        choices::{Choices, Random},
+        run::{self, Keep, Subject},
+        swarm::RunOptions,
+    },
 };
 use wavetank_tokio::Tokio;
 

@@ -1,7 +1,7 @@
 //! Tests `noraft` in the simulator, with everything that it supports.
 
 use noraft_adapter::Noraft;
-use wavetank::harness::Harness;
+use wavetank::Harness;
 
 #[test]
 fn noraft_keeps_its_promises() {

@@ -4,8 +4,11 @@ use std::io;
 
 use bytes::Bytes;
 use own_storage::state::StateStore;
-use wavetank::{client::KvWorkload, harness::Harness, kv::Kv};
-use wavetank_process::{Database, RequestId, StateMachine as _, raft_core::LogIndex};
+use wavetank::{
+    Database, Harness, KvWorkload, StateMachine as _,
+    kv::Kv,
+    process::{RequestId, raft_core::LogIndex},
+};
 
 /// A key-value store in memory, which is saved after each command.
 struct Store {
@@ -49,7 +52,7 @@ impl Database for Store {
 #[cfg(not(feature = "fixed"))]
 #[test]
 fn an_index_without_its_state_is_found() {
-    use wavetank::harness::Failure;
+    use wavetank::Failure;
 
     match Harness::database::<Store>(KvWorkload::default()).try_run() {
         Err(failure @ (Failure::Run(_) | Failure::Scenario(_))) => println!("{failure}"),

@@ -5,12 +5,11 @@ use std::io;
 use own_storage::LogStore;
 use power_loss::{Failure, FileSystem, PowerLoss};
 use wavetank::{
-    harness::Harness,
-    swarm::{Amount, FaultModel},
-};
-use wavetank_process::{
-    Persist, Recovered, Storage, message,
-    raft_core::{Entry, EntryId, HardState, LogIndex, LogSlice, NodeId, Term},
+    Amount, FaultModel, Harness, Storage,
+    process::{
+        Persist, Recovered, message,
+        raft_core::{Entry, EntryId, HardState, LogIndex, LogSlice, NodeId, Term},
+    },
 };
 
 struct Store(LogStore);
@@ -58,7 +57,7 @@ fn harness() -> Harness {
 #[cfg(not(feature = "fixed"))]
 #[test]
 fn the_bug_is_found() {
-    use wavetank::harness::Failure;
+    use wavetank::Failure;
 
     match harness().try_run() {
         Err(failure @ (Failure::Run(_) | Failure::Scenario(_))) => println!("{failure}"),

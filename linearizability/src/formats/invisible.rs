@@ -20,7 +20,7 @@ fn name(character: char) -> Option<&'static str> {
 
 /// Describes the first invisible character in a line, for example "column 9 has a no-break space
 /// (U+00A0)".
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub fn invisible_in(line: &str) -> Option<String> {
     line.chars().zip(1..).find_map(|(character, column)| {
         Some(format!("column {column} has {} (U+{:04X})", name(character)?, u32::from(character)))

@@ -32,6 +32,21 @@ use wavetank_sim::{
     tank::{Entry, Post, Tank, TankOptions, program as programs_of_a_tank},
 };
 
+// Modules that are now below `wavetank::sim` and `wavetank::process`.
+use wavetank::{
+    action as _, audit as _, choices as _, clock as _, cluster as _, disk as _, event as _, exhaustive as _,
+    explain as _, explore as _, fault_injector as _, invariants as _, logging as _, members as _,
+    network as _, run as _, shrink as _, stopwatch as _, story as _, swarm as _, time as _,
+};
+
+// Types that are now also at the root.
+use wavetank::{
+    checks::Check,
+    client::{KvWorkload, Workload},
+    harness::{Failure, TestCluster},
+    swarm::{Amount, FaultModel as ModelOfSwarm},
+};
+
 // These come from `wavetank-sim`, and `api` does not see what a package exports of another one.
 use wavetank::scenario::{
     Change, ClientName, ClientOperation, Condition, EndpointName, Kind, Messages, RoleName, ScenarioCluster,

@@ -21,18 +21,18 @@ struct AdapterToCopy;
 ///
 /// ```
 #[doc = include_str!("../../../process/doc/adapter.rs")]
-/// let harness = wavetank::harness::Harness::adapter::<LoneVoter>();
+/// let harness = wavetank::Harness::adapter::<LoneVoter>();
 /// harness.cluster(1).campaign(1).put("x", "1").settle().lose_power(1).restart(1).campaign(1).get("x");
 /// ```
 ///
 /// ```
 #[doc = include_str!("../../../process/doc/storage.rs")]
-/// wavetank::harness::Harness::storage::<OneFile>().replay(1);
+/// wavetank::Harness::storage::<OneFile>().replay(1);
 /// ```
 ///
 /// ```
 #[doc = include_str!("../../../process/doc/database.rs")]
-/// use wavetank::{client::KvWorkload, harness::Harness, kv::Kv};
+/// use wavetank::{Harness, KvWorkload, kv::Kv};
 /// Harness::database::<Saved<Kv>>(KvWorkload::default()).replay(1);
 /// ```
 struct ExamplesOfTraits;

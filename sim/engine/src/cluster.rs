@@ -21,7 +21,7 @@
 
 pub mod implementation;
 pub mod action;
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub mod backdrop;
 pub mod event;
 mod causes;
@@ -79,7 +79,7 @@ use implementation::Implementation;
 pub use options::ClusterOptions;
 pub use packet::{Packet, Parcel};
 use per_server::PerServer;
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub use per_server::position;
 use queue::Scheduled;
 use server::SimulatedServer;
@@ -146,7 +146,7 @@ impl Cluster {
     /// Returns `true` if so many events have occurred at a single instant that the cluster appears
     /// to be in an infinite loop, for example because every write triggers another write. No
     /// further events are run in that case.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn is_spinning(&self) -> bool {
         self.world.is_spinning
     }
@@ -510,7 +510,7 @@ impl Cluster {
 
     /// Returns the locations at which a server's threads are suspended, oldest first. Returns
     /// `None` unless preemption was requested and the server has not been resumed since.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn held_threads(&self, server: NodeId) -> Option<&[String]> {
         self.simulated[server].preemptions.held_threads.as_deref()
     }
@@ -604,7 +604,7 @@ impl Cluster {
     }
 
     /// Returns the IDs of all servers.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn ids(&self) -> impl Iterator<Item = NodeId> + use<> {
         (1..=self.simulated.len() as u64).filter_map(NodeId::new)
     }

@@ -11,5 +11,5 @@ pub mod cutoff;
 pub mod stopwatch;
 pub mod memory;
 pub mod debugger;
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub mod watchdog;

@@ -27,7 +27,7 @@ mod player;
 
 pub use player::{Failure, Played, Player};
 pub use scene::Instead;
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub use scene::Scene;
 pub use settings::ScenarioCluster;
 pub(crate) use settings::unusual_settings;
@@ -36,7 +36,7 @@ pub use crate::language::{
     Change, ClientName, ClientOperation, Condition, EndpointName, Kind, MAX_NAMED, Messages, RoleName,
     Server, Step, TransitionName,
 };
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub use crate::language::{Shrinking, language};
 
 /// A cluster, and the steps that are taken in it.

@@ -80,7 +80,7 @@ pub struct Reduced {
 
 /// A failing run, with all the information needed to shrink it.
 #[derive(Clone, Copy)]
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 #[expect(missing_debug_implementations, reason = "it has a closure")]
 pub struct FailingRun<'r, 'a> {
     pub options: &'r RunOptions,
@@ -94,7 +94,7 @@ pub struct FailingRun<'r, 'a> {
 
 /// A different failure that was encountered while shrinking.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub struct OtherFailure {
     pub violation: Violation,
     pub script: Script,
@@ -120,7 +120,7 @@ pub fn reduce<'a>(
 
 /// Like [`reduce`], but accepts any kind of budget, and also returns the other failures encountered
 /// during the search.
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub fn reduce_run(
     run: &FailingRun<'_, '_>,
     work: Work,

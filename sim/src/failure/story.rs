@@ -75,7 +75,7 @@ const WHOLE_SCRIPT: usize = 60;
 const EFFECTS: usize = 24;
 
 /// Returns the steps that led to a violation, each followed by its most relevant effects.
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub fn for_report<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<(Level, Line<'t>)> {
     with_effects(violation, build_steps(violation, trace), EFFECTS)
 }

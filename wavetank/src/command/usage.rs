@@ -3,7 +3,7 @@
 use std::{ffi::OsString, path::Path};
 
 use clap::{
-    Arg, Command, Error, Parser,
+    Arg, Command, Error, Parser, Subcommand,
     error::{ContextKind, ContextValue, ErrorKind},
 };
 
@@ -21,6 +21,25 @@ pub(super) fn with_both_spellings(subcommand: Command) -> Command {
         Some("until") => option.visible_alias("time"),
         _ => option,
     })
+}
+
+/// Returns a layout for `--help` with the `everyday` subcommands first, and the others under a heading of
+/// their own. clap itself has only one heading for subcommands.
+pub(super) fn help_template<S: Subcommand>(everyday: &[&str]) -> String {
+    let all = S::augment_subcommands(Command::new(""));
+    let (heading, literal) = (all.get_styles().get_header(), all.get_styles().get_literal());
+    let width = all.get_subcommands().map(|it| it.get_name().len()).max().unwrap_or_default();
+    let row = |it: &Command| {
+        let about = it.get_about().map(ToString::to_string).unwrap_or_default();
+        format!("  {literal}{:width$}{literal:#}  {about}\n", it.get_name())
+    };
+    let first = everyday.iter().filter_map(|name| all.find_subcommand(name)).map(row).collect::<String>();
+    let others = all.get_subcommands().filter(|it| !everyday.contains(&it.get_name()));
+    let others = others.map(row).collect::<String>();
+    format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{heading}Commands:{heading:#}\n{first}\n\
+         {heading}Specialised commands:{heading:#}\n{others}\n{heading}Options:{heading:#}\n{{options}}{{after-help}}"
+    )
 }
 
 /// Parses the words of a command line.

@@ -27,7 +27,7 @@ use crate::{files::scenario::Scenario, play};
 ///
 /// ```
 /// # use wavetank_raft_core::RaftCore as MyRaft;
-/// # use wavetank::harness::Harness;
+/// # use wavetank::Harness;
 /// let mut cluster = Harness::adapter::<MyRaft>().cluster(3);
 /// cluster.elect(1).settle();
 /// assert_eq!(cluster.leader(), Some(1));

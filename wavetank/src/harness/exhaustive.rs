@@ -28,7 +28,7 @@ impl Harness {
     ///
     /// ```
     /// # use wavetank_raft_core::RaftCore as MyRaft;
-    /// # use wavetank::harness::Harness;
+    /// # use wavetank::Harness;
     /// # let path = std::env::temp_dir().join(format!("wavetank-{}.ron", std::process::id()));
     /// # std::fs::write(&path, r#"Scenario(story: "One election", cluster: (pre_vote: false), may: (campaign: 1))"#)?;
     /// Harness::adapter::<MyRaft>().exhaustive(path);

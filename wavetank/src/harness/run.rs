@@ -95,7 +95,7 @@ pub(super) fn messages(events: &[Event]) -> String {
 ///
 /// ```no_run
 /// # use wavetank_raft_core::RaftCore as MyRaft;
-/// # use wavetank::harness::Harness;
+/// # use wavetank::Harness;
 /// wavetank::assert_golden_traces!(Harness::adapter::<MyRaft>(), "scenarios");
 /// ```
 ///

@@ -50,7 +50,7 @@ impl Harness {
     ///
     /// ```
     /// # use wavetank_raft_core::RaftCore as MyRaft;
-    /// # use wavetank::harness::Harness;
+    /// # use wavetank::Harness;
     /// let run = Harness::adapter::<MyRaft>().play("elect(server: n1), settle, expect(leader(n1))");
     /// assert!(run.messages().contains("n1 → n2  RequestVote"));
     /// ```

@@ -11,7 +11,7 @@ impl Harness {
     /// ```no_run
     /// # use wavetank_raft_core::RaftCore as MyRaft;
     /// fn main() -> std::process::ExitCode {
-    ///     wavetank::harness::Harness::adapter::<MyRaft>().command()
+    ///     wavetank::Harness::adapter::<MyRaft>().command()
     /// }
     /// ```
     #[cfg(feature = "cli")]

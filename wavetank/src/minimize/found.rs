@@ -1,4 +1,4 @@
-//! The result of [shrinking](crate::shrink) a failing run: a scenario, and a description of what
+//! The result of [shrinking](crate::sim::shrink) a failing run: a scenario, and a description of what
 //! happens in it.
 
 use std::{collections::BTreeSet, ops::ControlFlow};

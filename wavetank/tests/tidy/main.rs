@@ -31,6 +31,11 @@ fn every_source_file_begins_with_a_page() {
 }
 
 #[test]
+fn hidden_items_say_why_they_are_hidden() {
+    assert_tidy(sources::unmarked_hidden_items);
+}
+
+#[test]
 fn no_file_is_too_long() {
     assert_tidy(sources::long_files);
 }

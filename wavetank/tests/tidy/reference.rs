@@ -225,7 +225,7 @@ fn members<'s>(lines: &[&'s str]) -> Vec<Member<'s>> {
             next = Member::default();
         }
     }
-    found.retain(|member| !member.attributes.contains(&"#[doc(hidden)]"));
+    found.retain(|member| !member.attributes.iter().any(|it| it.starts_with("#[doc(hidden)]")));
     found
 }
 

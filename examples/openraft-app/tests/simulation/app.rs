@@ -16,9 +16,11 @@ use openraft_app::{
     log_store::LogStore,
     state_machine::{Change, Request, Response, StateMachine},
 };
-use wavetank::kv::{self, Command, Reply};
+use wavetank::{
+    kv::{self, Command, Reply},
+    process::{Outcome, RequestId, raft_core::NodeId},
+};
 use wavetank_openraft::{Application, Network, Runtime};
-use wavetank_process::{Outcome, RequestId, raft_core::NodeId};
 
 openraft::declare_raft_types!(
     /// The same types as in the real program, except for the runtime.

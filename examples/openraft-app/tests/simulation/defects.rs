@@ -23,14 +23,16 @@ use openraft_app::{
     state_machine::{Request, State, StateMachine},
 };
 use wavetank::{
-    choices::{Choices, Random},
-    implementation,
+    Amount, FaultModel, implementation,
     kv::{self, Command, Reply},
-    run::{self, Keep, Subject, Verdict},
-    swarm::{Amount, FaultModel, RunOptions},
+    process::{Outcome, RequestId},
+    sim::{
+        choices::{Choices, Random},
+        run::{self, Keep, Subject, Verdict},
+        swarm::RunOptions,
+    },
 };
 use wavetank_openraft::{Application, Connection, LeaderId, Network, Openraft, Runtime};
-use wavetank_process::{Outcome, RequestId};
 
 use crate::app::{self, App, Types};
 

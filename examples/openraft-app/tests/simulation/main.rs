@@ -5,10 +5,7 @@ mod app;
 mod defects;
 
 use app::App;
-use wavetank::{
-    harness::Harness,
-    swarm::{Amount, FaultModel},
-};
+use wavetank::{Amount, FaultModel, Harness};
 use wavetank_openraft::Openraft;
 
 /// All faults. One check may stay idle, because openraft does not show pre-votes. The checks read the
@@ -23,7 +20,7 @@ fn harness() -> Harness {
 #[cfg(not(feature = "fixed"))]
 #[test]
 fn the_bug_is_found() {
-    use wavetank::harness::Failure;
+    use wavetank::Failure;
 
     match harness().try_run() {
         Err(failure @ (Failure::Run(_) | Failure::Scenario(_))) => println!("{failure}"),

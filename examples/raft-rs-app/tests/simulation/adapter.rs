@@ -9,9 +9,12 @@ use raft::{
     eraftpb::{Entry, Message, MessageType},
 };
 use raft_rs_app::{Action, Server};
-use wavetank_process::{
-    Adapter, Boot, Committed, Description, Observation, Outputs, Promise, Recovered, Refusal, Role,
-    raft_core::{self, EntryId, LogIndex, LogSlice, NodeId, Term},
+use wavetank::{
+    Adapter,
+    process::{
+        Boot, Committed, Description, Observation, Outputs, Promise, Recovered, Refusal, Role,
+        raft_core::{self, EntryId, LogIndex, LogSlice, NodeId, Term},
+    },
 };
 
 /// A server of the application, as an [`Adapter`].

@@ -3,7 +3,7 @@
 mod adapter;
 
 use adapter::App;
-use wavetank::harness::Harness;
+use wavetank::Harness;
 
 fn harness() -> Harness {
     Harness::with_own_log::<App>().seeds(0..200)
@@ -14,7 +14,7 @@ fn harness() -> Harness {
 #[cfg(not(feature = "fixed"))]
 #[test]
 fn the_bug_is_found() {
-    use wavetank::harness::Failure;
+    use wavetank::Failure;
 
     match harness().try_run() {
         Err(failure @ (Failure::Run(_) | Failure::Scenario(_))) => println!("{failure}"),

@@ -1,11 +1,13 @@
 //! Runs `tiny-raft` in the simulator.
 
-use bytes::Bytes;
 use tiny_raft::{Body, Entry, Message, Persistent, Raft, Role};
-use wavetank_process::{
-    self as process, Adapter, Boot, Committed, Description, Observation, Outputs, Persist, Promise,
-    Recovered, Refusal, Semantics, StateHasher, Writes, message,
-    raft_core::{self, EntryId, HardState, LogIndex, LogSlice, NodeId, Term},
+use wavetank::{
+    Adapter,
+    process::{
+        self, Boot, Bytes, Committed, Description, Observation, Outputs, Persist, Promise, Recovered,
+        Refusal, Semantics, StateHasher, Writes, message,
+        raft_core::{self, EntryId, HardState, LogIndex, LogSlice, NodeId, Term},
+    },
 };
 
 /// A server of `tiny-raft`, as an [`Adapter`].

@@ -5,7 +5,7 @@ mod adapter;
 mod uses;
 
 use adapter::TinyRaft;
-use wavetank::harness::Harness;
+use wavetank::Harness;
 
 fn harness() -> Harness {
     Harness::adapter::<TinyRaft>()
@@ -16,7 +16,7 @@ fn harness() -> Harness {
 #[cfg(not(feature = "fixed"))]
 #[test]
 fn the_bug_is_found() {
-    use wavetank::harness::Failure;
+    use wavetank::Failure;
 
     let Err(failure) = harness().try_run() else {
         panic!("every history passed: if you have mended the bug, run `cargo test --features fixed`");

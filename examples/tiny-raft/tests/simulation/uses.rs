@@ -44,7 +44,10 @@ proptest::proptest! {
     }
 }
 
-use wavetank::checks::{Check, Fact, Finding, ObservedServer};
+use wavetank::{
+    Check,
+    checks::{Fact, Finding, ObservedServer},
+};
 
 struct FollowsAnother;
 

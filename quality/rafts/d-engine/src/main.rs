@@ -3,7 +3,7 @@
 
 use std::env;
 
-use wavetank::run::{Keep, Verdict, run_seed_of};
+use wavetank::sim::run::{Keep, Verdict, run_seed_of};
 
 fn main() {
     let number = |place| env::args().nth(place).and_then(|word| word.parse::<u64>().ok());

@@ -1,10 +1,7 @@
 //! What wavetank shows of `d-engine-core`.
 
 use d_engine_adapter::{DEngine, implementation};
-use wavetank::{
-    harness::{Failure, Harness},
-    swarm::{Amount, FaultModel},
-};
+use wavetank::{Amount, Failure, FaultModel, Harness};
 use wavetank_tokio::Tokio;
 
 #[test]

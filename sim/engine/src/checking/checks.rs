@@ -520,7 +520,7 @@ pub fn built_in() -> Vec<Box<dyn Check>> {
 }
 
 /// A built-in check. All built-in checks can be copied. See [`Check`] for the meaning of each item.
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub trait BuiltIn: Clone + Hash + Send + 'static {
     const NAME: &'static str;
     const INVARIANT: &'static str;
@@ -625,7 +625,7 @@ impl Violation {
     }
 
     /// Attaches the peer message that violated the invariant.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn add_sent(&mut self, sent: String) {
         self.message += &sent_line(&sent);
         self.about.sent = Some(sent);

@@ -47,13 +47,13 @@ pub const DETERMINISM: &str = "Determinism";
 
 /// Returns `true` if this check verifies the responses sent to clients. With a faulty clock, even a
 /// correct lease implementation can fail such a check.
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub fn is_about_answers(check: &str) -> bool {
     matches!(check, FRESH_ANSWERS | LINEARIZABILITY)
 }
 
 /// If this check detects a missing quorum, returns the kind of reply that counts toward the quorum.
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub fn counted_reply(check: &str) -> Option<MessageKind> {
     match check {
         ELECTION_QUORUM => Some(MessageKind::RequestVoteReply),
@@ -65,7 +65,7 @@ pub fn counted_reply(check: &str) -> Option<MessageKind> {
 
 /// Returns `true` if this check detects a lack of progress, which cannot be attributed to a single
 /// event.
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub fn is_about_inaction(check: &str) -> bool {
     matches!(check, LIVENESS | CATCH_UP | EXPECTATION)
 }
@@ -77,7 +77,7 @@ pub(crate) fn is_about_time(check: &str) -> bool {
 
 /// Returns `true` if this check compares a server with its own earlier state or its own disk. For
 /// these checks, the index at which the mismatch occurs is often incidental.
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub fn is_about_one_server(check: &str) -> bool {
     [MONOTONIC, RECOVERY, SNAPSHOT_DURABILITY].contains(&check)
 }

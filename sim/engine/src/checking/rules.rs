@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 
 use wavetank_process::Semantics;
 
-use crate::checking::{checks::ObservedServer, names};
+use crate::checking::names;
 
 /// A rule that a correct Raft implementation may deliberately break.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -237,17 +237,8 @@ pub(crate) enum Consequence<'a> {
 }
 
 impl<'a> Consequence<'a> {
-    /// What follows if this server breaks the rule.
-    pub(crate) fn on(rule: &'a str, server: &ObservedServer) -> Self {
-        // The limit of this rule was measured with the chunks of `Replica`. Others may retry for longer.
-        let only_warns = rule == "snapshot-needed" && !server.sends_chunks && !server.enforces.contains(rule);
-        match Self::of(rule, &server.semantics, &server.enforces) {
-            Self::Failure if only_warns => Self::Warning,
-            consequence => consequence,
-        }
-    }
-
-    fn of(rule: &'a str, semantics: &Semantics, enforces: &BTreeSet<String>) -> Self {
+    /// Returns what follows if an implementation with these declarations breaks the rule.
+    pub(crate) fn of(rule: &'a str, semantics: &Semantics, enforces: &BTreeSet<String>) -> Self {
         // To allow a rule also allows what only a narrower rule reports.
         let wider = match rule {
             "committed-by-new-members" => Some("committed-on-majority"),

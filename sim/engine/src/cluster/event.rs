@@ -61,7 +61,7 @@ pub struct Event {
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum What {
     /// The run started. This is only used by reports, and is omitted from text and JSON traces.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     Opened {
         #[serde(skip)]
         backdrop: Arc<Backdrop>,
@@ -236,7 +236,7 @@ pub struct EntryWords {
 
 impl EntryWords {
     /// Returns `true` if the description shows that the entry contains a client command.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn is_command(&self) -> bool {
         command(&self.words).is_some()
     }
@@ -335,7 +335,7 @@ impl Event {
 
     /// Returns the cluster information that reports need, or `None` if the trace was not produced
     /// by a run.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn backdrop(trace: &[Self]) -> Option<&Backdrop> {
         match &trace.first()?.what {
             What::Opened { backdrop } => Some(backdrop),
@@ -428,7 +428,7 @@ impl What {
     }
 
     /// Returns `true` if this is a failed file operation.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn is_disk_failure(&self) -> bool {
         matches!(
             self,

@@ -130,7 +130,7 @@ impl Panic {
 impl Violation {
     /// Returns `true` if this violation terminated a process. In that case, the recorded state of
     /// the process is the one from before its last input.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     #[must_use]
     pub fn ends_process(&self) -> bool {
         [names::PANIC, names::UNSUPPORTED].contains(&&*self.check)

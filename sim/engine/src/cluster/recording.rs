@@ -74,7 +74,7 @@ impl Cluster {
     }
 
     /// Returns a server's local time at the last action that affected it.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn last_clock(&self, server: NodeId) -> Span {
         Span::from_nanos(self.simulated[server].recorded_clock.0)
     }

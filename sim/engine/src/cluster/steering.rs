@@ -65,13 +65,13 @@ impl Cluster {
     }
 
     /// Returns the state of a server, if it is running.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn shown(&self, server: NodeId) -> Option<Observation> {
         self.servers()[position(server)].observation
     }
 
     /// Returns `true` if a server considers itself the leader.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn believes_to_lead(&self, server: NodeId) -> bool {
         self.shown(server).is_some_and(|shown| shown.role == Role::Leader)
     }

@@ -53,7 +53,7 @@ pub use workload::{KvWorkload, Turn, Workload};
 
 /// Returns `true` if the recorder's clients use the key-value workload, and can therefore be
 /// restricted to reads.
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub fn has_reads(recorder: &dyn Recorder) -> bool {
     let read = KvWorkload::encode(&crate::environment::kv::Command::Get { key: String::new() });
     recorder.command(&read).is_some()

@@ -10,7 +10,7 @@ use ron::{error::SpannedError, extensions::Extensions, ser::PrettyConfig};
 use super::Step;
 
 /// The RON options with which scenarios are read and written.
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub fn language() -> ron::Options {
     ron::Options::default()
         .with_default_extension(Extensions::IMPLICIT_SOME | Extensions::UNWRAP_VARIANT_NEWTYPES)

@@ -502,13 +502,13 @@ impl Step {
     }
 
     /// Calls a function for the name of every server, which may change it. Names in conditions are left out.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn for_each_server(&mut self, visit: &mut dyn FnMut(&mut Server)) {
         self.for_each_name(visit, &mut |_| ());
     }
 
     /// The same for clients.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn for_each_client(&mut self, visit: &mut dyn FnMut(&mut ClientName)) {
         self.for_each_name(&mut |_| (), visit);
     }

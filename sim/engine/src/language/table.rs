@@ -162,20 +162,14 @@ impl Step {
         matches!(self.row().purpose, Purpose::Fault | Purpose::Timing)
     }
 
-    /// Whether this is a fault or an order, and not a request, a delivery or time that passes.
-    #[doc(hidden)]
-    pub fn intervenes(&self) -> bool {
-        self.all().into_iter().any(|step| matches!(step.row().purpose, Purpose::Fault | Purpose::Order))
-    }
-
     /// What the shrinker may do with this step.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn shrinking(&self) -> Shrinking {
         self.row().shrinking
     }
 
     /// Whether model checking can take this step: it is a single action, and over at once.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn is_single_action(&self) -> bool {
         self.row().length == Length::Action
     }

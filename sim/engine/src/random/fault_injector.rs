@@ -575,14 +575,9 @@ impl FaultInjector {
     fn carry_out(&mut self, kind: FaultKind, fault: Fault, cluster: &mut Cluster) -> bool {
         let Fault { actions, end, within, proof } = fault;
         let shown = proof.count(&end, cluster);
-        // The role has to be looked up before a crash, which ends it.
-        let leads = |cluster: &Cluster, id| {
-            let server = cluster.servers().iter().find(|server| server.id == id);
-            server.and_then(|server| server.observation).is_some_and(|shown| shown.role != Role::Follower)
-        };
         let mut struck = false;
         for action in actions {
-            let busy = matches!(action, Action::Crash(id) if leads(cluster, id));
+            let ends_role = crashes_non_follower(&action, cluster);
             let order = match &action {
                 Action::Order { control, .. } => Some(control.clone()),
                 _ => None,
@@ -598,7 +593,7 @@ impl FaultInjector {
                 _ => (),
             }
             struck = true;
-            self.count_effect(kind, &effect, busy);
+            self.count_effect(kind, &effect, ends_role);
         }
         if !struck {
             return false;
@@ -616,25 +611,25 @@ impl FaultInjector {
 
     /// Carries out a fault that is a single action, and has no end. Returns whether it was accepted.
     fn strike_once(&mut self, kind: FaultKind, action: Action, cluster: &mut Cluster) -> bool {
-        let busy = matches!(action, Action::Crash(server) if cluster.believes_to_lead(server));
+        let ends_role = crashes_non_follower(&action, cluster);
         match self.apply(action, cluster) {
             Err(_) | Ok(Effect::Refused(_)) => false,
             Ok(effect) => {
                 self.counter(kind).fired += 1;
-                self.count_effect(kind, &effect, busy);
+                self.count_effect(kind, &effect, ends_role);
                 true
             }
         }
     }
 
-    /// Counts immediate effects. `busy` says that the crashed process was not just a follower.
-    fn count_effect(&mut self, kind: FaultKind, effect: &Effect, busy: bool) {
+    /// Counts immediate effects. `ends_role` is true if a leader or a candidate crashed.
+    fn count_effect(&mut self, kind: FaultKind, effect: &Effect, ends_role: bool) {
         match effect {
             Effect::Crashed(report) => {
                 let effective = match kind {
                     FaultKind::PowerLoss => 0 < report.bytes_lost,
                     // A follower without open disk requests loses nothing.
-                    FaultKind::Crash => busy || 0 < report.requests_abandoned,
+                    FaultKind::Crash => ends_role || 0 < report.requests_abandoned,
                     FaultKind::Stop => true,
                     _ => false,
                 };
@@ -712,4 +707,10 @@ impl FaultInjector {
         }
         cluster.apply(action)
     }
+}
+
+/// Returns `true` if the action crashes a leader or a candidate. Call this before the crash ends the role.
+fn crashes_non_follower(action: &Action, cluster: &Cluster) -> bool {
+    let Action::Crash(server) = action else { return false };
+    cluster.shown(*server).is_some_and(|shown| shown.role != Role::Follower)
 }

@@ -169,7 +169,7 @@ macro_rules! table {
             }
 
             /// Returns every amount along with its name.
-            #[doc(hidden)]
+            #[doc(hidden)] // Internal.
             pub fn amounts(&self) -> Vec<(&'static str, &Amount)> {
                 vec![
                     $((stringify!($setting), &self.$setting),)+
@@ -180,7 +180,7 @@ macro_rules! table {
 
             /// Calls `choose` with each amount and its address, in the same order as
             /// [`amounts`](Self::amounts).
-            #[doc(hidden)]
+            #[doc(hidden)] // Internal.
             pub fn choose(&self, choose: &mut dyn FnMut(u64, &Amount) -> u64) -> ChosenAmounts {
                 ChosenAmounts {
                     $($setting: choose($address, &self.$setting),)+
@@ -192,7 +192,7 @@ macro_rules! table {
 
         /// The amounts that were chosen for one run from a [`FaultModel`].
         #[derive(Clone, Debug)]
-        #[doc(hidden)]
+        #[doc(hidden)] // Internal.
         pub struct ChosenAmounts {
             $(pub $setting: u64,)+
             $(pub $rate: u64,)+

@@ -46,7 +46,7 @@ use crate::limits::watchdog::WatchedRun;
 pub use crate::limits::watchdog::is_any_under_way;
 use lasting::KeptFault;
 use recovery::RecoveryProgress;
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub use recovery::STEPS_UNTIL_SERVICE;
 
 #[doc(hidden)]
@@ -157,7 +157,7 @@ pub fn play(options: &RunOptions, subject: Subject<'_>, recording: &[Entry], kee
 }
 
 /// Like [`play`], but uses the given player and recovery time limit.
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub fn play_on(mut player: Player, options: &RunOptions, recording: &[Entry], limit: u64) -> Report {
     let lost = match player.repeat(recording) {
         Ok(lost) => lost,
@@ -186,7 +186,7 @@ pub fn conclude(player: Player, options: RunOptions, limit: u64) -> Report {
 }
 
 /// Like [`conclude`], but stops the recovery phase after at most `most_steps` steps.
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub fn conclude_early(player: Player, limit: u64, most_steps: usize) -> Concluded {
     let seed = player.recovery();
     let cluster = player.into_cluster();
@@ -207,7 +207,7 @@ pub fn conclude_early(player: Player, limit: u64, most_steps: usize) -> Conclude
 
 /// The progress that a scenario made before it stopped.
 #[derive(Debug)]
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub struct Concluded {
     pub violation: Option<Violation>,
     pub events: u64,
@@ -242,7 +242,7 @@ pub fn recover_with(cluster: Cluster, limit: u64, changes: bool, transfers: bool
 
 /// Like [`scripted`], but with explicit flags. If `changes` is set, recovery waits for any
 /// membership change in progress to complete.
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub fn recovery_options(cluster: &ClusterOptions, changes: bool, transfers: bool) -> RunOptions {
     let mut options = scripted(Vec::new(), cluster.clone());
     options.faults.changes = changes.into();
@@ -320,7 +320,7 @@ impl Run {
 
     /// Creates a run that continues after `done`, the first part of a recording. Messages that are
     /// only delivered in the remaining part, `left`, are still in flight.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn going_on(options: RunOptions, subject: Subject<'_>, (done, left): (&[Entry], &[Entry])) -> Self {
         let mut player = Player::for_recording(&options.tank, subject.brief(), Keep::default());
         // Entries that can no longer be carried out are skipped, as in `play`.
@@ -342,7 +342,7 @@ impl Run {
     }
 
     /// Derives all subsequent choices, including fault injection, from the given seed.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn reseed(&mut self, seed: u64) {
         self.cluster.reseed(seed);
         self.injector.plan_anew(&self.options.faults, &self.cluster, Choices::new(Random::new(seed)));

@@ -89,7 +89,7 @@ impl RunOptions {
 
     /// Builds a configuration from the chosen amounts, omitting anything the implementation does
     /// not support.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn supported(
         mut chosen: ChosenAmounts,
         model: &FaultModel,
@@ -146,7 +146,7 @@ impl RunOptions {
 
     /// Builds a configuration from the chosen amounts. Per-server and per-client values are chosen
     /// here.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn of(chosen: &ChosenAmounts, program: &str, choices: &mut Choices) -> Self {
         let chosen = &if chosen.short_terms == 0 { chosen.clone() } else { without_timing(chosen) };
         let (learners, spares) = if chosen.changes == 0 { (0, 0) } else { (chosen.learners, chosen.spares) };
@@ -187,7 +187,7 @@ impl FaultModel {
     /// Returns `true` if the model enables the faults that short terms rely on (partitions, pauses,
     /// delayed messages and clock drift), and does not require every run to have a feature that
     /// short terms omit.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn allows_short_terms(&self) -> bool {
         let needed = [&self.partitions, &self.pauses, &self.holds, &self.drift_ppm];
         let left_out = [

@@ -84,7 +84,7 @@ pub struct Player {
     /// Whether the script has [manual scheduling](ScenarioCluster::by_hand).
     is_manual: bool,
     /// Whether a step that finds no message fails without listing the mailboxes.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub is_brief: bool,
     /// With more events, the servers send messages without end.
     most_events: u64,
@@ -131,7 +131,7 @@ impl Player {
     }
 
     /// A player for a [recording](Self::repeat). Its servers are off.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn for_recording(options: &ClusterOptions, subject: Subject<'_>, keep: Keep) -> Self {
         let Subject { programs, recorder, checks } = subject;
         Self::of(Cluster::listed(recorder, options.clone(), programs, checks, keep), true)
@@ -167,13 +167,13 @@ impl Player {
     }
 
     /// The seed of the recovery phase, if one follows now.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn recovery(&self) -> Option<u64> {
         self.recovery
     }
 
     /// Gives the next event the number that it had in a recording.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn renumber(&mut self, event: u64) {
         self.cluster.renumber(event);
     }
@@ -199,7 +199,7 @@ impl Player {
 
     /// Lets the cluster count as [spinning](Cluster::is_spinning) after this many events at one instant. The caller
     /// has to ask after each step, and to lift the limit before a recovery phase.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn limit_events_at_once(&mut self, most: u64) {
         self.cluster.limit_events_at_once(most);
     }
@@ -278,7 +278,7 @@ impl Player {
     }
 
     /// Whether a step moves the clock of one server alone.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn moves_one_clock(&self, step: &Step) -> bool {
         match step {
             Step::Wake(server) => !matches!(self.scene().clock_to_timer(*server), Ok(None)),

@@ -51,7 +51,7 @@ fn equal<T: PartialEq>(actual: T, expected: T, instead: impl FnOnce(T) -> String
 
 impl<'a> Scene<'a> {
     /// A cluster before any step.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn of(cluster: &'a Cluster) -> Self {
         Self { cluster, last_crashed: None, refusal: None }
     }

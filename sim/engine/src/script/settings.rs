@@ -159,7 +159,7 @@ impl ScenarioCluster {
     }
 
     /// All settings as JSON.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn as_value(&self) -> Value {
         serde_json::to_value(self).expect("settings are names and plain values")
     }

@@ -53,7 +53,7 @@ pub fn violates(script: &Script, subject: Subject<'_>, check: &str) -> bool {
 }
 
 /// Runs a script, and returns the signature of its violation. Impossible steps are skipped.
-#[doc(hidden)]
+#[doc(hidden)] // Internal.
 pub fn signature_of(script: &Script, subject: Subject<'_>) -> Option<Signature> {
     match conclude(played(script, subject, Keep::default()), run::RECOVERY_LIMIT).verdict {
         Verdict::Fail(violation) => Some(Signature::of(&violation)),

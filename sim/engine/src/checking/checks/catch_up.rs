@@ -463,12 +463,12 @@ mod tests {
             panic!("the rule does not apply");
         };
         let rule = details.about.rule.expect("it breaks a rule");
-        assert_eq!(Consequence::on(&rule, &server), Consequence::Warning);
+        assert_eq!(server.consequence(&rule), Consequence::Warning);
         server.sends_chunks = true;
-        assert_eq!(Consequence::on(&rule, &server), Consequence::Failure);
+        assert_eq!(server.consequence(&rule), Consequence::Failure);
         server.sends_chunks = false;
         server.enforces.insert(rule.clone());
-        assert_eq!(Consequence::on(&rule, &server), Consequence::Failure);
+        assert_eq!(server.consequence(&rule), Consequence::Failure);
     }
 
     #[test]

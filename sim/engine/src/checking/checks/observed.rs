@@ -16,6 +16,7 @@ use crate::{
     checking::{
         audit::{Auditor, DurableState},
         members::Members,
+        rules::Consequence,
     },
     environment::{shared::Shared, time::Span},
 };
@@ -100,6 +101,16 @@ impl ObservedServer {
         self.enforces = declared.enforces.clone();
         self.has_chosen_configuration = declared.has_chosen_configuration;
         self.is_program = declared.is_program;
+    }
+
+    /// Returns what follows if this server breaks the rule.
+    pub(super) fn consequence<'r>(&self, rule: &'r str) -> Consequence<'r> {
+        // The limit of this rule was measured with the chunks of `Replica`. Others may retry for longer.
+        let only_warns = rule == "snapshot-needed" && !self.sends_chunks && !self.enforces.contains(rule);
+        match Consequence::of(rule, &self.semantics, &self.enforces) {
+            Consequence::Failure if only_warns => Consequence::Warning,
+            consequence => consequence,
+        }
     }
 
     /// A copy. `None` if an auditor cannot be copied.

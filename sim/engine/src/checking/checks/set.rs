@@ -34,7 +34,7 @@ struct Tolerated {
 impl Tolerated {
     /// Says what follows from a broken rule, and notes the rule unless the run fails.
     fn note<'r>(&mut self, rule: &'r str, server: &ObservedServer) -> Consequence<'r> {
-        let consequence = Consequence::on(rule, server);
+        let consequence = server.consequence(rule);
         match consequence {
             Consequence::Failure => (),
             Consequence::Warning => self.warnings.insert(rule),

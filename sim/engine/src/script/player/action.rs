@@ -27,7 +27,7 @@ impl Scene<'_> {
     }
 
     /// The action of a step that is a single action.
-    #[doc(hidden)]
+    #[doc(hidden)] // Internal.
     pub fn action(&self, step: &Step) -> Result<Action, Failure> {
         let id = |server: &Server| self.id(*server);
         let order = |server, control| Ok::<_, Failure>(Action::Order { server: id(server)?, control });
