@@ -69,7 +69,8 @@ pub use raft_core;
 pub use raft_wal::{Values, disk};
 pub use replica::{LOST_ENTRIES, Replica, WRITE_UNDER_WAY, branches, frame_command, unframe_command};
 pub use semantics::{
-    Acknowledgement, InForce, LastingFault, Links, OperatorMistake, RemovedServer, Semantics, Writes,
+    Acknowledgement, CommitQuorum, InForce, LastingFault, Links, OperatorMistake, RemovedServer, Semantics,
+    Writes,
 };
 pub use server::Server;
 pub use state_hasher::StateHasher;

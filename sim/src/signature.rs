@@ -24,6 +24,8 @@ impl Signature {
         // Within one build, the line identifies a crash better than its message does.
         Self(match &violation.about.panic {
             Some(panic) => StableSignature { at: Some(panic.place.clone()), message: None, ..stable },
+            // The kind of a failed expectation is its step, which shrinking rewrites.
+            None if violation.check == names::EXPECTATION => StableSignature { kind: None, ..stable },
             None => stable,
         })
     }

@@ -7,6 +7,7 @@
 use std::{collections::BTreeSet, fmt};
 
 use raft_core::{ConfChange, Configuration, Leave, Majority, MemberChange, NodeId, Transition};
+use wavetank_process::CommitQuorum;
 
 use crate::environment::order::inserted;
 
@@ -57,6 +58,14 @@ impl Members {
     /// configuration requires a majority of both the old and the new voters.
     pub fn is_quorum(&self, agrees: impl Fn(NodeId) -> bool) -> bool {
         self.halves().all(|half| half.len() < 2 * half.iter().filter(|id| agrees(**id)).count())
+    }
+
+    /// Like [`is_quorum`](Self::is_quorum), for a commit or a read with the declared quorum.
+    pub(crate) fn is_commit_quorum(&self, quorum: CommitQuorum, agrees: impl Fn(NodeId) -> bool) -> bool {
+        if quorum != CommitQuorum::Half {
+            return self.is_quorum(agrees);
+        }
+        self.halves().all(|half| half.len().max(1) <= 2 * half.iter().filter(|id| agrees(**id)).count())
     }
 
     /// How many voters agree, for each half: `3 of the 5 old voters n1 n2 n3 n4 n5, and only 1 of the 2 new

@@ -149,6 +149,11 @@ impl Cluster {
     /// Carries out the part of an action that the process concerned notices.
     fn follow(&mut self, action: Action, effect: Effect) -> Applied {
         let Some(id) = action.servers().first().copied() else { return Ok(effect) };
+        if let Action::Order { control: Control::Change(change), .. } = &action
+            && let Some(retired) = self.retired_server_added_by(change)
+        {
+            return Ok(Effect::Refused(format!("{retired} was removed, and ids are never reused")));
+        }
         let (server, world) = self.server(id)?;
         match action {
             Action::Start(_) => server.boot(world),
@@ -162,11 +167,14 @@ impl Cluster {
             Action::Order { control, .. } => {
                 let accepted = branches::accepted(&control);
                 server.refusal = None;
-                server.handle(world, Input::Control(control));
+                server.handle(world, Input::Control(control.clone()));
                 if let Some(reason) = server.refusal.take() {
                     return Ok(Effect::Refused(reason));
                 }
                 *world.branches.entry(accepted).or_default() += 1;
+                if let Control::Change(change) = &control {
+                    self.retire_removed(change);
+                }
             }
             _ => (),
         }

@@ -2,7 +2,7 @@
 
 use wavetank_process::{
     LastingFault,
-    raft_core::{ConfChange, NodeId},
+    raft_core::{ConfChange, MemberChange, NodeId},
 };
 
 use super::{Cluster, Status, server::SimulatedServer};
@@ -83,5 +83,33 @@ impl Cluster {
     pub(super) fn loses_quorum_by(&self, change: &ConfChange) -> bool {
         let after = self.latest_members().after(change);
         after.is_some_and(|members| !members.is_quorum(|id| !self.is_lost(id)))
+    }
+}
+
+/// Implementations that [never reuse ids](wavetank_process::Semantics::never_reuses_ids).
+impl Cluster {
+    /// Returns `true` if this server must not be added again.
+    pub(crate) fn is_retired(&self, id: NodeId) -> bool {
+        self.simulated.of(id).is_some_and(|server| server.is_retired)
+    }
+
+    /// Returns a retired server that this change would add, if any.
+    pub(super) fn retired_server_added_by(&self, change: &ConfChange) -> Option<NodeId> {
+        change.changes.iter().find_map(|step| match *step {
+            MemberChange::AddVoter(id) | MemberChange::AddLearner(id) => self.is_retired(id).then_some(id),
+            MemberChange::Remove(_) | MemberChange::Update(_) => None,
+        })
+    }
+
+    /// Retires the servers that an accepted change removes. An operator cannot know whether the change will
+    /// be committed, so the request is enough.
+    pub(super) fn retire_removed(&mut self, change: &ConfChange) {
+        for step in &change.changes {
+            if let MemberChange::Remove(id) = *step
+                && self.simulated.of(id).is_some_and(|server| server.declared.semantics.never_reuses_ids)
+            {
+                self.simulated[id].is_retired = true;
+            }
+        }
     }
 }

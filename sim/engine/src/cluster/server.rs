@@ -112,6 +112,8 @@ pub(super) struct SimulatedServer {
     /// process has got at this reading.
     inputs_at_clock: (LocalTime, u64),
     log_limit: log_limit::LogLimit,
+    /// Whether an operator has asked to remove this server, and its implementation never reuses ids.
+    pub(super) is_retired: bool,
     /// The files of the process. The process may read these files whenever it is called.
     files: Rc<RefCell<Files>>,
     /// An input that the process has not finished.
@@ -209,6 +211,7 @@ impl SimulatedServer {
             recorded_clock: LocalTime(0),
             inputs_at_clock: (LocalTime(0), 0),
             log_limit: log_limit::LogLimit::default(),
+            is_retired: false,
             files: Rc::default(),
             unfinished: None,
             interrupted: None,

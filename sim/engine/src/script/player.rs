@@ -231,7 +231,9 @@ impl Player {
                 EndpointName::Client(name) => client = Some(ClientId(name.0)),
             }
         }
-        self.cluster.unexpected(&servers, client, message)
+        let mut violation = self.cluster.unexpected(&servers, client, message);
+        violation.about.kind = Some(step.to_string().into());
+        violation
     }
 
     /// Whether a server has refused what the last step asked for.

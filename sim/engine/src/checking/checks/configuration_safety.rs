@@ -213,7 +213,8 @@ fn is_held_by_quorum(
         true => leader.written().map(|log| log.holds(index, entry)),
         false => server.durable().map(|log| log.holds(index, entry)),
     };
-    members.is_quorum(|id| cluster.iter().any(|server| server.id == id && disk(server) == Some(true)))
+    let holds = |id| cluster.iter().any(|server| server.id == id && disk(server) == Some(true));
+    members.is_commit_quorum(leader.semantics.commit_quorum, holds)
 }
 
 impl BuiltIn for ConfigurationSafety {

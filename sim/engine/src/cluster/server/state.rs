@@ -37,7 +37,7 @@ impl SimulatedServer {
             return Err(Unrecognised::Busy(self.id()));
         }
         (self.version(), self.boot.incarnation, self.recorded_clock, self.is_lost).hash(state);
-        (self.demanded_busy_ticks, self.lasting_fault).hash(state);
+        (self.demanded_busy_ticks, self.lasting_fault, self.is_retired).hash(state);
         (mem::discriminant(self.status()), self.disk.is_sound()).hash(state);
         let is_recognised = match &self.process {
             Some(process) if *self.status() == Status::Up => self.with_files(|| process.hash_state(state)),

@@ -240,7 +240,7 @@ struct Candidates {
     leader: NodeId,
     voters: Vec<NodeId>,
     learners: Vec<NodeId>,
-    /// The servers that may be added. Lost ones may not.
+    /// The servers that may be added. Lost and retired ones may not.
     strangers: Vec<NodeId>,
 }
 
@@ -253,7 +253,9 @@ impl Candidates {
             leader: cluster.servers()[leader].id,
             voters: ids(&|server| members.votes(server.id)),
             learners: ids(&|server| members.contains(server.id) && !members.votes(server.id)),
-            strangers: ids(&|server| !members.contains(server.id) && !cluster.is_lost(server.id)),
+            strangers: ids(&|server| {
+                !members.contains(server.id) && !cluster.is_lost(server.id) && !cluster.is_retired(server.id)
+            }),
         }
     }
 }

@@ -343,7 +343,8 @@ impl Run {
         let servers = self.cluster.servers();
         let leader = &servers[self.cluster.leader()?];
         let (leader, members) = (leader.id, leader.members());
-        let is_there = |id: &NodeId| *id != leader && !self.cluster.is_lost(*id);
+        let is_there =
+            |id: &NodeId| *id != leader && !self.cluster.is_lost(*id) && !self.cluster.is_retired(*id);
         let others = || servers.iter().map(|server| server.id).filter(is_there);
         let stranger = others().find(|id| !members.contains(*id));
         let server = stranger.or_else(|| others().next_back())?;
