@@ -39,6 +39,7 @@
 //! last arm `_ =>` and with `..` for further fields, and build such structs with
 //! `..Default::default()`, and a `raft_core::Config` with `..Config::new(id)`.
 
+mod precondition;
 mod files;
 mod play;
 mod search;

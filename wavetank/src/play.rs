@@ -12,9 +12,12 @@ use wavetank_sim::{
     script::{Condition, Failure, Instead, Played, Player, ScenarioCluster, Step},
 };
 
-use crate::files::{
-    mistake::{Cause, Mistake},
-    scenario::{Scenario, Scripted, given},
+use crate::{
+    files::{
+        mistake::{Cause, Mistake},
+        scenario::{Scenario, Scripted, given},
+    },
+    precondition::{self, Moment},
 };
 
 /// The result of playing a scenario.
@@ -67,12 +70,13 @@ pub(crate) fn play_warned(scenario: &Scenario, subject: Subject<'_>) -> (Outcome
 /// The verdict is inconclusive if the scenario is about promises, and the implementation does not say
 /// what its messages promise.
 ///
-/// If `then` has an expectation, that is the rule itself, and has to hold. No step is skipped then.
+/// If `then` has an expectation, that is the rule itself, and has to hold. No step is skipped then, nor if
+/// the scenario has `preconditions`. If one of those is not met in a run that passes, the verdict is an error.
 pub fn examine(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
     let is_expectation = |scripted: &Scripted| {
         matches!(scripted.step, Step::Expect(_) | Step::RunUntil { .. } | Step::RunAmong { .. })
     };
-    if scenario.then.iter().any(is_expectation) {
+    if scenario.then.iter().any(is_expectation) || !scenario.preconditions.is_empty() {
         return ask(scenario, subject).outcome;
     }
     let take = |player: &mut Player, _, scripted: &Scripted| set_the_scene(player, scripted);
@@ -116,13 +120,25 @@ pub(crate) struct Asked {
 /// Plays a question of the exam. Its `script` sets the scene, as in [`examine`], and `then` has the
 /// decisive steps. An expectation among these is the rule itself: the question fails if it does not hold.
 pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
-    let was_decisive = Cell::new(false);
+    // The number of the last event before the decisive steps, once they have begun.
+    let script_end = Cell::new(None);
     let unmet = Cell::new(None);
+    let wrong_state = RefCell::new(None);
+    let check_state = |moment, player: &Player| {
+        let mut preconditions = question.preconditions.iter().enumerate();
+        let found = preconditions.find_map(|(position, (precondition, _))| {
+            Some((position, precondition.unmet_at(moment, player)?))
+        });
+        wrong_state.replace_with(|earlier| earlier.take().or(found));
+    };
     let take = |player: &mut Player, position, scripted: &Scripted| {
         if position < question.script.len() {
             return set_the_scene(player, scripted);
         }
-        was_decisive.set(true);
+        if position == question.script.len() {
+            script_end.set(Some(player.cluster().events()));
+            check_state(Moment::Start, player);
+        }
         let played = match (take_in_question(player, scripted), &scripted.step) {
             // Time has passed, and all those messages have not led to the condition.
             (Err(Failure::Endless(why)), Step::RunUntil { .. }) if scripted.remark.is_empty() => {
@@ -144,8 +160,12 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
                 instead.clone().into_words()
             )));
         }
+        if position + 1 == question.script.len() + question.then.len() {
+            check_state(Moment::End, player);
+        }
         played
     };
+    let declared = subject.programs[0].declared();
     let (mut outcome, watched) = play_with(&question.as_one_script(), subject, &take);
     if let Ok(Verdict::Fail(violation)) = &mut outcome.verdict
         && violation.check == names::EXPECTATION
@@ -155,7 +175,15 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
         violation.message = unmet;
     }
     outcome.verdict = outcome.verdict.map(|verdict| watched.unless_blind(question, verdict));
-    Asked { outcome, warnings: watched.warnings, was_decisive: was_decisive.get() }
+    if let (Ok(Verdict::Pass), Some(script_end)) = (&outcome.verdict, script_end.get()) {
+        let preconditions = question.preconditions.iter().map(|(precondition, _)| precondition);
+        let missing = || precondition::missing_event(preconditions, &outcome.trace, script_end, &declared);
+        if let Some((position, why)) = wrong_state.take().or_else(missing) {
+            let (_, place) = question.preconditions[position];
+            outcome.verdict = Err(question.mistake(place, "this precondition was not met", why));
+        }
+    }
+    Asked { outcome, warnings: watched.warnings, was_decisive: script_end.get().is_some() }
 }
 
 fn awaits_convergence(step: &Step) -> bool {

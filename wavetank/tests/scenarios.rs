@@ -157,10 +157,14 @@ fn what_was_found_in_published_code_is_not_in_the_core() {
 }
 
 /// Questions about situations that the design of the core rules out.
-const NOT_REACHED: [&str; 3] = [
+const NOT_REACHED: [&str; 7] = [
     "candidate-outside-the-members-refused",
+    "entries-after-a-snapshot-dropped",
+    "late-snapshot-behind-the-commit-index",
     "leader-adopts-term-of-reply",
+    "read-confirmed-by-a-refusal",
     "removed-leader-confirms-its-own-read",
+    "snapshot-of-a-deposed-leader-taken",
 ];
 
 /// The core can do everything that the exam asks, and has none of the bugs.
@@ -175,6 +179,60 @@ fn the_exam_is_passed() {
         let verdict = scenario::examine(&scenario, Subject::new(&core())).verdict;
         let expected = (!NOT_REACHED.contains(&scenario.name())).then_some(&Verdict::Pass);
         assert_eq!(verdict.as_ref().ok(), expected, "{}: {verdict:?}", scenario.name());
+    }
+}
+
+/// Asks `raft-core` a question, and returns why it was not reached. Returns `None` if it passed.
+fn why_not_reached(question: &str) -> Option<String> {
+    let question = scenario::parse("question.ron", question).unwrap_or_else(|mistake| panic!("{mistake}"));
+    match scenario::examine(&question, Subject::new(&core())).verdict {
+        Ok(verdict) => {
+            assert_eq!(verdict, Verdict::Pass);
+            None
+        }
+        Err(mistake) => Some(mistake.expected().to_owned()),
+    }
+}
+
+#[test]
+fn a_question_is_not_reached_if_the_leader_steps_down_before_the_decisive_read() {
+    let question = include_str!("../exam/read-confirmed-by-a-minority.ron");
+    assert_eq!(why_not_reached(question), None);
+    let why = why_not_reached(&question.replace("check_quorum: false", "check_quorum: true"));
+    assert_eq!(why.as_deref(), Some("no request from c2 to n1 arrived while n1 was a leader"));
+}
+
+#[test]
+fn a_precondition_is_met_only_by_its_own_event_in_its_own_part_of_the_question() {
+    let question = |preconditions: &str| {
+        format!(
+            r#"Scenario(story: "A test.", cluster: (pre_vote: false), breaks: Liveness,
+            script: [elect(server: n1), settle, put(key: "x", value: "1"), settle_among([n1]), drop(to: n3)],
+            then: [settle_among([n1, n2]), redeliver(from: n1, to: n2, nth: 2), snapshot(n1)],
+            preconditions: [{preconditions}])"#
+        )
+    };
+    let pairs = [
+        ("at_start(waiting(c1))", "at_end(waiting(c1))"),
+        ("at_end(holds_log_of(n2, n1))", "at_start(holds_log_of(n2, n1))"),
+        ("longer_log(n1, n2)", "longer_log(n2, n3)"),
+        ("in_script(becomes(n1, leader))", "becomes(n1, leader)"),
+        ("at_any_time(becomes(n1, leader))", "at_any_time(becomes(n2, leader))"),
+        ("in_script(considers(n2, n1))", "in_script(considers(n2, n3))"),
+        ("appends(n2)", "appends(n3)"),
+        ("compacts_all(n1)", "compacts(n2)"),
+        ("appends(n2), compacts(n1)", "compacts(n1), appends(n2)"),
+        ("compacts(n1)", "compacts(n1), compacts(n1)"),
+        ("in_script(is_lost(message: append, to: n3))", "in_script(is_lost(message: snapshot, to: n3))"),
+        ("in_script(arrives(message: vote))", "in_script(arrives(message: vote_refusal))"),
+        ("in_script(arrives(message: election_request))", "in_script(arrives(message: pre_vote_request))"),
+        ("arrives(from: n2, role: leader)", "arrives(from: n2, role: follower)"),
+        ("arrives(to: n2, term: same)", "arrives(to: n2, term: earlier)"),
+        ("arrives(to: n2, sent_with: lower_commit)", "arrives(to: n1, sent_with: only_old_entries)"),
+    ];
+    for (met, unmet) in pairs {
+        assert_eq!(why_not_reached(&question(met)), None, "{met}");
+        assert!(why_not_reached(&question(unmet)).is_some(), "{unmet}");
     }
 }
 

@@ -93,10 +93,12 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "candidate-ignores-leader-of-own-term"
         "deposed-leader-ignores-its-successor"
         "leader-adopts-term-of-reply"
+        "lone-voter-waits-for-pre-votes"
         "pre-candidate-keeps-old-votes"
         "question-before-an-election-raises-the-term";
     "timers":
         "follower-never-campaigns"
+        "restarted-follower-never-campaigns"
         "election-never-repeated"
         "election-timeout-not-random"
         "election-timer-never-reset"
@@ -105,7 +107,6 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "timer-reset-by-a-deposed-leader"
         "deaf-leader-leads-on";
     "pre-votes":
-        "lone-voter-waits-for-pre-votes"
         "pre-vote-never-repeated"
         "pre-vote-uses-up-the-vote"
         "pre-vote-counted-as-a-vote"
@@ -114,6 +115,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "pre-vote-refused-after-a-vote"
         "isolated-server-raises-its-term"
         "pre-candidate-ignores-its-leader"
+        "former-pre-candidate-never-campaigns"
         "pre-vote-ignores-the-log"
         "pre-vote-compares-only-lengths"
         "pre-vote-forgets-the-snapshot"
@@ -123,7 +125,6 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "candidate-ignores-pre-vote-requests"
         "pre-candidate-never-learns-the-term"
         "pre-vote-of-an-earlier-term-ignored"
-        "non-voter-never-forgets-its-leader"
         "pre-vote-refused-to-a-new-member"
         "joint-pre-vote-needs-one-majority";
     "leadership transfers":
@@ -183,8 +184,12 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "vote-before-durable"
         "acknowledgement-before-durable"
         "term-forgotten-at-restart"
+        "term-alone-forgotten-at-restart"
         "vote-forgotten-at-restart"
+        "vote-for-the-last-server-forgotten"
+        "vote-alone-forgotten-at-restart"
         "log-forgotten-at-restart"
+        "entry-alone-forgotten-at-restart"
         "replaced-entries-return-at-restart"
         "whole-log-applied-after-a-restart"
         "truncated-tail-acknowledged"
@@ -201,6 +206,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "leader-outside-the-members-ignored"
         "candidate-outside-the-members-refused"
         "learner-refuses-its-vote"
+        "non-voter-never-forgets-its-leader"
         "learners-counted-for-a-commit"
         "commit-waits-for-learners"
         "votes-of-learners-counted"
@@ -254,6 +260,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "snapshot-reply-counts-for-the-whole-log"
         "snapshot-reply-counts-for-a-newer-one"
         "outdated-snapshot-accepted"
+        "late-snapshot-behind-the-commit-index"
         "entries-after-a-snapshot-dropped"
         "snapshot-skipped-for-long-stale-log"
         "snapshot-of-a-deposed-leader-taken"
@@ -285,6 +292,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "read-confirmed-by-a-refusal"
         "read-confirmed-by-old-reply"
         "read-joins-round-under-way"
+        "read-joins-round-after-transfer"
         "read-confirmed-in-an-earlier-term"
         "removed-leader-confirms-its-own-read"
         "read-confirmed-by-half-a-joint-configuration";
@@ -319,5 +327,12 @@ mod tests {
         let stems = files.iter().filter_map(|path| path.file_stem()?.to_str()).collect::<BTreeSet<_>>();
         assert_eq!(names().into_iter().collect::<BTreeSet<_>>(), stems);
         assert_eq!(questions(&[]).len(), stems.len());
+    }
+
+    #[test]
+    fn every_question_states_a_precondition() {
+        for question in questions(&[]) {
+            assert!(!question.scenario.preconditions.is_empty(), "{}", question.name());
+        }
     }
 }

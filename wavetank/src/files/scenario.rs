@@ -25,6 +25,7 @@ use super::{
     io,
     mistake::{Mistake, Place},
 };
+use crate::precondition::Precondition;
 
 /// A scenario that was read and validated.
 #[derive(Clone, Debug)]
@@ -42,6 +43,8 @@ pub struct Scenario {
     breaks: Option<(String, Place)>,
     pub(crate) script: Vec<Scripted>,
     pub(crate) then: Vec<Scripted>,
+    /// The states and events without which an exam question is not reached.
+    pub(crate) preconditions: Vec<(Precondition, Place)>,
     /// What can happen after the script, in an exhaustive search.
     may: Option<(May, Place)>,
     /// Whether `recover` changes the members.
@@ -81,6 +84,8 @@ struct ScenarioFile<'a> {
     script: Vec<&'a RawValue>,
     #[serde(default, borrow)]
     then: Vec<&'a RawValue>,
+    #[serde(default, borrow)]
+    preconditions: Vec<&'a RawValue>,
     #[serde(default, borrow)]
     may: Option<&'a RawValue>,
 }
@@ -278,6 +283,12 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
         let past = options.from_str(place.text(source)).map_err(|error| mistake(place, error))?;
         given.push((past, place));
     }
+    let mut preconditions = Vec::with_capacity(file.preconditions.len());
+    for raw in file.preconditions {
+        let (place, _) = Place::of(source, raw.get_ron());
+        let precondition = options.from_str(place.text(source)).map_err(|error| mistake(place, error))?;
+        preconditions.push((precondition, place));
+    }
     let scripted = |raw: &RawValue| {
         let (place, remark) = Place::of(source, raw.get_ron());
         let text = place.text(source);
@@ -310,6 +321,7 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
         breaks,
         script: script?,
         then: then?,
+        preconditions,
         may,
         recovers_with_changes: true,
         recovers_with_transfers: true,

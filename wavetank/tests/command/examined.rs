@@ -23,7 +23,7 @@ fn a_mistake_is_the_questions_own_also_if_a_related_check_finds_it() {
     print(json.dumps(answer), flush=True)"#;
     let program = sandbox.raft("raft.py", &[(ANSWERS, reads_at_once), ("\"confirms_answers\": True, ", "")]);
     let told = sandbox.wavetank(&["exam", &program, "--only", "read-before-the-first-commit"]).exited(1);
-    told.says("\n  FAILED         A new leader commits an entry before it answers reads (c2 ");
+    told.says("\n  FAILED         A new leader commits an entry before it serves reads (c2 ");
     told.says("\nFAILED  read-before-the-first-commit: the rule is: A new leader commits an entry")
         .says("invariant: all answers fit one order");
     assert!(!told.stdout.contains("another bug"), "{told:?}");
@@ -53,7 +53,8 @@ fn different_crashes_are_shown_each_and_their_questions_keep_their_rows() {
     let only = ["--only", "handover-never-given-up", "--only", "longer-log-of-an-older-term-wins"];
     let told = sandbox.wavetank(&[&["exam", &program, "--verbose"], &only[..]].concat()).exited(1);
     told.says(
-        "  stopped        No server votes for a longer log whose last term is older (by another bug: Panic)",
+        "  stopped        A server does not vote for a candidate whose log is longer but ends in an older term \
+         (by another bug: Panic)",
     );
     assert_eq!(told.stdout.matches("\n    it crashed at: ").count(), 2, "{told:?}");
 }
@@ -64,7 +65,7 @@ fn a_raft_that_elects_nobody_is_told_only_that() {
     let sandbox = Sandbox::with_python("elects-nobody");
     let never = ("self.random.randrange(self.election_ticks, 2 * self.election_ticks)", "10**9");
     let told = sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[never])]).exited(1);
-    told.says("\nFAILED  no-election: the rule is: A cluster without faults elects a leader\n")
+    told.says("\nFAILED  no-election: the rule is: A healthy cluster elects a leader\n")
         .says("0 passed, 1 failed");
     assert!(!told.stdout.contains("random runs"), "{told:?}");
 }
@@ -98,10 +99,10 @@ fn ending(told: &Told) -> &str {
 fn a_pass_has_a_line_for_each_chapter_unless_it_is_verbose() {
     let told = wavetank(&["exam", "--until", "0"]).exited(0);
     assert_fits(&told, 20);
-    told.says("\n  passed         the basics: 2 passed\n").says("\npassed: 204 questions: ");
+    told.says("\n  passed         the basics: 2 passed\n").says("\npassed: 212 questions: ");
     let verbose = wavetank(&["exam", "--only", "no-write", "--verbose"]).exited(0);
     assert!(!verbose.stdout.contains("(not reached: "), "{verbose:?}");
-    verbose.says("\nthe basics\n  passed         A leader commits a write, and answers its client\n");
+    verbose.says("\nthe basics\n  passed         A leader commits a write and replies to the client\n");
 }
 
 #[test]
@@ -130,7 +131,7 @@ fn a_broken_invariant_comes_last_and_a_question_without_its_premise_is_not_reach
     assert!(!told.stdout.contains("random runs"), "{told:?}");
     let refused = sandbox.wavetank(&["exam", &program, "--only", "timer-reset-by-a-refused-request"]);
     let legend = "\n(not reached: the Raft took another course than the question needs";
-    refused.exited(3).says("  not reached    A request that a server refuses").says(legend);
+    refused.exited(3).says("  not reached    A server does not reset its election timer").says(legend);
 }
 
 #[test]
@@ -143,7 +144,7 @@ fn a_failed_question_comes_after_random_runs_that_pass() {
         sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[keeps_timer]), "--until", "1s"]).exited(1);
     assert_fits(&told, 70);
     told.says(" random runs: ").says(" election timeouts after it voted for n1\n");
-    assert!(ending(&told).starts_with("FAILED: 204 questions: "), "{told:?}");
+    assert!(ending(&told).starts_with("FAILED: 212 questions: "), "{told:?}");
 }
 
 #[test]
@@ -161,7 +162,7 @@ fn a_failure_of_random_runs_comes_last_if_no_question_fails() {
     let has_run = |seeds| told.stdout.contains(&format!(" of {seeds} seeds failed; "));
     assert!((1..=64).any(has_run), "{told:?}");
     told.says("\n  FAILED         random runs: ").says(" violates Panic\n").says("AssertionError");
-    assert!(ending(&told).contains(" seeds failed; 204 questions: "), "{told:?}");
+    assert!(ending(&told).contains(" seeds failed; 212 questions: "), "{told:?}");
     assert!(ending(&told).contains("\nto see every event: wavetank run found/"), "{told:?}");
 }
 

@@ -135,6 +135,9 @@ fn the_examples_pass_the_exam() {
         let page = String::from_utf8_lossy(&output.stdout);
         assert!(output.status.success() && page.contains(" passed, 0 failed, "), "{page}");
         assert!(page.lines().count() <= 20, "{page}");
+        // Neither example has pre-votes, so it must not pass a question about them.
+        let pre_votes = page.lines().find(|line| line.contains(" pre-votes: ")).expect("there is a row");
+        assert!(!pre_votes.contains("passed"), "{page}");
     }
 }
 
@@ -149,8 +152,9 @@ fn the_raft_with_joint_consensus_passes_the_exam() {
     let output = wavetank.output().expect("the command is there");
     let page = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{page}");
-    // The one is `new-leader-stays-joint`: this Raft has ended its joint configuration by then.
-    assert!(page.contains(" passed, 0 failed, 1 not reached, 0 not supported"), "{page}");
+    // In `new-leader-stays-joint`, this Raft has already left its joint configuration. The other four need a
+    // leader that sends a snapshot without first probing the follower's log.
+    assert!(page.contains(" passed, 0 failed, 5 not reached, 0 not supported"), "{page}");
 }
 
 #[test]

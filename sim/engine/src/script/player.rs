@@ -221,6 +221,15 @@ impl Player {
         played
     }
 
+    /// Evaluates a condition without taking a step.
+    ///
+    /// # Errors
+    /// Returns an error that describes the actual state if the condition does not hold.
+    #[doc(hidden)]
+    pub fn evaluate(&self, condition: &Condition) -> Result<(), Instead> {
+        condition.evaluate(&self.scene())
+    }
+
     /// The violation for a step whose expectation does not hold. It is about the subjects of its condition.
     pub fn unexpected(&self, step: &Step, message: String) -> Violation {
         let mut servers = Vec::new();
