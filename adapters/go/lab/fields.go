@@ -1,11 +1,14 @@
 package lab
 
 import (
+	"encoding"
 	"fmt"
 	"reflect"
 	"regexp"
 	"slices"
 	"strings"
+
+	"wavetank/lab/gob"
 )
 
 // A field is a field of a struct, or of the structs within it.
@@ -14,6 +17,10 @@ type field struct {
 	name  string // with the names of the outer fields: log.entries
 	tag   string // the value of the key wavetank
 	value reflect.Value
+	// isLost says that gob does not send the field, because its name or an outer one is lower-case.
+	isLost bool
+	// isSelfEncoded says that an outer struct has its own encoding, which may send any field.
+	isSelfEncoded bool
 }
 
 // maxDepth bounds the search for fields.
@@ -30,6 +37,7 @@ func fieldsOf(root reflect.Value) []field {
 	entered := []reflect.Type{root.Type()}
 	for queue := []field{{value: root}}; len(queue) > 0; queue = queue[1:] {
 		outer := queue[0]
+		isSelfEncoded := outer.isSelfEncoded || encodesItself(outer.value.Type())
 		for i := range outer.value.NumField() {
 			declared := outer.value.Type().Field(i)
 			f := field{
@@ -37,6 +45,9 @@ func fieldsOf(root reflect.Value) []field {
 				name:  strings.TrimPrefix(outer.name+"."+declared.Name, "."),
 				tag:   declared.Tag.Get("wavetank"),
 				value: outer.value.Field(i),
+
+				isLost:        outer.isLost || !declared.IsExported() && !isSelfEncoded,
+				isSelfEncoded: isSelfEncoded,
 			}
 			found = append(found, f)
 			f.value = follow(f.value)
@@ -52,6 +63,17 @@ func fieldsOf(root reflect.Value) []field {
 		}
 	}
 	return found
+}
+
+// sentFields lists the fields of a message that reach the receiver.
+func sentFields(message reflect.Value) []field {
+	return slices.DeleteFunc(fieldsOf(message), func(f field) bool { return f.isLost })
+}
+
+func encodesItself(t reflect.Type) bool {
+	pointer := reflect.PointerTo(t)
+	return pointer.Implements(reflect.TypeFor[gob.GobEncoder]()) ||
+		pointer.Implements(reflect.TypeFor[encoding.BinaryMarshaler]())
 }
 
 func moduleOf(t reflect.Type) string {

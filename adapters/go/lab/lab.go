@@ -122,14 +122,19 @@ func (s Solution) make(env environment) (peer, reflect.Value, error) {
 	return made, applyCh, nil
 }
 
+// isHandler reports whether a method has the signature of an RPC handler.
+func isHandler(method reflect.Type) bool {
+	return method.NumIn() == 2 && method.In(1).Kind() == reflect.Pointer
+}
+
 // handle calls the handler of an RPC with encoded arguments, and returns the arguments and the reply.
 func handle(p peer, method string, encoded []byte) (args, reply reflect.Value) {
 	handler := reflect.ValueOf(p).MethodByName(method)
-	if !handler.IsValid() || handler.Type().NumIn() != 2 {
+	if !handler.IsValid() || !isHandler(handler.Type()) {
 		panic(fmt.Sprintf("the solution calls Raft.%s, which is not an RPC handler", method))
 	}
 	args = reflect.New(handler.Type().In(0))
-	wavetank.Decode(encoded, args.Interface())
+	labrpc.Unmarshall(encoded, args.Interface())
 	reply = reflect.New(handler.Type().In(1).Elem())
 	handler.Call([]reflect.Value{args.Elem(), reply})
 	return args, reply

@@ -50,6 +50,8 @@ type node struct {
 	leader     wavetank.ID
 	leaderTerm uint64 // the term in which it has heard from leader
 	proposing  token
+
+	warnings []string // those of labgob that it has printed
 }
 
 // A state is the persistent state of Figure 2, as the solution has it in memory.
@@ -169,6 +171,7 @@ func (n *node) wholeLog(s *state) ([]wavetank.Entry, error) {
 // Status implements [wavetank.Raft].
 func (n *node) Status() wavetank.Status {
 	defer busy.Reset()
+	n.printWarnings()
 	if n.peer == nil {
 		return wavetank.Status{Role: wavetank.Follower}
 	}
@@ -270,7 +273,7 @@ func (n *node) checkRecovery() {
 		return
 	}
 	n.isChecked = true
-	const advice = "Do persist and readPersist handle it, and does Make keep it?"
+	advice := "Do persist and readPersist handle it, and does Make keep it?" + describeWarnings(n.warnings)
 	s := n.inMemory()
 	if s.term < n.Term() {
 		n.Failf(checkRecovery, "after a restart it has term %d, but it had saved term %d. %s", s.term, n.Term(), advice)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"wavetank"
+	"wavetank/lab/labrpc"
 )
 
 // callTimeouts is how many election timeouts a call waits. The course's network also delivers
@@ -39,11 +40,11 @@ var (
 
 // call sends an RPC of the solution.
 func (n *node) call(to int, method string, args, reply any) bool {
-	r := request{Method: method, Args: wavetank.Encode(args)}
+	r := request{Method: method, Args: labrpc.Marshall(args)}
 	r.Covered = n.coverage.entriesOf(findSnapshot(r.Args))
-	fields := fieldsOf(reflect.ValueOf(args))
+	fields := sentFields(reflect.ValueOf(args))
 	m := &wavetank.Message{
-		Type: n.typeOf(method, fields),
+		Type: n.shape.typeOf(method, fields),
 		Term: n.termOf(fields),
 		Note: n.note(fields),
 		Data: wavetank.Encode(r),
@@ -60,7 +61,7 @@ func (n *node) call(to int, method string, args, reply any) bool {
 	if err != nil {
 		return false
 	}
-	wavetank.Decode(answer.Data, reply)
+	labrpc.Unmarshall(answer.Data, reply)
 	return true
 }
 
@@ -69,7 +70,7 @@ func (n *node) call(to int, method string, args, reply any) bool {
 func (n *node) isSurelyAppend(method string, args []field) bool {
 	isTerm := func(f field) bool { return termName.MatchString(f.lastName()) }
 	return appendName.MatchString(strings.ToLower(method)) &&
-		slices.ContainsFunc(args, n.holdsEntries) && slices.ContainsFunc(args, isTerm)
+		slices.ContainsFunc(args, n.shape.holdsEntries) && slices.ContainsFunc(args, isTerm)
 }
 
 // checkSender fails if the server cannot be the leader of the term of its AppendEntries. GetState
@@ -113,12 +114,12 @@ func (n *node) Serve(from wavetank.ID, m *wavetank.Message) *wavetank.Message {
 	}
 	args, result := handle(n.peer, r.Method, r.Args)
 
-	fields := fieldsOf(result)
+	fields := sentFields(result)
 	reply := &wavetank.Message{
 		Type: m.Type + "Reply",
 		Term: n.termInMemory(),
 		Note: n.note(fields),
-		Data: wavetank.Encode(result.Interface()),
+		Data: labrpc.Marshall(result.Interface()),
 	}
 	isCurrent := reply.Term == m.Term
 	succeeded, says := success(fields)
@@ -141,7 +142,7 @@ func (n *node) Serve(from wavetank.ID, m *wavetank.Message) *wavetank.Message {
 		}
 		// Only entries are acknowledged. Some solutions accept every heartbeat, and their
 		// leaders conclude nothing from it.
-		if last := n.lastPosition(fieldsOf(args)); succeeded && last != 0 {
+		if last := n.lastPosition(sentFields(args)); succeeded && last != 0 {
 			reply.Holds = last
 			reply.Term = m.Term
 		}
@@ -150,7 +151,7 @@ func (n *node) Serve(from wavetank.ID, m *wavetank.Message) *wavetank.Message {
 }
 
 // typeOf returns the paper's name of an RPC.
-func (n *node) typeOf(method string, args []field) string {
+func (s *shape) typeOf(method string, args []field) string {
 	name := strings.ToLower(method)
 	isPreVote := strings.Contains(name, "pre") || slices.ContainsFunc(args, func(f field) bool {
 		return strings.Contains(f.lastName(), "pre") && f.value.Kind() == reflect.Bool && f.value.Bool()
@@ -163,7 +164,7 @@ func (n *node) typeOf(method string, args []field) string {
 		return typeVote
 	case strings.Contains(name, "snap"):
 		return typeSnapshot
-	case strings.Contains(name, "append") || strings.Contains(name, "heart") || slices.ContainsFunc(args, n.holdsEntries):
+	case strings.Contains(name, "append") || strings.Contains(name, "heart") || slices.ContainsFunc(args, s.holdsEntries):
 		return typeAppend
 	}
 	return method
@@ -191,17 +192,17 @@ func success(reply []field) (succeeded, says bool) {
 }
 
 // holdsEntries reports whether a field of a message is a slice of the log's entries.
-func (n *node) holdsEntries(f field) bool {
-	if !n.shape.log.value.IsValid() {
+func (s *shape) holdsEntries(f field) bool {
+	if !s.log.value.IsValid() {
 		return false
 	}
-	element := follow(n.shape.log.value).Type().Elem()
+	element := follow(s.log.value).Type().Elem()
 	return f.value.Kind() == reflect.Slice && f.value.Type().Elem() == element
 }
 
 // lastPosition returns the position of the last entry of a request, or zero if it is unknown.
 func (n *node) lastPosition(args []field) uint64 {
-	at := slices.IndexFunc(args, n.holdsEntries)
+	at := slices.IndexFunc(args, n.shape.holdsEntries)
 	if at < 0 {
 		return 0
 	}
@@ -224,7 +225,7 @@ func (n *node) note(fields []field) map[string]any {
 			note[f.name] = number
 		} else if f.value.Kind() == reflect.Bool {
 			note[f.name] = f.value.Bool()
-		} else if n.holdsEntries(f) {
+		} else if n.shape.holdsEntries(f) {
 			note[f.name] = f.value.Len()
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"wavetank"
 	"wavetank/internal/bubble"
 	"wavetank/lab/busy"
+	"wavetank/lab/labrpc"
 )
 
 // A shape is what the trial has found out about a solution.
@@ -35,17 +35,17 @@ type shape struct {
 	savesNothing bool
 	// keepsLog says that its Snapshot does not shorten the log yet.
 	keepsLog bool
+	warnings []string // of labgob
 }
 
 func (s *shape) String() string {
 	const missing = "none yet"
 	text := fmt.Sprintf(`term: %s, vote: %s, log: %s, commit index: %s
-election timeout: about %v
-`, s.term.name, s.vote.name, cmp.Or(s.log.name, missing), cmp.Or(s.commit.name, missing), s.electionTimeout)
+election timeout: about %v`, s.term.name, s.vote.name, cmp.Or(s.log.name, missing), cmp.Or(s.commit.name, missing), s.electionTimeout)
 	if s.savesNothing {
-		text += "Your solution saves nothing yet, so it is tested without crashes and snapshots.\n"
+		text += "\nYour solution saves nothing yet, so it is tested without crashes and snapshots."
 	}
-	return text
+	return text + describeWarnings(s.warnings) + "\n"
 }
 
 // entries reads a slice or a map of the solution's entries.
@@ -98,6 +98,9 @@ func tryOut(solution Solution) (*shape, error) {
 		err := t.run(solution)
 		bubble.Wait()
 		busy.Reset()
+		if err == nil {
+			t.warnings = t.takeWarnings()
+		}
 		done <- err
 		<-never
 	})
@@ -156,10 +159,10 @@ func (t *trial) call(to int, method string, args, reply any) bool {
 		return false
 	}
 	t.calls = append(t.calls, bubble.ExactNow())
-	encoded := wavetank.Encode(args)
+	encoded := labrpc.Marshall(args)
 	time.Sleep(time.Millisecond)
 	_, result := handle(t.peers[to], method, encoded)
-	wavetank.Decode(wavetank.Encode(result.Interface()), reply)
+	labrpc.Unmarshall(labrpc.Marshall(result.Interface()), reply)
 	return true
 }
 

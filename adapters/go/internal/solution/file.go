@@ -197,11 +197,7 @@ func (f *file) rewrite(resolve func(string) (string, error)) (string, error) {
 		case *ast.ImportSpec:
 			resolved, err := resolve(pathOf(node))
 			failure = cmp.Or(failure, err)
-			text := strconv.Quote(resolved)
-			if pathOf(node) == "encoding/gob" && node.Name == nil {
-				text = "gob " + text
-			}
-			edits = append(edits, edit{node.Path.Pos(), node.Path.End(), text})
+			edits = append(edits, edit{node.Path.Pos(), node.Path.End(), strconv.Quote(resolved)})
 		case *ast.ForStmt:
 			if node.Post == nil {
 				edits = append(edits, edit{node.Body.Lbrace, node.Body.Lbrace + 1, "{ wavetankbusy.Round();"})

@@ -229,7 +229,7 @@ func (c *copier) copyFile(f *file, target string) error {
 // resolve returns what the copy imports in the place of a path that a file in a folder imports.
 func (c *copier) resolve(importPath, folder string) (string, error) {
 	if importPath == "encoding/gob" {
-		return replacements["labgob"], nil
+		return "wavetank/lab/gob", nil
 	}
 	if replacement, ok := replacements[path.Base(importPath)]; ok {
 		return replacement, nil

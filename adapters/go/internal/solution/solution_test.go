@@ -39,7 +39,7 @@ func TestCopy(t *testing.T) {
 		t.Errorf("the arguments %v do not keep the old meaning of loops", args)
 	}
 	tests := []struct{ file, has, lacks string }{
-		{"0/raft/raft.go", `gob "wavetank/lab/labgob"; "wavetank/lab/labrpc"; "solution/1/notes"`, "6.824"},
+		{"0/raft/raft.go", `("wavetank/lab/gob"; "wavetank/lab/labrpc"; "solution/1/notes"`, "6.824"},
 		{"0/raft/raft.go", "for config > 0 { wavetankbusy.Round();", "encoding/gob"},
 		{"0/raft/config.go", "import \"math\"\n\n\nfunc larger", "testing"},
 		{"0/raft/persister.go", "//line " + filepath.Join(from, "src/raft/persister.go"), "Persister"},

@@ -1,23 +1,23 @@
-// Package labgob takes the place of the course's package of this name, and of encoding/gob, whose
-// bytes differ between processes. See package codec.
+// Package labgob replaces the course's package of this name. Like that one, it wraps gob, and warns
+// about the two ways in which gob loses data silently.
 package labgob
 
 import (
 	"io"
 	"reflect"
 
-	"wavetank/internal/codec"
+	"wavetank/lab/gob"
+	"wavetank/lab/internal/warning"
 )
 
 // An Encoder writes values.
 type Encoder struct {
-	to io.Writer
+	gob *gob.Encoder
 }
 
 // A Decoder reads values.
 type Decoder struct {
-	from   io.Reader
-	unread []byte
+	gob *gob.Decoder
 }
 
 // LabEncoder is the course's name of [Encoder].
@@ -27,36 +27,37 @@ type LabEncoder = Encoder
 type LabDecoder = Decoder
 
 // NewEncoder returns an encoder that writes to w.
-func NewEncoder(w io.Writer) *Encoder { return &Encoder{to: w} }
+func NewEncoder(w io.Writer) *Encoder { return &Encoder{gob.NewEncoder(w)} }
 
-// NewDecoder returns a decoder that reads all of r.
-func NewDecoder(r io.Reader) *Decoder { return &Decoder{from: r} }
+// NewDecoder returns a decoder that reads from r.
+func NewDecoder(r io.Reader) *Decoder { return &Decoder{gob.NewDecoder(r)} }
 
 // Register lets interfaces hold values of this value's type.
-func Register(value any) { codec.Register(value) }
-
-// RegisterName is [Register]. The name is not needed.
-func RegisterName(_ string, value any) { codec.Register(value) }
-
-// Encode writes a value.
-func (e *Encoder) Encode(value any) error {
-	data, err := codec.Append(nil, value)
-	if err != nil {
-		return err
-	}
-	_, err = e.to.Write(data)
-	return err
+func Register(value any) {
+	warning.CheckFields(reflect.TypeOf(value))
+	gob.Register(value)
 }
 
+// RegisterName is [Register] with a name for the type.
+func RegisterName(name string, value any) {
+	warning.CheckFields(reflect.TypeOf(value))
+	gob.RegisterName(name, value)
+}
+
+// Encode writes a value.
+func (e *Encoder) Encode(value any) error { return e.EncodeValue(reflect.ValueOf(value)) }
+
 // EncodeValue writes the value that v holds.
-func (e *Encoder) EncodeValue(v reflect.Value) error { return e.Encode(v.Interface()) }
+func (e *Encoder) EncodeValue(v reflect.Value) error {
+	// As in the course, nil causes a panic.
+	warning.CheckFields(v.Type())
+	return e.gob.EncodeValue(v)
+}
 
 // Decode reads the next value through a pointer.
 func (d *Decoder) Decode(pointer any) error {
-	more, err := io.ReadAll(d.from)
-	if err != nil {
-		return err
-	}
-	d.unread, err = codec.Read(append(d.unread, more...), pointer)
-	return err
+	v := reflect.ValueOf(pointer)
+	warning.CheckFields(v.Type())
+	warning.CheckTarget(v)
+	return d.gob.Decode(pointer)
 }

@@ -1,5 +1,20 @@
-// Package labrpc takes the place of the course's package of this name.
+// Package labrpc takes the place of the course's package of this name. It lacks the simulated
+// network, which only the course's tester uses.
 package labrpc
+
+import (
+	"bytes"
+	"fmt"
+
+	"wavetank/lab/labgob"
+)
+
+// The delays of the course's network, in milliseconds.
+const (
+	SHORTDELAY = 27
+	LONGDELAY  = 7000
+	MAXDELAY   = LONGDELAY + 100
+)
 
 // A ClientEnd is the connection to one peer.
 type ClientEnd struct {
@@ -14,4 +29,20 @@ func NewClientEnd(call func(method string, args, reply any) bool) *ClientEnd {
 // Call calls a method such as "Raft.RequestVote", and reports whether a reply has come.
 func (e *ClientEnd) Call(method string, args, reply any) bool {
 	return e.call(method, args, reply)
+}
+
+// Marshall encodes the arguments or the reply of an RPC. It panics if gob cannot encode them.
+func Marshall(value any) []byte {
+	var data bytes.Buffer
+	if err := labgob.NewEncoder(&data).Encode(value); err != nil {
+		panic(fmt.Errorf("labrpc cannot encode %T: %w", value, err))
+	}
+	return data.Bytes()
+}
+
+// Unmarshall decodes the result of [Marshall] through a pointer. It panics if gob cannot do that.
+func Unmarshall(data []byte, pointer any) {
+	if err := labgob.NewDecoder(bytes.NewReader(data)).Decode(pointer); err != nil {
+		panic(fmt.Errorf("labrpc cannot decode into %T: %w", pointer, err))
+	}
 }

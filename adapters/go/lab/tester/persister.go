@@ -52,3 +52,6 @@ func (p *Persister) SnapshotSize() int { return len(p.snapshot) }
 func (p *Persister) Copy() *Persister {
 	return &Persister{raftstate: p.raftstate, snapshot: p.snapshot}
 }
+
+// Checkpoint is the name of Copy since 2026.
+func (p *Persister) Checkpoint() *Persister { return p.Copy() }
