@@ -94,7 +94,12 @@ type environment struct {
 func (s Solution) make(env environment) (peer, reflect.Value, error) {
 	function := reflect.ValueOf(s.Make)
 	t := function.Type()
-	if t.NumIn() != 4 || t.NumOut() != 1 || t.In(2).Kind() != reflect.Pointer || t.In(3).Kind() != reflect.Chan {
+	// The course's tester passes nothing to a variadic parameter.
+	required := t.NumIn()
+	if t.IsVariadic() {
+		required--
+	}
+	if required != 4 || t.NumOut() != 1 || t.In(2).Kind() != reflect.Pointer || t.In(3).Kind() != reflect.Chan {
 		return nil, reflect.Value{}, fmt.Errorf("Make has the type %s, which is not the lab's", t)
 	}
 	var ends []*labrpc.ClientEnd

@@ -62,6 +62,7 @@ type state struct {
 }
 
 func newNode(s *wavetank.Server, solution Solution, shape *shape) *node {
+	s.SetTerm(max(s.Term(), shape.shownTerm(shape.firstTerm)), s.Vote())
 	n := &node{Server: s, solution: solution, shape: shape, startTerm: s.Term(), proposing: newToken()}
 	n.service.taking = newToken()
 	saved := findSnapshot(s.Get(keySnapshot))
@@ -79,7 +80,7 @@ func newNode(s *wavetank.Server, solution Solution, shape *shape) *node {
 // awaitPeer returns when Make has returned.
 func (n *node) awaitPeer() {
 	n.once.Do(func() {
-		if n.Get(keyState) == nil && n.Term() != 0 {
+		if n.Get(keyState) == nil && n.Term() != n.firstTerm() {
 			n.Fatalf("a solution of the lab can start only from a state that it has saved itself")
 		}
 		savedInMake := false
@@ -129,6 +130,19 @@ func (n *node) savedSnapshot() snapshot {
 	return n.coverage.whole(findSnapshot(n.Get(keySnapshot)))
 }
 
+// latestSnapshot returns the saved snapshot, or a later one that the service has taken. A solution
+// may shorten its log immediately, and save both with its next write.
+func (n *node) latestSnapshot() snapshot {
+	saved := n.savedSnapshot()
+	if taken := n.coverage.whole(n.service.taken); saved.Position < taken.Position {
+		return taken
+	}
+	return saved
+}
+
+// firstTerm returns the term of a new server.
+func (n *node) firstTerm() uint64 { return n.shape.shownTerm(n.shape.firstTerm) }
+
 func (n *node) read(f field) reflect.Value {
 	return f.in(reflect.ValueOf(n.peer))
 }
@@ -138,7 +152,7 @@ func (n *node) termInMemory() uint64 {
 		return n.Term()
 	}
 	term, _ := integer(n.read(n.shape.term))
-	return uint64(max(0, term-n.shape.firstTerm))
+	return n.shape.shownTerm(term)
 }
 
 func (n *node) commitInMemory() uint64 {
@@ -150,20 +164,30 @@ func (n *node) commitInMemory() uint64 {
 	return uint64(max(0, commit))
 }
 
-func (n *node) inMemory() *state {
+func (n *node) inMemory() *state { return n.inMemoryAfter(n.savedSnapshot()) }
+
+// inMemoryAfter reads the state of a solution whose log follows this snapshot.
+func (n *node) inMemoryAfter(last snapshot) *state {
 	s := &state{term: n.termInMemory(), held: n.shape.entries(n.read(n.shape.log))}
 	// Whichever term a dummy entry has, it must not be taken for a no-op.
-	if n.shape.keepsDummy && n.savedSnapshot().Position != 0 && len(s.held) > 0 && s.held[0].position == 0 {
+	if n.shape.keepsDummy && last.Position != 0 && len(s.held) > 0 && s.held[0].position == 0 {
 		s.held[0] = entry{}
 	}
-	n.coverage.compare(n.savedSnapshot(), s.held)
+	n.coverage.compare(last, s.held)
 	// Before the first term, the vote may have Go's zero value.
-	if vote, ok := integer(n.read(n.shape.vote)); ok && s.term != 0 {
+	if vote, ok := integer(n.read(n.shape.vote)); ok && s.term > n.firstTerm() {
 		s.vote = n.idOf(vote - n.shape.voteOffset)
 	}
 	return s
 }
 
+// logInMemory returns the whole log that the solution works with, saved or not.
+func (n *node) logInMemory() ([]wavetank.Entry, error) {
+	held := n.inMemoryAfter(n.latestSnapshot()).held
+	return wholeLog(n.coverage.committed, n.latestSnapshot(), held, n.shape.hasNoOps)
+}
+
+// wholeLog returns the log that this state and the saved snapshot make up.
 func (n *node) wholeLog(s *state) ([]wavetank.Entry, error) {
 	return wholeLog(n.coverage.committed, n.savedSnapshot(), s.held, n.shape.hasNoOps)
 }
@@ -242,7 +266,7 @@ func (n *node) askRole() {
 		term, leads := n.peer.GetState()
 		n.leads = leads
 		if leads {
-			n.ledTerm = uint64(int64(term) - n.shape.firstTerm)
+			n.ledTerm = n.shape.shownTerm(int64(term))
 		}
 		n.asking = time.Time{}
 	})
@@ -263,6 +287,9 @@ func (n *node) showSaved() {
 	n.ReplaceLog(0, log...)
 	if whole := n.savedSnapshot(); whole != findSnapshot(n.Get(keySnapshot)) {
 		n.Put(keyWhole, whole.bytes())
+	}
+	if n.service.taken.Position <= n.savedSnapshot().Position {
+		n.service.taken = snapshot{}
 	}
 	n.unshown = nil
 }

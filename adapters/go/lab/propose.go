@@ -53,7 +53,7 @@ func (n *node) awaitLock() (leads bool) {
 
 // nextPosition returns the position that a command would get now.
 func (n *node) nextPosition() (uint64, error) {
-	log, err := n.wholeLog(n.inMemory())
+	log, err := n.logInMemory()
 	return uint64(len(log) + 1), err
 }
 

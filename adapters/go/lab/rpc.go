@@ -35,7 +35,6 @@ var (
 	termName     = regexp.MustCompile(`^(cur|curr|current|leaders?|candidates?|sender|my)?term(id|num)?$`)
 	appendName   = regexp.MustCompile(`append(entry|entries)?(handler|rpc)?$`)
 	lastTermName = regexp.MustCompile(`^lastincluded?term$`)
-	successName  = regexp.MustCompile(`grant|^(is|has)?(succ|ok$|agree|accept|voted?$|votefor)`)
 )
 
 // call sends an RPC of the solution.
@@ -80,7 +79,7 @@ func (n *node) checkSender(term uint64) {
 	if !hasCampaigned {
 		n.Failf(checkLeader, "it sends AppendEntries with term %d, but was no candidate in that term. "+
 			"Does it check its role again after it has released the lock?\nsent in %v",
-			int64(term)+n.shape.firstTerm, callers())
+			int64(term)+n.shape.termOffset(), callers())
 	}
 }
 
@@ -93,7 +92,7 @@ func (n *node) checkSnapshotTerm(sent snapshot, args []field) {
 	}
 	for _, f := range args {
 		term, ok := integer(f.value)
-		if want := int64(sent.Term) + n.shape.firstTerm; ok && lastTermName.MatchString(f.lastName()) && term != want {
+		if want := int64(sent.Term) + n.shape.termOffset(); ok && lastTermName.MatchString(f.lastName()) && term != want {
 			n.Failf(checkSnapshot, "it sends a snapshot with %s %d, but its last entry, at index %d, has term %d\n"+
 				"sent in %v", f.name, term, sent.CommandIndex, want, callers())
 		}
@@ -105,9 +104,9 @@ func (n *node) Serve(from wavetank.ID, m *wavetank.Message) *wavetank.Message {
 	n.awaitPeer()
 	var r request
 	wavetank.Decode(m.Data, &r)
-	// A snapshot that only has more no-ops than the saved one may be refused. The log will show that.
+	// A snapshot that only has more no-ops than its own may be refused. The log will show that.
 	sent := findSnapshot(r.Args)
-	if len(r.Covered) > 0 && sent.CommandIndex == n.savedSnapshot().CommandIndex {
+	if len(r.Covered) > 0 && sent.CommandIndex == n.latestSnapshot().CommandIndex {
 		n.coverage.offer(sent, r.Covered, uint64(len(r.Covered)))
 	} else {
 		n.coverage.learn(sent, r.Covered)
@@ -140,14 +139,22 @@ func (n *node) Serve(from wavetank.ID, m *wavetank.Message) *wavetank.Message {
 			n.leader = from
 			n.leaderTerm = m.Term
 		}
-		// Only entries are acknowledged. Some solutions accept every heartbeat, and their
-		// leaders conclude nothing from it.
-		if last := n.lastPosition(sentFields(args)); succeeded && last != 0 {
+		asked := sentFields(args)
+		holds := func(position uint64) bool { return isCurrent && n.holdsLast(n.shape.sentEntries(asked), position) }
+		// A refusal of an old request may have a match index, which is about a later leader's log.
+		if last := n.shape.acknowledged(asked, fields, holds); last != 0 && (succeeded || isCurrent) {
 			reply.Holds = last
 			reply.Term = m.Term
 		}
 	}
 	return reply
+}
+
+// holdsLast reports whether the log in memory has the last of these entries at this position.
+func (n *node) holdsLast(sent []entry, position uint64) bool {
+	log, err := n.logInMemory()
+	return err == nil && 0 < position && position <= uint64(len(log)) &&
+		int64(log[position-1].Term) == sent[len(sent)-1].term
 }
 
 // typeOf returns the paper's name of an RPC.
@@ -173,22 +180,10 @@ func (s *shape) typeOf(method string, args []field) string {
 func (n *node) termOf(args []field) uint64 {
 	for _, f := range args {
 		if term, ok := integer(f.value); ok && termName.MatchString(f.lastName()) {
-			return uint64(max(0, term-n.shape.firstTerm))
+			return n.shape.shownTerm(term)
 		}
 	}
 	return n.termInMemory()
-}
-
-// success returns the flag by which a reply grants a vote or accepts entries, if it has one.
-func success(reply []field) (succeeded, says bool) {
-	for _, f := range reply {
-		if f.value.Kind() == reflect.Bool && successName.MatchString(f.lastName()) {
-			// With several flags, one may only say that the request has arrived.
-			succeeded = f.value.Bool() && (succeeded || !says)
-			says = true
-		}
-	}
-	return succeeded, says
 }
 
 // holdsEntries reports whether a field of a message is a slice of the log's entries.
@@ -198,23 +193,6 @@ func (s *shape) holdsEntries(f field) bool {
 	}
 	element := follow(s.log.value).Type().Elem()
 	return f.value.Kind() == reflect.Slice && f.value.Type().Elem() == element
-}
-
-// lastPosition returns the position of the last entry of a request, or zero if it is unknown.
-func (n *node) lastPosition(args []field) uint64 {
-	at := slices.IndexFunc(args, n.shape.holdsEntries)
-	if at < 0 {
-		return 0
-	}
-	var last uint64
-	for _, e := range n.shape.entries(args[at].value) {
-		if e.position != 0 {
-			last = e.position
-		} else if last != 0 {
-			last++
-		}
-	}
-	return last
 }
 
 // note returns the numbers and flags of a message, under the solution's names, for traces.

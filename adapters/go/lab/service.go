@@ -16,6 +16,8 @@ type service struct {
 	unchecked []entry
 	// last is where the last command was applied, unless a snapshot was applied since. It has no term.
 	last snapshot
+	// taken is the last snapshot that the solution was given, until it has saved it.
+	taken snapshot
 	// wanted is the position at which the next snapshot is due, because an operator has asked for it.
 	wanted uint64
 	// taking keeps the calls of Snapshot and CondInstallSnapshot in order.
@@ -81,7 +83,7 @@ func (n *node) TakeSnapshot() error {
 	if position == 0 {
 		return errors.New("no command is committed")
 	}
-	if position <= n.savedSnapshot().Position {
+	if position <= n.latestSnapshot().Position {
 		return nil
 	}
 	// Many solutions send on applyCh only when a timer fires.
@@ -104,7 +106,7 @@ func (n *node) takeSnapshot() {
 		return
 	}
 	taker, ok := n.peer.(interface{ Snapshot(int, []byte) })
-	log, err := n.wholeLog(n.inMemory())
+	log, err := n.logInMemory()
 	// What is wrong with the log is reported when it is saved, or by checkApplied.
 	if !ok || err != nil || uint64(len(log)) < position {
 		return
@@ -112,6 +114,7 @@ func (n *node) takeSnapshot() {
 	taken := snapshot{index, position, log[position-1].Term}
 	n.coverage.offer(taken, log, n.commitInMemory())
 	n.Reached(momentSnapshotTaken)
+	n.service.taken = taken
 	taker.Snapshot(int(index), taken.bytes())
 }
 

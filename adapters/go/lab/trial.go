@@ -17,7 +17,7 @@ import (
 type shape struct {
 	term, vote, log, commit field
 	entry                   entryShape
-	// firstTerm is the solution's number for term 0.
+	// firstTerm is the solution's term before the first election.
 	firstTerm int64
 	// voteOffset is what the solution adds to the number of the server that it votes for.
 	voteOffset int64
@@ -35,13 +35,43 @@ type shape struct {
 	savesNothing bool
 	// keepsLog says that its Snapshot does not shorten the log yet.
 	keepsLog bool
+
+	matchFields []matchField
+	// hasUnreadableReplies says that it is unknown what its replies to AppendEntries acknowledge.
+	hasUnreadableReplies bool
+
 	warnings []string // of labgob
 }
+
+// maxFirstTerm is the highest term with which wavetank lets a new server start.
+const maxFirstTerm = 1
+
+// termOffset is the solution's number of a term minus wavetank's. It is zero whenever possible, so
+// that reports show the solution's numbers.
+func (s *shape) termOffset() int64 {
+	return s.firstTerm - min(max(0, s.firstTerm), maxFirstTerm)
+}
+
+// shownTerm returns wavetank's number for a term of the solution.
+func (s *shape) shownTerm(term int64) uint64 { return uint64(max(0, term-s.termOffset())) }
+
+// indexOffset is the solution's index of an entry minus its position.
+func (s *shape) indexOffset() int64 { return min(0, s.commitOffset) }
 
 func (s *shape) String() string {
 	const missing = "none yet"
 	text := fmt.Sprintf(`term: %s, vote: %s, log: %s, commit index: %s
 election timeout: about %v`, s.term.name, s.vote.name, cmp.Or(s.log.name, missing), cmp.Or(s.commit.name, missing), s.electionTimeout)
+	if s.termOffset() != 0 {
+		text += "\nYour terms begin at " + fmt.Sprint(s.firstTerm) + ". In reports, " + s.describeTerms() + "."
+	}
+	if s.indexOffset() != 0 {
+		text += "\nYour log begins at index 0. In reports, " + describeIndexes + "."
+	}
+	if s.hasUnreadableReplies {
+		text += "\nYour replies to AppendEntries are not checked: no field for success was recognised. " +
+			"Tag a bool with `wavetank:\"success\"`, or an index with `wavetank:\"match\"`."
+	}
 	if s.savesNothing {
 		text += "\nYour solution saves nothing yet, so it is tested without crashes and snapshots."
 	}
@@ -53,8 +83,9 @@ func (s *shape) entries(container reflect.Value) []entry {
 	var all []entry
 	for _, element := range elements(container) {
 		var e entry
-		if term, ok := integer(s.entry.term.in(element)); ok {
-			e.term = max(0, term-s.firstTerm)
+		// Only a dummy entry can be from before the first election.
+		if term, ok := integer(s.entry.term.in(element)); ok && term > s.firstTerm {
+			e.term = term - s.termOffset()
 		}
 		e.position, e.command = unlabel(s.entry.command.in(element))
 		all = append(all, e)
@@ -65,6 +96,8 @@ func (s *shape) entries(container reflect.Value) []entry {
 const (
 	trialServers  = 3
 	trialCommands = 5
+	// batchedCommands is how many of them the leader has to send in one request: see replicate.
+	batchedCommands = 3
 	// trialPatience is how long the trial waits for anything.
 	trialPatience = 10 * time.Second
 	trialPoll     = 10 * time.Millisecond
@@ -84,6 +117,7 @@ type trial struct {
 	hasSaved  bool
 	applied   [trialServers]int64 // the last CommandIndex
 	calls     []time.Time         // when the calls began that reached a server
+	exchanges []exchange
 	shape
 }
 
@@ -161,7 +195,8 @@ func (t *trial) call(to int, method string, args, reply any) bool {
 	t.calls = append(t.calls, bubble.ExactNow())
 	encoded := labrpc.Marshall(args)
 	time.Sleep(time.Millisecond)
-	_, result := handle(t.peers[to], method, encoded)
+	received, result := handle(t.peers[to], method, encoded)
+	t.exchanges = append(t.exchanges, exchange{received, result})
 	labrpc.Unmarshall(labrpc.Marshall(result.Interface()), reply)
 	return true
 }
@@ -215,6 +250,13 @@ func (t *trial) replicate() {
 			continue
 		}
 		for i := range uint64(trialCommands) {
+			// The last commands are sent late and together. A match index in the reply then differs
+			// from the commit index, the old length of the log, and the number of entries.
+			if i == trialCommands-batchedCommands {
+				time.Sleep(2 * usualHeartbeat)
+				t.connected = false
+				time.AfterFunc(time.Millisecond, func() { t.connected = true })
+			}
 			t.peers[leader].Start(label(i+1, "trial"))
 		}
 		time.Sleep(time.Second)
@@ -274,6 +316,7 @@ func (t *trial) recognise() error {
 		t.commitOffset = commit - length
 	}
 	t.hasNoOps = length > trialCommands
+	t.recogniseReply(length)
 	if behavesAsCommit(t.commit) && t.applied[t.leader] > 0 && !t.savesNothing {
 		t.trySnapshot(uint64(length))
 	}

@@ -28,6 +28,25 @@ func TestLeaveRoomForHeartbeats(t *testing.T) {
 	}
 }
 
+func TestReportsExplainNumbersThatTheyCannotShow(t *testing.T) {
+	tests := []struct {
+		shape shape
+		want  string
+	}{
+		{shape{}, ""},
+		{shape{firstTerm: 1}, ""},
+		{shape{commitOffset: 1}, ""},
+		{shape{firstTerm: -1}, "t2 is your term 1"},
+		{shape{commitOffset: -1}, "index 1 is your index 0"},
+		{shape{firstTerm: 5, commitOffset: -1}, "index 1 is your index 0, and t2 is your term 6"},
+	}
+	for _, test := range tests {
+		if got := test.shape.vocabulary().Words["log"]; got != test.want {
+			t.Errorf("got %q, want %q", got, test.want)
+		}
+	}
+}
+
 // idle gives a struct the methods of a peer.
 type idle struct{}
 

@@ -68,11 +68,36 @@ func (s *shape) vocabulary() *wavetank.Vocabulary {
 		vocabulary.Words["durable"] = "what it has in memory, since it saves nothing yet"
 		delete(vocabulary.Words, "disk")
 	}
+	if s.termOffset() != 0 || s.indexOffset() != 0 {
+		// The state of a server always has this word.
+		vocabulary.Words["log"] = s.describeNumbers()
+	}
 	if s.commit.name == "" {
 		delete(vocabulary.Words, "commit")
 		delete(vocabulary.Words, "commits")
 	}
 	return vocabulary
+}
+
+// describeIndexes is for a solution whose first entry has index 0, which wavetank cannot show.
+const describeIndexes = "index 1 is your index 0"
+
+// describeTerms is for a solution with a first term that wavetank cannot show.
+func (s *shape) describeTerms() string {
+	const example = maxFirstTerm + 1
+	return fmt.Sprintf("t%d is your term %d", example, example+s.termOffset())
+}
+
+// describeNumbers says how the numbers in reports differ from the solution's.
+func (s *shape) describeNumbers() string {
+	var differences []string
+	if s.indexOffset() != 0 {
+		differences = append(differences, describeIndexes)
+	}
+	if s.termOffset() != 0 {
+		differences = append(differences, s.describeTerms())
+	}
+	return strings.Join(differences, ", and ")
 }
 
 // A stack is the calls that have led to one of the persister.

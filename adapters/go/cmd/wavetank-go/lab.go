@@ -49,14 +49,14 @@ func (b *builder) lab(args []string) error {
 	}
 
 	if *cached {
-		if err := describe(program, os.Stderr); err != nil {
+		if err := describe(program, from, os.Stderr); err != nil {
 			return err
 		}
 		fmt.Fprintln(os.Stderr)
 		fmt.Println(program)
 		return nil
 	}
-	if err := describe(program, os.Stdout); err != nil {
+	if err := describe(program, from, os.Stdout); err != nil {
 		return err
 	}
 	if !strings.Contains(*output, "/") {
@@ -174,8 +174,9 @@ func (b *builder) buildSolution(folder, program string, args []string) error {
 	return nil
 }
 
-// describe prints what a program of package lab has recognised in its solution.
-func describe(program string, to io.Writer) error {
+// describe prints what a program of package lab has recognised in the solution from this folder,
+// and what it leaves out.
+func describe(program, from string, to io.Writer) error {
 	command := exec.Command(program, "-describe")
 	// The solution's own log is of interest only if something is wrong.
 	var log strings.Builder
@@ -185,6 +186,9 @@ func describe(program string, to io.Writer) error {
 		const shownBytes = 3000
 		text := strings.TrimSpace(log.String())
 		return fmt.Errorf("a trial of this solution has failed (%w):\n%s", err, text[max(0, len(text)-shownBytes):])
+	}
+	if later := solution.LaterLabs(from); len(later) > 0 {
+		fmt.Fprintf(to, "Only your Raft is tested, not the later labs (%s).\n", strings.Join(later, ", "))
 	}
 	return nil
 }

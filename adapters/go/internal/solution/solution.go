@@ -73,7 +73,7 @@ func main() {
 }
 `
 
-var declaresMake = regexp.MustCompile(`(?m)^func Make\(\s*\w+ \[\]\*labrpc\.ClientEnd`)
+var declaresMake = regexp.MustCompile(`(?m)^func\s+Make\s*\([^)]*\.ClientEnd\b`)
 
 // find returns the folder of the package that has the lab's function Make.
 func find(root string) (string, error) {
@@ -88,12 +88,10 @@ func find(root string) (string, error) {
 		if err != nil || file == top {
 			return err
 		}
-		// Go ignores these names too. Editors keep old versions and locks under them.
-		isHidden := strings.HasPrefix(entry.Name(), ".") || strings.HasPrefix(entry.Name(), "_")
-		if isHidden && entry.IsDir() {
+		if isHidden(entry) && entry.IsDir() {
 			return fs.SkipDir
 		}
-		if isHidden || entry.IsDir() || filepath.Ext(file) != ".go" {
+		if isHidden(entry) || entry.IsDir() || filepath.Ext(file) != ".go" {
 			return nil
 		}
 		text, err := os.ReadFile(file)
@@ -106,11 +104,41 @@ func find(root string) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("looking for a solution: %w", err)
 	case len(folders) == 0:
-		return "", fmt.Errorf("no file below %s has the lab's function Make. Pass the folder src/raft or src/raft1", root)
+		return "", fmt.Errorf("no file below %s has the lab's function Make. Only the Raft is tested, "+
+			"not the later labs. Pass the folder src/raft or src/raft1", root)
 	case len(folders) > 1:
 		return "", fmt.Errorf("there are several solutions. Pass one of them:\n  %s", strings.Join(folders, "\n  "))
 	}
 	return folders[0], nil
+}
+
+// laterLab matches the course's folders for the services on top of Raft, in all years.
+var laterLab = regexp.MustCompile(`^(kvraft|shard(kv|ctrler|master))\d*$`)
+
+// LaterLabs returns the names of the folders below root that belong to the labs after Raft. The
+// copy has nothing of them.
+func LaterLabs(root string) []string {
+	var names []string
+	// Copy reports a folder that cannot be read.
+	_ = fs.WalkDir(os.DirFS(root), ".", func(_ string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil || !entry.IsDir() || entry.Name() == ".":
+			return nil
+		case isHidden(entry):
+			return fs.SkipDir
+		case laterLab.MatchString(entry.Name()):
+			names = append(names, entry.Name())
+			return fs.SkipDir
+		}
+		return nil
+	})
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// isHidden reports whether Go ignores this name. Editors keep old versions and locks under such names.
+func isHidden(entry fs.DirEntry) bool {
+	return strings.HasPrefix(entry.Name(), ".") || strings.HasPrefix(entry.Name(), "_")
 }
 
 type copier struct {

@@ -69,6 +69,38 @@ func TestFindIgnoresFilesOfEditors(t *testing.T) {
 	}
 }
 
+func TestFindAcceptsAnyFormOfMake(t *testing.T) {
+	for _, declaration := range []string{
+		"func Make (peers [] *labrpc.ClientEnd, me int)",
+		"func Make( // the ends\n\tpeers []*rpc.ClientEnd, options ...func(*Raft))",
+	} {
+		root := t.TempDir()
+		if err := os.WriteFile(filepath.Join(root, "raft.go"), []byte(declaration), 0o666); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := find(root); err != nil {
+			t.Errorf("%s: %v", declaration, err)
+		}
+	}
+}
+
+func TestLaterLabs(t *testing.T) {
+	root := t.TempDir()
+	files := maps.Clone(student)
+	for _, folder := range []string{"src/kvraft1/rsm", "src/shardkv1/shardctrler", "src/kvsrv1", ".old/kvraft"} {
+		files[folder+"/server.go"] = &fstest.MapFile{}
+	}
+	if err := os.CopyFS(root, files); err != nil {
+		t.Fatal(err)
+	}
+	if got := LaterLabs(root); !slices.Equal(got, []string{"kvraft1", "shardkv1"}) {
+		t.Errorf("in the checkout: got %v", got)
+	}
+	if got := LaterLabs(filepath.Join(root, "src/raft")); got != nil {
+		t.Errorf("in the folder of the Raft: got %v", got)
+	}
+}
+
 func TestCopyWithoutSolution(t *testing.T) {
 	if _, err := Copy(t.TempDir(), t.TempDir(), "../.."); err == nil || !strings.Contains(err.Error(), "Pass the folder") {
 		t.Errorf("got %v", err)
