@@ -47,6 +47,7 @@
 //! `match` with a `_ =>` arm, use `..` in struct patterns, and build such structs with
 //! `..Default::default()`. Build a `raft_core::Config` with `..Config::new(id)`.
 
+mod precondition;
 mod files;
 mod play;
 mod search;

@@ -26,6 +26,7 @@ use super::{
     io,
     mistake::{Mistake, Place},
 };
+use crate::precondition::Precondition;
 
 /// A parsed and validated scenario.
 #[derive(Clone, Debug)]
@@ -43,6 +44,8 @@ pub struct Scenario {
     breaks: Option<(String, Place)>,
     pub(crate) script: Vec<Scripted>,
     pub(crate) then: Vec<Scripted>,
+    /// The states and events without which an exam question is not reached.
+    pub(crate) preconditions: Vec<(Precondition, Place)>,
     /// What can happen after the script, in an exhaustive search.
     may: Option<(May, Place)>,
     /// Whether `recover` changes the members.
@@ -82,6 +85,8 @@ struct ScenarioFile<'a> {
     script: Vec<&'a RawValue>,
     #[serde(default, borrow)]
     then: Vec<&'a RawValue>,
+    #[serde(default, borrow)]
+    preconditions: Vec<&'a RawValue>,
     #[serde(default, borrow)]
     may: Option<&'a RawValue>,
 }
@@ -280,6 +285,12 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
         let past = options.from_str(place.text(source)).map_err(|error| mistake(place, error))?;
         given.push((past, place));
     }
+    let mut preconditions = Vec::with_capacity(file.preconditions.len());
+    for raw in file.preconditions {
+        let (place, _) = Place::of(source, raw.get_ron());
+        let precondition = options.from_str(place.text(source)).map_err(|error| mistake(place, error))?;
+        preconditions.push((precondition, place));
+    }
     let scripted = |raw: &RawValue| {
         let (place, remark) = Place::of(source, raw.get_ron());
         let text = place.text(source);
@@ -312,6 +323,7 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
         breaks,
         script: script?,
         then: then?,
+        preconditions,
         may,
         recovers_with_changes: true,
         recovers_with_transfers: true,

@@ -39,7 +39,7 @@ func TestCopy(t *testing.T) {
 		t.Errorf("the arguments %v do not keep the old meaning of loops", args)
 	}
 	tests := []struct{ file, has, lacks string }{
-		{"0/raft/raft.go", `gob "wavetank/lab/labgob"; "wavetank/lab/labrpc"; "solution/1/notes"`, "6.824"},
+		{"0/raft/raft.go", `("wavetank/lab/gob"; "wavetank/lab/labrpc"; "solution/1/notes"`, "6.824"},
 		{"0/raft/raft.go", "for config > 0 { wavetankbusy.Round();", "encoding/gob"},
 		{"0/raft/config.go", "import \"math\"\n\n\nfunc larger", "testing"},
 		{"0/raft/persister.go", "//line " + filepath.Join(from, "src/raft/persister.go"), "Persister"},
@@ -66,6 +66,38 @@ func TestFindIgnoresFilesOfEditors(t *testing.T) {
 	}
 	if got, err := find(root); got != filepath.Join(root, "src/raft") {
 		t.Errorf("got %q and error %v", got, err)
+	}
+}
+
+func TestFindAcceptsAnyFormOfMake(t *testing.T) {
+	for _, declaration := range []string{
+		"func Make (peers [] *labrpc.ClientEnd, me int)",
+		"func Make( // the ends\n\tpeers []*rpc.ClientEnd, options ...func(*Raft))",
+	} {
+		root := t.TempDir()
+		if err := os.WriteFile(filepath.Join(root, "raft.go"), []byte(declaration), 0o666); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := find(root); err != nil {
+			t.Errorf("%s: %v", declaration, err)
+		}
+	}
+}
+
+func TestLaterLabs(t *testing.T) {
+	root := t.TempDir()
+	files := maps.Clone(student)
+	for _, folder := range []string{"src/kvraft1/rsm", "src/shardkv1/shardctrler", "src/kvsrv1", ".old/kvraft"} {
+		files[folder+"/server.go"] = &fstest.MapFile{}
+	}
+	if err := os.CopyFS(root, files); err != nil {
+		t.Fatal(err)
+	}
+	if got := LaterLabs(root); !slices.Equal(got, []string{"kvraft1", "shardkv1"}) {
+		t.Errorf("in the checkout: got %v", got)
+	}
+	if got := LaterLabs(filepath.Join(root, "src/raft")); got != nil {
+		t.Errorf("in the folder of the Raft: got %v", got)
 	}
 }
 
