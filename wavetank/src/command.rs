@@ -40,6 +40,7 @@ mod determinism;
 mod target;
 mod shrink;
 mod journal;
+mod known;
 mod explore;
 mod exam;
 mod merge;

@@ -60,6 +60,8 @@
 //! | `WAVETANK_SEED=16` | runs one seed and prints its trace |
 //! | `WAVETANK_SEEDS=10000` | runs 10000 seeds instead of the number set in the source, for example in a nightly job |
 //! | `WAVETANK_SCENARIO=FILE` | runs one scenario and prints its trace |
+//! | `WAVETANK_ACCEPT=1` | updates the file of [known failures](Harness::known_failures) instead of failing |
+//! | `WAVETANK_LOGS=all` | keeps all log output in traces, instead of 100 lines for each event and 1 MiB for each process |
 //! | `WAVETANK_BREAK=812` | waits for a debugger to attach, and breaks just before event 812 of the selected seed or scenario |
 //! | `WAVETANK='explain 16'` | runs a `wavetank` subcommand on your implementation; requires the `cli` feature |
 //!
@@ -165,6 +167,7 @@
 mod directions;
 mod place;
 mod failure;
+mod known;
 mod reduce;
 mod coverage;
 mod skipped;
@@ -211,6 +214,7 @@ use wavetank_sim::{
 
 use crate::{
     files::scenario,
+    known::{Gate, Source},
     minimize::Account,
     play::{self, Outcome},
     report,
@@ -258,6 +262,8 @@ pub struct Harness {
     idle: BTreeSet<String>,
     /// Where files about failed runs are written, if not to the usual places.
     directory: Option<PathBuf>,
+    /// The file of known failures.
+    known_failures: Option<PathBuf>,
 }
 
 /// For implementations that block on their disk: keeps disk latencies at 3 ms or below, unless the
@@ -375,6 +381,7 @@ impl Harness {
             inconclusive: Vec::new(),
             idle: BTreeSet::new(),
             directory: None,
+            known_failures: None,
         }
     }
 
@@ -500,30 +507,37 @@ impl Harness {
                 Err(Failure::NoScenario { path, folder: env::current_dir().unwrap_or_default() })
             }
             Directions::Scenario(path) => {
-                self.play_as_written(&path, &place, true).map(|()| Summary::default())
+                self.play_as_written(&path, &place, &Gate::default(), true).map(|()| Summary::default())
             }
             Directions::Seed(seed) => self.run_seed(seed, place, kept, true).map(|(_, summary)| summary),
             Directions::Seeds(count) => {
                 let end = self.seeds.start.saturating_add(count);
-                self.explore(self.seeds.start..end, place, kept)
+                self.explore(self.seeds.start..end, place, kept, &self.open_gate()?)
             }
             Directions::AsWritten => {
-                self.play_kept(&place, kept)?;
-                self.explore(self.seeds.clone(), place, kept)
+                let gate = &self.open_gate()?;
+                self.play_kept(&place, kept, gate)?;
+                self.explore(self.seeds.clone(), place, kept, gate)
             }
         }
     }
 
     /// Plays the scenarios beside the test.
-    fn play_kept(&self, place: &Place, kept: Option<&Path>) -> Result<(), Failure> {
+    fn play_kept(&self, place: &Place, kept: Option<&Path>, gate: &Gate) -> Result<(), Failure> {
         let Some(folder) = kept.filter(|folder| folder.is_dir()) else { return Ok(()) };
         let paths = scenario::files_in(folder)
             .map_err(|error| Failure::Folder { folder: folder.to_owned(), reason: error.to_string() })?;
-        paths.iter().try_for_each(|path| self.play_as_written(path, place, false))
+        paths.iter().try_for_each(|path| self.play_as_written(path, place, gate, false))
     }
 
     /// Plays a scenario with exactly its own settings. It passes if no check finds anything.
-    fn play_as_written(&self, path: &Path, place: &Place, shows_trace: bool) -> Result<(), Failure> {
+    fn play_as_written(
+        &self,
+        path: &Path,
+        place: &Place,
+        gate: &Gate,
+        shows_trace: bool,
+    ) -> Result<(), Failure> {
         let mistaken = |mistake| Failure::Mistake(Box::new(mistake));
         let scenario = scenario::load(path).map_err(mistaken)?;
         let breakpoint = shows_trace.then(Breakpoint::from_environment).transpose()?;
@@ -533,9 +547,12 @@ impl Harness {
         }
         let verdict = verdict.map_err(mistaken)?;
         breakpoint.map_or(Ok(()), |breakpoint| breakpoint.assert_reached(events))?;
+        let name = path.file_stem().unwrap_or_default().to_string_lossy();
         let violation = match verdict {
+            Verdict::Fail(violation) if gate.admits(&violation, Source::Scenario(&name)) => return Ok(()),
             Verdict::Fail(violation) => violation,
             accepted if self.is_accepted(&accepted) => {
+                gate.note_clean(Source::Scenario(&name));
                 self.warn_briefly(warnings, &scenario.cluster().cluster_options());
                 return Ok(());
             }
@@ -547,7 +564,13 @@ impl Harness {
         Err(self.broken_scenario(path.to_owned(), account, place))
     }
 
-    fn explore(&self, seeds: Range<u64>, place: Place, kept: Option<&Path>) -> Result<Summary, Failure> {
+    fn explore(
+        &self,
+        seeds: Range<u64>,
+        place: Place,
+        kept: Option<&Path>,
+        gate: &Gate,
+    ) -> Result<Summary, Failure> {
         if seeds.is_empty() {
             return Err(Failure::NoSeeds { seeds });
         }
@@ -555,15 +578,16 @@ impl Harness {
         // Before the runs, since a blind spot may be why they fail.
         let blind_spots = BlindSpots::of(self.subject(), &self.options(seeds.start).tank);
         announce_lines(&blind_spots.lines());
-        let mut summary = self.explore_once(seeds.clone(), place.clone(), kept)?;
-        if summary.passed == 0 {
+        let mut summary = self.explore_once(seeds.clone(), place.clone(), kept, gate)?;
+        if summary.passed + summary.known == 0 {
             return Err(Failure::NothingJudged { runs: summary.runs() });
         }
         // Something rare may need more runs.
         if !self.coverage(&summary, &blind_spots).is_enough() {
             let more = seeds.end..seeds.end.saturating_add(seeds.end - seeds.start);
-            summary.append(self.explore_once(more, place, kept)?);
+            summary.append(self.explore_once(more, place, kept, gate)?);
         }
+        known::conclude(gate)?;
         self.warn(&mut summary);
         self.check_coverage(&summary, &blind_spots)?;
         let Summary { passed, events, changes, allowed, .. } = &summary;
@@ -579,15 +603,22 @@ impl Harness {
     }
 
     /// Runs these seeds, and fails if one of them does.
-    fn explore_once(&self, seeds: Range<u64>, place: Place, kept: Option<&Path>) -> Result<Summary, Failure> {
+    fn explore_once(
+        &self,
+        seeds: Range<u64>,
+        place: Place,
+        kept: Option<&Path>,
+        gate: &Gate,
+    ) -> Result<Summary, Failure> {
         let stopwatch = Stopwatch::start();
         let all = seeds.end - seeds.start;
         let mut told = 0;
-        let summary = explore::explore_runs(
+        let mut summary = explore::explore_runs(
             |seed| self.report(&self.options(seed), seed, Keep::default()),
             seeds,
             // Inconclusive runs do not end the exploration.
             |summary| {
+                let summary = gate.preview(summary);
                 let periods = stopwatch.elapsed().as_secs() / PROGRESS_SECONDS;
                 if told < periods {
                     told = periods;
@@ -599,6 +630,7 @@ impl Harness {
                 if summary.has_seen_enough() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             },
         );
+        gate.set_aside(&mut summary);
         match self.problem(&summary) {
             Some(outcome) => Err(self.rerun_with_trace(outcome, &summary, place, kept)),
             None => Ok(summary),

@@ -53,6 +53,7 @@ mod play;
 mod search;
 mod minimize;
 mod report;
+mod known;
 mod warning;
 mod determinism;
 mod hangs;

@@ -91,6 +91,9 @@ pub struct Summary {
     pub passed: u64,
     /// The failed runs, ordered by seed.
     pub failed: Vec<Outcome>,
+    /// The number of runs that ended with a known failure. These are not in `failed`.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub known: u64,
     /// The inconclusive runs, ordered by seed.
     pub inconclusive: Vec<Outcome>,
     /// The total number of events in all runs.
@@ -159,7 +162,7 @@ pub struct Richness {
 impl Summary {
     /// Returns the total number of runs.
     pub fn runs(&self) -> u64 {
-        self.passed + (self.failed.len() + self.inconclusive.len()) as u64
+        self.passed + self.known + (self.failed.len() + self.inconclusive.len()) as u64
     }
 
     /// Returns the median of each activity counter across all runs.
@@ -283,6 +286,7 @@ impl Summary {
         }
         self.hash = Fingerprint(self.hash.0.wrapping_add(later.hash.0));
         self.passed += later.passed;
+        self.known += later.known;
         self.failed.append(&mut later.failed);
         self.inconclusive.append(&mut later.inconclusive);
         self.events += later.events;

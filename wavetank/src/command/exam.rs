@@ -2,7 +2,7 @@
 //! simulations.
 
 use std::{
-    path::PathBuf,
+    path::{Path, PathBuf},
     slice,
     sync::{Mutex, PoisonError},
     time::Duration,
@@ -14,10 +14,14 @@ use wavetank_sim::limits::stopwatch::Stopwatch;
 use super::{
     duration::parse_limit,
     exit::{Exit, exit_codes},
-    explore::{self, for_exam::Ran},
+    explore::{
+        self,
+        for_exam::{self, Ran, Shown},
+    },
     files, implementations,
     input::{Named, written_file},
     interrupt::Interrupt,
+    known::KnownOptions,
     mistake::Mistake,
     output::Output,
     progress::Progress,
@@ -26,10 +30,10 @@ use super::{
 };
 use crate::{
     exam::{
-        Answer, Candidate, Detail, Ending, ExamOutcome, RandomRuns, Supervisor, Table,
+        Answer, Candidate, Detail, Ending, ExamOutcome, Supervisor, Table,
         catalogue::{self, Question},
-        row,
     },
+    files::generated,
     hangs::Hangs,
     warning::{Warning, blind_spot::BlindSpots},
 };
@@ -70,6 +74,8 @@ pub(super) struct Arguments {
     /// Write an HTML report with the trace of each question, overwriting any existing report
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     html: Option<PathBuf>,
+    #[command(flatten)]
+    known: KnownOptions,
     /// Print JSON lines: one per question, then the output of `explore`, then a summary with the
     /// verdict
     #[arg(long)]
@@ -82,6 +88,14 @@ impl Arguments {
             Self { verbose: true, .. } => Detail::Verbose,
             Self { only, .. } if only.is_empty() => Detail::Chapters,
             _ => Detail::Questions,
+        }
+    }
+
+    fn runs_shown(&self) -> Shown {
+        match self {
+            Self { json: true, .. } => Shown::Json,
+            Self { verbose: true, .. } => Shown::Verbose,
+            _ => Shown::Row,
         }
     }
 
@@ -103,12 +117,13 @@ impl Arguments {
 pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
     let Arguments { implementation, only, html, json, .. } = arguments;
     let implementation = implementation.or_usual();
+    let gate = &arguments.known.open()?;
     let known = implementations::known();
     let programs = known.find(slice::from_ref(&implementation))?;
     // A test that asks the questions leaves signals to its runner.
     let interrupt = if known.is_program { Interrupt::watch()? } else { Interrupt::default() };
     let hangs = Hangs::default();
-    let candidate = Candidate { subject: &|| known.subject(&programs), model: &known.model };
+    let candidate = Candidate { subject: &|| known.subject(&programs), model: &known.model, gate };
     let (answers, mut warnings, blind_spots) =
         ask(&candidate, &catalogue::questions(only), &interrupt, &hangs);
 
@@ -121,45 +136,54 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     let questions = explore::Questions { exit, counts: table.counts(), blind_spots };
     let mut unwritten = drawn.and_then(Result::err).into_iter().collect::<Vec<_>>();
 
-    let mut of_runs = Exit::Passed;
-    let mut runs = None;
     let wants_runs = arguments.wants_runs(&answers, &hangs);
     let has_runs = wants_runs && !interrupt.has_come();
-    if has_runs && (*json || arguments.verbose) {
-        if !json {
-            output.line("");
-            output.line("starting random runs to find bugs that the questions do not cover:");
-        }
-        let explored = explore::Arguments::of_exam(arguments.until, *json);
-        of_runs = explore::explore_program(&explored, &programs[0], Some(&questions), &interrupt, output)?;
-        runs = Some(runs_in_a_row(of_runs, "the random runs above"));
-    } else if has_runs {
-        let explains = exit != Exit::Violation;
-        let Ran { runs: ran, warnings: more, unwritten: scenario } =
-            explore::for_exam::run(arguments.until, &programs[0], explains, &interrupt, output)?;
+    let ran = if has_runs {
+        let (until, shown) = (arguments.until, arguments.runs_shown());
+        Some(for_exam::run(until, &programs[0], (&questions, gate), shown, &interrupt, output)?)
+    } else {
+        wants_runs.then(|| Ran::in_a_row(Exit::Inconclusive, "random runs: interrupted before they started"))
+    };
+    let of_runs = ran.as_ref().map_or(Exit::Passed, |ran| ran.exit);
+    let runs = ran.map(|Ran { runs, warnings: more, unwritten: scenario, .. }| {
         let is_new = |new: &Warning| warnings.iter().all(|known| known.rule() != new.rule());
         let more = more.into_iter().filter(is_new).collect::<Vec<_>>();
         warnings.extend(more);
         unwritten.extend(scenario);
-        of_runs = exit_of(ran.outcome);
-        runs = Some(ran);
-    } else if wants_runs {
-        of_runs = Exit::Inconclusive;
-        runs = Some(runs_in_a_row(of_runs, "random runs: interrupted before they started"));
-    }
+        runs
+    });
 
-    if !json {
-        let blind_spots = &questions.blind_spots;
-        let runs = runs.as_ref();
-        let ending = Ending { table: &table, candidate: &candidate, warnings: &warnings, blind_spots, runs };
-        // The explanation plays its question again, with other settings.
-        output.report(&interrupt.cutoff(None).enter(|| ending.lines()));
-    } else if only.is_empty() && !has_runs {
-        // Programs that ask a single question read its line as the last one.
-        let summary = Object::default().with("implementation", programs[0].name());
-        output.json(&questions.add_to(summary, of_runs));
+    // As JSON, the summary of the random runs is also that of the exam.
+    if !(*json && has_runs) {
+        let known = &gate.finish().map_err(Mistake::Known)?;
+        let (blind_spots, runs) = (&questions.blind_spots, runs.as_ref());
+        let (table, candidate, warnings) = (&table, &candidate, &warnings);
+        let ending = Ending { table, candidate, warnings, blind_spots, runs, known, scenario_file: None };
+        if !json {
+            // The explanation plays its question again, with other settings.
+            unwritten.extend(interrupt.cutoff(None).enter(|| print_ending(ending, output)).err());
+        } else if only.is_empty() {
+            // Programs that ask a single question read its line as the last one.
+            let summary = Object::default().with("implementation", programs[0].name());
+            output.json(&questions.add_to(summary.with_list("known_failures", &known.standings), of_runs));
+        }
     }
     Ok(output.written(exit.max(of_runs), unwritten.into_iter().map(Err)))
+}
+
+/// Saves the explained question as a scenario, and prints the end of the report.
+///
+/// # Errors
+/// Returns an error if the scenario cannot be written. The report is printed anyway.
+fn print_ending(mut ending: Ending<'_>, output: &mut Output) -> Result<(), Mistake> {
+    let saved = ending.cause_as_scenario().map(|(name, scenario)| {
+        let path = generated::free_path(&Path::new(files::FOLDER).join(format!("{name}.ron")));
+        files::write_text(&path, &generated::stamped(scenario.source())).map(|()| path.display().to_string())
+    });
+    let saved = saved.transpose();
+    ending.scenario_file = saved.as_ref().ok().cloned().flatten();
+    output.report(&ending.lines());
+    saved.map(drop)
 }
 
 /// Prints what is known before the random runs begin.
@@ -188,20 +212,6 @@ fn exit_of(outcome: ExamOutcome) -> Exit {
         ExamOutcome::Passed => Exit::Passed,
         ExamOutcome::Inconclusive => Exit::Inconclusive,
         ExamOutcome::Failed => Exit::Violation,
-    }
-}
-
-/// Random runs of which the exam itself has only one row to print.
-fn runs_in_a_row(exit: Exit, subject: &str) -> RandomRuns {
-    let outcome = explore::for_exam::outcome_of(exit);
-    let (tone, word) = outcome.words();
-    RandomRuns {
-        outcome,
-        row: row(tone, word, subject),
-        failed: (outcome == ExamOutcome::Failed).then(|| "random runs failed".to_owned()),
-        others: Vec::new(),
-        remarks: Vec::new(),
-        explanation: None,
     }
 }
 
@@ -243,6 +253,7 @@ fn json_line(answer: &Answer, result: &str, warnings: &[Warning]) -> Object {
         .with("result", result)
         .with("seen", question.scenario.seen())
         .with_verdict(&answer.verdict())
+        .with_any("known", answer.is_known().then_some(true))
         .with_any("deterministic", answer.is_unrepeatable.then_some(false))
         .with_list("warnings", &own)
 }

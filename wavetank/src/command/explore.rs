@@ -16,6 +16,7 @@ use std::{
 
 use crate::{
     exam::Counts,
+    known::{Conclusion, Gate},
     minimize::Effort,
     warning::{Tested, Warning, blind_spot::BlindSpots},
 };
@@ -40,6 +41,7 @@ use super::{
     implementations,
     input::{Named, parse_count, parse_seed, parse_shard},
     interrupt::Interrupt,
+    known::KnownOptions,
     mistake::Mistake,
     output::Output,
     progress::Progress,
@@ -90,6 +92,8 @@ pub(super) struct Arguments {
     output: Option<PathBuf>,
     #[command(flatten)]
     shrink_time: ShrinkTime,
+    #[command(flatten)]
+    known: KnownOptions,
     /// Show how often each fault took effect and each check was exercised
     #[arg(long, short, conflicts_with = "json")]
     verbose: bool,
@@ -126,7 +130,7 @@ impl Arguments {
     }
 
     /// Whether the runs have ended in one of the ways that were planned, apart from the last seed.
-    fn is_done(&self, explored: &Explored) -> bool {
+    fn is_done(&self, explored: &Explored<'_>) -> bool {
         self.has_enough(&explored.summary) || self.until.is_some_and(|until| until <= explored.wall)
     }
 
@@ -201,9 +205,12 @@ const TIME_FOR_TRIALS: Duration = Duration::from_secs(1);
 /// be used.
 pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
     arguments.seed_range()?;
+    let gate = &arguments.known.open()?;
     // While a program starts, a signal ends the command at once.
     let programs = implementations::known().find(&[arguments.implementation.or_usual()])?;
-    explore_program(arguments, &programs[0], None, &Interrupt::watch()?, output)
+    let interrupt = &Interrupt::watch()?;
+    let explored = run_seeds(arguments, &programs[0], gate, interrupt, output)?;
+    explored.print(arguments, None, interrupt, output)
 }
 
 /// What the questions of an exam have found, for the summary of its random runs.
@@ -225,42 +232,12 @@ impl Questions {
     }
 }
 
-/// Like [`explore`], with an implementation that was found already, and perhaps after the questions of
-/// an exam.
-///
-/// # Errors
-/// When the seeds are not available, or the output folder cannot be used.
-pub(super) fn explore_program(
-    arguments: &Arguments,
-    program: &Arc<dyn Implementation>,
-    questions: Option<&Questions>,
-    interrupt: &Interrupt,
-    output: &mut Output,
-) -> Result<Exit, Mistake> {
-    let seeds = arguments.seed_range()?;
-    let explored = run_seeds(arguments, program, &seeds, interrupt, output)?;
-    let is_done = arguments.is_done(&explored);
-    let Explored { summary, wall, kept } = explored;
-    let wanted = seeds.end() - seeds.start() + 1;
-    let found = Exploration {
-        implementation: program.name(),
-        wanted: arguments.wanted().map(|_| wanted),
-        is_interrupted: summary.runs() < wanted && !is_done,
-        is_verbose: arguments.verbose,
-        summary: &summary,
-        wall,
-        questions,
-    };
-    if let Some(remark) = arguments.work_left(&found) {
-        _ = writeln!(anstream::stderr(), "{remark}");
-    }
-    let folder = arguments.output.as_deref().unwrap_or(Path::new(FOLDER));
-    let exit = found.print(folder, arguments.shrink_time.effort(), interrupt, arguments.json, output)?;
-    Ok(output.written(exit, [kept]))
-}
-
 /// What the runs of an exploration have found.
-struct Explored {
+struct Explored<'a> {
+    implementation: &'a str,
+    gate: &'a Gate,
+    /// The number of seeds in the range.
+    seeds: u64,
     summary: Summary,
     /// The time that all attempts together took.
     wall: Duration,
@@ -268,14 +245,47 @@ struct Explored {
     kept: Result<(), Mistake>,
 }
 
+impl Explored<'_> {
+    fn results<'e>(&'e self, arguments: &Arguments, questions: Option<&'e Questions>) -> Exploration<'e> {
+        Exploration {
+            implementation: self.implementation,
+            wanted: arguments.wanted().map(|_| self.seeds),
+            is_interrupted: self.summary.runs() < self.seeds && !arguments.is_done(self),
+            is_verbose: arguments.verbose,
+            summary: &self.summary,
+            wall: self.wall,
+            questions,
+            gate: self.gate,
+        }
+    }
+
+    /// Shrinks the failures, and prints the whole summary.
+    fn print(
+        self,
+        arguments: &Arguments,
+        questions: Option<&Questions>,
+        interrupt: &Interrupt,
+        output: &mut Output,
+    ) -> Result<Exit, Mistake> {
+        let found = self.results(arguments, questions);
+        if let Some(remark) = arguments.work_left(&found) {
+            _ = writeln!(anstream::stderr(), "{remark}");
+        }
+        let folder = arguments.output.as_deref().unwrap_or(Path::new(FOLDER));
+        let exit = found.print(folder, arguments.shrink_time.effort(), interrupt, arguments.json, output)?;
+        Ok(output.written(exit, [self.kept]))
+    }
+}
+
 /// Runs the seeds that the output folder does not have, and prints failures as soon as they are found.
-fn run_seeds(
+fn run_seeds<'a>(
     arguments: &Arguments,
-    program: &Arc<dyn Implementation>,
-    seeds: &RangeInclusive<u64>,
+    program: &'a Arc<dyn Implementation>,
+    gate: &'a Gate,
     interrupt: &Interrupt,
     output: &mut Output,
-) -> Result<Explored, Mistake> {
+) -> Result<Explored<'a>, Mistake> {
+    let seeds = &arguments.seed_range()?;
     let Arguments { until, enough_events, json, .. } = arguments;
     let known = implementations::known();
     let stopwatch = Stopwatch::start();
@@ -283,6 +293,7 @@ fn run_seeds(
     let open = |folder| ExplorationJournal::open(folder, program.name(), seeds, until.is_some(), run);
     let (mut journal, so_far) = arguments.output.as_deref().map(open).transpose()?.unzip();
     let (mut summary, before) = so_far.unwrap_or_default();
+    gate.set_aside(&mut summary);
 
     let elapsed = || before + stopwatch.elapsed();
     let cutoff = interrupt.cutoff(until.map(|until| until.saturating_sub(elapsed())));
@@ -293,7 +304,7 @@ fn run_seeds(
             || seed % TIMED_SEEDS_APART == TIMED_SEEDS_APART - 1
             || 0 < known.options(&**program, *seed).faults.short_terms
     };
-    let runner = Runner::new(&known, program, seeds.clone().filter(is_run), &cutoff);
+    let runner = Runner::new(&known, program, gate, seeds.clone().filter(is_run), &cutoff);
     let mut left = seeds.clone().skip(summary.runs() as usize).filter(is_run);
     let wanted = seeds.end() - seeds.start() + 1;
     let mut progress = match (enough_events, until) {
@@ -322,11 +333,12 @@ fn run_seeds(
     while wants_more(&summary) && kept.is_ok() && !output.is_closed() && runner.goes_on() {
         let began = stopwatch.elapsed();
         let next = left.by_ref().take(stretch).collect::<Vec<_>>();
-        let part = explore_listed(
+        let mut part = explore_listed(
             |seed| runner.run(seed),
             next.iter().copied(),
             batch,
             |part| {
+                let part = &gate.preview(part);
                 let rate = render::number(render::rate(part.events, stopwatch.elapsed() - began));
                 let failures = failures(summary.failed.iter().chain(&part.failed));
                 let done = match (enough_events, until) {
@@ -347,6 +359,8 @@ fn run_seeds(
         let listed = &next[..part.runs() as usize];
         let unlisted = runner.take_failures().into_iter().filter(|(seed, _)| !listed.contains(seed));
         let unlisted = unlisted.collect::<Vec<_>>();
+        // The folder keeps all failures, so that it can be merged with another file of known ones.
+        gate.set_aside(&mut part);
         summary.append(part);
         for (seed, report) in unlisted {
             let mut alone = Summary::default();
@@ -355,7 +369,7 @@ fn run_seeds(
             summary.append(alone);
         }
     }
-    Ok(Explored { summary, wall: elapsed(), kept })
+    Ok(Explored { implementation: program.name(), gate, seeds: wanted, summary, wall: elapsed(), kept })
 }
 
 /// The results of an exploration.
@@ -372,6 +386,8 @@ pub(super) struct Exploration<'a> {
     pub(super) wall: Duration,
     /// The questions before it, if it is a part of an exam.
     pub(super) questions: Option<&'a Questions>,
+    /// It has already set the known failures of `summary` aside.
+    pub(super) gate: &'a Gate,
 }
 
 impl Exploration<'_> {
@@ -408,10 +424,15 @@ impl Exploration<'_> {
             );
         }
         let blind_spots = blind_spots.unwrap_or_default();
+        // In an exam's text, the known failures follow the random runs.
+        let concludes = json || self.questions.is_none();
+        let known =
+            if concludes { self.gate.finish().map_err(Mistake::Known)? } else { Conclusion::default() };
         if json {
-            summary::print_json(self, &groups, &warnings, &blind_spots, output);
+            summary::print_json(self, &groups, &warnings, &blind_spots, &known, output);
         } else {
             output.report(&blind_spots.lines());
+            output.report(&known.lines());
             summary::print(self, &groups, &warnings, output);
         }
         Ok(output.written(self.exit(), groups.into_iter().filter_map(|group| group.unwritten).map(Err)))
@@ -439,7 +460,8 @@ impl Exploration<'_> {
     fn blind_spots(&self) -> BlindSpots {
         // An implementation that has only crashed or hung is not tried.
         let is_no_crash = |outcome: &Outcome| outcome.check() != Some(names::PANIC);
-        let has_worked = 0 < self.summary.passed || self.summary.failed.iter().any(is_no_crash);
+        let has_worked =
+            0 < self.summary.passed + self.summary.known || self.summary.failed.iter().any(is_no_crash);
         if self.questions.is_some() || !has_worked {
             return BlindSpots::default();
         }

@@ -173,6 +173,14 @@ fn whole_path(path: &Path) -> PathBuf {
     fs::canonicalize(path).ok().or_else(in_folder).unwrap_or_else(|| path.to_owned())
 }
 
+/// Checks that a file can be written, without changing it.
+///
+/// # Errors
+/// Returns an error if it cannot.
+pub(super) fn check_writable(path: &Path) -> Result<(), Mistake> {
+    io::try_out(path).map_err(|source| Mistake::unwritable(path, &source))
+}
+
 /// Replaces the content of a file. If this fails, the old content stays.
 ///
 /// # Errors

@@ -36,6 +36,8 @@ pub(crate) struct Implementations {
     pub(crate) recorder: MakeRecorder,
     pub(crate) model: FaultModel,
     pub(crate) has_strict_disks: bool,
+    /// The default for `--known`, which a harness can set.
+    pub(crate) known_failures: Option<std::path::PathBuf>,
     /// The user's own checks, beside the built-in ones.
     pub(crate) checks: Vec<MakeCheck>,
     /// The name of this command.
@@ -58,6 +60,7 @@ thread_local! {
         recorder: Arc::new(|| recorder(KvWorkload::default())),
         model: FaultModel::default(),
         has_strict_disks: false,
+known_failures: None,
         checks: Vec::new(),
         command: "wavetank".to_owned(),
         is_program: true,

@@ -23,6 +23,7 @@ use super::{
     input::implementation_parser,
     interrupt::Interrupt,
     journal::problem,
+    known::KnownOptions,
     mistake::Mistake,
     output::Output,
 };
@@ -49,6 +50,8 @@ pub(super) struct Arguments {
     implementation: Option<String>,
     #[command(flatten)]
     shrink_time: ShrinkTime,
+    #[command(flatten)]
+    known: KnownOptions,
     /// Alias for --shrink
     #[arg(long, value_name = "TIME", value_parser = parse_limit, conflicts_with = "shrink")]
     until: Option<Duration>,
@@ -65,6 +68,7 @@ pub(super) struct Arguments {
 /// # Errors
 /// When a folder cannot be read, or the explorations do not belong together.
 pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
+    let gate = &arguments.known.open()?;
     let mut stretches = Vec::new();
     // The number of seeds that were requested; `None` if only time limited an exploration.
     let mut wanted = Some(0);
@@ -93,6 +97,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
         let admitted = implementations::known().admit(&arguments.folders[0], &implementation);
         admitted.map_err(|Unstarted { problem, advice }| Mistake::with_advice(problem, advice))?;
     }
+    gate.set_aside(&mut summary);
     if !arguments.json {
         First::default().print(&summary.failed, output);
     }
@@ -104,6 +109,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
         summary: &summary,
         wall,
         questions: None,
+        gate,
     };
     let effort = arguments.until.map_or(arguments.shrink_time.effort(), Effort::For);
     found.print(Path::new(FOLDER), effort, &Interrupt::watch()?, arguments.json, output)

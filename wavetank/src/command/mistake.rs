@@ -27,6 +27,9 @@ pub(super) enum Mistake {
     /// A scenario has a mistake, which includes its place.
     #[error("{0}")]
     Scenario(crate::files::mistake::Mistake),
+    /// A file of known failures cannot be read or written. The error includes its place.
+    #[error("{0}")]
+    Known(crate::files::mistake::Mistake),
     /// A file is not a saved run, or one that cannot run. The mistake includes its place.
     #[error("{0}")]
     Saved(saved::Mistake),
@@ -82,13 +85,13 @@ impl Mistake {
     /// What happened and where, on one line, for the JSON output.
     pub(super) fn in_a_line(&self) -> String {
         match self {
-            Self::Scenario(mistake) | Self::Saved(mistake) if !mistake.source().is_empty() => {
+            Self::Scenario(mistake) | Self::Saved(mistake) | Self::Known(mistake) if !mistake.source().is_empty() => {
                 let place = format!("{}:{}:{}", mistake.path(), mistake.line(), mistake.column());
                 let expected = mistake.expected();
                 let expected = if expected.is_empty() { String::new() } else { format!(": {expected}") };
                 format!("{place}: {}{expected}", mistake.problem())
             }
-            Self::Scenario(mistake) | Self::Saved(mistake) => mistake.problem().to_owned(),
+            Self::Scenario(mistake) | Self::Saved(mistake) | Self::Known(mistake) => mistake.problem().to_owned(),
             _ => self.to_string().lines().map(str::trim).collect::<Vec<_>>().join(" "),
         }
     }
@@ -103,7 +106,7 @@ impl Mistake {
             Self::Scenario(mistake) => other_kind(mistake, FileKind::Scenario),
             Self::Saved(mistake) => other_kind(mistake, FileKind::SavedRun).or(Some(SAVE)),
             Self::Unrunnable(_) => Some(SAVE),
-            Self::Break(_) | Self::UnknownImplementation(_) => None,
+            Self::Known(_) | Self::Break(_) | Self::UnknownImplementation(_) => None,
             Self::Other { advice, .. } => advice.as_deref(),
         };
         advice.map(str::to_owned)
@@ -114,7 +117,7 @@ impl Mistake {
         let mut stderr = anstream::stderr().lock();
         let _ = match self {
             // These mistakes have their own heading, and escape control characters themselves.
-            Self::Scenario(mistake) | Self::Saved(mistake) => writeln!(stderr, "{}", mistake.render(true)),
+            Self::Scenario(mistake) | Self::Saved(mistake) | Self::Known(mistake) => writeln!(stderr, "{}", mistake.render(true)),
             _ => {
                 let words = self.to_string();
                 let mut lines = words.lines();

@@ -12,6 +12,7 @@ use crate::{
         page::{self, Drawing, Row},
         scenario::{self, Scenario},
     },
+    known::{Gate, Source},
     play::{self, Outcome},
     warning::Warning,
 };
@@ -27,12 +28,14 @@ use super::{
     file_kind::FileKind,
     files, implementations,
     input::{files_and_implementation, implementation_parser, seed, written_file},
+    known::KnownOptions,
     lab, memory,
     mistake::Mistake,
     output::Output,
     render::{self, Object, count, number},
     replay,
     shell::quoted,
+    style::OPEN,
     target::Target,
 };
 
@@ -64,6 +67,8 @@ pub(super) struct Arguments {
     /// Write an HTML report of the runs, overwriting any existing HTML file
     #[arg(long, value_name = "FILE", value_parser = written_file())]
     html: Option<PathBuf>,
+    #[command(flatten)]
+    known: KnownOptions,
     /// Print JSON lines: the trace (with --trace) and verdict of each scenario, then a summary
     #[arg(long)]
     json: bool,
@@ -75,6 +80,8 @@ struct Counts {
     scenarios: u64,
     passed: u64,
     failed: u64,
+    /// Scenarios that ended with a known failure. They do not count as `failed`.
+    known: u64,
     inconclusive: u64,
     /// Files with a mistake.
     mistaken: u64,
@@ -90,6 +97,7 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
     refuse_seed(paths, implementation)?;
     // An unknown name is a mistake of the command, and not of each file.
     implementations::known().find(implementation.map(str::to_owned).as_slice())?;
+    let gate = arguments.known.open()?;
     let mut counts = Counts::default();
     let mut exit = Exit::Passed;
     let mut all = Vec::new();
@@ -98,9 +106,10 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
     let files = scenario_files(paths)?;
     files::assert_kept(&files, &[&arguments.html])?;
     for path in files {
-        let played = PlayedFile::of(&path, implementation);
+        let mut played = PlayedFile::of(&path, implementation);
+        played.pass_through(&gate);
         played_by.extend(played.target.as_ref().map(Target::implementation));
-        exit = exit.max(counts.add(&played.outcome.verdict));
+        exit = exit.max(counts.add(&played));
         memory::note(exit);
         played.print(arguments, output);
         played.add_warnings(&mut warnings);
@@ -108,9 +117,11 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
         all.extend(arguments.html.is_some().then_some(played));
     }
     let played_by = played_by.into_iter().collect::<Vec<_>>().join(", ");
+    let known = gate.finish().map_err(Mistake::Known)?;
     if arguments.json {
         output.json(&counts);
     } else {
+        output.report(&known.lines());
         render::warnings(output, &warnings.into_values().collect::<Vec<_>>());
         counts.print(&played_by, exit, arguments, output);
     }
@@ -150,8 +161,13 @@ fn draw<'p>(path: &Path, all: &'p [PlayedFile], implementation: &str) -> Result<
 
 impl Counts {
     /// Counts a scenario, and returns its outcome.
-    fn add(&mut self, verdict: &Result<Verdict, crate::files::mistake::Mistake>) -> Exit {
+    fn add(&mut self, played: &PlayedFile) -> Exit {
         self.scenarios += 1;
+        if played.is_known {
+            self.known += 1;
+            return Exit::Passed;
+        }
+        let verdict = &played.outcome.verdict;
         *match verdict {
             Ok(Verdict::Pass) => &mut self.passed,
             Ok(Verdict::Fail(_)) => &mut self.failed,
@@ -163,11 +179,12 @@ impl Counts {
 
     fn print(&self, played_by: &str, exit: Exit, arguments: &Arguments, output: &mut Output) {
         let played_by = if played_by.is_empty() { String::new() } else { format!(" on {played_by}") };
+        let known = if self.known == 0 { String::new() } else { format!(", {} known", number(self.known)) };
         let scenarios = count(self.scenarios, "scenario");
         let [passed, failed, inconclusive, mistaken] =
             [self.passed, self.failed, self.inconclusive, self.mistaken].map(number);
         output.line(format_args!(
-            "{scenarios}{played_by}: {passed} passed, {failed} failed, {inconclusive} inconclusive, {mistaken} with errors"
+            "{scenarios}{played_by}: {passed} passed, {failed} failed, {inconclusive} inconclusive, {mistaken} with errors{known}"
         ));
         if exit == Exit::Violation && !arguments.trace {
             output.hint("use --trace to see what happened");
@@ -203,6 +220,8 @@ struct PlayedFile {
     target: Option<Target>,
     outcome: Outcome,
     warnings: Vec<Warning>,
+    /// Whether it ended with a known failure.
+    is_known: bool,
 }
 
 impl PlayedFile {
@@ -215,7 +234,7 @@ impl PlayedFile {
             Err(error) => {
                 let outcome =
                     Outcome::refused(crate::files::mistake::Mistake::unreadable(file.clone(), &error));
-                return Self { file, name, target: None, outcome, warnings: Vec::new() };
+                return Self { file, name, target: None, outcome, warnings: Vec::new(), is_known: false };
             }
         };
         let target = Target::in_text(&file, &source, implementation, FileKind::Scenario);
@@ -245,7 +264,17 @@ impl PlayedFile {
             };
             (None, Outcome::refused(mistake), Vec::new())
         });
-        Self { file, name, target, outcome, warnings }
+        Self { file, name, target, outcome, warnings, is_known: false }
+    }
+
+    /// Reports the result to the gate, and notes whether the gate knows the failure.
+    fn pass_through(&mut self, gate: &Gate) {
+        let source = Source::Scenario(&self.name);
+        match &self.outcome.verdict {
+            Ok(Verdict::Fail(violation)) => self.is_known = gate.admits(violation, source),
+            Ok(Verdict::Pass) => gate.note_clean(source),
+            Ok(Verdict::Inconclusive(_)) | Err(_) => (),
+        }
     }
 
     /// Adds to the warnings of earlier files. Each implementation gets one for each rule.
@@ -297,8 +326,9 @@ impl PlayedFile {
             return;
         }
         let Ok(verdict) = verdict else { return };
-        let (style, word) = render::word(verdict);
+        let (style, word) = if self.is_known { (OPEN, "known") } else { render::word(verdict) };
         let why = match verdict {
+            Verdict::Fail(violation) if self.is_known => format!(": {}", violation.check),
             Verdict::Pass if passed_over.is_empty() && self.scenario().is_some_and(Scenario::is_scope) => {
                 let command = implementations::command();
                 format!(" (script only); to check every run, use `{command} model-check {}`", self.file)
@@ -344,6 +374,7 @@ impl PlayedFile {
         // What could not be read was not played.
         let (hash, events) = self.target.as_ref().map(|_| (hash.to_string(), events)).unzip();
         let line = line.with_any("hash", hash).with_any("events", events);
+        let line = line.with_any("known", self.is_known.then_some(true));
         output.json(&line.with_list("passed_over", passed_over).with_list("warnings", &self.warnings));
     }
 }

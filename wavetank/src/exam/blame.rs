@@ -15,7 +15,7 @@ use wavetank_sim::{
 use super::grading::Answer;
 
 /// Whether two violations probably have one cause.
-fn is_same_failure(one: &Violation, other: &Violation) -> bool {
+pub(super) fn is_same_failure(one: &Violation, other: &Violation) -> bool {
     Signature::of(one) == Signature::of(other)
 }
 

@@ -12,9 +12,13 @@
 //! - `then` has the decisive steps. Only a failure there is blamed on the rule. A condition there must
 //!   hold in every correct Raft, unless a comment above it names the designs in which it does not.
 
-use wavetank_sim::script::Step;
+use wavetank_process::StateHasher;
+use wavetank_sim::script::{Script, Step};
 
-use crate::files::scenario::{self, Scenario};
+use crate::{
+    files::scenario::{self, Scenario},
+    known,
+};
 
 /// A question, and the chapter that it belongs to.
 #[derive(Clone, Debug)]
@@ -312,6 +316,18 @@ pub(crate) fn questions(only: &[String]) -> Vec<Question> {
         Question { chapter, scenario }
     };
     QUESTIONS.iter().filter(is_asked).map(read).collect()
+}
+
+/// Returns what a file of known failures needs to know about the questions.
+pub(crate) fn for_known_failures() -> known::Questions {
+    let mut hasher = StateHasher::default();
+    // Only what decides the run counts, and not how a question is described.
+    for question in questions(&[]) {
+        let Script { cluster, steps } = question.scenario.whole_script();
+        let steps = steps.iter().map(ToString::to_string).collect::<Vec<_>>();
+        hasher.add(&(question.name(), cluster.settings(), steps));
+    }
+    known::Questions { names: names(), fingerprint: format!("{:016x}", hasher.digest() as u64) }
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use super::{
 };
 use crate::{
     determinism,
+    known::Conclusion,
     minimize::Account,
     report::{self, Line, Tone},
     warning::{Warning, blind_spot::BlindSpots},
@@ -54,6 +55,9 @@ pub(crate) struct Ending<'a> {
     pub(crate) warnings: &'a [Warning],
     pub(crate) blind_spots: &'a BlindSpots,
     pub(crate) runs: Option<&'a RandomRuns>,
+    pub(crate) known: &'a Conclusion,
+    /// The file to which the explained question was written, if any.
+    pub(crate) scenario_file: Option<String>,
 }
 
 impl Ending<'_> {
@@ -70,7 +74,7 @@ impl Ending<'_> {
             Detail::Verbose => self.everything_else(),
             Detail::Chapters | Detail::Questions => self.lists(),
         };
-        [last_row, lists, last_screen].concat()
+        [last_row, self.known.lines(), lists, last_screen].concat()
     }
 
     /// Explains the result in the table that may look like a failure.
@@ -86,6 +90,7 @@ impl Ending<'_> {
         let of_question = self.cause().map(|cause| self.explanation(cause));
         let explanation = of_question.as_ref().or(self.runs.and_then(|runs| runs.explanation.as_ref()));
         let mut lines = explanation.map(Explanation::lines).unwrap_or_default();
+        lines.extend(self.scenario_file.iter().map(|file| Line::plain(format!("saved as a scenario: {file}"))));
         if self.outcome() != ExamOutcome::Passed {
             lines.push(Line::EMPTY);
         }
@@ -98,6 +103,13 @@ impl Ending<'_> {
     /// The failed question that is explained in full.
     fn cause(&self) -> Option<&Failure<'_>> {
         self.table.failures.iter().find(|failure| has_steps(failure.violation))
+    }
+
+    /// Returns the name of that question, and the question as a scenario if it can be one.
+    #[cfg(feature = "cli")]
+    pub(crate) fn cause_as_scenario(&self) -> Option<(&str, crate::files::scenario::Scenario)> {
+        let answer = self.cause()?.answer;
+        Some((answer.question.name(), self.candidate.as_scenario(answer)?))
     }
 
     fn explanation(&self, failure: &Failure<'_>) -> Explanation {

@@ -17,11 +17,12 @@ use wavetank_sim::{
     script::{ScenarioCluster, Step},
 };
 
-use super::catalogue::Question;
+use super::catalogue::{self, Question};
 use crate::{
     determinism,
     files::{mistake::Cause, scenario::Scenario},
     hangs::{Hangs, MAX_HANGS},
+    known::{Gate, Source},
     play::{self, Asked},
     report::Tone,
     warning::{Warning, blind_spot::BlindSpots},
@@ -33,6 +34,8 @@ use crate::{
 pub(super) enum Grade {
     Passed,
     Failed(Violation),
+    /// The question failed in a way that the user has accepted.
+    Known(Violation),
     /// The question says nothing about the implementation. The text has the details.
     Open(Open, String),
 }
@@ -105,11 +108,10 @@ impl Answer {
         }
     }
 
-    #[cfg(feature = "cli")]
     pub(crate) fn verdict(&self) -> Verdict {
         match &self.grade {
             Grade::Passed => Verdict::Pass,
-            Grade::Failed(violation) => Verdict::Fail(violation.clone()),
+            Grade::Failed(violation) | Grade::Known(violation) => Verdict::Fail(violation.clone()),
             Grade::Open(open, why) => Verdict::Inconclusive(format!("{}: {why}", open.words())),
         }
     }
@@ -118,7 +120,7 @@ impl Answer {
     /// no use. If it only breaks an invariant, another question may name the rule.
     pub(crate) fn ends_exam(&self) -> bool {
         let is_fatal = match &self.grade {
-            Grade::Failed(violation) => {
+            Grade::Failed(violation) | Grade::Known(violation) => {
                 [names::EXPECTATION, names::PANIC].contains(&&*violation.check)
                     || violation.about.is_self_reported
             }
@@ -126,6 +128,22 @@ impl Answer {
             Grade::Passed => false,
         };
         is_fatal && self.question.is_basic()
+    }
+
+    pub(crate) fn is_known(&self) -> bool {
+        matches!(self.grade, Grade::Known(_))
+    }
+
+    /// Reports the result to the gate, and marks a failure that the gate knows.
+    fn pass_through(&mut self, gate: &Gate) {
+        let source = Source::Question(self.question.name());
+        match &self.grade {
+            Grade::Failed(violation) if !self.is_unrepeatable && gate.admits(violation, source) => {
+                self.grade = Grade::Known(violation.clone());
+            }
+            Grade::Passed | Grade::Open(Open::NotReached | Open::NotSupported, _) => gate.note_clean(source),
+            Grade::Failed(_) | Grade::Known(_) | Grade::Open(Open::Endless | Open::NotAsked, _) => (),
+        }
     }
 
     pub(crate) fn breaks(&self, rule: &str) -> bool {
@@ -144,7 +162,7 @@ pub(crate) enum ExamOutcome {
 impl ExamOutcome {
     pub(crate) fn of(answers: &[Answer]) -> Self {
         let outcomes = answers.iter().filter_map(|answer| match answer.grade {
-            Grade::Passed => Some(Self::Passed),
+            Grade::Passed | Grade::Known(_) => Some(Self::Passed),
             Grade::Failed(_) => Some(Self::Failed),
             Grade::Open(Open::Endless | Open::NotAsked, _) => Some(Self::Inconclusive),
             // What was not reached says nothing, unless nothing was.
@@ -209,6 +227,8 @@ pub(crate) struct Candidate<'c, 'a> {
     pub(crate) subject: &'c (dyn Fn() -> Subject<'a> + Sync),
     /// The faults that it is tested with. Questions about others are left out.
     pub(crate) model: &'c FaultModel,
+    /// Its known failures.
+    pub(crate) gate: &'c Gate,
 }
 
 impl Candidate<'_, '_> {
@@ -244,7 +264,33 @@ impl Candidate<'_, '_> {
         } else {
             answers.par_extend(others.par_iter().map(answer));
         }
+        answers.iter_mut().for_each(|answer| answer.pass_through(self.gate));
+        let was_asked = |answer: &&Answer| answer.reason(Open::NotAsked).is_none();
+        if answers.iter().filter(was_asked).count() == catalogue::names().len() {
+            self.gate.note_whole_exam();
+        }
         answers
+    }
+
+    /// Returns a failed question as a scenario that `wavetank run` can repeat. Returns `None` if it does not
+    /// fail in the same way there: the exam adapts some steps to the implementation, and `run` does not.
+    #[cfg(feature = "cli")]
+    pub(super) fn as_scenario(&self, answer: &Answer) -> Option<Scenario> {
+        let violation = answer.violation().filter(|_| !answer.has_hung)?;
+        let (question, subject) = (&answer.question, (self.subject)());
+        let script = question.scenario.whole_script();
+        let name = Some(subject.programs[0].name());
+        let scenario = crate::files::scenario::text::scenario(
+            question.rule(),
+            name,
+            &violation.check,
+            &script,
+            question.scenario.script.len(),
+        )?;
+        let verdict = Cutoff::current().apply(|| play::play(&scenario, subject).verdict)?;
+        let is_same =
+            matches!(verdict, Ok(Verdict::Fail(again)) if super::blame::is_same_failure(&again, violation));
+        is_same.then_some(scenario)
     }
 
     /// Answers a question, and once more if it fails or `is_repeated`. `None` if the exam has ended.
@@ -327,6 +373,7 @@ impl Candidate<'_, '_> {
     pub(crate) fn blind_spots(&self, answers: &[Answer]) -> BlindSpots {
         let has_worked = |answer: &Answer| {
             answer.grade == Grade::Passed
+                || answer.is_known()
                 || answer.violation().is_some_and(|violation| violation.check != names::PANIC)
         };
         if !answers.iter().any(has_worked) {

@@ -40,6 +40,9 @@ pub(crate) struct Table<'a> {
 const FAILED: &str = "FAILED";
 const STOPPED: &str = "stopped";
 
+/// The result of a question whose failure is in the file of known failures.
+const KNOWN: &str = "known";
+
 /// A line of the table: a result, and what has it.
 pub(crate) fn row(tone: Tone, result: &str, subject: &str) -> Line {
     Line::new(tone, format!("  {result:<15}"), subject)
@@ -61,6 +64,7 @@ impl<'a> Table<'a> {
             Grade::Passed => "passed",
             Grade::Failed(_) if self.has_own_bug(answer) => FAILED,
             Grade::Failed(_) => STOPPED,
+            Grade::Known(_) => KNOWN,
             Grade::Open(open, _) => open.words(),
         }
     }
@@ -127,6 +131,7 @@ impl<'a> Table<'a> {
             (Tone::Failed, STOPPED),
             (Tone::Open, Open::Endless.words()),
             (Tone::Open, Open::NotAsked.words()),
+            (Tone::Open, KNOWN),
             (Tone::Passed, "passed"),
             (Tone::Open, Open::NotSupported.words()),
             (Tone::Open, Open::NotReached.words()),
@@ -157,6 +162,7 @@ impl<'a> Table<'a> {
             Grade::Failed(violation) => {
                 (Tone::Failed, format!(" (caused by a different bug: {})", violation.check))
             }
+            Grade::Known(violation) => (Tone::Open, format!(" ({})", violation.check)),
             // The reason is the same for many questions, and is printed once.
             Grade::Open(Open::Endless | Open::NotAsked, _) => (Tone::Open, String::new()),
             Grade::Open(Open::NotReached | Open::NotSupported, why) => (Tone::Open, format!(" ({why})")),
@@ -172,6 +178,7 @@ impl<'a> Table<'a> {
         Counts {
             passed: self.answers.iter().filter(|answer| answer.grade == Grade::Passed).count(),
             failed: self.failures.len(),
+            known: self.answers.iter().filter(|answer| answer.is_known()).count(),
             not_reached: open(Open::NotReached),
             not_supported: open(Open::NotSupported),
             endless: open(Open::Endless),
@@ -185,6 +192,7 @@ impl<'a> Table<'a> {
 pub(crate) struct Counts {
     passed: usize,
     failed: usize,
+    known: usize,
     not_reached: usize,
     not_supported: usize,
     endless: usize,
@@ -193,14 +201,16 @@ pub(crate) struct Counts {
 
 impl fmt::Display for Counts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { passed, failed, not_reached, not_supported, endless, not_asked } = *self;
+        let Self { passed, failed, known, not_reached, not_supported, endless, not_asked } = *self;
         write!(
             f,
             "{passed} passed, {failed} failed, {not_reached} not reached, {not_supported} not supported"
         )?;
-        for (count, open) in [(endless, Open::Endless), (not_asked, Open::NotAsked)] {
+        for (count, result) in
+            [(known, KNOWN), (endless, Open::Endless.words()), (not_asked, Open::NotAsked.words())]
+        {
             if 0 < count {
-                write!(f, ", {count} {}", open.words())?;
+                write!(f, ", {count} {result}")?;
             }
         }
         Ok(())

@@ -108,6 +108,13 @@ pub fn plainly(error: &io::Error) -> String {
     }
 }
 
+/// Returns the place of each comment in a file.
+pub(crate) fn comments(source: &str) -> impl Iterator<Item = Place> {
+    let ends = brackets::passages(source).skip(1);
+    let places = brackets::passages(source).zip(ends).map(|(start, end)| Place { start, end });
+    places.filter(|place| ["//", "/*"].iter().any(|opening| place.text(source).starts_with(opening)))
+}
+
 /// The length of the word, quoted text or single character with which a text begins.
 fn word_len(text: &str) -> usize {
     if let Some(quoted) = text.strip_prefix('"').and_then(|rest| rest.find('"')) {

@@ -4,7 +4,7 @@ use std::io::{self, Write as _};
 
 use linearizability::printable::printable;
 
-use super::{Directions, Failure, Harness, Place};
+use super::{Directions, Failure, Harness, Place, known};
 use crate::exam::{Candidate, Detail, Ending, ExamOutcome, Supervisor, Table, catalogue};
 
 impl Harness {
@@ -26,7 +26,8 @@ impl Harness {
         if let Directions::Command(words) = Directions::from_environment()? {
             return self.run_subcommand(words, place).map(drop);
         }
-        let candidate = Candidate { subject: &|| self.subject(), model: &self.supported_model() };
+        let gate = &self.open_gate()?;
+        let candidate = Candidate { subject: &|| self.subject(), model: &self.supported_model(), gate };
         let answers = candidate.answer(&catalogue::questions(&[]), &Supervisor::default());
         // Only the command can ask a single question.
         let ask_again = |options: &str| {
@@ -40,6 +41,8 @@ impl Harness {
             warnings: &candidate.warnings(&answers),
             blind_spots: &candidate.blind_spots(&answers),
             runs: None,
+            known: &gate.finish().map_err(known::invalid_file)?,
+            scenario_file: None,
         };
         let lines = [table.lines(), ending.lines()].concat();
         // Test runners capture `println!`, but the table is worth seeing even if the test passes.

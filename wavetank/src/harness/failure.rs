@@ -151,6 +151,9 @@ pub enum Failure {
     /// The run ended before reaching the breakpoint set by `WAVETANK_BREAK`.
     #[error("{0}")]
     Break(#[from] BreakError),
+    /// The file of [known failures](super::Harness::known_failures) is invalid, or cannot be written.
+    #[error("{0}")]
+    KnownFailures(Box<Mistake>),
 }
 
 impl fmt::Debug for Failure {

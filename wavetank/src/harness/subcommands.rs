@@ -29,6 +29,7 @@ impl Harness {
             recorder: Arc::clone(&self.recorder),
             model: self.supported_model(),
             has_strict_disks: self.has_strict_disks,
+            known_failures: self.known_failures.clone(),
             checks: self.checks.clone(),
             command,
             is_program,

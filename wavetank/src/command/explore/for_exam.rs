@@ -8,7 +8,7 @@ use wavetank_sim::{
     random::explore::{Outcome, Summary},
 };
 
-use super::{Arguments, Exploration, Explored, TIME_FOR_TRIALS, first_line, groups, run_seeds};
+use super::{Arguments, Exploration, Questions, TIME_FOR_TRIALS, first_line, groups, run_seeds};
 use crate::{
     command::{
         exit::Exit,
@@ -20,6 +20,7 @@ use crate::{
         render::{count, number},
     },
     exam::{ExamOutcome, Explanation, RandomRuns, row},
+    known::Gate,
     minimize::Effort,
     report::{self, Line, Tone},
     warning::Warning,
@@ -27,36 +28,78 @@ use crate::{
 
 /// What the runs have found.
 pub(in crate::command) struct Ran {
+    pub(in crate::command) exit: Exit,
     pub(in crate::command) runs: RandomRuns,
     pub(in crate::command) warnings: Vec<Warning>,
     /// Why the scenario of the failure could not be written.
     pub(in crate::command) unwritten: Option<Mistake>,
 }
 
-/// Runs seeds, for this time if there is one. With `explains`, the most likely cause among their failures is shrunk.
+/// How the random runs of an exam are shown.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::command) enum Shown {
+    /// As a row of the exam's table.
+    Row,
+    /// With the whole output of `explore`.
+    Verbose,
+    Json,
+}
+
+/// Runs seeds, for this time if there is one.
 ///
 /// # Errors
-/// When a run cannot be repeated.
+/// Returns an error if a run cannot be repeated.
 pub(in crate::command) fn run(
     until: Option<Duration>,
     program: &Arc<dyn Implementation>,
-    explains: bool,
+    (questions, gate): (&Questions, &Gate),
+    shown: Shown,
     interrupt: &Interrupt,
     output: &mut Output,
 ) -> Result<Ran, Mistake> {
-    let arguments = Arguments { is_quiet: true, ..Arguments::of_exam(until, false) };
-    let explored = run_seeds(&arguments, program, &arguments.seed_range()?, interrupt, output)?;
-    let is_done = arguments.is_done(&explored);
-    let Explored { summary, wall, .. } = explored;
-    let found = Exploration {
-        implementation: program.name(),
-        wanted: None,
-        is_interrupted: !is_done,
-        is_verbose: false,
-        summary: &summary,
-        wall,
-        questions: None,
-    };
+    let arguments =
+        &Arguments { is_quiet: shown == Shown::Row, ..Arguments::of_exam(until, shown == Shown::Json) };
+    if shown == Shown::Verbose {
+        output.line("");
+        output.line("starting random runs to find bugs that the questions do not cover:");
+    }
+    let explored = run_seeds(arguments, program, gate, interrupt, output)?;
+    if shown == Shown::Row {
+        // If a question has failed, that is what the exam explains.
+        let explains = questions.exit != Exit::Violation;
+        return summarize(arguments, &explored.results(arguments, None), program, explains, interrupt);
+    }
+    let exit = explored.print(arguments, Some(questions), interrupt, output)?;
+    Ok(Ran::in_a_row(exit, "the random runs above"))
+}
+
+impl Ran {
+    /// Random runs of which the exam itself has only one row to print.
+    pub(in crate::command) fn in_a_row(exit: Exit, subject: &str) -> Self {
+        let outcome = outcome_of(exit);
+        let (tone, word) = outcome.words();
+        let runs = RandomRuns {
+            outcome,
+            row: row(tone, word, subject),
+            failed: (outcome == ExamOutcome::Failed).then(|| "random runs failed".to_owned()),
+            others: Vec::new(),
+            remarks: Vec::new(),
+            explanation: None,
+        };
+        Self { exit, runs, warnings: Vec::new(), unwritten: None }
+    }
+}
+
+/// Summarizes the runs for the exam's own report. With `explains`, the most likely cause among their failures
+/// is shrunk.
+fn summarize(
+    arguments: &Arguments,
+    found: &Exploration<'_>,
+    program: &Arc<dyn Implementation>,
+    explains: bool,
+    interrupt: &Interrupt,
+) -> Result<Ran, Mistake> {
+    let summary = found.summary;
     let mut kinds = groups::kinds(&summary.failed);
     let cause = (explains && !kinds.is_empty()).then(|| kinds.remove(0));
     let explained = cause.map(|alike| explain(&alike, program.name(), interrupt)).transpose()?;
@@ -72,26 +115,26 @@ pub(in crate::command) fn run(
     let failed = summary.failed.len() as u64;
     let runs = RandomRuns {
         outcome,
-        row: row(tone, word, &format!("random runs: {}", counts(&found))),
+        row: row(tone, word, &format!("random runs: {}", counts(found))),
         failed: (0 < failed)
             .then(|| format!("{} of {} failed", number(failed), count(summary.runs(), "seed"))),
         others: kinds
             .iter()
             .map(|alike| other_failure(alike, program.name()))
-            .chain(inconclusive(&summary))
+            .chain(inconclusive(summary))
             .collect(),
         remarks: arguments
-            .work_left(&found)
+            .work_left(found)
             .map(Line::plain)
             .into_iter()
-            .chain(remarks(&**program, &summary))
+            .chain(remarks(&**program, summary))
             .collect(),
         explanation,
     };
-    Ok(Ran { runs, warnings, unwritten: unwritten.flatten() })
+    Ok(Ran { exit: found.exit(), runs, warnings, unwritten: unwritten.flatten() })
 }
 
-pub(in crate::command) fn outcome_of(exit: Exit) -> ExamOutcome {
+fn outcome_of(exit: Exit) -> ExamOutcome {
     match exit {
         Exit::Passed => ExamOutcome::Passed,
         Exit::Violation => ExamOutcome::Failed,

@@ -16,7 +16,12 @@ use wavetank_sim::{
     random::run::{self, Report, Verdict},
 };
 
-use crate::{command::implementations::Implementations, determinism, hangs::Hangs};
+use crate::{
+    command::implementations::Implementations,
+    determinism,
+    hangs::Hangs,
+    known::{Gate, Source},
+};
 
 /// This many seeds of a user's implementation are run twice at the beginning. So is every seed that fails.
 const REPEATED_SEEDS: usize = 3;
@@ -25,6 +30,7 @@ const REPEATED_SEEDS: usize = 3;
 pub(super) struct Runner<'a> {
     known: &'a Implementations,
     program: &'a Arc<dyn Implementation>,
+    gate: &'a Gate,
     repeated: Vec<u64>,
     cutoff: Cutoff,
     hangs: Hangs,
@@ -37,6 +43,7 @@ impl<'a> Runner<'a> {
     pub(super) fn new(
         known: &'a Implementations,
         program: &'a Arc<dyn Implementation>,
+        gate: &'a Gate,
         seeds: impl Iterator<Item = u64>,
         cutoff: &Cutoff,
     ) -> Self {
@@ -47,7 +54,7 @@ impl<'a> Runner<'a> {
         // The tests of wavetank show that its own implementations are deterministic.
         let is_built_in = known.is_program && known.has(program.name());
         let repeated = seeds.take(if is_built_in { 0 } else { REPEATED_SEEDS }).collect();
-        Self { known, program, repeated, cutoff, hangs, is_unrepeatable, failures: Mutex::default() }
+        Self { known, program, gate, repeated, cutoff, hangs, is_unrepeatable, failures: Mutex::default() }
     }
 
     /// Whether further seeds are to be run.
@@ -61,7 +68,8 @@ impl<'a> Runner<'a> {
         let (report, has_hung) = self.hangs.watch(|| format!("seed {seed}"), run);
         let mut report = report?;
         let is_first = self.repeated.contains(&seed);
-        if !has_hung && (is_first || matches!(report.verdict, Verdict::Fail(_))) {
+        let is_new_failure = |verdict: &Verdict| matches!(verdict, Verdict::Fail(violation) if !self.gate.excuses(violation, Source::Seed(seed)));
+        if !has_hung && (is_first || is_new_failure(&report.verdict)) {
             if is_first {
                 // What a program draws when it starts differs only in another process.
                 wavetank_pipe::end_programs();
@@ -72,7 +80,7 @@ impl<'a> Runner<'a> {
                 self.is_unrepeatable.store(true, Ordering::Relaxed);
             }
         }
-        if matches!(report.verdict, Verdict::Fail(_)) {
+        if is_new_failure(&report.verdict) {
             self.failures.lock().unwrap_or_else(PoisonError::into_inner).insert(seed, report.clone());
         }
         Some(report)

@@ -18,6 +18,7 @@ use crate::{
         render::{self, Object, count, number},
         style::{FAILED, HEADING, OPEN, PASSED},
     },
+    known::Conclusion,
     report,
     warning::{Warning, blind_spot::BlindSpots},
 };
@@ -36,6 +37,7 @@ pub(super) fn print_json(
     groups: &[Group],
     warnings: &[Warning],
     blind_spots: &BlindSpots,
+    known: &Conclusion,
     output: &mut Output,
 ) {
     let Exploration { implementation, summary, wall, .. } = found;
@@ -45,6 +47,8 @@ pub(super) fn print_json(
         .with("interrupted", found.is_interrupted)
         .with("passed", summary.passed)
         .with("failed", summary.failed.len())
+        .with("known", summary.known)
+        .with_list("known_failures", &known.standings)
         .with("inconclusive", summary.inconclusive.len())
         .with("events", summary.events)
         // Explorations of earlier versions have none.
@@ -141,7 +145,7 @@ fn print_median(summary: &Summary, output: &mut Output) {
 /// Warns of faults that never took effect and checks that were never exercised.
 fn print_idle(found: &Exploration<'_>, output: &mut Output) {
     // Failing runs end early, before most faults and checks.
-    if found.summary.runs() < 2 * found.summary.failed.len() as u64 {
+    if found.summary.runs() < 2 * (found.summary.failed.len() as u64 + found.summary.known) {
         return;
     }
     let more = match (found.is_interrupted, found.wanted) {
@@ -251,6 +255,7 @@ fn print_verdict(found: &Exploration<'_>, output: &mut Output) {
         None => count(summary.runs(), "seed"),
     };
     let (passed, failed, inconclusive) = (number(summary.passed), number(failed), number(inconclusive));
-    let outcomes = format!("{passed} passed, {failed} failed, {inconclusive} inconclusive");
+    let mut outcomes = format!("{passed} passed, {failed} failed, {inconclusive} inconclusive");
+    outcomes.extend((0 < summary.known).then(|| format!(", {} known", number(summary.known))));
     output.styled(style, word, format_args!(": {seeds} of {implementation}: {outcomes}"));
 }

@@ -1,0 +1,39 @@
+//! The options `--known` and `--accept`, which several subcommands share.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use super::{files, implementations, mistake::Mistake};
+use crate::{exam::catalogue, known::Gate};
+
+#[derive(Debug, Default, Args)]
+pub(super) struct KnownOptions {
+    /// File of known failures. They are listed in the summary, but only new failures fail the command
+    #[arg(long, value_name = "FILE")]
+    known: Option<PathBuf>,
+    /// Add all failures to the file of known failures, and remove those that are fixed. Creates the file if
+    /// it does not exist
+    #[arg(long)]
+    accept: bool,
+}
+
+impl KnownOptions {
+    /// Opens the file of known failures, if there is one.
+    ///
+    /// # Errors
+    /// Returns an error if the file is invalid, or if it would have to be written and cannot be.
+    pub(super) fn open(&self) -> Result<Gate, Mistake> {
+        let of_harness = implementations::known().known_failures.clone();
+        let Some(path) = self.known.clone().or(of_harness) else {
+            let lacks_file = || Mistake::with_advice("--accept needs a file", "add --known known.ron");
+            return if self.accept { Err(lacks_file()) } else { Ok(Gate::default()) };
+        };
+        let gate = Gate::open(&path, self.accept, catalogue::for_known_failures()).map_err(Mistake::Known)?;
+        if self.accept {
+            // Find this out before the work is done.
+            files::check_writable(&path)?;
+        }
+        Ok(gate)
+    }
+}

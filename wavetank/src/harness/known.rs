@@ -1,0 +1,38 @@
+//! Known failures in a test.
+
+use std::{env, path::PathBuf};
+
+use super::{Failure, Harness, announce_lines};
+use crate::{exam::catalogue, known::Gate};
+
+/// The environment variable that makes a test update its file of known failures.
+const ACCEPT: &str = "WAVETANK_ACCEPT";
+
+impl Harness {
+    /// Sets a file of known failures. [`run`](Self::run), [`try_run`](Self::try_run) and
+    /// [`exam`](Self::exam) then fail only for violations that are not listed in it. Methods that run a
+    /// single seed or script, such as [`replay`](Self::replay), still report every violation.
+    ///
+    /// To create or update the file, run the test with `WAVETANK_ACCEPT=1`. A relative path starts at the
+    /// test's package directory. The file is also the default for `--known` in [`command`](Self::command).
+    pub fn known_failures(mut self, path: impl Into<PathBuf>) -> Self {
+        self.known_failures = Some(path.into());
+        self
+    }
+
+    pub(super) fn open_gate(&self) -> Result<Gate, Failure> {
+        let Some(path) = &self.known_failures else { return Ok(Gate::default()) };
+        let accepts = env::var_os(ACCEPT).is_some_and(|value| !value.is_empty() && value != "0");
+        Gate::open(path, accepts, catalogue::for_known_failures()).map_err(invalid_file)
+    }
+}
+
+/// Updates the file if the results are accepted, and prints the known failures.
+pub(super) fn conclude(gate: &Gate) -> Result<(), Failure> {
+    announce_lines(&gate.finish().map_err(invalid_file)?.lines());
+    Ok(())
+}
+
+pub(super) fn invalid_file(error: crate::files::mistake::Mistake) -> Failure {
+    Failure::KnownFailures(Box::new(error))
+}

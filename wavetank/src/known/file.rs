@@ -1,0 +1,245 @@
+//! Reads and writes the file of known failures.
+//!
+//! ```text
+//! KnownFailures(
+//!     version: 1,
+//!     exam: "5be1a9c07d3f4e21",
+//!     failures: [
+//!         (
+//!             signature: (check: "FreshAnswers", rule: "answer-confirmed"),
+//!             reason: "https://example.org/issues/12",
+//!             questions: ["read-confirmed-by-old-reply"],
+//!         ),
+//!     ],
+//! )
+//! ```
+//!
+//! People edit this file, so every comment is kept when it is written again. A comment within an
+//! entry, or directly above it, stays with that entry. The file names no program, and starts none.
+
+use std::{
+    collections::BTreeSet,
+    fmt::Write as _,
+    io::ErrorKind,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use ron::value::RawValue;
+use serde::Deserialize;
+use wavetank_sim::{
+    checking::{invariants, names},
+    script::language,
+    signature::StableSignature,
+};
+
+use super::{Questions, Source};
+use crate::files::{
+    io,
+    mistake::{self, Mistake, Place},
+};
+
+/// The only version of the format so far.
+const VERSION: u64 = 1;
+
+/// A file for a Raft that fails every question has a hundredth of this size.
+const MAX_BYTES: u64 = 1 << 22;
+
+const TITLE: &str = "invalid file of known failures";
+
+const HEADER: [&str; 2] = [
+    "// Failures that wavetank does not report. Give each one a reason or a link.",
+    "// Accepting new results updates this file, and keeps your reasons and comments.",
+];
+
+/// A file of known failures.
+#[derive(Clone, Debug)]
+pub(super) struct KnownFile {
+    pub(super) path: PathBuf,
+    /// The fingerprint of the questions for which the entries were accepted.
+    pub(super) exam: Option<String>,
+    pub(super) entries: Vec<Entry>,
+    /// The comments before the first entry, and after the last one.
+    header: Vec<String>,
+    pub(super) trailer: Vec<String>,
+    /// The questions of this version.
+    pub(super) questions: Arc<Questions>,
+}
+
+/// One known failure.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Entry {
+    pub(super) signature: StableSignature,
+    #[serde(default)]
+    pub(super) reason: String,
+    #[serde(default)]
+    pub(super) questions: BTreeSet<String>,
+    #[serde(default)]
+    pub(super) scenarios: BTreeSet<String>,
+    /// The message of one violation, for the reader. It is not compared.
+    #[serde(default)]
+    pub(super) example: String,
+    #[serde(skip)]
+    pub(super) comments: Vec<String>,
+}
+
+/// The version alone, so that a file of another version is recognised whatever else it contains.
+#[derive(Deserialize)]
+#[serde(rename = "KnownFailures")]
+struct Versioned {
+    version: u64,
+}
+
+#[derive(Deserialize)]
+#[serde(rename = "KnownFailures", deny_unknown_fields)]
+struct Fields<'s> {
+    #[serde(rename = "version")]
+    _version: u64,
+    #[serde(default)]
+    exam: Option<String>,
+    #[serde(borrow)]
+    failures: Vec<&'s RawValue>,
+}
+
+impl KnownFile {
+    /// Reads a file. If `may_be_new`, a missing or blank file counts as one without entries.
+    pub(super) fn load(
+        path: &Path,
+        may_be_new: bool,
+        questions: impl Into<Arc<Questions>>,
+    ) -> Result<Self, Mistake> {
+        let name = path.display().to_string();
+        let header = HEADER.map(str::to_owned).to_vec();
+        let (entries, trailer, questions) = (Vec::new(), Vec::new(), questions.into());
+        let new = Self { path: path.to_owned(), exam: None, entries, header, trailer, questions };
+        let lacks_entries = |problem: &str| {
+            let title = format!(
+                "{name} {problem}. To create it, run once with `--accept`, or in a test with WAVETANK_ACCEPT=1"
+            );
+            if may_be_new {
+                Ok(new.clone())
+            } else {
+                Err(Mistake::new(&name, "", Place::whole(""), title, ""))
+            }
+        };
+        match io::read(path, MAX_BYTES) {
+            Err(error) if error.kind() == ErrorKind::NotFound => lacks_entries("does not exist"),
+            Err(error) => Err(Mistake::unreadable(name.clone(), &error)),
+            Ok(source) if source.trim().is_empty() => lacks_entries("is empty"),
+            Ok(source) => new.clone().filled_from(&name, &source),
+        }
+    }
+
+    fn filled_from(mut self, name: &str, source: &str) -> Result<Self, Mistake> {
+        let whole = Place::whole(source);
+        let syntax = |part, error| Mistake::syntax(name, source, part, TITLE, &error);
+        let Versioned { version } = language().from_str(source).map_err(|error| syntax(whole, error))?;
+        if version != VERSION {
+            let advice = if VERSION < version { "update wavetank" } else { "move it away, and accept again" };
+            let label = format!("this wavetank reads version {VERSION}, not {version}: {advice}");
+            return Err(Mistake::new(name, source, Place::find(source, whole, "version"), TITLE, label));
+        }
+        let Fields { exam, failures, .. } =
+            language().from_str(source).map_err(|error| syntax(whole, error))?;
+        self.exam = exam;
+
+        let mut comments = mistake::comments(source).peekable();
+        let mut comments_before = |end: usize| {
+            let before = std::iter::from_fn(|| comments.next_if(|comment| comment.start < end));
+            before.map(|comment| comment.text(source).trim_end().to_owned()).collect::<Vec<_>>()
+        };
+        self.header = comments_before(Place::find(source, whole, "failures").start);
+        let mut signatures = BTreeSet::new();
+        for raw in failures {
+            let (place, _) = Place::of(source, raw.get_ron());
+            let entry: Entry =
+                language().from_str(place.text(source)).map_err(|error| syntax(place, error))?;
+            let repeated = !signatures.insert(entry.signature.clone());
+            let repeated = repeated
+                .then(|| ("signature", "an earlier entry has this signature: merge the two".to_owned()));
+            if let Some((word, label)) = repeated.or_else(|| self.unknown_name(&entry)) {
+                return Err(Mistake::new(name, source, Place::find(source, place, word), TITLE, label));
+            }
+            self.entries.push(Entry { comments: comments_before(place.end), ..entry });
+        }
+        self.trailer = comments_before(source.len());
+        Ok(self)
+    }
+
+    /// Returns a name in an entry that nothing can match, and a label for it.
+    fn unknown_name<'e>(&self, entry: &'e Entry) -> Option<(&'e str, String)> {
+        if let Some(rule) = &entry.signature.rule
+            && invariants::find(rule).is_err()
+        {
+            return Some((rule, "there is no such rule: correct it, or remove the entry".to_owned()));
+        }
+        // Another version of wavetank may have had other questions.
+        let is_unknown =
+            |name: &&String| !self.has_other_questions() && !self.questions.names.contains(&name.as_str());
+        let question = entry.questions.iter().find(is_unknown)?;
+        Some((question, "the exam has no such question: correct it, or remove it".to_owned()))
+    }
+
+    /// Returns `true` if the entries were accepted with a version of wavetank that had other questions.
+    pub(super) fn has_other_questions(&self) -> bool {
+        self.exam.as_ref().is_some_and(|exam| *exam != self.questions.fingerprint)
+    }
+
+    /// Returns `true` if the entry excuses a violation with this signature.
+    pub(super) fn matches(&self, entry: &Entry, signature: &StableSignature, source: Source<'_>) -> bool {
+        let is_same = entry.signature == *signature;
+        let is_expectation = signature.check == names::EXPECTATION;
+        match source {
+            Source::Seed(_) => is_same,
+            Source::Scenario(name) => is_same && (!is_expectation || entry.scenarios.contains(name)),
+            Source::Question(name) if !self.has_other_questions() => {
+                is_same && entry.questions.contains(name)
+            }
+            // The signature of an expectation is its step, which the update may have edited.
+            Source::Question(name) if is_expectation => {
+                entry.signature.check == signature.check && entry.questions.contains(name)
+            }
+            Source::Question(_) => is_same,
+        }
+    }
+
+    /// Returns the text of the file.
+    pub(super) fn to_text(&self) -> String {
+        let mut text = indented("", &self.header) + &format!("KnownFailures(\n    version: {VERSION},\n");
+        if let Some(exam) = &self.exam {
+            _ = writeln!(text, "    exam: {exam:?},");
+        }
+        let entries = self.entries.iter().map(Entry::to_text).collect::<String>();
+        text + &format!("    failures: [\n{entries}    ],\n)\n") + &indented("", &self.trailer)
+    }
+}
+
+impl Entry {
+    fn to_text(&self) -> String {
+        let StableSignature { check, rule, kind, at, message, .. } = &self.signature;
+        let optional = [("rule", rule), ("kind", kind), ("at", at), ("message", message)];
+        let optional =
+            optional.iter().filter_map(|(name, value)| Some(format!(", {name}: {:?}", value.as_ref()?)));
+        let mut fields = vec![
+            format!("signature: (check: {check:?}{}),", optional.collect::<String>()),
+            format!("reason: {:?},", self.reason),
+        ];
+        fields.extend((!self.example.is_empty()).then(|| format!("example: {:?},", self.example)));
+        // One name on each line keeps diffs small.
+        for (field, names) in [("questions", &self.questions), ("scenarios", &self.scenarios)] {
+            if !names.is_empty() {
+                fields.push(format!("{field}: ["));
+                fields.extend(names.iter().map(|name| format!("    {name:?},")));
+                fields.push("],".to_owned());
+            }
+        }
+        let margin = " ".repeat(8);
+        let fields = indented(&" ".repeat(12), &fields);
+        format!("{}{margin}(\n{fields}{margin}),\n", indented(&margin, &self.comments))
+    }
+}
+
+fn indented(margin: &str, lines: &[String]) -> String {
+    lines.iter().map(|line| format!("{margin}{line}\n")).collect()
+}
