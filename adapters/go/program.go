@@ -17,6 +17,7 @@ package wavetank
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -133,6 +134,9 @@ type Vocabulary struct {
 	LastServerIsZero bool `json:"last_server_is_zero,omitempty"`
 	// Words has words of reports, each with what it means in their code.
 	Words map[string]string `json:"words,omitempty"`
+	// Declarations selects the advice in warnings. Set it to "none" if the library's authors
+	// cannot edit this Program. The default is "go".
+	Declarations string `json:"declarations,omitempty"`
 }
 
 // Semantics has the fields that docs/reference.md describes under this name.
@@ -143,6 +147,8 @@ type Semantics struct {
 	Acknowledgement     string   `json:"acknowledgement,omitempty"`
 	Links               string   `json:"links,omitempty"`
 	RemovedServer       string   `json:"removed_server,omitempty"`
+	NeverReusesIDs      bool     `json:"never_reuses_ids,omitempty"`
+	CommitQuorum        string   `json:"commit_quorum,omitempty"`
 	ConfirmsAnswers     bool     `json:"confirms_answers,omitempty"`
 	RemovedLeaderStays  bool     `json:"removed_leader_stays,omitempty"`
 	StepsDownAsEtcd     bool     `json:"steps_down_as_etcd,omitempty"`
@@ -253,7 +259,11 @@ func (p *Program) declare(a *answer, from *start) *declaration {
 	// Only the starts by which wavetank reads the declarations lack limits. Other answers are part
 	// of the hash of a run, which must not depend on how reports are worded.
 	if from.Limits == nil {
-		d.Vocabulary = p.Vocabulary
+		d.Vocabulary = &Vocabulary{}
+		if p.Vocabulary != nil {
+			*d.Vocabulary = *p.Vocabulary
+		}
+		d.Vocabulary.Declarations = cmp.Or(d.Vocabulary.Declarations, "go")
 	}
 	if p.Reads {
 		d.Supports = append(d.Supports, "read")

@@ -82,6 +82,22 @@ pub struct Vocabulary {
     /// Terms that appear in reports, each mapped to its meaning in the implementation's code. A
     /// report explains the terms that it uses.
     pub words: BTreeMap<String, String>,
+    /// How the authors of an external program write their declarations. Reports use this for their advice.
+    pub declarations: DeclarationSyntax,
+}
+
+/// How the authors of an external program write their declarations.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum DeclarationSyntax {
+    /// As JSON, in the answer to `start`.
+    #[default]
+    Json,
+    /// As fields of `wavetank.Program` in Go.
+    Go,
+    /// They cannot declare anything, because they do not write the adapter. This applies to lab solutions.
+    None,
 }
 
 /// A visitor that receives each declarable field along with its name in the pipe protocol.

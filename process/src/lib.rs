@@ -54,7 +54,7 @@ pub use compat::Chance;
 pub use database::{Database, OnDisk};
 #[doc(hidden)] // Internal.
 pub use declaration::DeclaredFields;
-pub use declaration::{Declaration, Vocabulary};
+pub use declaration::{Declaration, DeclarationSyntax, Vocabulary};
 pub use log_store::{DiskQueue, LogStore, StoreError, StoreEvent};
 pub use message_kind::MessageKind;
 pub use observation::{Description, Observation, Promise, Role};

@@ -13,9 +13,10 @@ pub(crate) use run::describe;
 
 use std::mem;
 
+use wavetank_process::DeclarationSyntax;
 use wavetank_sim::{
     checking::{checks::Violation, invariants},
-    cluster::event::Event,
+    cluster::{backdrop::Backdrop, event::Event},
     environment::time::Time,
     failure::story::{self, Level, Stall},
     random::{
@@ -142,10 +143,11 @@ pub(crate) fn message_lines(message: &str, longest: usize) -> Vec<Line> {
 }
 
 /// The rule that the violation breaks, if an implementation may break it on purpose.
-fn rule(violation: &Violation) -> Option<String> {
+fn rule(violation: &Violation, trace: &[Event]) -> Option<String> {
     let name = invariants::find(violation.about.rule.as_ref()?).ok()?.name;
     // Such a rule applies only to a Raft that has asked for it, so no deviation is advised.
-    if invariants::declaration(name).is_some() {
+    let cannot_declare = |backdrop: &Backdrop| backdrop.vocabulary.declarations == DeclarationSyntax::None;
+    if invariants::declaration(name).is_some() || Event::backdrop(trace).is_some_and(cannot_declare) {
         return Some(format!("rule: {name}"));
     }
     Some(format!("rule: {name}. If this is intentional, allow it in `semantics.deviations`"))
@@ -155,7 +157,7 @@ fn rule(violation: &Violation) -> Option<String> {
 fn story(violation: &Violation, trace: &[Event]) -> Vec<Line> {
     let outline = story::for_report(violation, trace);
     let lines = outline.iter().flat_map(|(level, line)| story_line(*level, &line.text)).collect();
-    let rule = rule(violation).as_deref().map(paragraph).unwrap_or_default();
+    let rule = rule(violation, trace).as_deref().map(paragraph).unwrap_or_default();
     [lines, state(violation), legend(&outline, violation, trace), rule].concat()
 }
 
@@ -398,7 +400,7 @@ mod tests {
     fn no_deviation_is_advised_from_a_rule_that_the_raft_has_asked_for() {
         let mut violation = account("Own", "it is wrong", &[]).violation;
         violation.about.rule = Some("answer-confirmed".into());
-        assert_eq!(rule(&violation).as_deref(), Some("rule: answer-confirmed"));
+        assert_eq!(rule(&violation, &[]).as_deref(), Some("rule: answer-confirmed"));
     }
 
     #[test]

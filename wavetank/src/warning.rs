@@ -12,6 +12,7 @@ pub(crate) mod blind_spot;
 use std::{collections::BTreeMap, slice, sync::Arc};
 
 use serde::Serialize;
+use wavetank_process::DeclarationSyntax;
 use wavetank_sim::{
     checking::{
         checks::{MakeCheck, Violation},
@@ -60,6 +61,9 @@ pub(crate) struct Warning {
     to_fail: String,
     /// The line that allows it.
     to_allow: String,
+    /// Whether the reader is able to follow that advice.
+    #[serde(skip)]
+    can_declare: bool,
     /// The field of `Semantics` that demands this rule and related ones, if there is one.
     declaration: Option<&'static str>,
     #[serde(skip)]
@@ -85,16 +89,23 @@ impl Warning {
     fn of_rule(rule: &str, implementation: &dyn Implementation) -> Option<Self> {
         let text = invariants::find(rule).ok()?.text;
         let reason = "why this is safe";
-        let [to_fail, to_allow] = if implementation.declared().is_program {
-            [
-                format!(r#""enforces": ["{rule}"]"#),
-                format!(r#""semantics": {{"deviations": {{"{rule}": "{reason}"}}}}"#),
-            ]
-        } else {
-            [
+        let declared = implementation.declared();
+        let syntax = declared.vocabulary.declarations;
+        let [to_fail, to_allow] = match syntax {
+            _ if !declared.is_program => [
                 format!(r#"harness.enforce("{rule}")"#),
                 format!(r#"harness.allow_deviation("{rule}", "{reason}")"#),
-            ]
+            ],
+            DeclarationSyntax::Go => [
+                format!(r#"Enforces: []string{{"{rule}"}}"#),
+                format!(
+                    r#"Semantics: wavetank.Semantics{{Deviations: map[string]string{{"{rule}": "{reason}"}}}}"#
+                ),
+            ],
+            _ => [
+                format!(r#""enforces": ["{rule}"]"#),
+                format!(r#""semantics": {{"deviations": {{"{rule}": "{reason}"}}}}"#),
+            ],
         };
         Some(Self {
             rule: rule.to_owned(),
@@ -106,6 +117,7 @@ impl Warning {
             steps: Vec::new(),
             to_fail,
             to_allow,
+            can_declare: syntax != DeclarationSyntax::None,
             declaration: invariants::declaration(rule),
             implementation: implementation.name().to_owned(),
             report: report::indented(&format!("Rule: {text}")),
@@ -176,6 +188,10 @@ impl Warning {
     /// What happened, what to do next, and an empty line.
     pub(crate) fn lines(&self) -> Vec<Line> {
         let headline = Line::new(Tone::Open, "warning", format!(": {}", self.headline()));
+        if !self.can_declare {
+            let advice = Line::plain("This is not a failure, because some correct Rafts break this rule.");
+            return [&[headline], &self.report[..], &[advice, Line::EMPTY]].concat();
+        }
         let reason = match self.declaration {
             Some(field) => format!("the semantics do not declare `{field}`"),
             None => "the rule is not enforced".to_owned(),

@@ -48,6 +48,7 @@ func (s *shape) vocabulary() *wavetank.Vocabulary {
 	saved := fmt.Sprintf("%s, %s and %s as they were last saved with the persister",
 		s.term.name, s.vote.name, s.log.name)
 	vocabulary := &wavetank.Vocabulary{
+		Declarations:     "none",
 		LastServerIsZero: true,
 		Words: map[string]string{
 			"durable":   saved,

@@ -85,13 +85,17 @@ impl Mistake {
     /// What happened and where, on one line, for the JSON output.
     pub(super) fn in_a_line(&self) -> String {
         match self {
-            Self::Scenario(mistake) | Self::Saved(mistake) | Self::Known(mistake) if !mistake.source().is_empty() => {
+            Self::Scenario(mistake) | Self::Saved(mistake) | Self::Known(mistake)
+                if !mistake.source().is_empty() =>
+            {
                 let place = format!("{}:{}:{}", mistake.path(), mistake.line(), mistake.column());
                 let expected = mistake.expected();
                 let expected = if expected.is_empty() { String::new() } else { format!(": {expected}") };
                 format!("{place}: {}{expected}", mistake.problem())
             }
-            Self::Scenario(mistake) | Self::Saved(mistake) | Self::Known(mistake) => mistake.problem().to_owned(),
+            Self::Scenario(mistake) | Self::Saved(mistake) | Self::Known(mistake) => {
+                mistake.problem().to_owned()
+            }
             _ => self.to_string().lines().map(str::trim).collect::<Vec<_>>().join(" "),
         }
     }
@@ -117,7 +121,9 @@ impl Mistake {
         let mut stderr = anstream::stderr().lock();
         let _ = match self {
             // These mistakes have their own heading, and escape control characters themselves.
-            Self::Scenario(mistake) | Self::Saved(mistake) | Self::Known(mistake) => writeln!(stderr, "{}", mistake.render(true)),
+            Self::Scenario(mistake) | Self::Saved(mistake) | Self::Known(mistake) => {
+                writeln!(stderr, "{}", mistake.render(true))
+            }
             _ => {
                 let words = self.to_string();
                 let mut lines = words.lines();

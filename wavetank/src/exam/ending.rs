@@ -90,7 +90,9 @@ impl Ending<'_> {
         let of_question = self.cause().map(|cause| self.explanation(cause));
         let explanation = of_question.as_ref().or(self.runs.and_then(|runs| runs.explanation.as_ref()));
         let mut lines = explanation.map(Explanation::lines).unwrap_or_default();
-        lines.extend(self.scenario_file.iter().map(|file| Line::plain(format!("saved as a scenario: {file}"))));
+        lines.extend(
+            self.scenario_file.iter().map(|file| Line::plain(format!("saved as a scenario: {file}"))),
+        );
         if self.outcome() != ExamOutcome::Passed {
             lines.push(Line::EMPTY);
         }
