@@ -1,7 +1,7 @@
-//! The language of scripts: steps, conditions and the names in them, as plain data.
+//! The script language: steps, conditions and names, as plain data.
 //!
-//! It comes before the cluster because a trace has the steps that were taken. [`script`](crate::script)
-//! plays them, and exports these types.
+//! This module comes before the cluster because traces contain the steps that were taken. The
+//! [`script`](crate::script) module plays the steps and re-exports these types.
 
 mod names;
 mod wrong_start;

@@ -1,24 +1,24 @@
-//! Scripts: what is done to a cluster, step by step.
+//! Scripts, which drive a cluster one step at a time.
 //!
-//! A [`Step`] is as coarse as "all messages arrive", or as exact as "this disk completes its second
-//! request". So a person can write a script, and every recorded run can be written as one. One
-//! [`Player`] plays scenarios, saved runs, the beginning of an exhaustive search, and the scripts that
-//! are tried while a failing run is shrunk.
+//! A [`Step`] can be as coarse as "deliver all messages" or as precise as "this disk completes its
+//! second request". This lets people write scripts by hand, and lets every recorded run be written
+//! as a script. The same [`Player`] plays scenarios, saved runs, the setup for model checking, and
+//! the candidate scripts that the shrinker tries.
 //!
-//! A step names things by their state: `leader`, or "the `RequestVote` to n2". The player resolves the
-//! names, and applies the resulting [actions](crate::action). So a step often keeps its meaning if others
-//! are left out, or if the implementation changes.
+//! A step refers to things by their state, such as `leader` or "the `RequestVote` to n2". The
+//! player resolves these names and applies the resulting [actions](crate::action). A step therefore
+//! often keeps its meaning when other steps are removed or the implementation changes.
 //!
-//! # To add a step or a condition
+//! # Adding a step or a condition
 //!
-//! A step is a variant of [`Step`], in `language/step.rs`. The compiler then asks for its row in
-//! `language/table.rs`, for the servers and times that it names, for its action in
-//! `script/player/action.rs`, and for what `wavetank export` makes of it. A step that takes time or
-//! several actions has no action there, and needs an arm in `Player::step`. Tests ask for a scenario
-//! or a test that takes the step, and for its row in `docs/reference.md`, which
-//! `UPDATE_GOLDEN=1 cargo test --test tidy` writes.
+//! Add a variant to [`Step`] in `language/step.rs`. The compiler then requires a row in
+//! `language/table.rs`, the servers and durations that the step names, an action in
+//! `script/player/action.rs`, and a translation for `wavetank export`. A step that takes time or
+//! consists of several actions needs an arm in `Player::step` instead of an action. The tests
+//! require a scenario or test that uses the step, and a row in `docs/reference.md`, which
+//! `UPDATE_GOLDEN=1 cargo test --test tidy` generates.
 //!
-//! A condition is a variant of [`Condition`], which `script/evaluation.rs` evaluates.
+//! To add a condition, add a variant to [`Condition`] and evaluate it in `script/evaluation.rs`.
 
 mod scene;
 mod evaluation;
@@ -39,7 +39,7 @@ pub use crate::language::{
 #[doc(hidden)]
 pub use crate::language::{Shrinking, language};
 
-/// A cluster, and the steps that are taken in it.
+/// A cluster configuration and the steps to run on it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Script {
     /// The steps.
@@ -49,7 +49,7 @@ pub struct Script {
 }
 
 impl Script {
-    /// Whether a file can name all servers and clients of the steps.
+    /// Returns `true` if every server and client in the steps can be named in a scenario file.
     pub fn has_names(&self) -> bool {
         self.steps.iter().flat_map(Step::endpoints).all(|end| match end {
             EndpointName::Server(Server::Number(number)) => number <= MAX_NAMED,

@@ -1,16 +1,21 @@
 //! The questions of the exam.
 //!
-//! Each is a short scenario in the folder `exam/` of this package, named like a bug in `quality/mutants/`
-//! that it finds. A question has to fit every Raft:
+//! Each question is a short scenario in this package's `exam/` folder. It is named after a mutant
+//! in `quality/mutants/` that fails it. A question must work with every Raft design:
 //!
-//! - It steers by state, with `elect` and `run_among`, and so waits for what it needs. It names single
-//!   messages only if the bug needs that, and never an index or a term.
-//! - `story` states the rule that a correct Raft follows, and `seen` the implementations that broke
+//! - It steers by state, using `elect` and `run_among` to wait for what it needs. It names
+//!   individual messages only if the bug requires that, and never names an index or a term.
+//! - `story` states the rule that a correct Raft follows. `seen` lists implementations that broke
 //!   it.
-//! - `script` sets the scene. If a condition there does not hold, the result is "not reached", and
-//!   never "passed".
-//! - `then` has the decisive steps. Only a failure there is blamed on the rule. A condition there must
-//!   hold in every correct Raft, unless a comment above it names the designs in which it does not.
+//! - `script` sets up the situation. If a condition there does not hold, the result is "not
+//!   reached".
+//! - `then` contains the decisive steps. Only a failure in these steps is blamed on the rule. A
+//!   condition there must hold for every correct Raft, unless a comment above it names the designs
+//!   that are exempt.
+//! - `preconditions` lists the [states and events](crate::precondition::Precondition) that make up
+//!   the situation. Include the decisive event itself, such as the arrival of a stale message,
+//!   unless the steps guarantee it. A run that lacks one of them is "not reached" instead of
+//!   "passed".
 
 use wavetank_sim::script::Step;
 

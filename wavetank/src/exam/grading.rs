@@ -1,4 +1,4 @@
-//! Asks the questions of the exam, and decides what each answer says about the implementation.
+//! Runs the exam's questions against an implementation and grades the results.
 
 use rayon::prelude::*;
 use wavetank_process::RemovedServer;
@@ -33,18 +33,18 @@ use crate::{
 pub(super) enum Grade {
     Passed,
     Failed(Violation),
-    /// The question says nothing about the implementation. The text has the details.
+    /// The question neither passed nor failed. The string has the details.
     Open(Open, String),
 }
 
-/// Why a question says nothing about the implementation.
+/// The reason why a question neither passed nor failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Open {
-    /// The implementation took another course than the question needs.
+    /// The run did not meet the question's preconditions.
     NotReached,
     /// The implementation refused what the question asks for.
     NotSupported,
-    /// The servers send messages without end, so the question was stopped.
+    /// The question was stopped because the servers kept exchanging messages.
     Endless,
     /// The exam ended early.
     NotAsked,
@@ -114,8 +114,9 @@ impl Answer {
         }
     }
 
-    /// Whether this shows that the implementation does not work at all, so that other questions are of
-    /// no use. If it only breaks an invariant, another question may name the rule.
+    /// Returns `true` if the implementation does not work at all, so that further questions are
+    /// pointless. A violated invariant does not end the exam, because a later question may identify
+    /// the broken rule.
     pub(crate) fn ends_exam(&self) -> bool {
         let is_fatal = match &self.grade {
             Grade::Failed(violation) => {
@@ -133,7 +134,7 @@ impl Answer {
     }
 }
 
-/// The result of a whole exam. The greatest one of its questions counts.
+/// The result of a whole exam, which is the worst result among its questions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ExamOutcome {
     Passed,
@@ -162,7 +163,7 @@ impl ExamOutcome {
     }
 }
 
-/// What watches over an exam.
+/// Reports an exam's progress and ends it early when necessary.
 pub(crate) struct Supervisor<'s> {
     /// Ends the exam early, as a signal does.
     pub(crate) cutoff: Cutoff,
@@ -188,7 +189,7 @@ impl Supervisor<'_> {
 
     fn why_ended(&self) -> String {
         if self.hangs.are_too_many() {
-            return format!("the program has hung in {MAX_HANGS} questions");
+            return format!("the implementation hung in {MAX_HANGS} questions");
         }
         (self.reason)().to_owned()
     }
@@ -199,10 +200,10 @@ impl Supervisor<'_> {
 const REPEATED_QUESTIONS: usize = 5;
 
 /// Why the exam ends after its first questions.
-const NO_BASICS: &str = "every other question needs a leader and a write, so make these work first";
+const NO_BASICS: &str = "every other question needs a leader and a write, so fix these first";
 
 /// Why only questions about elections follow them.
-const NO_WRITE: &str = "they need a write, so make that work next";
+const NO_WRITE: &str = "they need working writes, so implement those next";
 
 /// The implementation that takes the exam.
 pub(crate) struct Candidate<'c, 'a> {
@@ -355,7 +356,7 @@ fn left_out(question: &Question, model: &FaultModel, program: &dyn Implementatio
         [snapshot_every_entries, snapshot_every_bytes].iter().all(|every| **every == Amount::NONE);
     let declared = program.declared();
     let why = if changes_members && !declared.members_change {
-        "its members never change"
+        "it does not support membership changes"
     } else if changes_members && *changes == Amount::NONE {
         "the test's fault model has no membership changes"
     } else if takes_none && asks(|step| matches!(step, Step::Snapshot(_))) {
@@ -365,13 +366,13 @@ fn left_out(question: &Question, model: &FaultModel, program: &dyn Implementatio
         && declared.semantics.removed_server == RemovedServer::SwitchedOff
     {
         // Only a question about the protection from removed servers needs CheckQuorum.
-        "its operator switches removed servers off"
+        "it requires removed servers to be shut down"
     } else if 0 < learners && declared.setup.lacks_learners {
-        "it has no learners"
+        "it does not support learners"
     } else if declared.setup.lacks_persistence && asks(|step| matches!(step, Step::Restart(_))) {
-        "it saves nothing yet, so no server restarts"
+        "it does not persist its state yet, so servers cannot restart"
     } else if !declared.setup.allows(voters) {
-        return Some(format!("its `cluster_sizes` lack {voters}"));
+        return Some(format!("its `cluster_sizes` do not include {voters}"));
     } else {
         return None;
     };

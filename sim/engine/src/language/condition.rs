@@ -1,15 +1,15 @@
-//! What a scenario can expect.
+//! The conditions that a scenario can expect or wait for.
 
 use serde::{Deserialize, Serialize};
 
 use super::{ClientName, EndpointName, RoleName, Server};
 
-/// A condition on the cluster at one moment. "The server" is the one that the condition names
-/// first.
+/// A condition on the current state of the cluster. "The server" means the first server that the
+/// condition names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Condition {
-    /// The server leads, in the latest term that has a leader: `leader(n1)`.
+    /// The server is the leader of the latest term that has a leader: `leader(n1)`.
     Leader(Server),
     /// There is no leader: `no_leader`.
     NoLeader,
@@ -17,30 +17,30 @@ pub enum Condition {
     Role(Server, RoleName),
     /// The server is in this term: `term(n1, 2)`.
     Term(Server, u64),
-    /// The server is in a later term than the second one: `later_term(n2, n1)`.
+    /// The server is in a later term than the second server: `later_term(n2, n1)`.
     LaterTerm(Server, Server),
-    /// In its current term, the server has voted for the second one: `vote(n3, n1)`.
+    /// In its current term, the server has voted for the second server: `vote(n3, n1)`.
     Vote(Server, Server),
     /// In its current term, the server has not voted: `no_vote(n3)`.
     NoVote(Server),
-    /// The voters by the server's applied configuration: `voters(n1, [n1, n2, n4])`. In a joint
-    /// configuration these are the incoming voters.
+    /// The server's applied configuration has these voters: `voters(n1, [n1, n2, n4])`. In a joint
+    /// configuration, these are the incoming voters.
     Voters(Server, Vec<Server>),
-    /// The outgoing voters of a joint configuration that the server has applied:
-    /// `outgoing(n1, [n1, n2, n3])`. The list is empty if the configuration is not joint.
+    /// The server's applied configuration has these outgoing voters: `outgoing(n1, [n1, n2, n3])`.
+    /// The list is empty if the configuration is not joint.
     Outgoing(Server, Vec<Server>),
-    /// The learners by the server's applied configuration: `learners(n1, [n5])`.
+    /// The server's applied configuration has these learners: `learners(n1, [n5])`.
     Learners(Server, Vec<Server>),
-    /// The voters that become learners when the joint configuration ends: `to_learn(n1, [n3])`.
+    /// These voters become learners when the joint configuration ends: `to_learn(n1, [n3])`.
     ToLearn(Server, Vec<Server>),
     /// The server's applied configuration is joint: `joint(n1)`.
     Joint(Server),
     /// The server refused its last request for a change, for this reason:
     /// `refuses(n1, "another change of members may be under way")`.
     Refuses(Server, String),
-    /// The server's commit index is this: `commit(n1, 2)`.
+    /// The server has this commit index: `commit(n1, 2)`.
     Commit(Server, u64),
-    /// The server's commit index is at least this: `commit_at_least(n1, 2)`.
+    /// The server has at least this commit index: `commit_at_least(n1, 2)`.
     CommitAtLeast(Server, u64),
     /// The entries of the server's log have these terms, in order: `log(n1, [1, 1, 2])`. The log is
     /// read from what the server wrote, independently of the implementation.
@@ -48,28 +48,29 @@ pub enum Condition {
     /// The entries of the server's log that would survive a power loss have these terms:
     /// `durable_log(n1, [1, 1])`.
     DurableLog(Server, Vec<u64>),
-    /// The server's disk holds the last entry of the second one's log, or a snapshot of it:
-    /// `holds_log_of(n2, n1)`.
+    /// The server's disk has the last entry of the second server's log, or a snapshot that covers
+    /// it: `holds_log_of(n2, n1)`.
     HoldsLogOf(Server, Server),
-    /// The server's commit index has reached the end of the second one's log: `commits_log_of(n2, n1)`.
+    /// The server's commit index has reached the end of the second server's log:
+    /// `commits_log_of(n2, n1)`.
     CommitsLogOf(Server, Server),
-    /// The answer to the client's last request, as the trace shows it: `answer(c1, "written")`.
+    /// The client's last request got this answer, as written in the trace: `answer(c1, "written")`.
     Answer(ClientName, String),
-    /// The client's last request waits for an answer: `waiting(c1)`.
+    /// The client's last request has not been answered yet: `waiting(c1)`.
     Waiting(ClientName),
     /// The client's last request timed out, so its outcome is unknown: `unknown(c1)`.
     Unknown(ClientName),
     /// The client's last request was refused: `refused(c1)`.
     Refused(ClientName),
     /// There is a leader, every member is up and has applied the leader's whole log, and no joint
-    /// configuration is about to end by itself: `converged`.
+    /// configuration is about to end automatically: `converged`.
     Converged,
     /// The server is down: `down(n1)`.
     Down(Server),
     /// The server has halted: `halted(n1)`.
     Halted(Server),
-    /// The condition does not hold: `not(leader(n1))`. This also fails if the condition is neither
-    /// true nor false, such as one on the role of a server that is down.
+    /// The inner condition is false: `not(leader(n1))`. This fails if the inner condition cannot be
+    /// evaluated, for example if it asks for the role of a server that is down.
     Not(Box<Condition>),
 }
 

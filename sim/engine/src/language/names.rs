@@ -8,7 +8,7 @@ use wavetank_process::{MessageKind, Role, raft_core::NodeId};
 
 use crate::environment::network::Endpoint;
 
-/// The most servers, and the most clients, that have a name.
+/// The maximum number of servers, and of clients, that a script can name.
 pub const MAX_NAMED: u64 = 9;
 
 /// Something that a file names with one word.
@@ -60,7 +60,7 @@ impl<T: Named> de::Visitor<'_> for NameVisitor<T> {
 const SERVERS: [&str; MAX_NAMED as usize] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9"];
 const CLIENTS: [&str; MAX_NAMED as usize] = ["c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8", "c9"];
 
-/// A server, by its number or by its state at that moment.
+/// A server, identified by its number or by its current state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Server {
     /// `n1` to `n9`: the server with this number.
@@ -165,7 +165,7 @@ const FURTHER_KINDS: &[&str] = &[
     MessageKind::TransferLeader.name(),
 ];
 
-/// A kind of message, by its name. If an implementation has its own kinds, a file gives their names
+/// The name of a message kind. In a file, kinds that are specific to an implementation are written
 /// in quotes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Kind(
@@ -203,7 +203,7 @@ pub(super) fn from_one<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Opt
     number.map(counted).transpose()
 }
 
-/// Matching messages in the mailboxes. At least one must match.
+/// A filter for in-flight messages. At least one message must match.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Messages {
@@ -216,10 +216,10 @@ pub struct Messages {
     /// Only messages to this receiver.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<EndpointName>,
-    /// Only this one of the matching messages: 1 is the one sent first.
+    /// Only the nth matching message, where 1 is the first one sent.
     #[serde(deserialize_with = "from_one", skip_serializing_if = "Option::is_none")]
     pub nth: Option<NonZeroUsize>,
-    /// Like `nth`, counted from the end: 1 is the one sent last.
+    /// Like `nth`, but counted from the end, so 1 is the last one sent.
     #[serde(deserialize_with = "from_one", skip_serializing_if = "Option::is_none")]
     pub nth_last: Option<NonZeroUsize>,
 }
@@ -248,7 +248,7 @@ pub enum RoleName {
 }
 
 impl RoleName {
-    /// The role of this name.
+    /// Returns the role with this name.
     pub fn role(self) -> Role {
         match self {
             Self::Follower => Role::Follower,
@@ -259,14 +259,14 @@ impl RoleName {
     }
 }
 
-/// How a change of members takes effect.
+/// The way in which a membership change takes effect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum TransitionName {
-    /// At once if the change is a single step, otherwise as `Implicit`.
+    /// Directly if it is a single-server change, and otherwise like `Implicit`.
     #[default]
     Automatic,
-    /// Through a joint configuration that ends by itself.
+    /// Through a joint configuration that ends automatically.
     Implicit,
     /// Through a joint configuration that lasts until `leave` ends it.
     Explicit,

@@ -1,7 +1,7 @@
-//! Steps as text: how scenario files spell them.
+//! Parses and prints steps in the syntax of scenario files.
 //!
-//! The code that reads and writes RON is large, and no event needs it. `#[inline]` leaves it to the
-//! packages that call these functions, which are not optimised.
+//! The code that reads and writes RON is large, and the simulator's event loop does not need it.
+//! `#[inline]` moves its compilation to the calling packages, which are not optimised.
 
 use std::{fmt, str::FromStr};
 
@@ -9,7 +9,7 @@ use ron::{error::SpannedError, extensions::Extensions, ser::PrettyConfig};
 
 use super::Step;
 
-/// The RON options with which scenarios are read and written.
+/// Returns the RON options for reading and writing scenarios.
 #[doc(hidden)]
 pub fn language() -> ron::Options {
     ron::Options::default()
@@ -25,7 +25,8 @@ impl FromStr for Step {
     }
 }
 
-/// The step as a file has it, on one line. Servers and clients must have [names](super::MAX_NAMED).
+/// Writes the step on one line, in scenario syntax. Its servers and clients must have
+/// [names](super::MAX_NAMED).
 impl fmt::Display for Step {
     #[inline]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

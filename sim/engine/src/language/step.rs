@@ -23,13 +23,14 @@ const fn leader() -> Server {
 pub enum Step {
     /// Starts an election: `campaign(n1)`.
     Campaign(Server),
-    /// Makes a server campaign until it leads: `elect(server: n2, by: [n3])`. Only its requests to
-    /// these voters and their replies arrive. If they protect another leader, time passes for them.
-    /// What the new leader has sent stays in the mailboxes.
+    /// Makes a server campaign until it becomes leader: `elect(server: n2, by: [n3])`. Only its
+    /// requests to these voters and their replies are delivered. If the voters still follow a
+    /// different leader, their clocks advance. Messages that the new leader sends stay in the
+    /// mailboxes.
     Elect {
         /// The candidate.
         server: Server,
-        /// The servers that hear it; by default all.
+        /// The servers that receive its requests; by default all.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         by: Vec<Server>,
         /// Whether the script continues if the server does not win.
@@ -41,26 +42,26 @@ pub enum Step {
         /// The server that is asked; by default the leader.
         #[serde(default = "leader")]
         from: Server,
-        /// The server that is to lead.
+        /// The target of the transfer.
         to: Server,
     },
 
-    /// Makes a follower forget its leader, as if that were known to be dead: `forget_leader(n2)`.
-    /// The server stays in its term.
+    /// Makes a follower forget its leader, as if that leader were known to be dead:
+    /// `forget_leader(n2)`. The follower's term does not change.
     ForgetLeader(Server),
     /// Tells a leader that it cannot reach a server: `unreachable(server: n3)`.
     Unreachable {
-        /// The server that gets this information; by default the leader.
+        /// The server to notify; by default the leader.
         #[serde(default = "leader")]
         to: Server,
         /// The server that cannot be reached.
         server: Server,
     },
-    /// Tells a leader that something about a member has changed, such as its address, and not its
-    /// place in the cluster: `update(server: n4)`. Other members can change at the same time:
+    /// Asks a leader to update a member's details, such as its address, without changing its role:
+    /// `update(server: n4)`. The same request can change other members:
     /// `update(server: n4, remove: [n3])`.
     Update {
-        /// The server that gets this information; by default the leader.
+        /// The server that is asked; by default the leader.
         #[serde(default = "leader")]
         to: Server,
         /// The member.
@@ -76,31 +77,29 @@ pub enum Step {
         remove: Vec<Server>,
     },
 
-    /// Asks for a membership change: `change(add: [n4])`. If the server refuses, that is an error
-    /// in the script, unless the step says `even_if_refused`.
+    /// Requests a membership change: `change(add: [n4])`. A refusal is an error in the script
+    /// unless the step sets `even_if_refused`.
     Change(Change),
     /// Asks a leader to leave a joint configuration: `leave(leader)`.
     Leave(Server),
-    /// Takes a snapshot of what a server has applied: `snapshot(n1)`. When the snapshot is durable,
-    /// the log is compacted up to it, except for the last entries, as many as the cluster's
-    /// `keep_entries_behind_snapshot` says.
+    /// Takes a snapshot of a server's applied state: `snapshot(n1)`. Once the snapshot is durable,
+    /// the log is compacted up to it, except for the last `keep_entries_behind_snapshot` entries.
     Snapshot(Server),
-    /// Removes from a server's log everything that its latest snapshot covers: `compact(n1)`.
+    /// Removes all entries that a server's latest snapshot covers from its log: `compact(n1)`.
     Compact(Server),
 
     /// Delivers every matching message, in the order in which they were sent:
     /// `deliver(kind: RequestVote, to: n2)`. The step is refused if one of them is held, or cannot
     /// arrive because its link is cut or its receiver is down.
     Deliver(Messages),
-    /// Delivers an old message between servers again, whether it arrived or was lost:
-    /// `redeliver(kind: AppendEntries, to: n2)`. If several match, it is the one sent last, unless
-    /// `nth` or `nth_last` picks another.
+    /// Redelivers an earlier message between servers, whether it was delivered or lost:
+    /// `redeliver(kind: AppendEntries, to: n2)`. If several match, the last one sent is used,
+    /// unless `nth` or `nth_last` selects a different one.
     Redeliver(Messages),
-    /// Loses every matching message: `drop(kind: Heartbeat, from: n1)`.
+    /// Drops every matching message: `drop(kind: Heartbeat, from: n1)`.
     Drop(Messages),
-    /// Puts a second copy of every matching message in the mailboxes:
-    /// `duplicate(kind: AppendEntries, to: n2)`. This is for messages between servers only: clients use
-    /// connections, which repeat nothing.
+    /// Duplicates every matching message: `duplicate(kind: AppendEntries, to: n2)`. This works only
+    /// between servers, because client connections never duplicate messages.
     Duplicate(Messages),
     /// Holds back every matching message until it is released:
     /// `hold(kind: AppendEntriesReply, from: n2)`.
@@ -118,10 +117,10 @@ pub enum Step {
         /// Only messages to this receiver.
         #[serde(skip_serializing_if = "Option::is_none")]
         to: Option<EndpointName>,
-        /// Only this one of the matching messages: 1 is the one sent first.
+        /// Only the nth matching message, where 1 is the first one sent.
         #[serde(default, deserialize_with = "from_one", skip_serializing_if = "Option::is_none")]
         nth: Option<NonZeroUsize>,
-        /// The additional time.
+        /// The additional delay.
         by: Span,
     },
     /// Cuts every link between servers of different groups: `partition([[n1, n2], [n3]])`. Servers
@@ -134,25 +133,26 @@ pub enum Step {
         /// The receiver that no longer gets them.
         to: Server,
     },
-    /// Mends one direction of one link: `mend(from: n1, to: n2)`.
+    /// Restores one direction of one link: `mend(from: n1, to: n2)`.
     Mend {
         /// The sender whose messages arrive again.
         from: Server,
         /// The receiver that gets them again.
         to: Server,
     },
-    /// Mends every link: `heal`.
+    /// Restores every link: `heal`.
     Heal,
 
-    /// Crashes a server's process: `crash(n1)`. What it wrote stays, synced or not.
+    /// Crashes a server's process: `crash(n1)`. Its writes are kept, whether or not they were
+    /// synced.
     Crash(Server),
-    /// Stops a server in an orderly way: `stop(n1)`. Its process closes its files, and then ends.
+    /// Shuts a server down cleanly: `stop(n1)`. Its process closes its files and then exits.
     Stop(Server),
-    /// Cuts a server's power. The second argument says what happens to what was not synced:
+    /// Cuts a server's power. The second argument decides what happens to unsynced data:
     /// `lose_power(n2, lost)` loses all of it, and `lose_power(n2, [kept, lost])` decides piece by
-    /// piece. The pieces are first changed file names, in the order of the changes, and then
-    /// lengths and sectors, sorted by file name and position. The last word applies to all
-    /// remaining pieces. With `lose_power(n2, chosen)`, `choose` decides.
+    /// piece. Changed file names come first, in the order of the changes, followed by lengths and
+    /// sectors, sorted by file name and position. The last value applies to all remaining pieces.
+    /// With `lose_power(n2, chosen)`, the `choose` step decides.
     LosePower(Server, Fates),
     /// Starts a server again after a crash or a power loss: `restart(n1)`.
     Restart(Server),
@@ -160,8 +160,8 @@ pub enum Step {
     /// `change_version(n1, 2)`. Versions count from 1. This needs an
     /// [upgrade](crate::implementation::upgrade).
     ChangeVersion(Server, u64),
-    /// Loses a server permanently, if it is down or has halted: `abandon(n2)`. Nothing restarts it,
-    /// not even `recover`.
+    /// Marks a server that is down or has halted as permanently lost: `abandon(n2)`. It is never
+    /// restarted, not even by `recover`.
     Abandon(Server),
     /// Copies a server's disk, for `mistake` below: `back_up(n2)`.
     BackUp(Server),
@@ -169,44 +169,44 @@ pub enum Step {
     /// server restarts:
     ///
     /// - `mistake(n2, empty_disk)`: its disk is empty.
-    /// - `mistake(n2, old_disk)`: its disk is the copy that `back_up(n2)` has made.
-    /// - `mistake(n2, disk_of(n3))`: its disk is a copy of another server's.
-    /// - `mistake(n2, founders([n2, n4]))`: it is told that the cluster began with these members.
+    /// - `mistake(n2, old_disk)`: its disk is the copy made by `back_up(n2)`.
+    /// - `mistake(n2, disk_of(n3))`: its disk is a copy of a different server's disk.
+    /// - `mistake(n2, founders([n2, n4]))`: it is configured with these initial members.
     ///
-    /// Raft guarantees nothing after that. So the server may refuse to serve. If it takes part, only
-    /// losses count as violations, such as a lost write.
+    /// Raft guarantees nothing after such an error, so the server may refuse to serve. If it does
+    /// take part, only data loss, such as a lost write, counts as a violation.
     Mistake(Server, WrongStart<Server>),
     /// Corrects these operator errors, if the server is down or has refused to serve:
     /// `correct(n2)`. The server gets its own disk and founding members back.
     Correct(Server),
     /// Pauses a process: `pause(n1)`.
     Pause(Server),
-    /// Holds the next goroutine of a Raft in Go that comes to a place, until `resume`:
-    /// `preempt(n1, "Start#2")`. The server's other goroutines go on.
+    /// For a Raft in Go, holds the next goroutine that reaches a preemption point until `resume`:
+    /// `preempt(n1, "Start#2")`. The server's other goroutines keep running.
     Preempt(Server, String),
     /// Resumes a paused process, and ends its preemptions: `resume(n1)`.
     Resume(Server),
-    /// Lets time pass for one server alone, until its next timer fires: `wake(n1)`.
+    /// Advances one server's clock until its next timer fires: `wake(n1)`.
     Wake(Server),
-    /// Lets a server's disk complete this number of further requests, and then none until the
-    /// server restarts: `stall(n3, 1)`. This allows a crash between two writes, or between a write
-    /// and its sync.
+    /// Lets a server's disk complete this many more requests, and then stalls it until the server
+    /// restarts: `stall(n3, 1)`. Use this to crash between two writes, or between a write and its
+    /// sync.
     Stall(Server, u64),
-    /// Lets a server's stalled disk complete one of its open requests, while the earlier ones wait:
-    /// `complete(n3, 2)` completes the second. Real disks reorder requests as well.
+    /// Completes one pending request on a stalled disk while the earlier ones keep waiting:
+    /// `complete(n3, 2)` completes the second. Real disks also reorder requests.
     Complete(Server, NonZeroUsize),
-    /// Makes a server's state machine busy for this many ticks, from when it next has entries to
-    /// apply: `busy(n2, 10)`. Meanwhile the server goes on without it. This needs a limit for the
-    /// ticks: `cluster: (tuning: (max_busy_ticks: 10))`.
+    /// Blocks a server's state machine for this many ticks, starting when it next has entries to
+    /// apply: `busy(n2, 10)`. The rest of the server keeps running. This requires a tick limit:
+    /// `cluster: (tuning: (max_busy_ticks: 10))`.
     Busy(Server, u64),
-    /// Makes every request to a server's disk take this long from now on: `slow(n2, "20ms")`. To
-    /// make something durable takes two requests, a write and a sync, and so twice as long.
+    /// Sets the latency of every later request to a server's disk: `slow(n2, "20ms")`. Making data
+    /// durable takes twice as long, because it needs a write and a sync.
     Slow(Server, Span),
 
-    /// Makes a server's clock wrong from now on: `skew(server: n2, ppm: 50000)`,
+    /// Makes a server's clock drift or jump: `skew(server: n2, ppm: 50000)`,
     /// `skew(server: n2, forward: "1s")`.
     Skew {
-        /// The server whose clock it is.
+        /// The server whose clock changes.
         server: Server,
         /// The drift in parts per million, from -999999 to 1000000; a negative number makes the
         /// clock slow. By default the drift stays as it is.
@@ -216,11 +216,11 @@ pub enum Step {
         #[serde(default, skip_serializing_if = "is_default")]
         forward: Span,
     },
-    /// Makes the next read, write or sync of a server's disk fail: `fail(n1, sync)`. What a failed
-    /// sync leaves of the data depends on the cluster's
-    /// [`file_system`](crate::disk::FileSystem). With `fail(n1, write_back)` the system fails to
-    /// write unsynced data back by itself, and only the next sync of the same process reports it.
-    /// This fault and the next three must take effect before the script ends.
+    /// Makes the next read, write or sync on a server's disk fail: `fail(n1, sync)`. The cluster's
+    /// [`file_system`](crate::disk::FileSystem) determines which data survives a failed sync. With
+    /// `fail(n1, write_back)`, the background write-back of unsynced data fails, and only the next
+    /// sync by the same process reports the error. This fault and the next three must take effect
+    /// before the script ends.
     Fail(Server, DiskOperation),
     /// Fills a server's disk, so that its files cannot grow until `mend_disk`: `fill(n1)`.
     Fill(Server),
@@ -233,17 +233,17 @@ pub enum Step {
     /// zeros. `bit_in(2, 40)` and `sector_in(2, 0)` corrupt one file only, here the third by name,
     /// as files count from 0. Checks still use the uncorrupted content.
     ///
-    /// The step is refused at offsets where a log holds its latest writes: there the log would take
-    /// the corruption for a torn write.
+    /// The step is refused at offsets that hold a log's latest writes, because the log would treat
+    /// corruption there as a torn write.
     Rot(Server, Damage),
-    /// Makes room on a server's disk and cancels the failures that wait there: `mend_disk(n1)`.
-    /// Corrupted data stays corrupted.
+    /// Frees space on a server's disk and cancels its pending failures: `mend_disk(n1)`. Corrupted
+    /// data stays corrupted.
     #[serde(alias = "make_room")]
     MendDisk(Server),
 
-    /// A client writes: `put(key: "x", value: "1")`. Its request waits in the mailboxes like any
-    /// message. A client has one open request: if an earlier one is still unanswered, the client
-    /// times out, and that outcome stays unknown.
+    /// A client writes: `put(key: "x", value: "1")`. The request waits in the mailboxes like any
+    /// other message. A client has at most one open request, so an earlier unanswered request times
+    /// out, and its outcome stays unknown.
     Put(ClientOperation),
     /// A client reads: `get(key: "x")`.
     Get(ClientOperation),
@@ -259,29 +259,29 @@ pub enum Step {
         /// The client.
         #[serde(default, skip_serializing_if = "is_default")]
         client: ClientName,
-        /// The server that it asks; by default the leader.
+        /// The server to send it to; by default the leader.
         #[serde(default = "leader")]
         to: Server,
         /// The operation, as text.
         command: String,
     },
-    /// A client sends its open request once more: `retry(to: n2)`.
+    /// A client resends its open request: `retry(to: n2)`.
     Retry {
         /// The client.
         #[serde(default, skip_serializing_if = "is_default")]
         client: ClientName,
-        /// The server that it asks; by default the leader.
+        /// The server to send it to; by default the leader.
         #[serde(default = "leader")]
         to: Server,
     },
 
-    /// Makes the random choices of the next step, such as election timeouts: `choose([3, 0])`. Each
-    /// number picks one of the options, from the mildest on. By default, all are 0. Before
-    /// `recover`, the first number is the seed of all choices in it.
+    /// Sets the random choices of the next step, such as election timeouts: `choose([3, 0])`. Each
+    /// number selects one option, with 0 as the mildest and the default. Before `recover`, the
+    /// first number is the seed for all of its choices.
     Choose(Vec<u64>),
-    /// Takes several steps before any of them has consequences:
-    /// `together([deliver(nth: 1), deliver(nth: 1)])`. Steps in which time passes, and
-    /// expectations, are not allowed in it.
+    /// Takes several steps before processing any of their consequences:
+    /// `together([deliver(nth: 1), deliver(nth: 1)])`. It cannot contain expectations or steps in
+    /// which time passes.
     Together(Vec<Step>),
     /// Lets this much time pass: `run_for("20ms")`. Messages arrive and timers fire.
     RunFor(Span),
@@ -290,7 +290,7 @@ pub enum Step {
     RunUntil {
         /// The condition.
         condition: Condition,
-        /// The longest time to wait. If the condition does not hold by then, the scenario fails.
+        /// The timeout. If the condition does not hold by then, the scenario fails.
         within: Span,
     },
     /// Delivers all messages, and those that they cause, until only held ones are left. No time
@@ -299,16 +299,16 @@ pub enum Step {
     /// Like `settle`, but only for messages among these servers and clients:
     /// `settle_among([n1, n2])`. Messages from or to other servers stay in the mailboxes.
     SettleAmong(Vec<Server>),
-    /// Lets only some servers run: `run_among(servers: [n1, n2], until: holds_log_of(n2, n1))`. The
-    /// messages among them and the clients arrive one by one. When none is left, time passes for these
-    /// servers, and for any other leader.
+    /// Runs only some servers: `run_among(servers: [n1, n2], until: holds_log_of(n2, n1))`.
+    /// Messages among these servers and the clients are delivered one at a time. When none are
+    /// left, time passes for these servers and for any other leader.
     RunAmong {
         /// The servers; by default all.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         servers: Vec<Server>,
-        /// The step ends as soon as this holds, and fails after five election timeouts. Without a
-        /// condition, it takes three quarters of one: enough for heartbeats, and too little for an
-        /// election.
+        /// The step ends as soon as this condition holds, and fails after five election timeouts.
+        /// Without a condition, the step lasts three quarters of an election timeout, which is
+        /// enough for heartbeats but not for an election.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         until: Option<Condition>,
     },
@@ -351,13 +351,13 @@ pub struct Change {
 }
 
 impl Change {
-    /// Every server that the change names.
+    /// Returns every server that the change names.
     pub fn concerned(&self) -> Vec<Server> {
         [&self.add[..], &self.learn, &self.remove].concat()
     }
 }
 
-/// An operation of a client on the key-value store.
+/// A client operation on the key-value store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[serde(rename = "Call")]
@@ -365,7 +365,7 @@ pub struct ClientOperation {
     /// The client; c1 by default.
     #[serde(default, skip_serializing_if = "is_default")]
     pub client: ClientName,
-    /// The server that it asks; by default the leader.
+    /// The server to send it to; by default the leader.
     #[serde(default = "leader")]
     pub to: Server,
     /// The key to read or write.
@@ -379,8 +379,8 @@ pub struct ClientOperation {
 }
 
 impl Step {
-    /// The operation of a client, if this step is one, and its command, if it has the fields that belong to
-    /// the step.
+    /// Returns the client operation, if this step is one. The command is `None` if the operation's
+    /// fields do not fit the step.
     pub fn operation(&self) -> Option<(&ClientOperation, Option<Command>)> {
         let (Self::Put(operation) | Self::Get(operation) | Self::Cas(operation) | Self::Append(operation)) =
             self
@@ -398,7 +398,7 @@ impl Step {
         Some((operation, command))
     }
 
-    /// Whether a member is to become two things at once.
+    /// Returns `true` if a membership change names the same server more than once.
     pub fn is_contradictory(&self) -> bool {
         let concerned = match self {
             Self::Change(change) => change.concerned(),
@@ -408,7 +408,7 @@ impl Step {
         concerned.iter().enumerate().any(|(position, server)| concerned[..position].contains(server))
     }
 
-    /// This step and all steps inside it.
+    /// Returns this step and all steps nested in it.
     pub fn all(&self) -> Vec<&Self> {
         match self {
             Self::Together(steps) => std::iter::once(self).chain(steps.iter().flat_map(Self::all)).collect(),
@@ -416,7 +416,7 @@ impl Step {
         }
     }
 
-    /// The length of time that the step names.
+    /// Returns the duration that the step specifies, if any.
     pub fn duration(&self) -> Option<Span> {
         match self {
             Self::Delay { by: span, .. }
@@ -481,7 +481,7 @@ impl Step {
         }
     }
 
-    /// Every server and client that the step names.
+    /// Returns every server and client that the step names.
     pub fn endpoints(&self) -> Vec<EndpointName> {
         // The visitors may change names, so they get a copy.
         let mut step = self.clone();
@@ -501,13 +501,13 @@ impl Step {
         }
     }
 
-    /// Calls a function for the name of every server, which may change it. Names in conditions are left out.
+    /// Calls `visit` for every server name, which it may modify. Names in conditions are skipped.
     #[doc(hidden)]
     pub fn for_each_server(&mut self, visit: &mut dyn FnMut(&mut Server)) {
         self.for_each_name(visit, &mut |_| ());
     }
 
-    /// The same for clients.
+    /// Like [`for_each_server`](Self::for_each_server), but for client names.
     #[doc(hidden)]
     pub fn for_each_client(&mut self, visit: &mut dyn FnMut(&mut ClientName)) {
         self.for_each_name(&mut |_| (), visit);

@@ -1,6 +1,7 @@
-//! One table of what each step is: for files, reports, the shrinker and model checking.
+//! A table of the properties of each step, used by scenario files, reports, the shrinker and model
+//! checking.
 //!
-//! The compiler asks for the row of a new step, and so for a decision in each column.
+//! A new step does not compile without a row here, which forces a decision for each column.
 
 use super::Step;
 
@@ -18,14 +19,15 @@ enum Purpose {
     Routine,
 }
 
-/// What the shrinker may do with a step.
+/// Determines how the shrinker may change a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shrinking {
-    /// A client asks. Any client may do so at any time.
+    /// A client request. Any client may send one at any time.
     Request,
-    /// An order or a fault that any server may get at any time. It leaves durable data alone.
+    /// An operator request or a fault that can be applied to any server at any time. It does not
+    /// affect durable data.
     Repeatable,
-    /// A server gets inputs that were on their way, so `settle` can stand for the step.
+    /// A server receives pending inputs, so `settle` can replace the step.
     Input,
     /// Time passes, or a timer fires.
     Time,
@@ -147,45 +149,49 @@ table! {
 }
 
 impl Step {
-    /// The word with which the step begins in a file.
+    /// Returns the step's keyword in scenario files.
     pub fn name(&self) -> &'static str {
         self.row().name
     }
 
-    /// An example of the step with this name.
+    /// Returns an example of the step with this name.
     pub fn example(name: &str) -> Option<&'static str> {
         EXAMPLES.iter().find(|(known, _)| *known == name).map(|(_, example)| *example)
     }
 
-    /// Whether this whole step is a fault. A step such as `settle_among` has one only as a part.
+    /// Returns `true` if the whole step is a fault. A step such as `settle_among` is only partly a
+    /// fault.
     pub fn is_fault(&self) -> bool {
         matches!(self.row().purpose, Purpose::Fault | Purpose::Timing)
     }
 
-    /// Whether this is a fault or an order, and not a request, a delivery or time that passes.
+    /// Returns `true` for a fault or an operator request, and `false` for a client request, a
+    /// delivery or the passing of time.
     #[doc(hidden)]
     pub fn intervenes(&self) -> bool {
         self.all().into_iter().any(|step| matches!(step.row().purpose, Purpose::Fault | Purpose::Order))
     }
 
-    /// What the shrinker may do with this step.
+    /// Returns how the shrinker may change this step.
     #[doc(hidden)]
     pub fn shrinking(&self) -> Shrinking {
         self.row().shrinking
     }
 
-    /// Whether model checking can take this step: it is a single action, and over at once.
+    /// Returns `true` if this step is a single, instantaneous action, which model checking can
+    /// take.
     #[doc(hidden)]
     pub fn is_single_action(&self) -> bool {
         self.row().length == Length::Action
     }
 
-    /// Whether this step takes no time, so that it can be taken [together](Self::Together) with others.
+    /// Returns `true` if this step takes no time and can therefore be taken
+    /// [together](Self::Together) with others.
     pub fn is_momentary(&self) -> bool {
         self.row().length != Length::Longer
     }
 
-    /// Whether this step is impossible with manual scheduling.
+    /// Returns `true` if this step is impossible with manual scheduling.
     pub(crate) fn needs_automatic_scheduling(&self) -> bool {
         self.row().scheduling == Scheduling::Automatic
     }

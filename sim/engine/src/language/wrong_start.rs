@@ -1,9 +1,10 @@
-//! An operator's error at the start of a server, for steps and for actions.
+//! Operator errors that take effect when a server starts. Both steps and actions use them.
 
 use serde::{Deserialize, Serialize};
 use wavetank_process::{OperatorMistake, raft_core::NodeId};
 
-/// A mistake that an operator makes when a server starts. `S` names a server.
+/// An error that an operator makes when starting a server. `S` is the type that identifies a
+/// server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum WrongStart<S = NodeId> {
@@ -18,7 +19,7 @@ pub enum WrongStart<S = NodeId> {
 }
 
 impl<S> WrongStart<S> {
-    /// The kind of mistake, as implementations declare it.
+    /// Returns the kind of error, in the form that implementations declare.
     pub fn kind(&self) -> OperatorMistake {
         match self {
             Self::EmptyDisk => OperatorMistake::EmptyDisk,
@@ -28,10 +29,10 @@ impl<S> WrongStart<S> {
         }
     }
 
-    /// The same mistake with its servers named in another way.
+    /// Converts the server identifiers in this error with `name`.
     ///
     /// # Errors
-    /// When `name` fails.
+    /// Returns an error if `name` does.
     pub fn try_map<T, E>(&self, mut name: impl FnMut(&S) -> Result<T, E>) -> Result<WrongStart<T>, E> {
         Ok(match self {
             Self::EmptyDisk => WrongStart::EmptyDisk,

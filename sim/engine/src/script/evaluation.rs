@@ -1,4 +1,4 @@
-//! Whether a condition holds in a scene.
+//! Evaluates conditions against a scene.
 
 use super::{
     ClientName, Condition,
@@ -55,16 +55,16 @@ impl Condition {
     fn as_fact(&self, scene: &Scene<'_>) -> Result<String, Instead> {
         let id = |server| scene.find(server).map(|position| scene.cluster.servers()[position].id);
         Ok(match *self {
-            Self::Leader(server) => format!("{} leads", id(server)?),
-            Self::NoLeader => "no server leads".to_owned(),
+            Self::Leader(server) => format!("{} is the leader", id(server)?),
+            Self::NoLeader => "there is no leader".to_owned(),
             Self::Role(server, role) => format!("{} is a {}", id(server)?, role.role().name()),
             Self::LaterTerm(server, other) => {
                 format!("{} is in a later term than {}", id(server)?, id(other)?)
             }
-            Self::NoVote(server) => format!("{} has voted for nobody", id(server)?),
+            Self::NoVote(server) => format!("{} has not voted", id(server)?),
             Self::Joint(server) => format!("{} is in a joint configuration", id(server)?),
             Self::HoldsLogOf(server, other) => format!("{} holds the log of {}", id(server)?, id(other)?),
-            Self::Waiting(ClientName(number)) => format!("c{number} waits for its answer"),
+            Self::Waiting(ClientName(number)) => format!("c{number} is still waiting for an answer"),
             _ => "the condition inside `not` is true".to_owned(),
         })
     }

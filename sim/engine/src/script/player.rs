@@ -24,14 +24,14 @@ use crate::{
     },
 };
 
-/// Why a script stops.
+/// The reason why a script stopped.
 #[derive(Clone, Debug)]
 pub enum Failure {
-    /// An expectation does not hold: the scenario fails.
+    /// An expectation does not hold, so the scenario fails.
     Expectation(Instead),
-    /// A step cannot be taken: the script has a mistake.
+    /// A step cannot be taken, which is an error in the script.
     Step(String),
-    /// A step does not end, because the servers send messages without end.
+    /// A step does not finish because the servers keep exchanging messages.
     Endless(String),
 }
 
@@ -76,8 +76,8 @@ struct Injected {
     step: usize,
 }
 
-/// A cluster, and what a script has done to it so far. Steps are numbered from 0 in the order in which they
-/// were tried.
+/// Runs the steps of a script on a cluster. Steps are numbered from 0 in the order in which they
+/// are attempted.
 #[derive(Debug)]
 pub struct Player {
     pub(super) cluster: Cluster,
@@ -110,7 +110,7 @@ pub struct Player {
 }
 
 impl Player {
-    /// A player whose servers have just been started, with these files on their disks.
+    /// Creates a player and starts its servers with the given files on their disks.
     pub fn new(
         cluster: &ScenarioCluster,
         files: &[BTreeMap<FileName, Vec<u8>>],
@@ -130,7 +130,7 @@ impl Player {
         player
     }
 
-    /// A player for a [recording](Self::repeat). Its servers are off.
+    /// Creates a player for a [recording](Self::repeat). Its servers are not started.
     #[doc(hidden)]
     pub fn for_recording(options: &ClusterOptions, subject: Subject<'_>, keep: Keep) -> Self {
         let Subject { programs, recorder, checks } = subject;
@@ -156,17 +156,17 @@ impl Player {
         }
     }
 
-    /// The cluster.
+    /// Returns the cluster.
     pub fn cluster(&self) -> &Cluster {
         &self.cluster
     }
 
-    /// The cluster, when the script has ended.
+    /// Consumes the player and returns the cluster.
     pub fn into_cluster(self) -> Cluster {
         self.cluster
     }
 
-    /// The seed of the recovery phase, if one follows now.
+    /// Returns the seed of the recovery phase, if that phase comes next.
     #[doc(hidden)]
     pub fn recovery(&self) -> Option<u64> {
         self.recovery
@@ -178,7 +178,7 @@ impl Player {
         self.cluster.renumber(event);
     }
 
-    /// Adds a step to the trace, before it is taken. `words` is the step as its author has written it.
+    /// Adds a step to the trace before it is taken. `words` is the step's source text.
     pub fn announce(&mut self, step: &Step, words: String) {
         for what in What::beginning_of(step, words) {
             self.cluster.heading(what);
@@ -190,8 +190,8 @@ impl Player {
         self.cluster.heading(heading);
     }
 
-    /// Ends a step after fewer events if the servers send messages without end. This is for searches and
-    /// for the exam, in which that may happen in many runs.
+    /// Lowers the number of events after which an endless message exchange stops a step. Searches
+    /// and the exam use this because many of their runs may contain such an exchange.
     pub fn stop_sooner(&mut self) {
         self.most_events = FEW_EVENTS;
         self.cluster.settle_sooner();
@@ -204,10 +204,10 @@ impl Player {
         self.cluster.limit_events_at_once(most);
     }
 
-    /// Takes a step, and lets its immediate consequences happen.
+    /// Takes a step and processes its immediate consequences.
     ///
     /// # Errors
-    /// When the step cannot be taken, or its expectation does not hold.
+    /// Returns an error if the step cannot be taken or its expectation does not hold.
     pub fn take(&mut self, step: &Step) -> Played {
         self.was_refused = false;
         let played = self.step(step);
@@ -230,7 +230,8 @@ impl Player {
         condition.evaluate(&self.scene())
     }
 
-    /// The violation for a step whose expectation does not hold. It is about the subjects of its condition.
+    /// Creates the violation for a failed expectation. The violation names the servers and the
+    /// client that the condition refers to.
     pub fn unexpected(&self, step: &Step, message: String) -> Violation {
         let mut servers = Vec::new();
         let mut client = None;
@@ -243,7 +244,7 @@ impl Player {
         self.cluster.unexpected(&servers, client, message)
     }
 
-    /// Whether a server has refused what the last step asked for.
+    /// Returns `true` if a server refused the request of the last step.
     pub fn was_refused(&self) -> bool {
         self.was_refused
     }
@@ -269,7 +270,7 @@ impl Player {
         Ok(lost)
     }
 
-    /// The number of a step that has injected a fault which has not taken effect.
+    /// Returns the number of a step whose injected fault has not taken effect, if there is one.
     pub fn idle_fault(&self) -> Option<usize> {
         let waits = |injected: &&Injected| match injected.fault {
             Some(fault) => self.cluster.disk_fault_waits(injected.server, fault),
@@ -278,15 +279,15 @@ impl Player {
         self.injected.iter().find(waits).map(|injected| injected.step)
     }
 
-    /// The numbers of the steps `preempt` to whose places no thread has come. That is no mistake in the
-    /// script, since the place may have gone with the bug.
+    /// Returns the numbers of the `preempt` steps whose preemption points no thread reached. This
+    /// is not an error in the script, because a bug fix may have removed the preemption point.
     pub fn idle_preemptions(&self) -> impl Iterator<Item = usize> {
         let idle =
             self.preemptions.iter().filter(|(_, server, place)| !self.cluster.was_preempted(*server, place));
         idle.map(|(step, ..)| *step)
     }
 
-    /// Whether a step moves the clock of one server alone.
+    /// Returns `true` if the step advances the clock of only one server.
     #[doc(hidden)]
     pub fn moves_one_clock(&self, step: &Step) -> bool {
         match step {
@@ -303,7 +304,7 @@ impl Player {
     fn step(&mut self, step: &Step) -> Played {
         match step {
             _ if self.is_manual && step.needs_automatic_scheduling() => {
-                possible(false, "nothing happens by itself in a cluster that is played `by_hand`")
+                possible(false, "this step needs automatic scheduling, but the cluster sets `by_hand`")
             }
             Step::Deliver(messages) => self.each(messages, Action::Deliver),
             Step::Drop(messages) => self.each(messages, Action::Drop),
@@ -371,7 +372,7 @@ impl Player {
         let mut voters = self.scene().named_or_all(by)?;
         voters.retain(|voter| *voter != candidate);
         let has_won = self.cluster.elect(candidate, &voters, ELECTIONS);
-        possible(has_won || may_lose, &format!("{candidate} is not elected"))
+        possible(has_won || may_lose, &format!("{candidate} was not elected"))
     }
 
     fn run_among(&mut self, servers: &[Server], until: Option<&Condition>) -> Played {
@@ -401,7 +402,8 @@ impl Player {
         }
     }
 
-    /// Lets time pass for one server alone until it begins an election. `None` if it does not.
+    /// Advances time for one server only, until it starts an election. Returns `None` if it never
+    /// starts one.
     pub fn wait_for_election(&mut self, server: Server) -> Option<()> {
         let position = self.scene().find(server).ok()?;
         if !self.is_manual {
@@ -521,7 +523,7 @@ impl Player {
             return Ok(());
         }
         let reason =
-            format!("more than {most} events: too long for a scenario, and there are still messages");
+            format!("more than {most} events, the limit for a scenario, and messages are still in flight");
         Err(Failure::Endless(reason + &self.cluster.endless_exchange()))
     }
 }

@@ -1,4 +1,4 @@
-//! A cluster at one moment of a script, in which conditions are evaluated.
+//! A view of the cluster at one point in a script, used to evaluate conditions.
 
 use wavetank_process::{Observation, Role, raft_core::NodeId};
 
@@ -13,7 +13,7 @@ use crate::{
     environment::client::{Recorder, Status as Operation},
 };
 
-/// What a condition can depend on: the cluster, and what the script has done so far.
+/// The state that a condition can depend on: the cluster and the steps taken so far.
 #[derive(Debug)]
 pub struct Scene<'a> {
     pub(super) cluster: &'a Cluster,
@@ -22,10 +22,10 @@ pub struct Scene<'a> {
     pub(super) refusal: Option<&'a (usize, String)>,
 }
 
-/// Why a condition does not hold.
+/// The reason why a condition does not hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Instead {
-    /// The condition is false; the text says what is the case instead.
+    /// The condition is false. The string describes the actual state.
     Otherwise(String),
     /// The condition is neither true nor false, for example because the server is down. Its
     /// negation does not hold either.
@@ -33,7 +33,7 @@ pub enum Instead {
 }
 
 impl Instead {
-    /// The text.
+    /// Returns the description.
     pub fn into_words(self) -> String {
         match self {
             Self::Otherwise(words) | Self::Unjudged(words) => words,
@@ -50,7 +50,7 @@ fn equal<T: PartialEq>(actual: T, expected: T, instead: impl FnOnce(T) -> String
 }
 
 impl<'a> Scene<'a> {
-    /// A cluster before any step.
+    /// Creates the scene for a cluster on which no step has been taken.
     #[doc(hidden)]
     pub fn of(cluster: &'a Cluster) -> Self {
         Self { cluster, last_crashed: None, refusal: None }
@@ -105,7 +105,9 @@ impl Scene<'_> {
     pub(super) fn nobody_leads(&self) -> Evaluation {
         match self.cluster.leader() {
             None => Ok(()),
-            Some(leader) => Err(Instead::Otherwise(format!("{} leads", self.cluster.servers()[leader].id))),
+            Some(leader) => {
+                Err(Instead::Otherwise(format!("{} is the leader", self.cluster.servers()[leader].id)))
+            }
         }
     }
 
@@ -133,7 +135,7 @@ impl Scene<'_> {
         let expected = candidate.map(|candidate| self.server(candidate)).transpose()?.map(|server| server.id);
         equal(shown.vote, expected, |vote| match vote {
             Some(vote) => format!("{id} has voted for {vote} in {}", shown.term),
-            None => format!("{id} has voted for nobody in {}", shown.term),
+            None => format!("{id} has not voted in {}", shown.term),
         })
     }
 }
@@ -172,7 +174,7 @@ impl Scene<'_> {
         let refusal = self.refusal.filter(|(by, _)| *by == position).map(|(_, reason)| reason.as_str());
         equal(refusal, Some(expected), |refusal| match refusal {
             Some(reason) => format!("{id} has refused: {reason}"),
-            None => format!("{id} has refused nothing"),
+            None => format!("{id} has not refused a request"),
         })
     }
 }
@@ -248,14 +250,14 @@ impl Scene<'_> {
             return Ok(());
         }
         Err(Instead::Otherwise(match status {
-            None => format!("{id} has asked nothing"),
-            Some(Operation::Open) => format!("{id} waits for its answer"),
+            None => format!("{id} has not sent a request"),
+            Some(Operation::Open) => format!("{id} is still waiting for an answer"),
             Some(Operation::Done(answer)) => match self.cluster.recorder().answer(answer) {
-                Ok(words) => format!("{id} was answered {words:?}"),
-                Err(error) => format!("{id} was answered what cannot be read: {error}"),
+                Ok(words) => format!("{id} got the answer {words:?}"),
+                Err(error) => format!("{id} got an answer that cannot be decoded: {error}"),
             },
-            Some(Operation::Refused { .. }) => format!("{id} was refused"),
-            Some(Operation::TimedOut) => format!("{id} has given up waiting"),
+            Some(Operation::Refused { .. }) => format!("{id}'s request was refused"),
+            Some(Operation::TimedOut) => format!("{id}'s request timed out"),
         }))
     }
 }

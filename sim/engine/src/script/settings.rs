@@ -1,4 +1,4 @@
-//! The cluster in which a script is played, and how its settings differ from the defaults.
+//! The cluster settings of a script, and their comparison with the defaults.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -19,11 +19,11 @@ use crate::{
 #[serde(default, deny_unknown_fields)]
 #[serde(rename = "Cluster")]
 pub struct ScenarioCluster {
-    /// The number of voters at the beginning, from n1 on. A cluster has at most 9 servers.
+    /// The initial number of voters, starting at n1. A cluster has at most 9 servers.
     pub voters: u64,
-    /// The number of learners at the beginning.
+    /// The initial number of learners.
     pub learners: u64,
-    /// The number of further servers, which can be added later.
+    /// The number of spare servers that can be added later.
     pub spares: u64,
     /// The number of clients, at most 9.
     pub clients: u64,
@@ -31,29 +31,30 @@ pub struct ScenarioCluster {
     pub pre_vote: bool,
     /// Whether a leader steps down when it does not hear from a quorum.
     pub check_quorum: bool,
-    /// The base T of the election timeout, in ticks.
+    /// The base election timeout T, in ticks.
     pub election_timeout_ticks: u64,
     /// The time between two heartbeats, in ticks.
     pub heartbeat_ticks: u64,
-    /// The most payload bytes in one `AppendEntries`; with 0 each message carries one entry.
+    /// The maximum payload of one `AppendEntries`, in bytes. With 0, each message carries one
+    /// entry.
     pub max_message_bytes: u64,
-    /// The most unanswered `AppendEntries` to one follower.
+    /// The maximum number of unanswered `AppendEntries` per follower.
     pub max_inflight_messages: usize,
-    /// When servers take snapshots, and how snapshots are sent.
+    /// Controls when servers take snapshots and how they send them.
     pub snapshots: SnapshotOptions,
-    /// Further settings, which few scenarios need.
+    /// Advanced settings that few scenarios need.
     pub tuning: Tuning,
-    /// How the file systems of the servers behave.
+    /// The behaviour of the servers' file systems.
     pub file_system: FileSystem,
-    /// What a power loss may leave: `as_documented` for all that the manual pages allow, or `ext4`. Without
-    /// it, disks are milder.
+    /// The disk states that a power loss may leave: `as_documented` for everything that the man
+    /// pages allow, or `ext4`. If unset, disks are more forgiving.
     pub strict_disks: Option<Guarantees>,
-    /// The fault that a minority of the servers has when `recover` has healed all others, and keeps to
-    /// the end.
+    /// A fault that a minority of the servers keeps until the end of the run, after `recover` has
+    /// healed all other faults.
     pub lasting_fault: Option<LastingFault>,
-    /// Manual scheduling. With this setting, time stands still: disks answer and timers fire only in the steps
-    /// `complete`, `wake`, `settle` and `settle_among`. So every run can be written down. The numbers
-    /// are the random [choices](super::Step::Choose) at the start.
+    /// Enables manual scheduling. Time stands still, so disks respond and timers fire only in the
+    /// steps `complete`, `wake`, `settle` and `settle_among`. This allows any run to be written as
+    /// a script. The numbers are the initial random [choices](super::Step::Choose).
     pub by_hand: Option<Vec<u64>>,
     /// The length of a tick.
     pub tick: Span,
@@ -70,7 +71,7 @@ impl Default for ScenarioCluster {
 }
 
 impl ScenarioCluster {
-    /// The cluster of a run.
+    /// Creates the settings that correspond to a run's cluster options.
     pub fn of(cluster: &ClusterOptions) -> Self {
         let mut raft = cluster.raft.clone();
         // Only old saved runs need this.
@@ -98,12 +99,13 @@ impl ScenarioCluster {
         }
     }
 
-    /// The number of servers.
+    /// Returns the number of servers.
     pub fn servers(&self) -> u64 {
         self.voters.saturating_add(self.learners).saturating_add(self.spares)
     }
 
-    /// The simulator's options for this cluster. Its clients start no operations of their own.
+    /// Returns the simulator options for this cluster. Its clients do not start operations on their
+    /// own.
     pub fn cluster_options(&self) -> ClusterOptions {
         let client =
             ClientOptions { operations: 0, timeout: self.client_timeout, ..ClientOptions::default() };
@@ -142,13 +144,13 @@ impl ScenarioCluster {
 
 /// Settings that differ from the defaults.
 impl ScenarioCluster {
-    /// These settings as text; `None` if there are none.
+    /// Formats the settings that differ from the defaults. Returns `None` if there are none.
     pub fn settings(&self) -> Option<String> {
         unusual_settings(self)
     }
 
-    /// The same for a report: without the settings that an implementation
-    /// [is not told](wavetank_process::Declaration::untold_settings).
+    /// Like [`settings`](Self::settings), but omits the settings that [do not
+    /// reach](wavetank_process::Declaration::untold_settings) the implementation.
     pub fn settings_without(&self, untold: &[&str]) -> Option<String> {
         let usual = Self::default().as_value();
         let mut told = self.as_value();
@@ -158,7 +160,7 @@ impl ScenarioCluster {
         differences(&told, &usual)
     }
 
-    /// All settings as JSON.
+    /// Returns all settings as JSON.
     #[doc(hidden)]
     pub fn as_value(&self) -> Value {
         serde_json::to_value(self).expect("settings are names and plain values")

@@ -1,4 +1,4 @@
-//! Turns steps into actions. Names such as `leader` are resolved at that moment.
+//! Converts steps into actions. Names such as `leader` are resolved during the conversion.
 
 use wavetank_process::{
     ClientId, Control, MessageKind,
@@ -26,7 +26,7 @@ impl Scene<'_> {
         Ok(self.cluster.servers()[self.find(server)?].id)
     }
 
-    /// The action of a step that is a single action.
+    /// Returns the action for a step that consists of a single action.
     #[doc(hidden)]
     pub fn action(&self, step: &Step) -> Result<Action, Failure> {
         let id = |server: &Server| self.id(*server);
@@ -58,7 +58,7 @@ impl Scene<'_> {
             Step::Mend { from, to } => {
                 let from = id(from)?;
                 let to = id(to)?;
-                possible(self.cluster.network().is_cut(from.into(), to.into()), "this link is whole")?;
+                possible(self.cluster.network().is_cut(from.into(), to.into()), "this link is not cut")?;
                 Action::Mend { from, to }
             }
             Step::Heal => Action::MendAll,
@@ -134,7 +134,7 @@ impl Scene<'_> {
             | Step::Elect { .. }
             | Step::RunAmong { .. }
             | Step::Recover
-            | Step::Expect(_) => unreachable!("{step:?} is no single action: `Player::step` takes it"),
+            | Step::Expect(_) => unreachable!("{step:?} is not a single action: `Player::step` takes it"),
         })
     }
 
@@ -152,8 +152,8 @@ impl Scene<'_> {
     pub(super) fn clock_to_timer(&self, server: Server) -> Result<Option<Action>, Failure> {
         let position = self.find(server)?;
         let forward = self.cluster.until_timer(position);
-        let forward =
-            forward.ok_or_else(|| Failure::Step("it is not running, or waits for no moment".to_owned()))?;
+        let forward = forward
+            .ok_or_else(|| Failure::Step("the server is not running or has no pending timer".to_owned()))?;
         if forward == Span::ZERO {
             return Ok(None);
         }
@@ -194,7 +194,11 @@ impl Scene<'_> {
         let apart = links.filter(|(from, to)| group_of[position(*from)] != group_of[position(*to)]);
         let whole = apart.filter(|(from, to)| !self.cluster.network().is_cut((*from).into(), (*to).into()));
         let cuts = whole.map(|(from, to)| Action::Cut { from, to }).collect::<Vec<_>>();
-        if cuts.is_empty() { Err(Failure::Step("no link is cut by this".to_owned())) } else { Ok(cuts) }
+        if cuts.is_empty() {
+            Err(Failure::Step("this partition does not cut any link".to_owned()))
+        } else {
+            Ok(cuts)
+        }
     }
 
     /// Those of these messages that a step means, in the same order.

@@ -1,8 +1,8 @@
 //! Detects steps whose goal the cluster has already reached.
 //!
-//! A scenario is kept longer than the version that it was written for. A later version may elect,
-//! answer or write sooner, and then a step has nothing left to do. This is no mistake in the
-//! script: the step is skipped, and the outcome names it.
+//! A scenario outlives the version of the implementation that it was written for. A later version
+//! may elect a leader, reply or write sooner, which leaves a step with nothing to do. This is not
+//! an error in the script: the step is skipped and listed in the outcome.
 
 use wavetank_process::raft_core::LogIndex;
 
