@@ -80,7 +80,7 @@ pub(crate) mod shrink {
             progress(&so_far)
         };
         let budget = &mut Budget::new(Work::Runs(most_runs), go_on);
-        let Reduced { script, shrunk, .. } = search(recording, None, &oracle, budget)?;
+        let Reduced { script, shrunk, .. } = search(recording, None, &oracle, budget)?.reduced;
         // Without a script, the search has left out inputs already.
         Some(if script.is_some() { without_needless_inputs(shrunk, None, &oracle, budget) } else { shrunk })
     }

@@ -35,7 +35,7 @@ use wavetank_sim::{
         event::{Event, What},
     },
     environment::time::Time,
-    failure::shrink::{self, OtherFailure, Progress, Reduced, Work},
+    failure::shrink::{self, OtherFailure, Progress, Reduced, Searched, Work},
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     script::Script,
 };
@@ -66,6 +66,8 @@ pub(crate) const ACCOUNT_LINES: usize = 11;
 pub(crate) struct Minimal {
     pub(crate) found: Found,
     pub(crate) account: Account,
+    /// Whether the steps are a newly built run, and not a reduction of the original one.
+    pub(crate) is_rebuilt: bool,
     /// Failures with other signatures that the search has met.
     pub(crate) others: Vec<OtherFailure>,
 }
@@ -94,7 +96,8 @@ pub(crate) fn minimize(
         }
         ControlFlow::Continue(())
     };
-    let (reduced, others) = limit.of_search(&time_of_play).enter(|| shrink::reduce_run(run, *work, go_on))?;
+    let Searched { reduced, is_rebuilt, others } =
+        limit.of_search(&time_of_play).enter(|| shrink::reduce_run(run, *work, go_on))?;
 
     let played = cutoff.delayed(TIME_TO_DESCRIBE).apply(|| {
         let found = Found::of(reduced.clone(), subject(), check);
@@ -119,7 +122,7 @@ pub(crate) fn minimize(
         let unread = if has_hung { None } else { cutoff.delayed(TIME_FOR_CORE).apply(look) };
         scenario.untold_settings = unread.unwrap_or(untold);
     }
-    Some(Minimal { found, account, others })
+    Some(Minimal { found, account, is_rebuilt, others })
 }
 
 /// Shrinks a run with the default settings, for use by tools that benchmark the shrinker. The

@@ -51,7 +51,14 @@ const CONTINUED_INDENT: &str = "          ";
 impl Minimal {
     /// Returns the report of the failure.
     pub(crate) fn report(&self) -> Vec<Line> {
-        steps(&self.account, self.found.settings())
+        [steps(&self.account, self.found.settings()), self.origin_note()].concat()
+    }
+
+    /// A note if the steps may have a different cause than the run that was shrunk.
+    pub(crate) fn origin_note(&self) -> Vec<Line> {
+        let note = "note: these steps are a new run that fails in the same way, not a reduction of the original \
+                    run. After a fix, replay the original too.";
+        if self.is_rebuilt { paragraph(note) } else { Vec::new() }
     }
 
     /// A line for each other failure that shrinking has met.

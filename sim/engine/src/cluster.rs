@@ -146,8 +146,7 @@ impl Cluster {
     /// Returns `true` if so many events have occurred at a single instant that the cluster appears
     /// to be in an infinite loop, for example because every write triggers another write. No
     /// further events are run in that case.
-    #[doc(hidden)] // Internal.
-    pub fn is_spinning(&self) -> bool {
+    pub(crate) fn is_spinning(&self) -> bool {
         self.world.is_spinning
     }
 

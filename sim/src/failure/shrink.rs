@@ -24,10 +24,10 @@
 //! run shrinks to the same script on every machine.
 
 mod transcript;
-mod oracle;
 mod rng;
-mod part;
 mod settings;
+mod oracle;
+mod part;
 mod edits;
 mod simplicity;
 mod budget;
@@ -100,6 +100,18 @@ pub struct OtherFailure {
     pub script: Script,
 }
 
+/// The result of [`reduce_run`].
+#[derive(Clone, Debug)]
+#[doc(hidden)] // Internal.
+pub struct Searched {
+    pub reduced: Reduced,
+    /// Whether the script is a newly built run with the same signature, and not a reduction of the given
+    /// run. It may then have a different cause.
+    pub is_rebuilt: bool,
+    /// The failures with other signatures that the search has met.
+    pub others: Vec<OtherFailure>,
+}
+
 /// Shrinks a run that violates `check`, using up to roughly `most_runs` runs.
 ///
 /// The search can be stopped by `go_on`, or by the [current cutoff](cutoff::Cutoff::current), which
@@ -116,6 +128,7 @@ pub fn reduce<'a>(
     let options = &scripted(options);
     let oracle = Oracle::new(options, subject, check, run::RECOVERY_LIMIT);
     search(recording, None, &oracle, &mut Budget::new(Work::Runs(most_runs), go_on))
+        .map(|searched| searched.reduced)
 }
 
 /// Like [`reduce`], but accepts any kind of budget, and also returns the other failures encountered
@@ -125,7 +138,7 @@ pub fn reduce_run(
     run: &FailingRun<'_, '_>,
     work: Work,
     go_on: &mut dyn FnMut(Progress<'_>) -> ControlFlow<()>,
-) -> Option<(Reduced, Vec<OtherFailure>)> {
+) -> Option<Searched> {
     let options = &scripted(run.options);
     let signature = Signature::of(run.violation);
     let oracle = Oracle::new(options, run.subject, signature.check(), run::RECOVERY_LIMIT).only(&signature);
@@ -133,14 +146,14 @@ pub fn reduce_run(
     if oracle.has_quick_events() {
         budget.count_quick_events();
     }
-    let reduced = search(run.recording, run.script, &oracle, budget)?;
+    let searched = search(run.recording, run.script, &oracle, budget)?;
     let confirmed = |other: &Failing| {
         let oracle = Oracle::new(options, run.subject, other.signature.check(), run::RECOVERY_LIMIT);
         let Failing { violation, script, .. } =
             oracle.only(&other.signature).attempt(&other.script).failing?;
         Some(OtherFailure { violation, script })
     };
-    Some((reduced, budget.others().iter().filter_map(confirmed).collect()))
+    Some(Searched { others: budget.others().iter().filter_map(confirmed).collect(), ..searched })
 }
 
 /// The same cluster, without random faults, and with the recovery phase of a scenario.
@@ -154,7 +167,7 @@ pub(crate) fn search(
     given: Option<&Script>,
     oracle: &Oracle<'_, '_>,
     budget: &mut Budget<'_>,
-) -> Option<Reduced> {
+) -> Option<Searched> {
     // Only a damaged file has such numbers, and no event could follow them.
     if recording.iter().any(|input| MAX_EVENT < input.event) {
         return None;
@@ -178,10 +191,12 @@ pub(crate) fn search(
     };
     let signature = whole.as_ref().map(|whole| whole.signature.clone());
     let oracle = &signature.as_ref().map_or(*oracle, |signature| oracle.only(signature));
-    let script = whole.map(|whole| simplified(&whole, oracle, budget)).map(|simplified| match given {
-        Some(given) if given.script.steps.len() < simplified.steps.len() => given.script,
+    let simplest = whole.map(|whole| simplified(&whole, oracle, budget)).map(|simplified| match given {
+        Some(given) if given.script.steps.len() < simplified.script.steps.len() => given,
         Some(_) | None => simplified,
     });
+    let is_rebuilt = simplest.as_ref().is_some_and(|simplest| simplest.is_rebuilt);
+    let script = simplest.map(|simplest| simplest.script);
 
     // Callers get a recording in any case.
     let of_script = script.as_ref().and_then(|script| recording_of(script, recording.len(), oracle));
@@ -198,7 +213,8 @@ pub(crate) fn search(
         (None, None) => return None,
     };
     let shrunk = Shrunk { runs: budget.runs(), ..shrunk };
-    Some(Reduced { script, shrunk, ended_early: budget.has_ended_early() })
+    let reduced = Reduced { script, shrunk, ended_early: budget.has_ended_early() };
+    Some(Searched { reduced, is_rebuilt, others: Vec::new() })
 }
 
 /// The failing script of an attempt that is made whatever is left of the budget.
@@ -218,7 +234,7 @@ fn another_beginning(
     let own = recovery::own(recording, oracle.check);
     let Some(script) = oracle.script_of(oracle.options, &own) else { return ControlFlow::Break(()) };
     let outline = Outline::of(&script, oracle);
-    let model = Model::of(&script, oracle.takes_campaign(&script.cluster)).with(outline.as_ref());
+    let model = Model::of(&script, oracle.means(&script)).with(outline.as_ref());
     let whole = Shrunk::of(oracle.options, recording.to_vec());
     let progress = Progress::of_recording(&whole);
     let mut variants = recovery::variants(recording, oracle.check).skip(1).peekable();
@@ -263,17 +279,12 @@ fn failing_recording(recording: &[Entry], oracle: &Oracle<'_, '_>) -> Option<Shr
 }
 
 /// The simplest script that is found from this one, made pleasant to read.
-fn simplified(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Script {
+fn simplified(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
     let simplest = walk::simplest(whole, oracle, budget);
-    let script = with_low_numbers(simplest, oracle);
-    if cutoff::has_come() {
-        return script;
-    }
+    let script = with_low_numbers(simplest.script, oracle);
     // If the failure needs what `recover` orders, these orders become steps.
-    match recovery::written_out(&script, oracle) {
-        Some(longer) if simplicity::is_readable(&longer) => longer,
-        Some(_) | None => script,
-    }
+    let longer = if cutoff::has_come() { None } else { recovery::written_out(&script, oracle) };
+    Failing { script: longer.filter(simplicity::is_readable).unwrap_or(script), ..simplest }
 }
 
 /// The script with servers and clients that are numbered from 1, as far as it still fails then.

@@ -142,6 +142,10 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         Some(_) => None,
     };
     let written = if shorter.is_none() { write(&path, found) } else { Ok(path.display().to_string()) };
+    // A device such as standard output has no place beside it.
+    let is_new_file = shorter.is_none() && written.is_ok() && path.is_file();
+    let original = if is_new_file { save_original(&path, &minimal, &target, &whole) } else { Ok(None) };
+    let original_file = original.as_ref().ok().cloned().flatten();
     let drawn = arguments.html.as_ref().map_or(Ok(()), |path| {
         let drawing = Drawing::of_found(found, account, arguments.given.command("shrink"));
         files::write_text(path, &page::page(&target.title(), &[drawing]))
@@ -156,6 +160,8 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
             .with("steps", found.steps())
             // An earlier scenario in that file is kept if it is shorter.
             .with("steps_of_kept_scenario", shorter)
+            .with("rebuilt", minimal.is_rebuilt)
+            .with_any("original", original_file)
             .with("events_before", whole.events)
             .with("events_after", account.events)
             .with("runs", found.runs)
@@ -169,6 +175,9 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         let run = written.as_ref().unwrap_or(&arguments.given.target);
         print(&minimal, &longer_command(run, &target.implementation(), Effort::of(arguments.until)), output);
         print_file(found, &target, &whole, written.as_ref().ok(), output);
+        original_file
+            .iter()
+            .for_each(|file| output.line(format_args!("the original run is saved as {file}")));
         if let Some(steps) = shorter {
             let steps = count(steps as u64, "step");
             output.line(format_args!(
@@ -176,7 +185,7 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
             ));
         }
     }
-    Ok(output.written(Exit::of(&verdict), [written.map(drop), drawn]))
+    Ok(output.written(Exit::of(&verdict), [written.map(drop), original.map(drop), drawn]))
 }
 
 /// Prints why a run cannot be shrunk. A run that is played from its list of actions makes new random
@@ -261,6 +270,25 @@ pub(super) fn write(path: &Path, found: &Found) -> Result<String, Mistake> {
     };
     files::write_text(path, &generated::stamped(&text))?;
     Ok(path.display().to_string())
+}
+
+/// If the shrunk steps are a new run, saves the original run beside their file, and returns its path.
+///
+/// # Errors
+/// Returns an error if the file cannot be written.
+pub(super) fn save_original(
+    scenario: &Path,
+    minimal: &Minimal,
+    target: &Target,
+    whole: &Report,
+) -> Result<Option<String>, Mistake> {
+    if !minimal.is_rebuilt {
+        return Ok(None);
+    }
+    // With the extension `.ron`, `run FOLDER` would replay it, and report that it diverges after a fix.
+    let path = generated::free_path(&scenario.with_extension("original"));
+    files::write_text(&path, &generated::stamped(&SavedRun::of(target.options.clone(), whole).to_text()))?;
+    Ok(Some(path.display().to_string()))
 }
 
 /// Whether an implementation in another process breaks off before there is a leader. Then its first

@@ -28,12 +28,13 @@ pub(crate) fn stamped(text: &str) -> String {
 /// Returns the first of `path`, `NAME-2.ron`, `NAME-3.ron` and so on that may be written.
 pub(crate) fn free_path(path: &Path) -> PathBuf {
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+    let extension = path.extension().unwrap_or_default().to_string_lossy();
     let mut candidate = path.to_owned();
     for number in 2.. {
         if is_free(&candidate) {
             break;
         }
-        candidate = path.with_file_name(format!("{stem}-{number}.ron"));
+        candidate = path.with_file_name(format!("{stem}-{number}.{extension}"));
     }
     candidate
 }

@@ -183,6 +183,7 @@ impl Harness {
             }
         };
         let minimal = minimize(&run, limit, show)?;
+        minimal.origin_note().iter().for_each(|line| eprintln!("{line}"));
         minimal.other_failures().iter().for_each(|line| eprintln!("{line}"));
         Some(minimal)
     }

@@ -55,6 +55,9 @@ const MAX_EVENTS: u64 = 500_000;
 /// The most events if the player is to [stop sooner](Player::stop_sooner). The core needs an eighth of this.
 const FEW_EVENTS: u64 = 20_000;
 
+/// Disks in a script answer immediately, so a server that writes without end would keep time from passing.
+const FEW_EVENTS_AT_ONCE: u64 = 2_000;
+
 /// How many timers may fire before an election begins. Some implementations have one for each tick.
 const MAX_TIMERS: u64 = 100;
 
@@ -95,6 +98,8 @@ pub struct Player {
     refusal: Option<(usize, String)>,
     /// Whether a server has refused what the last step asked for.
     was_refused: bool,
+    /// Whether the last step was an `elect` whose candidate did not win.
+    has_lost_election: bool,
     /// The faults that have to take effect before the script ends.
     injected: Vec<Injected>,
     /// The number, the server and the place of each step `preempt`.
@@ -147,6 +152,7 @@ impl Player {
             last_crashed: None,
             refusal: None,
             was_refused: false,
+            has_lost_election: false,
             injected: Vec::new(),
             preemptions: Vec::new(),
             together: false,
@@ -162,7 +168,9 @@ impl Player {
     }
 
     /// Consumes the player and returns the cluster.
-    pub fn into_cluster(self) -> Cluster {
+    pub fn into_cluster(mut self) -> Cluster {
+        // Only `take` reports this limit. A recovery phase would just seem to be stuck.
+        self.cluster.limit_events_at_once(u64::MAX);
         self.cluster
     }
 
@@ -195,13 +203,7 @@ impl Player {
     pub fn stop_sooner(&mut self) {
         self.most_events = FEW_EVENTS;
         self.cluster.settle_sooner();
-    }
-
-    /// Lets the cluster count as [spinning](Cluster::is_spinning) after this many events at one instant. The caller
-    /// has to ask after each step, and to lift the limit before a recovery phase.
-    #[doc(hidden)] // Internal.
-    pub fn limit_events_at_once(&mut self, most: u64) {
-        self.cluster.limit_events_at_once(most);
+        self.cluster.limit_events_at_once(FEW_EVENTS_AT_ONCE);
     }
 
     /// Takes a step and processes its immediate consequences.
@@ -210,6 +212,7 @@ impl Player {
     /// Returns an error if the step cannot be taken or its expectation does not hold.
     pub fn take(&mut self, step: &Step) -> Played {
         self.was_refused = false;
+        self.has_lost_election = false;
         let played = self.step(step);
         self.settle_moment();
         // Choices are for one step.
@@ -218,6 +221,11 @@ impl Player {
             self.cluster.choose(&[]);
         }
         self.number += 1;
+        if self.cluster.is_spinning() && self.cluster.violation().is_none() {
+            return Err(Failure::Endless(format!(
+                "more than {FEW_EVENTS_AT_ONCE} events at a single instant"
+            )));
+        }
         played
     }
 
@@ -244,6 +252,12 @@ impl Player {
         let mut violation = self.cluster.unexpected(&servers, client, message);
         violation.about.kind = Some(step.to_string().into());
         violation
+    }
+
+    /// Returns `true` if the last step was an `elect` whose candidate did not win.
+    #[doc(hidden)] // Internal.
+    pub fn has_lost_election(&self) -> bool {
+        self.has_lost_election
     }
 
     /// Returns `true` if a server refused the request of the last step.
@@ -374,6 +388,7 @@ impl Player {
         let mut voters = self.scene().named_or_all(by)?;
         voters.retain(|voter| *voter != candidate);
         let has_won = self.cluster.elect(candidate, &voters, ELECTIONS);
+        self.has_lost_election = !has_won && self.cluster.violation().is_none();
         possible(has_won || may_lose, &format!("{candidate} was not elected"))
     }
 

@@ -79,7 +79,7 @@ impl<'s, 'a> Best<'s, 'a> {
                 self.recovery_limit = self.oracle.recovery_limit.min(2 * self.recovery_limit);
                 return Err(Disproved);
             };
-            self.proven = failing;
+            self.proven = Failing { is_rebuilt: unproven.is_rebuilt, ..failing };
         } else {
             self.proven = unproven;
         }

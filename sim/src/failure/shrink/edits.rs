@@ -191,7 +191,7 @@ fn merged(part: &mut Part<'_>, goes: &dyn Fn(&Step) -> bool, instead: Step) -> O
     let first = if part.rng.coin() { 0 } else { part.range.start };
     let mut script = part.script.clone();
     script.steps[last] = instead;
-    Some(without(&mut Part { script: &script, range: first..last, rng: part.rng }, goes))
+    Some(without(&mut Part { script: &script, range: first..last, means: part.means, rng: part.rng }, goes))
 }
 
 /// A plain step replaces the part, perhaps with `settle` after it.
@@ -263,6 +263,9 @@ fn with_a_long_value(part: &mut Part<'_>) -> Option<Script> {
 
 /// Snapshots come after very few entries. The requests of the part are left out, since they only led to one.
 fn with_early_snapshots(part: &mut Part<'_>) -> Option<Script> {
+    if !part.means.has_snapshots {
+        return None;
+    }
     let cluster = settings::with_early_snapshots(part.script.cluster.clone(), part.rng);
     Some(Script { cluster, ..without(part, &|step| step.shrinking() == Shrinking::Request) })
 }

@@ -12,7 +12,10 @@ use wavetank_engine::{
     script::{Failure, Player, ScenarioCluster, Script, Server, Step},
 };
 
-use super::transcript::transcript;
+use super::{
+    settings::{self, Means},
+    transcript::transcript,
+};
 use crate::{random::trial::Feature, signature::Signature};
 
 /// To start the servers of a run takes about as long as this many events.
@@ -20,9 +23,6 @@ pub(super) const EVENTS_TO_START: u64 = 20;
 
 /// To start a program again after its crash takes about as long as this many events.
 const EVENTS_TO_RESTART: u64 = 1_500;
-
-/// The disks of a script answer at once. So a server that writes without end would keep it at one instant.
-const MOST_EVENTS_AT_ONCE: u64 = 2_000;
 
 /// The events of a script that never ends are slow, so it counts as this many more.
 const EVENTS_IF_ENDLESS: u64 = 20_000;
@@ -86,6 +86,8 @@ pub(super) struct Failing {
     pub(super) signature: Signature,
     /// How many steps of the recovery phase have begun by then.
     pub(super) recovery_steps: usize,
+    /// Whether the script descends from a sketch, and not from the run that is being shrunk.
+    pub(super) is_rebuilt: bool,
 }
 
 /// What has come of playing a script.
@@ -163,8 +165,15 @@ impl<'s, 'a> Oracle<'s, 'a> {
         self.has_own_lease || cluster.needs_equal_clocks(self.check)
     }
 
-    /// Whether a server begins an election when it is told to.
-    pub(super) fn takes_campaign(&self, cluster: &ScenarioCluster) -> bool {
+    /// Finds out what the scripts of a search may ask of the implementation, whose whole run is `script`.
+    pub(super) fn means(&self, script: &Script) -> Means {
+        Means {
+            takes_campaign: self.takes_campaign(&script.cluster),
+            has_snapshots: settings::has_snapshots(script),
+        }
+    }
+
+    fn takes_campaign(&self, cluster: &ScenarioCluster) -> bool {
         // Other settings may forbid an election for a while, as a lease does.
         let usual = ScenarioCluster { voters: cluster.voters, ..ScenarioCluster::default() };
         let empty = Script { cluster: usual, steps: Vec::new() };
@@ -208,22 +217,17 @@ impl Oracle<'_, '_> {
         }
         let needs_equal_clocks = self.needs_equal_clocks(&options);
         let mut player = played(&taken, (self.subject)(), Keep::default());
-        player.limit_events_at_once(MOST_EVENTS_AT_ONCE);
         let mut has_impossible_step = false;
         while player.cluster().violation().is_none()
             && player.recovery().is_none()
             && let Some(mut step) = next(player.cluster())
         {
-            // The flag is set again below, if the election is still lost.
-            if let Step::Elect { even_if_refused, .. } = &mut step {
-                *even_if_refused = false;
-            }
             if needs_equal_clocks && player.moves_one_clock(&step) {
                 continue;
             }
             let result = player.take(&step);
             let has_failed = player.cluster().violation().is_some();
-            let is_endless = matches!(result, Err(Failure::Endless(_))) || player.cluster().is_spinning();
+            let is_endless = matches!(result, Err(Failure::Endless(_)));
             // Each further step would take as long.
             if is_endless && !has_failed {
                 return Attempt {
@@ -231,16 +235,16 @@ impl Oracle<'_, '_> {
                     ..Attempt::default()
                 };
             }
-            if result.is_ok() || has_failed {
+            // A lost election has still raised terms, or deposed a leader.
+            if let Step::Elect { even_if_refused, .. } = &mut step {
+                *even_if_refused = player.has_lost_election();
+            }
+            if result.is_ok() || has_failed || player.has_lost_election() {
                 taken.steps.push(step);
-            } else if let Some(lost) = lost_election(&step, cluster) {
-                // It has still raised terms, or deposed a leader.
-                taken.steps.push(lost);
             } else {
                 has_impossible_step = true;
             }
         }
-        player.limit_events_at_once(u64::MAX);
         let Concluded { violation, events, steps } =
             run::conclude_early(player, self.recovery_limit, self.recovery_steps);
         let events = events + self.events_beside(violation.as_ref());
@@ -256,7 +260,8 @@ impl Oracle<'_, '_> {
         }
         let signature = Signature::of(&violation);
         let is_certain = !depends_on_time(&violation.check) && violation.check != names::UNSUPPORTED;
-        let failing = Some(Failing { script: taken, violation, signature, recovery_steps: steps });
+        let failing =
+            Some(Failing { script: taken, violation, signature, recovery_steps: steps, is_rebuilt: false });
         if is_wanted {
             return Attempt { failing, other: None, events };
         }
@@ -337,14 +342,6 @@ impl Oracle<'_, '_> {
         }
         recording
     }
-}
-
-/// This failed `elect` with `even_if_refused`. `None` for other steps, and if it names an unknown server.
-fn lost_election(step: &Step, cluster: &ScenarioCluster) -> Option<Step> {
-    let Step::Elect { server, by, .. } = step else { return None };
-    let exists = |server: &Server| matches!(server, Server::Number(number) if *number <= cluster.servers());
-    let all_exist = exists(server) && by.iter().all(exists);
-    all_exist.then(|| Step::Elect { server: *server, by: by.clone(), even_if_refused: true })
 }
 
 /// Whether a correct Raft violates this check if a script stalls its disks or moves its clocks. Scripts

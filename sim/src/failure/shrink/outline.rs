@@ -24,7 +24,6 @@ use wavetank_process::{MessageKind, Observation, Role, raft_core::NodeId};
 
 use super::{
     oracle::{Oracle, played},
-    settings,
 };
 
 pub(super) struct Outline {
@@ -34,7 +33,6 @@ pub(super) struct Outline {
     /// The requests that make the log of a leader longer.
     pub(super) writes: Vec<Step>,
     pub(super) clients: u64,
-    pub(super) has_snapshots: bool,
     /// All places at which the run has waited for threads.
     places: BTreeSet<String>,
 }
@@ -173,7 +171,6 @@ impl Outline {
             end: State::of(cluster),
             writes: Vec::new(),
             clients: script.cluster.clients,
-            has_snapshots: settings::has_snapshots(script),
             places: BTreeSet::new(),
         }
     }

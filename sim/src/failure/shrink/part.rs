@@ -7,12 +7,13 @@ use wavetank_engine::{
     script::{EndpointName, Messages, ScenarioCluster, Script, Server, Shrinking, Step},
 };
 
-use super::rng::Rng;
+use super::{rng::Rng, settings::Means};
 
 /// A part of a script that is to be edited.
 pub(super) struct Part<'p> {
     pub(super) script: &'p Script,
     pub(super) range: Range<usize>,
+    pub(super) means: Means,
     pub(super) rng: &'p mut Rng,
 }
 
@@ -61,13 +62,13 @@ const MOST_DOUBLINGS: usize = 6;
 
 impl<'p> Part<'p> {
     /// A part with at most this many steps, and about half as many at least.
-    pub(super) fn random(script: &'p Script, most: usize, rng: &'p mut Rng) -> Self {
+    pub(super) fn random(script: &'p Script, most: usize, means: Means, rng: &'p mut Rng) -> Self {
         let steps = script.steps.len();
         let size = most.max(1) - rng.below(most.div_ceil(2));
         // A part may reach beyond either end, so that all steps are as likely to be in it.
         let end = 1 + rng.below(steps + size - 1);
         let start = end.saturating_sub(size);
-        Self { script, range: start.min(steps)..end.min(steps), rng }
+        Self { script, range: start.min(steps)..end.min(steps), means, rng }
     }
 
     pub(super) fn steps(&self) -> &'p [Step] {

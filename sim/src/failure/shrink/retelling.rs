@@ -67,7 +67,7 @@ enum Planned {
 
 /// What a retelling may do.
 #[derive(Clone, Copy)]
-pub(super) struct Means {
+pub(super) struct Freedom {
     pub(super) takes_campaign: bool,
     pub(super) repeats_messages: bool,
     pub(super) stalls_disks: bool,
@@ -75,12 +75,17 @@ pub(super) struct Means {
 
 pub(super) struct Retelling {
     planned: vec::IntoIter<Planned>,
-    means: Means,
+    freedom: Freedom,
 }
 
 impl Retelling {
     /// A random retelling. It chooses the servers and clients of `cluster`.
-    pub(super) fn of(outline: &Outline, cluster: &mut ScenarioCluster, means: Means, rng: &mut Rng) -> Self {
+    pub(super) fn of(
+        outline: &Outline,
+        cluster: &mut ScenarioCluster,
+        freedom: Freedom,
+        rng: &mut Rng,
+    ) -> Self {
         let moments = &outline.moments;
         let state_at = |place: usize| moments.get(place).map_or(&outline.end, |moment| &moment.before);
         let last_moments = if rng.coin() { 0 } else { random_count(MANY_MOMENTS, rng) };
@@ -92,7 +97,7 @@ impl Retelling {
         let has_all_writes = rng.one_in(ALL_WRITES_ONE_IN);
         let timeout = cluster.cluster_options().longest_election_timeout();
         let mut plan =
-            Plan { outline, planned: Vec::new(), means, timeout, loses_one_in, has_all_writes, rng };
+            Plan { outline, planned: Vec::new(), freedom, timeout, loses_one_in, has_all_writes, rng };
         plan.begin(state_at(start));
         let mut told = start;
         for turn in turns {
@@ -115,12 +120,12 @@ impl Retelling {
                 *server = place.map_or(*server, |place| Server::Number(place as u64 + 1));
             });
         }
-        Self { planned: planned.into_iter(), means }
+        Self { planned: planned.into_iter(), freedom }
     }
 
     /// The next step, or `None` after the last one.
     pub(super) fn next_step(&mut self, now: &Cluster, rng: &mut Rng) -> Option<Step> {
-        self.planned.find_map(|planned| planned.into_step(now, self.means, rng))
+        self.planned.find_map(|planned| planned.into_step(now, self.freedom, rng))
     }
 }
 
@@ -220,7 +225,7 @@ fn found(outline: &Outline, state: &State, cluster: &mut ScenarioCluster) -> Vec
 struct Plan<'p> {
     outline: &'p Outline,
     planned: Vec<Planned>,
-    means: Means,
+    freedom: Freedom,
     /// The longest election timeout.
     timeout: Span,
     /// Before one of this many turns, all messages in flight are lost.
@@ -281,7 +286,7 @@ impl Plan<'_> {
         // A server may stop between two requests to its disk.
         if let Happening::Step(Step::LosePower(server, _) | Step::Crash(server)) = happening
             && before.writing.iter().any(|id| Server::from(*id) == *server)
-            && self.means.stalls_disks
+            && self.freedom.stalls_disks
         {
             let stall = random_stall(*server, self.rng);
             let place = steps_before + self.rng.below(self.planned.len() - steps_before);
@@ -384,7 +389,7 @@ impl Planned {
     }
 
     /// The step for this in a cluster; `None` if it needs none, or none is possible.
-    fn into_step(self, now: &Cluster, means: Means, rng: &mut Rng) -> Option<Step> {
+    fn into_step(self, now: &Cluster, freedom: Freedom, rng: &mut Rng) -> Option<Step> {
         let options = now.options();
         let timeout = options.longest_election_timeout();
         let skew = |server, forward| Step::Skew { server, ppm: None, forward };
@@ -406,14 +411,14 @@ impl Planned {
                 Step::LosePower(server, Fates::new(vec![Fate::Lost])?)
             }
             Happening::Step(step) => step,
-            Happening::Candidacy(server) if means.takes_campaign && rng.coin() => Step::Campaign(server),
+            Happening::Candidacy(server) if freedom.takes_campaign && rng.coin() => Step::Campaign(server),
             Happening::Candidacy(server) => skew(server, timeout),
             // Only the last moments get here, and they include the replies to the pre-vote.
             Happening::NewTerm(_) => return None,
             Happening::Resignation(server) => skew(server, timeout * 2),
             Happening::Heartbeat(server) => skew(server, options.tick * options.raft.heartbeat_ticks),
             Happening::LateMessage { messages, is_of_earlier_term } => {
-                late_delivery(&messages, is_of_earlier_term, now, means, rng)?
+                late_delivery(&messages, is_of_earlier_term, now, freedom, rng)?
             }
         })
     }
@@ -429,7 +434,7 @@ fn late_delivery(
     messages: &Messages,
     is_of_earlier_term: bool,
     now: &Cluster,
-    means: Means,
+    freedom: Freedom,
     rng: &mut Rng,
 ) -> Option<Step> {
     let Some(EndpointName::Server(to)) = messages.to else { return None };
@@ -437,7 +442,7 @@ fn late_delivery(
     let mut fitting = now.messages().iter().filter(|message| is_named(message, messages)).collect::<Vec<_>>();
     fitting.retain(|message| {
         let is_earlier = message.payload.description.as_ref().is_some_and(|told| told.term < term);
-        let can_arrive = means.repeats_messages || now.network().message(message.id).is_some();
+        let can_arrive = freedom.repeats_messages || now.network().message(message.id).is_some();
         is_earlier == is_of_earlier_term && can_arrive
     });
     let recent = 1 + rng.below(fitting.len());

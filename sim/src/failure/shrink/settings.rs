@@ -46,6 +46,15 @@ pub(super) fn more_usual(
     serde_json::from_value(all).ok()
 }
 
+/// What the implementation supports. Edits and sketches stay within this.
+#[derive(Clone, Copy)]
+pub(super) struct Means {
+    /// Whether a server starts an election on request.
+    pub(super) takes_campaign: bool,
+    /// Whether the whole run has shown that it takes snapshots.
+    pub(super) has_snapshots: bool,
+}
+
 /// Whether a script shows that its Raft takes snapshots. Some do so without a setting.
 pub(super) fn has_snapshots(Script { cluster, steps }: &Script) -> bool {
     let delivers_snapshot = |step: &Step| match step {

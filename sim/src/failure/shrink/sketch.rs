@@ -30,9 +30,9 @@ use super::{
     oracle::{Attempt, Oracle},
     outline::{Outline, may_write},
     part::{RUN_ONE_IN, random_time},
-    retelling::{Means, Retelling, new_term, random_count, random_stall},
+    retelling::{Freedom, Retelling, new_term, random_count, random_stall},
     rng::Rng,
-    settings,
+    settings::{self, Means},
     transcript::name_among,
 };
 
@@ -120,13 +120,12 @@ pub(super) struct Model<'m> {
     borrowed: Vec<Vec<&'m Step>>,
     repeats_messages: bool,
     loses_server: bool,
-    has_snapshots: bool,
-    takes_campaign: bool,
+    means: Means,
     outline: Option<&'m Outline>,
 }
 
 impl<'m> Model<'m> {
-    pub(super) fn of(script: &'m Script, takes_campaign: bool) -> Self {
+    pub(super) fn of(script: &'m Script, means: Means) -> Self {
         let mut kinds = BTreeMap::<_, Vec<_>>::new();
         for step in script.steps.iter().filter(|step| step.shrinking() == Shrinking::Repeatable) {
             kinds.entry(step.name()).or_default().push(step);
@@ -137,16 +136,14 @@ impl<'m> Model<'m> {
             borrowed: kinds.into_values().collect(),
             repeats_messages: script.steps.iter().any(|step| matches!(step, Step::Redeliver(_))),
             loses_server: script.steps.iter().any(|step| matches!(step, Step::Abandon(_))),
-            has_snapshots: settings::has_snapshots(script),
-            takes_campaign,
+            means,
             outline: None,
         }
     }
 
     /// The same model for a run with this outline.
     pub(super) fn with(self, outline: Option<&'m Outline>) -> Self {
-        let has_snapshots = self.has_snapshots || outline.is_some_and(|outline| outline.has_snapshots);
-        Self { outline, has_snapshots, ..self }
+        Self { outline, ..self }
     }
 
     /// Plays the sketch of this number. The first one is empty: the recovery phase alone finds many bugs.
@@ -163,10 +160,12 @@ impl<'m> Model<'m> {
         let outline = self.outline.filter(|_| !number.is_multiple_of(RANDOM_ONE_IN));
         let mut retelling = outline.map(|outline| {
             steps_left = if rng.coin() { 0 } else { rng.below(MOST_STEPS_AFTER_RETELLING + 1) };
-            let Self { takes_campaign, repeats_messages, .. } = *self;
-            let means =
-                Means { takes_campaign, repeats_messages, stalls_disks: !ends_with_wait(oracle.check) };
-            Retelling::of(outline, &mut cluster, means, &mut rng)
+            let freedom = Freedom {
+                takes_campaign: self.means.takes_campaign,
+                repeats_messages: self.repeats_messages,
+                stalls_disks: !ends_with_wait(oracle.check),
+            };
+            Retelling::of(outline, &mut cluster, freedom, &mut rng)
         });
         let mut end = self.end(&cluster, oracle.check, &mut rng);
         let preemption = self.preemption(&cluster, retelling.is_some(), &mut rng);
@@ -178,7 +177,7 @@ impl<'m> Model<'m> {
         let mut taken = 0;
         let mut sketch = Sketch { model: self, cluster: &cluster, moves, borrowed, rng };
         let mut planned = Vec::new().into_iter();
-        oracle.attempt_steps(&cluster, &mut |now| {
+        let mut attempt = oracle.attempt_steps(&cluster, &mut |now| {
             taken += 1;
             if let Some((_, server, place)) = preemption.filter(|(turn, ..)| *turn == taken) {
                 return Some(sketch.preemption(server, place));
@@ -196,7 +195,9 @@ impl<'m> Model<'m> {
                 steps_left = steps_left.saturating_sub(planned.len().max(1));
             }
             planned.next().or_else(|| end.next())
-        })
+        });
+        attempt.failing.iter_mut().for_each(|failing| failing.is_rebuilt = true);
+        attempt
     }
 
     /// At which step of a sketch a thread is held, on which server, and where. `None` if the run has ended
@@ -232,7 +233,7 @@ impl<'m> Model<'m> {
         if !rng.one_in(4) {
             cluster.election_timeout_ticks = cluster.election_timeout_ticks.min(usual.election_timeout_ticks);
         }
-        if self.has_snapshots && !rng.one_in(4) {
+        if self.means.has_snapshots && !rng.one_in(4) {
             cluster = settings::with_early_snapshots(cluster, rng);
         }
         cluster
@@ -337,7 +338,7 @@ impl Sketch<'_> {
     /// Any server begins an election: by an order, or because its timer fires.
     fn candidacy(&mut self, now: &Cluster) -> Step {
         let server = self.any_server(now);
-        if self.model.takes_campaign && !self.rng.one_in(4) {
+        if self.model.means.takes_campaign && !self.rng.one_in(4) {
             return Step::Campaign(server);
         }
         Step::Skew { server, ppm: None, forward: now.options().longest_election_timeout() }

@@ -32,7 +32,7 @@ use super::{
     outline::Outline,
     part::Part,
     rng::Rng,
-    settings,
+    settings::Means,
     simplicity::{READABLE_STEPS, is_readable, is_simpler, length},
     sketch::Model,
 };
@@ -90,12 +90,11 @@ const ANOTHER_EDIT_ONE_IN: usize = 3;
 const SMALL_PARTS: [usize; 3] = [1, 2, 4];
 
 /// The simplest script that is found from this one, also if the search ends early.
-pub(super) fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Script {
+pub(super) fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
     let mut walk = Walk {
         best: Best::new(whole.clone(), *oracle),
         here: whole.clone(),
-        takes_campaign: oracle.takes_campaign(&whole.script.cluster),
-        has_snapshots: settings::has_snapshots(&whole.script),
+        means: oracle.means(&whole.script),
         outline: Outline::of(&whole.script, oracle),
         sketches: Sketches::default(),
         budget,
@@ -103,7 +102,7 @@ pub(super) fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Bu
     };
     _ = walk.search(whole);
     walk.prove();
-    walk.best.proven().script.clone()
+    walk.best.proven().clone()
 }
 
 /// The script without up to this many steps from `start` on.
@@ -117,10 +116,7 @@ struct Walk<'w, 'a, 'b> {
     best: Best<'w, 'a>,
     /// The script that is edited next. It fails too, at least with a short recovery phase.
     here: Failing,
-    /// Whether the implementation takes an order to campaign.
-    takes_campaign: bool,
-    /// Whether the whole run has shown that it takes snapshots.
-    has_snapshots: bool,
+    means: Means,
     /// What has happened in the whole run.
     outline: Option<Outline>,
     sketches: Sketches,
@@ -246,7 +242,7 @@ impl Walk<'_, '_, '_> {
             descent.edits_in_vain += 1;
             let drawn = self.draw_move(&descent.helpful);
             let most_steps = self.here.script.steps.len() >> drawn.halvings;
-            let mut part = Part::random(&self.here.script, most_steps, &mut self.rng);
+            let mut part = Part::random(&self.here.script, most_steps, self.means, &mut self.rng);
             if let Some(edited) = (drawn.edit)(&mut part).map(|edited| self.playable(edited))
                 && !descent.tried.contains(&edited)
                 && is_simpler(&edited, &self.here.script)
@@ -302,7 +298,8 @@ impl Walk<'_, '_, '_> {
         // The progress goes on showing the best script.
         let needed =
             without_needless_inputs(recording, Some(&self.best.proven().script), &oracle, self.budget);
-        oracle.attempt(&oracle.script_of(&needed.options, &needed.done)?).failing
+        let failing = oracle.attempt(&oracle.script_of(&needed.options, &needed.done)?).failing?;
+        Some(Failing { is_rebuilt: self.here.is_rebuilt, ..failing })
     }
 
     /// Goes from one failing script to a similar one, even if that is no simpler. Once a script is shorter
@@ -333,7 +330,7 @@ impl Walk<'_, '_, '_> {
         while neighbour == self.here.script || self.rng.one_in(ANOTHER_EDIT_ONE_IN) {
             let edit = edits::for_wandering(&mut self.rng);
             let most_steps = SMALL_PARTS[self.rng.below(SMALL_PARTS.len())];
-            let edited = edit(&mut Part::random(&neighbour, most_steps, &mut self.rng));
+            let edited = edit(&mut Part::random(&neighbour, most_steps, self.means, &mut self.rng));
             if let Some(edited) = edited.map(|edited| self.playable(edited))
                 && length(&edited) <= longest
             {
@@ -343,12 +340,9 @@ impl Walk<'_, '_, '_> {
         neighbour
     }
 
-    /// An edited script, with steps and settings that the implementation takes.
-    fn playable(&self, mut edited: Script) -> Script {
-        if !self.has_snapshots {
-            edited.cluster.snapshots.snapshot_every_entries = None;
-        }
-        if self.takes_campaign { edited } else { edits::without_campaigns(edited) }
+    /// An edited script, with steps that the implementation takes.
+    fn playable(&self, edited: Script) -> Script {
+        if self.means.takes_campaign { edited } else { edits::without_campaigns(edited) }
     }
 
     /// Tries sketches until they have had their share of the events.
@@ -383,7 +377,7 @@ impl Walk<'_, '_, '_> {
         self.sketches.batches += 1;
         let is_whole = batch.is_multiple_of(WHOLE_RECOVERY_ONE_IN);
         let oracle = self.best.quick_oracle(if is_whole { usize::MAX } else { self.recovery_steps() });
-        let model = Model::of(&self.here.script, self.takes_campaign).with(self.outline.as_ref());
+        let model = Model::of(&self.here.script, self.means).with(self.outline.as_ref());
         let attempt = |number: &u64| model.attempt(*number, &oracle);
         let numbers = (batch * BATCH as u64..).take(BATCH).collect::<Vec<_>>();
         let found =
@@ -421,7 +415,7 @@ impl Walk<'_, '_, '_> {
         let best = Progress::of_script(&self.best.proven().script);
         let found = self.budget.try_scripts(best, scripts, |script| oracle.attempt(script))?;
         let position = found.map(|(position, failing)| {
-            self.here = failing;
+            self.here = Failing { is_rebuilt: self.here.is_rebuilt, ..failing };
             position
         });
         if self.best.offer(&self.here, self.budget).is_err() {

@@ -82,6 +82,9 @@ pub(in crate::command) struct Group {
     ended_early: bool,
     /// The file with the scenario.
     file: Option<String>,
+    /// The file with the original run, if the scenario is a newly built run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    original: Option<String>,
     #[serde(skip)]
     signature: Option<Signature>,
     /// All lines of the violation.
@@ -240,7 +243,13 @@ impl Group {
     /// Returns the report of this group.
     pub(super) fn report(&self) -> Vec<Line> {
         match (&self.minimal, &self.whole) {
-            (Some(minimal), _) => minimal.report(),
+            (Some(minimal), _) => {
+                let saved = self
+                    .original
+                    .iter()
+                    .map(|file| Line::plain(format!("the original run is saved as {file}")));
+                minimal.report().into_iter().chain(saved).collect()
+            }
             (None, Some((options, whole))) => report::whole(options, whole),
             (None, None) => report::message_lines(&self.details, report::MAX_SENTENCE),
         }
@@ -279,8 +288,12 @@ fn group(
     // The usual folder is among the user's sources, where only what can be read belongs.
     let folder =
         if found.is_long() && folder == Path::new(FOLDER) { Path::new(FOLDER_FOR_LONG) } else { folder };
-    match shrink::write(&shrink::usual_path(folder, check, &target), found) {
-        Ok(path) => {
+    let path = shrink::usual_path(folder, check, &target);
+    let written = shrink::write(&path, found)
+        .and_then(|file| Ok((file, shrink::save_original(&path, &minimal, &target, &whole)?)));
+    match written {
+        Ok((path, original)) => {
+            group.original = original;
             let subcommand = if found.scenario.is_some() { "run" } else { "replay" };
             group.command = format!("to see the full trace: {command} {subcommand} {path} {flag} --trace");
             group.file = Some(path);

@@ -23,8 +23,9 @@ fn with(mut script: Script, change: fn(&mut ScenarioCluster)) -> Script {
 fn results(edit: Edit, before: &Script, range: Range<usize>) -> Vec<Script> {
     let mut rng = Rng::new();
     let mut results = Vec::new();
+    let means = settings::Means { takes_campaign: true, has_snapshots: true };
     for _ in 0..DRAWS {
-        let result = edit(&mut Part { script: before, range: range.clone(), rng: &mut rng });
+        let result = edit(&mut Part { script: before, range: range.clone(), means, rng: &mut rng });
         if let Some(result) = result.filter(|result| !results.contains(result)) {
             results.push(result);
         }
