@@ -1,5 +1,6 @@
 //! What a test says when it fails: what happened, where, and what to do next.
 
+mod known;
 mod single;
 mod warnings;
 

@@ -9,3 +9,4 @@ mod mistakes;
 mod steps;
 #[cfg(feature = "proptest")]
 mod strategies;
+mod unrepeatable;

@@ -9,6 +9,7 @@ mod examined;
 mod histories;
 mod installed;
 mod kept;
+mod known;
 mod limits;
 #[cfg(feature = "raft-rs")]
 mod other_rafts;
@@ -673,4 +674,13 @@ fn the_caret_of_a_mistake_is_not_in_the_story_or_a_comment() {
             "{text}"
         );
     }
+}
+
+#[test]
+fn help_lists_the_everyday_commands_first() {
+    let help = wavetank(&["--help"]).exited(0).stdout;
+    let (everyday, others) = help.split_once("Specialised commands:").expect("there are two groups");
+    let names = everyday.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    assert_eq!(names.collect::<Vec<_>>(), ["exam", "explore", "replay", "shrink", "run"]);
+    assert!(others.contains("\n  model-check  "), "{help}");
 }

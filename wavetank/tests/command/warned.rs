@@ -75,3 +75,39 @@ fn explore_and_exam_warn_of_what_no_message_has_said() {
         told.exited(1).says("which blinds ElectionQuorum").says("add `votes_for`");
     }
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn a_warning_has_advice_that_its_reader_can_follow() {
+    let sandbox = Sandbox::with_python("advice");
+    let run = |declarations: &str| {
+        let declared =
+            r#"self.answer["semantics"] = {"confirms_answers": True, "answers_every_request": True}"#;
+        let vocabulary = format!(r#"self.answer["vocabulary"] = {{"declarations": "{declarations}"}}"#);
+        // A follower that campaigns whatever it hears only gets a warning.
+        let restless = (
+            "        self.leader = leader\n        self.wait_for_election()\n",
+            "        self.leader = leader\n",
+        );
+        let program = sandbox.raft("raft.py", &[(declared, &vocabulary), restless]);
+        sandbox.write(
+            "idle.ron",
+            r#"Scenario(story: "s", breaks: StepDown, script: [elect(server: n1), run_for("5s")])"#,
+        );
+        sandbox.wavetank(&["run", "idle.ron", "--implementation", &program]).exited(0)
+    };
+    run("json").says(r#""enforces": ["heard-leader-followed"]"#);
+    run("go").says(r#"Enforces: []string{"heard-leader-followed"}"#);
+    let of_a_lab = run("none");
+    assert!(of_a_lab.stdout.contains("warning") && !of_a_lab.stdout.contains("nforces"), "{of_a_lab:?}");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_passing_exam_prints_every_warning_in_full() {
+    let sandbox = Sandbox::with_python("warnings-of-a-pass");
+    let source = super::examples::python(&[]).replace("holds", "upto").replace("AppendEntries", "Append");
+    sandbox.write("raft.py", &source);
+    let told = sandbox.wavetank(&["exam", "python3 ./raft.py", "--until", "0"]).exited(0);
+    told.says("add `holds`").says("name a leader's messages").says("`AppendEntriesReply`");
+}

@@ -121,7 +121,7 @@ fn a_scenario_that_the_user_has_edited_or_linked_is_kept() {
     assert_eq!((written(), sandbox.read(&first)), (second.clone(), edited));
 
     fs::rename(sandbox.0.join(&second), sandbox.0.join("mine.ron")).expect("it exists");
-    std::os::unix::fs::symlink("../mine.ron", sandbox.0.join(&second)).expect("the name is free");
+    symlink("../mine.ron", sandbox.0.join(&second)).expect("the name is free");
     assert_eq!(written(), first.replace(".ron", "-3.ron"));
 }
 

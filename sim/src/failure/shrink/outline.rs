@@ -22,9 +22,7 @@ use wavetank_engine::{
 };
 use wavetank_process::{MessageKind, Observation, Role, raft_core::NodeId};
 
-use super::{
-    oracle::{Oracle, played},
-};
+use super::oracle::{Oracle, played};
 
 pub(super) struct Outline {
     pub(super) moments: Vec<Moment>,

@@ -127,3 +127,48 @@ fn a_process_is_renewed_after_its_share_of_servers() {
         assert_passes(&raft, "voters: 3", "campaign(n1), settle, expect(leader(n1))");
     }
 }
+
+#[test]
+#[ignore = "needs node"]
+fn a_declared_commit_quorum_of_half_allows_two_of_four_but_not_two_of_five() {
+    const COUNTS: &str =
+        "this.majority((id) => (id === this.id ? this.durable : this.peer(id).match) >= index)";
+    let with_two =
+        (COUNTS, "this.durable >= index && [...this.peers.values()].some((peer) => peer.match >= index)");
+    let steps = "elect(server: n1), settle_among([n1, n2]), expect(commit_at_least(n1, 1))";
+    let rule = |semantics, cluster| {
+        let found = violation(&raft("commits-with-two", &[with_two], semantics), cluster, steps);
+        found.map(|violation| violation.about.rule.unwrap_or(violation.message))
+    };
+    let broken = Some("committed-on-majority".to_owned());
+    assert_eq!(rule("", "voters: 4"), broken);
+    let declared = raft("commits-with-half", &[with_two], "commit_quorum: 'half'");
+    assert_passes(&declared, "voters: 4", steps);
+    assert_eq!(violation(&declared, "voters: 5", steps).and_then(|violation| violation.about.rule), broken);
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_server_is_never_added_again_if_ids_are_not_reused() {
+    let adds_again = "elect(server: n1), settle, change(to: n1, remove: [n3]), settle, run_for(\"1s\"), \
+                      change(to: n1, add: [n3], even_if_refused: true), settle";
+    let reuses = raft("reuses-ids", &[], "");
+    assert_passes(&reuses, "", &format!("{adds_again}, expect(voters(n1, [n1, n2, n3]))"));
+    let declared = raft("never-reuses-ids", &[], "never_reuses_ids: true");
+    assert_passes(&declared, "", &format!("{adds_again}, expect(voters(n1, [n1, n2]))"));
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_stuck_cluster_says_how_it_is_stuck() {
+    let kind = |name, edit, steps| {
+        let violation = violation(&raft(name, &[edit], ""), "", steps).expect("it is stuck");
+        violation.about.kind.expect("liveness has kinds").into_string()
+    };
+    let never_wins = ("if (!this.majority((id) => this.votes.has(id))) return;", "return;");
+    assert_eq!(kind("never-wins", never_wins, "recover"), "no-leader");
+    let never_commits = (">= index)) this.commit = index;", ">= index)) return;");
+    assert_eq!(kind("never-commits", never_commits, "recover"), "leader-does-not-commit");
+    let keeps_commit = ("entries, commit: this.commit }", "entries, commit: 0 }");
+    assert_eq!(kind("keeps-commit", keeps_commit, "recover"), "member-lacks-commit");
+}

@@ -1,0 +1,136 @@
+//! Known failures: only a failure that is not in the file fails a command.
+
+use super::sandbox::{Sandbox, TWO_CANDIDATES, VOTES_TWICE};
+
+/// With this edit, the Raft in Python votes for a candidate whose log is behind its own.
+const IGNORES_LOG: (&str, &str) = (" and up_to_date:", ":");
+
+/// With this one, it crashes when a conflict cuts its log.
+const CRASHES: (&str, &str) = (
+    "        self.log[after + 1:] = entries",
+    "        if after < self.last_index(): raise KeyError(after)\n        self.log[after + 1:] = entries",
+);
+
+/// A question that each of the first two bugs fails.
+const QUESTIONS: [&str; 4] = ["--only", "second-vote-in-a-term", "--only", "up-to-date-check-dropped"];
+
+const KNOWN: [&str; 2] = ["--known", "known.ron"];
+
+fn with_known(sandbox: &Sandbox, arguments: &[&[&str]]) -> super::Told {
+    sandbox.wavetank(&[&arguments.concat()[..], &KNOWN].concat())
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn an_accepted_bug_passes_until_another_one_appears_and_its_fix_is_noticed() {
+    let sandbox = Sandbox::with_python("known-exam");
+    let exam = |edits: &[(&str, &str)], more: &[&str]| {
+        with_known(&sandbox, &[&["exam", &sandbox.raft("raft.py", edits)], &QUESTIONS, more])
+    };
+    exam(&[VOTES_TWICE], &[]).exited(2).complains("known.ron does not exist");
+    exam(&[VOTES_TWICE], &["--accept"]).exited(0).says("1 added, 0 removed");
+    exam(&[VOTES_TWICE], &[]).exited(0).says("Monotonic/vote-kept: 1 question");
+
+    let reason = r#"reason: "see \"bug 7\"","#;
+    let edited = sandbox.read("known.ron").replace(r#"reason: "","#, &format!("{reason} // ask Monday"));
+    sandbox.write("known.ron", &edited);
+    let both = exam(&[VOTES_TWICE, IGNORES_LOG], &[]).exited(1);
+    both.says("FAILED  up-to-date-check-dropped")
+        .says("saved as a scenario: found/up-to-date-check-dropped.ron");
+    assert_eq!(sandbox.read("known.ron"), edited);
+    sandbox.wavetank(&["run", "found/up-to-date-check-dropped.ron"]).exited(1);
+
+    exam(&[VOTES_TWICE, IGNORES_LOG], &["--accept"]).exited(0).says("1 added, 0 removed");
+    let file = sandbox.read("known.ron");
+    assert!(file.contains(reason) && file.contains("// ask Monday"), "{file}");
+
+    exam(&[IGNORES_LOG], &[]).exited(0).says("Monotonic/vote-kept: no longer needed");
+    exam(&[IGNORES_LOG], &["--accept"]).exited(0).says("0 added, 1 removed");
+    let file = sandbox.read("known.ron");
+    assert!(!file.contains("vote-kept"), "{file}");
+    assert!(file.ends_with("// ask Monday\n// No longer needed: see \"bug 7\"\n"), "{file}");
+    exam(&[VOTES_TWICE, IGNORES_LOG], &[]).exited(1);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_question_must_be_listed_unless_the_questions_have_changed() {
+    let sandbox = Sandbox::with_python("known-questions");
+    let program = sandbox.raft("raft.py", &[VOTES_TWICE]);
+    let exam = |more: &[&str]| with_known(&sandbox, &[&["exam", &program], &QUESTIONS, more]);
+    exam(&["--accept"]).exited(0);
+    let file = sandbox.read("known.ron");
+
+    let of_another_question = file.replace("second-vote-in-a-term", "no-write");
+    sandbox.write("known.ron", &of_another_question);
+    exam(&[]).exited(1);
+    sandbox.write("known.ron", &file.replace("vote-kept", "committed-kept"));
+    exam(&[]).exited(1);
+
+    sandbox.write("known.ron", &of_another_question.replace("exam: \"", "exam: \"older"));
+    exam(&[]).exited(0).says("accepted for other questions");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_known_crash_ends_its_run_but_not_the_search_and_survives_moved_lines() {
+    let sandbox = Sandbox::with_python("known-crash");
+    let program = sandbox.raft("raft.py", &[CRASHES]);
+    let explore = |more: &[&str]| with_known(&sandbox, &[&["explore", &program, "--seeds", "4"], more]);
+    explore(&["--accept", "--output", "night"]).exited(0).says("Panic in raft.py write \"KeyError:\"");
+
+    sandbox.raft("raft.py", &[CRASHES, ("import json\n", "\n\n\nimport json\n")]);
+    let summary = explore(&["--json"]).exited(0).last_json();
+    assert_eq!((&summary["seeds"], &summary["failed"]), (&4.into(), &0.into()), "{summary}");
+    assert!(summary["known"].as_u64().is_some_and(|known| 0 < known), "{summary}");
+    assert_eq!(summary["known_failures"][0]["seeds"], summary["known"]);
+    assert!(!sandbox.0.join("found").exists(), "a known failure is not shrunk");
+
+    with_known(&sandbox, &[&["merge", "night"]]).exited(0).says("random runs early");
+    sandbox.wavetank(&["merge", "night", "--shrink", "0"]).exited(1);
+    sandbox.raft("raft.py", &[(CRASHES.0, &CRASHES.1.replace("KeyError", "ValueError"))]);
+    explore(&["--shrink", "0"]).exited(1).says("ValueError");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_scenario_may_end_with_a_known_failure() {
+    let sandbox = Sandbox::with_python("known-scenario");
+    let program = sandbox.raft("raft.py", &[VOTES_TWICE]);
+    let unmet = r#"Scenario(story: "s", script: [expect(leader(n1))])"#;
+    for (name, text) in [("votes.ron", TWO_CANDIDATES), ("one.ron", unmet), ("other.ron", unmet)] {
+        sandbox.write(name, text);
+    }
+    let run = |more: &[&str]| with_known(&sandbox, &[&["run", "--implementation", &program], more]);
+    run(&["votes.ron", "one.ron", "--accept"]).exited(0);
+    run(&["votes.ron", "one.ron"]).exited(0).says("0 failed").says("2 known");
+    run(&["other.ron"]).exited(1);
+}
+
+#[test]
+fn a_broken_outdated_or_empty_file_is_refused_and_kept() {
+    let sandbox = Sandbox::new("known-broken");
+    let with_entries = |entries: &str| format!("KnownFailures(version: 1, failures: [{entries}])");
+    let entry = r#"(signature: (check: "Panic")),"#;
+    for (text, complaint) in [
+        ("KnownFailures(version: 1, failures: [".to_owned(), "is never closed"),
+        ("KnownFailures(version: 2, entries: [])".to_owned(), "reads version 1, not 2: update wavetank"),
+        ("KnownFailures(version: 0, failures: [])".to_owned(), "reads version 1, not 0"),
+        ("# My notes".to_owned(), "invalid file of known failures"),
+        (with_entries(r#"(signature: (check: "Panic"), reasn: "x")"#), "reasn"),
+        (with_entries(r#"(signature: (check: "Votes", rule: "gone"))"#), "there is no such rule"),
+        (with_entries(r#"(signature: (check: "Votes"), questions: ["gone"])"#), "no such question"),
+        (with_entries(&entry.repeat(2)), "an earlier entry has this signature"),
+    ] {
+        sandbox.write("known.ron", &text);
+        for more in [&[][..], &["--accept"]] {
+            with_known(&sandbox, &[&["explore", "--seeds", "1"], more]).exited(2).complains(complaint);
+            assert_eq!(sandbox.read("known.ron"), text);
+        }
+    }
+    sandbox.write("known.ron", "\n");
+    with_known(&sandbox, &[&["explore", "--seeds", "1"]]).exited(2).complains("known.ron is empty");
+    sandbox.wavetank(&["explore", "--accept"]).exited(2).complains("--known");
+    with_known(&sandbox, &[&["explore", "--seeds", "1", "--accept"]]).exited(0);
+    with_known(&sandbox, &[&["explore", "--seeds", "1"]]).exited(0);
+}
