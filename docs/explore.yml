@@ -1,33 +1,51 @@
-# Explores new seeds every night, on eight machines, and adds up the results.
+# Runs the exam for every pull request. Every night, it also explores new seeds on eight machines, and
+# merges the results. Only failures that are not in known.ron fail a job: see known-failures.md.
 # Copy this file to .github/workflows/. The artifacts hold the scenarios of the failures.
 on:
+  pull_request:
   schedule: [{ cron: "17 2 * * *" }]
   workflow_dispatch:
 env:
   # The command for your Raft in Rust: see "Use the command on your Raft" in your-raft.md.
-  # In wavetank's own repository, leave out `--example cluster`.
-  # For another language, write `wavetank`. Add steps to both jobs that install it and build your
-  # program, and add `./my-raft` after `explore`.
+  # For another language, write `wavetank`. Add steps to all jobs that install it and build your
+  # program, and add `./my-raft` after `exam` and `explore`.
   COMMAND: cargo run --release --example cluster --
+  # A jq program that prints an annotation for each new failure in the output of --json.
+  ANNOTATE: >-
+    (select(.question and .violation and (.known | not)) | "\(.question): \(.violation.message)"),
+    (select(.check) | "\(.check), seed \(.seed): \(.message)")
+    | "::error title=wavetank::" + (gsub("%"; "%25") | gsub("\r"; "%0D") | gsub("\n"; "%0A"))
+defaults:
+  # With this setting, a pipeline fails if its first command does.
+  run: { shell: bash }
 jobs:
+  exam:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v6
+      - run: $COMMAND exam --known known.ron --json | jq --raw-output "$ANNOTATE"
+      - uses: actions/upload-artifact@v6
+        if: failure()
+        with: { name: found, path: found }
   explore:
+    if: github.event_name != 'pull_request'
     strategy: { fail-fast: false, matrix: { shard: [1, 2, 3, 4, 5, 6, 7, 8] } }
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v6
       # Each run of the workflow has a new number, and so new seeds.
       - run: >-
-          $COMMAND explore --until 10m --first-seed ${{ github.run_number }}000000000
+          $COMMAND explore --known known.ron --until 10m --first-seed ${{ github.run_number }}000000000
           --shard ${{ matrix.shard }}/8 --output shard-${{ matrix.shard }}
       - uses: actions/upload-artifact@v6
         if: always()
         with: { name: "shard-${{ matrix.shard }}", path: "shard-${{ matrix.shard }}" }
   merge:
     needs: explore
-    if: always()
+    if: always() && github.event_name != 'pull_request'
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v6
       - uses: actions/download-artifact@v7
-        with: { path: shards }
-      - run: $COMMAND merge shards/*
+        with: { path: shards, pattern: "shard-*" }
+      - run: $COMMAND merge shards/* --known known.ron --json | jq --raw-output "$ANNOTATE"

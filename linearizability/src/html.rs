@@ -204,7 +204,7 @@ mod tests {
         let (_, data) = drawn("nothing");
         assert_eq!(
             data["reason"],
-            r#"client 2 read the old value `nothing` from x, after `write x, "<b>"` had been answered."#
+            r#"client 2 read the old value `nothing` from x after `write x, "<b>"` had completed."#
         );
         assert_eq!((&data["first_bad"], &data["core"]), (&json!(4), &json!([1, 2])));
         let story = data["story"].as_array().unwrap();

@@ -206,7 +206,7 @@ mod tests {
     fn a_fault_without_effect_does_not_hide_what_was_tested() {
         let report = Report { power_losses: 300, seeds: 50, ..Report::default() };
         let told = Failure::Idle { fault: Fault::FullDisk, report }.to_string();
-        assert!(told.starts_with("300 power losses took nothing"), "{told}");
+        assert!(told.starts_with("no acknowledged data was lost in 300 power losses"), "{told}");
         assert!(told.contains("remove `.fault(Fault::FullDisk)`"), "{told}");
     }
 }

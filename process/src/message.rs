@@ -138,6 +138,6 @@ mod tests {
         let message = Message { from: 1, to: 2, term: 3, body: Body::Vote { granted: true } };
         assert_eq!(decode(&encode(&message)), Ok(message));
         let refusal = decode::<Message>(&[1, 2]).unwrap_err();
-        assert!(refusal.starts_with("2 bytes that are no message: "), "{refusal}");
+        assert!(refusal.starts_with("invalid message of 2 bytes: "), "{refusal}");
     }
 }

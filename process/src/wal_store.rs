@@ -369,24 +369,24 @@ mod tests {
         assert_eq!(next.store.complete(id, result, &mut next.queue), Ok(StoreEvent::Pending));
         let (id, result) = next.answer().expect("the second file is read");
         let refused = next.store.complete(id, result, &mut next.queue).expect_err("it is damaged");
-        assert!(refused.0.starts_with("the frame at offset 0 is damaged or lost"), "{refused}");
+        assert!(refused.0.starts_with("the frame at offset 0 is corrupted or missing"), "{refused}");
     }
 
     #[test]
     fn an_answer_before_anything_was_asked_is_refused() {
         let mut server = TestServer::default();
         let answer = server.store.complete(RequestId(1), Ok(Response::Synced), &mut server.queue);
-        assert_eq!(answer, Err(StoreError("request 1 was answered out of place".to_owned())));
+        assert_eq!(answer, Err(StoreError("unexpected response to disk request 1".to_owned())));
     }
 
     #[test]
-    #[should_panic(expected = "write 1 came before the log was open")]
+    #[should_panic(expected = "write 1 was issued before the log was opened")]
     fn nothing_is_written_before_the_log_is_open() {
         TestServer::default().append(1, &vote());
     }
 
     #[test]
-    #[should_panic(expected = "write 1 cannot be logged: the entries follow 2@2")]
+    #[should_panic(expected = "failed to log write 1: the new entries follow 2@2")]
     fn entries_that_do_not_attach_are_a_bug_of_the_implementation() {
         let (mut server, _) = TestServer::boot(Files::new());
         let entries = Some(LogSlice::empty(EntryId::new(2, 2)));
@@ -439,7 +439,7 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "write 1 installs 2@9, which is not saved")]
+    #[should_panic(expected = "write 1 installs unsaved snapshot 2@9")]
     fn a_snapshot_that_is_not_saved_cannot_be_installed() {
         let (mut server, _) = TestServer::boot(Files::new());
         server.append(1, &Persist { snapshot: Some(snapshot(EntryId::new(2, 9))), ..vote() });

@@ -410,7 +410,7 @@ fn refusals_are_reported_as_text() {
     assert_eq!(driver.input(Input::Control(Control::Campaign)), refused("not the leader; n2 is"));
     let to = NodeId::new(1).unwrap();
     assert_eq!(driver.input(Input::Control(Control::Transfer(to))), refused("there is no snapshot to send"));
-    let newer = "the frame has format 4, and this version reads 2 at most: start a newer version";
+    let newer = "the frame has format 4, but this version reads at most 2: start a newer version";
     for (bytes, reason) in [(&[0][..], "it has no peers"), (&[], "an empty frame"), (&[9], newer)] {
         let message = Input::Message { from: to, bytes: Bytes::copy_from_slice(bytes) };
         let reason = reason.to_owned();

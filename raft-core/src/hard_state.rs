@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "terms only grow")]
+    #[should_panic(expected = "terms must increase")]
     fn a_term_is_not_entered_twice() {
         HardState::recovered(Term(3), Some(node(1))).enter_term(Term(3));
     }

@@ -157,6 +157,9 @@ mod tests {
         );
         assert!(conditions.may_differ(Some(2)) && conditions.may_differ(None));
         headers.insert(header::IF_NONE_MATCH, "2".parse().unwrap());
-        assert_eq!(Conditions::of(&headers), Err("the header if-none-match lists no entity tags".to_owned()));
+        assert_eq!(
+            Conditions::of(&headers),
+            Err("the if-none-match header is not a valid list of entity tags".to_owned())
+        );
     }
 }

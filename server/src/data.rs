@@ -255,7 +255,7 @@ mod tests {
         assert_eq!(Data::open(folder.path(), member(1)).unwrap().incarnation, 2);
         assert_eq!(boots(), "2 format 2\n");
         fs::write(folder.path().join("boots"), "2 format 3\n").unwrap();
-        assert_eq!(refusal(folder.path(), 1), "it was written by a newer version: start that one");
+        assert_eq!(refusal(folder.path(), 1), "the folder was written by a newer version: run that version");
     }
 
     #[test]
@@ -269,7 +269,7 @@ mod tests {
         });
         identified.unwrap();
         drop(data);
-        assert!(refusal(folder.path(), 2).contains("it belongs to n1"));
+        assert!(refusal(folder.path(), 2).contains("the folder belongs to n1"));
         let data = Data::open(folder.path(), member(1)).unwrap();
         assert_eq!((data.number(), data.origin(), data.is_unnamed), (number, Some(origin), false));
         fs::write(folder.path().join("log.1"), "").unwrap();

@@ -47,12 +47,12 @@ mod tests {
         let observed = Observation { term: Term(3), ..Observation::default() };
         let mut view = View { observed, members, format: 1, ..View::default() };
         let mut news = News::default();
-        let first = ["no leader is known in term 3", "the members are n1", "all members read format 1"];
+        let first = ["no known leader in term 3", "the members are n1", "all members support format 1"];
         assert_eq!(news.changes(&view), first);
         assert_eq!(news.changes(&view), [""; 0]);
         view.observed.leader = Some(one);
         let voters = view.members.voters().clone();
         view.members = Configuration::new(voters, [two].into(), BTreeSet::new(), None).unwrap();
-        assert_eq!(news.changes(&view), ["n1 leads in term 3", "the members are n1, n2 (learner)"]);
+        assert_eq!(news.changes(&view), ["n1 is the leader in term 3", "the members are n1, n2 (learner)"]);
     }
 }

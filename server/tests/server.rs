@@ -288,14 +288,14 @@ fn hostile_clients_get_errors_and_others_are_served() {
         assert!(json["error"].as_str().is_some_and(|text| text.contains(error)), "{}", answer.2);
         assert!(json["next"].is_string());
     };
-    says(&try_ask(address, "PUT", "/kv/x", "", b"\xff\xfe").unwrap(), 400, "no text");
+    says(&try_ask(address, "PUT", "/kv/x", "", b"\xff\xfe").unwrap(), 400, "the value is not valid UTF-8");
     says(&try_ask(address, "PUT", "/kv/x", "", &vec![b'a'; 2 << 20]).unwrap(), 413, "too long");
     says(&ask(address, "GET", "/kv/%ff", "", ""), 400, "UTF-8");
     says(&ask(address, "GET", "/kv/x?stael=true", "", ""), 400, "stael");
     says(&ask(address, "POST", "/members", "", "{\"id\": 0}"), 400, "id");
-    says(&ask(address, "POST", "/kill-leader", "", ""), 403, "not killed");
-    says(&ask(address, "GET", "/", "", ""), 404, "nothing here");
-    says(&ask(address, "POST", "/kv/x", "", ""), 405, "does not take this method");
+    says(&ask(address, "POST", "/kill-leader", "", ""), 403, "does not allow killing");
+    says(&ask(address, "GET", "/", "", ""), 404, "no such endpoint");
+    says(&ask(address, "POST", "/kv/x", "", ""), 405, "this method is not supported");
     // The server does not read a head of ten megabytes to its end.
     let long = format!("x: {}\r\n", "a".repeat(10 << 20));
     if let Some(answer) = try_ask(address, "GET", "/kv/x", &long, b"") {

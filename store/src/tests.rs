@@ -128,7 +128,7 @@ fn decoding_any_bytes_never_panics_and_encoding_is_undone_by_it() {
             assert!(decode::<Command>(&bytes[..cut]).is_err(), "{command} cut to {cut}");
         }
         let longer = [&bytes[..], &[0]].concat();
-        assert_eq!(decode::<Command>(&longer), Err("1 bytes too many".to_owned()));
+        assert_eq!(decode::<Command>(&longer), Err("1 trailing bytes".to_owned()));
         for (position, value) in (0..bytes.len()).flat_map(|position| (0..=255).map(move |v| (position, v))) {
             let mut changed = bytes.to_vec();
             changed[position] = value;
@@ -465,7 +465,7 @@ fn a_later_format_is_refused_by_its_name() {
     let mut snapshot = kv.snapshot().to_vec();
     snapshot[10] = 3;
     let refused = kv.clone().restore(&snapshot).unwrap_err();
-    assert!(refused.0.contains("it has format 3, and this version reads 2 at most"), "{refused}");
+    assert!(refused.0.contains("has format 3, but this version only supports formats up to 2"), "{refused}");
     for length in 0..snapshot.len() {
         snapshot[10] = 2;
         assert!(kv.restore(&snapshot[..length]).is_err(), "cut to {length} bytes");

@@ -99,7 +99,11 @@ impl Encoder {
     /// # Panics
     /// Panics if `durable_before` is past the end of the file.
     pub fn encode(&mut self, record: &Record, durable_before: u64) -> Result<EncodedFrame, EncodeError> {
-        assert!(durable_before <= self.end, "durable to {durable_before} of {}", self.end);
+        assert!(
+            durable_before <= self.end,
+            "{durable_before} bytes are durable, but the file has only {}",
+            self.end
+        );
         let last = self.state.last_after(record)?;
         if last.index < record.commit {
             return Err(EncodeError::CommitBeyondLog { commit: record.commit, last });

@@ -182,7 +182,7 @@ mod tests {
             for result in [read(&mut disk, name), write(&mut disk, name, 0, b"x"), sync(&mut disk, name)] {
                 let error = result.expect_err(name);
                 assert_eq!(error.file, FileName::from(name));
-                assert_eq!(error.reason, "not the name of a file in one directory", "{name:?}");
+                assert_eq!(error.reason, "expected a plain file name without a directory", "{name:?}");
             }
         }
         assert_eq!(fs::read_dir(parent.path()).unwrap().count(), 1);

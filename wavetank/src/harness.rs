@@ -678,14 +678,6 @@ impl Harness {
         Ok((report, summary))
     }
 
-    /// Runs a seed twice, and fails if the runs differ: then no failure could be repeated.
-    fn assert_repeatable(&self, seed: u64) -> Result<(), Failure> {
-        let options = self.options(seed);
-        let hash = || self.report(&options, seed, Keep::default()).hash;
-        let (first, second) = rayon::join(hash, hash);
-        if first == second { Ok(()) } else { Err(self.not_repeatable(seed, first, second)) }
-    }
-
     /// Prints the warnings of these runs. Those that do not apply to the implementation are removed.
     fn warn(&self, summary: &mut Summary) {
         let tested = Tested {

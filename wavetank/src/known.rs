@@ -36,6 +36,7 @@ use crate::{
     files::mistake::Mistake,
     report::{self, Line, Tone},
 };
+pub use file::rewrite_known_failures;
 use file::{Entry, KnownFile};
 
 /// Where a violation occurred.

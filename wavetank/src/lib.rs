@@ -84,3 +84,5 @@ pub use {linearizability, wavetank_process as process, wavetank_sim as sim};
 
 #[doc(hidden)]
 pub use compat::root::*;
+#[doc(hidden)] // Internal.
+pub use known::rewrite_known_failures;

@@ -382,25 +382,27 @@ mod tests {
 
     #[test]
     fn a_report_says_what_is_right_and_which_rule_may_be_broken() {
-        let mut account = account("Monotonic", "n2: it took back its vote", &["wake(n1)", "settle"]);
+        let mut account = account("Monotonic", "n2: it withdrew its vote", &["wake(n1)", "settle"]);
         account.violation.about = About { rule: Some("vote-kept".to_owned()), ..About::default() };
         account.needs = vec!["n2 crashes".to_owned(), "together(…)".repeat(90)];
         let report = steps(&account, Some("(voters: 2)".to_owned()));
+        let long_need = format!("{}together(… …", "together(…)".repeat(8));
         let expected = [
-            "  n2: it took back its vote",
+            "  n2: it withdrew its vote",
             "invariant: a server keeps its vote until the term ends (paper, Figure 2).",
-            "the failure needs: n2 crashes; and 1 more",
+            "required faults: n2 crashes;",
+            long_need.as_str(),
             "",
-            "steps to reproduce, in a cluster (voters: 2):",
+            "steps to reproduce, with cluster settings (voters: 2):",
             "  wake(n1)",
             "  settle",
-            "(settle: all messages arrive; wake: the server's next timer fires)",
-            "rule: vote-kept. If your Raft breaks it on purpose, allow it in `semantics.deviations`",
+            "(settle: deliver all messages; wake: the server's next timer fires)",
+            "rule: vote-kept. If this is intentional, allow it in `semantics.deviations`",
         ];
         assert!(expected.iter().all(|line| line.chars().count() <= WIDTH));
         assert_eq!(texts(&report), expected);
         let strong = report.iter().filter(|line| line.tone == Tone::Strong).cloned().collect::<Vec<_>>();
-        assert_eq!(texts(&strong), ["  n2: it took back its vote", "  wake(n1)", "  settle"]);
+        assert_eq!(texts(&strong), ["  n2: it withdrew its vote", "  wake(n1)", "  settle"]);
     }
 
     #[test]
@@ -462,9 +464,9 @@ mod tests {
     #[test]
     fn a_message_that_arrives_again_is_explained() {
         let report = texts(&steps(&account("Own", "it is wrong", &["redeliver(to: n2, nth_last: 2)"]), None));
-        let legend =
-            "(redeliver: an old message arrives, perhaps again; nth_last: 1: the one that was sent last)";
-        assert_eq!(report.last().unwrap(), legend);
+        let legend = "(redeliver: deliver an old message, possibly a second time; nth_last: 1: the most \
+                      recent matching message)";
+        assert_eq!(report[report.len() - 2..].join(" "), legend);
     }
 
     #[test]

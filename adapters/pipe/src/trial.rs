@@ -172,6 +172,10 @@ mod tests {
     #[test]
     fn an_invalid_declaration_is_named() {
         let failure = try_out(&declaring(r#", "cluster_sizes": 3"#)).unwrap_err();
-        assert!(failure.words.contains("it declares an invalid `cluster_sizes`"), "{}", failure.words);
+        assert!(
+            failure.words.contains("the program declared an invalid `cluster_sizes`"),
+            "{}",
+            failure.words
+        );
     }
 }

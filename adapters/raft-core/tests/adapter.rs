@@ -60,7 +60,9 @@ fn a_vote_leaves_when_the_write_it_rests_on_is_durable() {
 /// Nothing that concerns the driver is taken for a change that does not fit.
 #[test]
 fn a_change_out_of_turn_is_a_failure() {
-    let failure = "index 7 is not being applied: 0 is applied and 0 handed out".to_owned();
+    let failure = "index 7 is not being applied: the applied index is 0, and the driver has received \
+                   entries up to index 0"
+        .to_owned();
     assert_eq!(start(true).apply_change(EntryId::new(1, 7)), Err(failure));
 }
 
@@ -70,7 +72,7 @@ fn a_message_in_somebody_elses_name_is_refused() {
     let before = raft.observe();
     let request = bytes(2, Message::RequestVote { last: EntryId::ORIGIN, transfer: false, committed: None });
     let refusal = raft.step(node(3), &request).expect_err("n3 is not n2");
-    assert!(refusal.contains("in the name of n2"), "{refusal}");
+    assert!(refusal.contains("claims to be from n2"), "{refusal}");
     assert!(raft.step(node(2), b"noise").is_err());
     assert_eq!(raft.observe(), before);
 }
@@ -136,7 +138,10 @@ fn a_snapshot_is_installed_only_with_its_bytes_and_by_the_name_they_have() {
     let snapshot = SnapshotMeta { last, configuration, handle: SnapshotHandle(7) };
     let message = bytes(2, Message::InstallSnapshot { snapshot: Box::new(snapshot.clone()) });
     let before = raft.observe();
-    assert_eq!(raft.step(node(2), &message), Err("a snapshot without its bytes".to_owned()));
+    assert_eq!(
+        raft.step(node(2), &message),
+        Err("received a snapshot message without the snapshot data".to_owned())
+    );
     assert!(
         raft.install_snapshot(node(2), EntryId::new(1, 8), &message).is_err(),
         "another snapshot's bytes"

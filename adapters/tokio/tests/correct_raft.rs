@@ -100,7 +100,7 @@ fn a_call_that_does_not_wait_for_the_writer_is_found() {
     }
     let _shared = HOOK.read();
     let told = violation::<CampaignsFromMemory>();
-    assert!(told.starts_with("Promises") && told.contains("its RequestVote of"), "{told}");
+    assert!(told.starts_with("Promises") && told.contains("its RequestVote for"), "{told}");
 }
 
 #[test]

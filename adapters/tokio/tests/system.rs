@@ -309,5 +309,5 @@ fn a_seed_that_hangs_is_named_and_keeps_no_other_waiting() {
         run_seed_of(&implementation::server::<Tokio<Idle<Hangs>>>(), 2, Keep::default());
     };
     let Some(said) = child::stderr_of(&[("WAVETANK_EVENT_SECONDS", "3")], both) else { return };
-    assert!(said.contains("seed 2: ") && said.contains("does not end"), "{said}");
+    assert!(said.contains("seed 2: ") && said.contains("the run hangs"), "{said}");
 }

@@ -142,5 +142,5 @@ fn a_read_before_the_state_machine_is_restored_is_found() {
         const RESTORE: Restore = Restore::AfterReads;
     }
     let failure = correct::<Hasty>().try_play(RESTART).unwrap_err().to_string();
-    assert!(failure.contains("Recovery") && failure.contains("n1 answers a client before"), "{failure}");
+    assert!(failure.contains("Recovery") && failure.contains("n1 responded to a client before"), "{failure}");
 }

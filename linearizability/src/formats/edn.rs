@@ -272,15 +272,15 @@ mod tests {
         let discarded = "#_ ".repeat(1_000_000);
         let cases = [
             ("{:a}", "expected a map, `{:key value, ...}`"),
-            ("{:a 1, :a 2}", "expected `:a` once"),
+            ("{:a 1, :a 2}", "expected `:a` to appear only once"),
             ("[1 2", "expected a closing `]`"),
             ("{:a [1}", "expected a closing `]`"),
             ("\"a", "expected the closing quote of a string"),
-            (r#""\q""#, "expected an escape, one of"),
-            (r#""\ud800""#, "expected an escape, one of"),
-            ("#tag", "expected a value behind `#`"),
-            (&deep, "expected at most 64 collections within one another"),
-            (&discarded, "expected at most 64 collections within one another"),
+            (r#""\q""#, "expected an escape sequence: "),
+            (r#""\ud800""#, "expected an escape sequence: "),
+            ("#tag", "expected a value after `#`"),
+            (&deep, "expected collections nested at most 64 levels deep"),
+            (&discarded, "expected collections nested at most 64 levels deep"),
         ];
         for (source, expected) in cases {
             let problem = read(source).expect_err(expected);

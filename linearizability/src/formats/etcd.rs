@@ -686,8 +686,11 @@ mod tests {
         for (text, expected) in [
             (operation(1, [1, 2], range, "\"Revision\": 1"), "a `Range` or an `Error`"),
             (put(1, [1, 2], "a", "\"Txn\": null, \"Revision\": 2"), "a `Txn` or an `Error`"),
-            (operation(1, [1, 2], r#""Type": "move""#, "\"Revision\": 1"), "a type of request that is known"),
-            (operation(1, [2, 2], r#""Type": "range""#, "\"Revision\": 1"), "a `Return` that comes after"),
+            (operation(1, [1, 2], r#""Type": "move""#, "\"Revision\": 1"), "a known request type"),
+            (
+                operation(1, [2, 2], r#""Type": "range""#, "\"Revision\": 1"),
+                "`Return` to be later than `Call`",
+            ),
             (r#"{"ClientId": 1}"#.to_owned() + "\n", "an operation or a watch"),
         ] {
             let error = Report::default().add(&text).expect_err(expected).to_string();

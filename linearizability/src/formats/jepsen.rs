@@ -463,7 +463,7 @@ mod tests {
         let expected = [
             ("a line without an event", 2, 1),
             ("a comment", 1, 2),
-            ("a map that is no event", 1, 6),
+            ("a map that is not an event", 1, 6),
             (CUT_OFF, 1, 8),
         ];
         assert_eq!(left_out(text), expected);
@@ -572,17 +572,17 @@ mod tests {
     fn errors_name_the_line_the_text_and_what_was_expected() {
         let command = "`:read nil`, `:write V`, `:cas [V V]`, `:get nil`, `:put \"V\"` or `:append \"V\"`";
         let number = "a value that is a number or a string";
-        let open = "the end of an operation that this process has open";
+        let open = "this event to end an open operation of the same process";
         let fields = "process, type, function and value";
         let cases = [
             ("INFO jepsen.util - 1 :invoke", fields),
             ("1 :invoke :write", fields),
             ("INFO jepsen.util 0:invoke :read nil", fields),
-            ("INFO jepsen.util - :invoke :read nil", "a process: a number or a name"),
+            ("INFO jepsen.util - :invoke :read nil", "a process number or name"),
             ("1 :invoke :transfer 4", command),
             ("1 :invoke :cas 1 2", command),
             ("1 :invoke :write x", number),
-            ("1 :invoke :put 1", "a value that is a string"),
+            ("1 :invoke :put 1", "a string value"),
             ("1 :invoke :write \"a", "the closing quote of a string"),
             ("1 :ok :read nil", open),
             ("7 :ok :write 1", open),
@@ -602,13 +602,13 @@ mod tests {
     #[test]
     fn an_event_that_cannot_be_read_is_named_by_the_line_in_which_it_begins() {
         let cases = [
-            ("{:process 0,\n :type :invoke}", "a `:f` with a keyword"),
+            ("{:process 0,\n :type :invoke}", "a `:f` whose value is a keyword"),
             ("{:type :ok}", "a `:process`"),
-            ("{:process [0], :type :ok, :f :read}", "a process: a number or a name"),
+            ("{:process [0], :type :ok, :f :read}", "a process number or name"),
             ("{:process 0, :type :invoke, :f :read", "a closing `}`"),
             ("nonsense", "a map, `{:key value, ...}`"),
-            ("}", "a map or the end, `]`"),
-            ("", "a map or the end, `]`"),
+            ("}", "a map or the closing `]`"),
+            ("", "a map or the closing `]`"),
         ];
         for (event, expected) in cases {
             let end = if event.is_empty() { "" } else { "\n" };

@@ -335,20 +335,20 @@ mod tests {
     #[test]
     fn errors_name_the_line_the_text_and_what_was_expected() {
         let cases = [
-            ("nonsense", "line 11: expected an event in JSON (expected ident, column 2), in `nonsense`"),
+            ("nonsense", "line 11: expected a JSON event (expected ident, column 2), in `nonsense`"),
             (
                 r#"{"event":"leave","op":1}"#,
-                "line 11: expected an event in JSON (unknown variant `leave`, expected one of `invoke`, `complete`, \
+                "line 11: expected a JSON event (unknown variant `leave`, expected one of `invoke`, `complete`, \
                  `fail`, `abandon`, `note`, column 16), in `{\"event\":\"leave\",\"op\":1}`",
             ),
             (
                 r#"{"event":"fail","op":1}"#,
-                "line 11: expected an event that fits those before it: op 1 ended before: it completed at event 3, \
-                 in `{\"event\":\"fail\",\"op\":1}`",
+                "line 11: expected an event that is consistent with the earlier ones: op 1 has already \
+                 ended (completed at event 3), in `{\"event\":\"fail\",\"op\":1}`",
             ),
             (
                 r#"{"event":"abandon","op":9}"#,
-                "line 11: expected an event that fits those before it: op 9 was never invoked, \
+                "line 11: expected an event that is consistent with the earlier ones: op 9 was never invoked, \
                  in `{\"event\":\"abandon\",\"op\":9}`",
             ),
         ];

@@ -272,12 +272,12 @@ fn a_violation_is_told_as_a_story() {
     ];
     let Verdict::Violation(violation) = judge(&history(told)) else { panic!("a violation") };
     let story = "\
-client 2 read the old value `1` from x, after `put x=2` had been answered.
-events 8 to 9: client 2 asked `get x` and was told `1`; before it there may have been, for example, \"2\".
-These operations prove it, whatever the others did:
-  events 1 to 2: client 1 asked `put x=1` and was told `written`
-  events 5 to 6: client 1 asked `put x=2` and was told `written`
-  events 8 to 9: client 2 asked `get x` and was told `1`
+client 2 read the old value `1` from x after `put x=2` had completed.
+events 8 to 9: client 2 sent `get x` and got `1`; the state before it could have been, for example, \"2\".
+These operations prove the violation, regardless of what the others did:
+  events 1 to 2: client 1 sent `put x=1` and got `written`
+  events 5 to 6: client 1 sent `put x=2` and got `written`
+  events 8 to 9: client 2 sent `get x` and got `1`
 ";
     assert_eq!(violation.story, story);
     // The answer of the first put is needed. Without it, the first put could take effect after the
@@ -334,7 +334,7 @@ fn memory_is_a_budget_of_its_own() {
 }
 
 #[test]
-#[should_panic(expected = "unknown: the budget of 0 states was spent before these keys were decided: k0")]
+#[should_panic(expected = "unknown: the budget of 0 states ran out before these keys were decided: k0")]
 fn what_is_unknown_fails_a_test() {
     check(&KeyValue::default(), &hard(3, 1), Budget { nodes: 0, ..Budget::default() }).assert_linearizable();
 }
@@ -346,7 +346,7 @@ fn what_is_unknown_passes_a_test_that_asks_for_it_by_name() {
 }
 
 #[test]
-#[should_panic(expected = "These operations prove it")]
+#[should_panic(expected = "These operations prove the violation")]
 fn a_violation_fails_every_test() {
     check(&KeyValue::default(), &hard(3, 1), Budget::default()).assert_no_violation_found();
 }

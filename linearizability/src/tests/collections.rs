@@ -207,8 +207,10 @@ fn a_queue_names_what_it_lost() {
         "client 1 dequeued `41` from q while `40` was ahead of it: the enqueue of `40` had been acknowledged \
          at event 82, and no dequeue returned it."
     );
-    assert!(found.story.contains("events 81 to 82: client 1 asked `enqueue q, 40`"), "{}", found.story);
-    assert!(without(LENGTH - 1).reason().starts_with("client 1 found q empty while `2999` was in it: "));
+    assert!(found.story.contains("events 81 to 82: client 1 sent `enqueue q, 40`"), "{}", found.story);
+    assert!(
+        without(LENGTH - 1).reason().starts_with("client 1 found q empty while it still contained `2999`: ")
+    );
 }
 
 #[test]
@@ -227,11 +229,11 @@ fn a_text_names_what_is_wrong_with_it() {
     assert_eq!(
         reason(|text| text.replace("<40<41<", "<41<40<")),
         format!(
-            "client 1 found `<41` ahead of `<40` in x, although {acknowledged}, before `<41` was appended."
+            "client 1 found `<41` ahead of `<40` in x, although {acknowledged}, and `<41` was only appended later."
         )
     );
-    assert_eq!(reason(|text| text + "<7"), "client 1 found `<7` twice in x, but it was appended once.");
-    assert_eq!(reason(|text| text + "?"), "client 1 found `?` in x, but nobody had appended `?`.");
+    assert_eq!(reason(|text| text + "<7"), "client 1 found `<7` twice in x, but it was only appended once.");
+    assert_eq!(reason(|text| text + "?"), "client 1 found `?` in x, but no client had appended `?`.");
 }
 
 /// The time of an invocation, its input, and the time of the answer with the output.
@@ -260,14 +262,14 @@ fn reads_of_a_set_must_fit_one_order_of_the_adds() {
     let forked = at_times(&[(2, set::Input::Add(1), None), (2, set::Input::Add(2), None), read(1), read(2)]);
     assert_eq!(
         violation(&Set::default(), &forked).reason(),
-        "client 2 found `1` without `2` in the set, and client 3 `2` without `1`."
+        "client 2 found `1` but not `2` in the set, while client 3 found `2` but not `1`."
     );
     let first = (2, set::Input::Add(1), Some((3, set::Output::Done)));
     let overtaken = at_times(&[first, (4, set::Input::Add(2), None), read(2)]);
     assert_eq!(
         violation(&Set::default(), &overtaken).reason(),
-        "client 2 found `2` without `1` in the set, although the add of `1` had been acknowledged at event 3, \
-         before `2` was added."
+        "client 2 found `2` but not `1` in the set, although the add of `1` had been acknowledged at event 3, \
+         and `2` was only added later."
     );
 }
 

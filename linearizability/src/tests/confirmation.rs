@@ -112,9 +112,13 @@ fn a_violation_says_how_much_of_it_was_confirmed() {
     // No order of nine appends gives this value. It would take too long to try all orders.
     let one_order = lost_in_orders(true);
     assert_eq!(one_order.confirmation, Confirmation::Violation);
-    assert!(one_order.story.contains("no second search has confirmed"), "{}", one_order.story);
-    assert!(!one_order.story.contains("not confirmed"), "{}", one_order.story);
+    assert!(
+        one_order.story.contains("this list was not confirmed by a second search"),
+        "{}",
+        one_order.story
+    );
+    assert!(!one_order.story.contains("This violation is unconfirmed"), "{}", one_order.story);
     let all_orders = lost_in_orders(false);
     assert_eq!(all_orders.confirmation, Confirmation::Nothing);
-    assert!(all_orders.story.contains("not confirmed"), "{}", all_orders.story);
+    assert!(all_orders.story.contains("This violation is unconfirmed"), "{}", all_orders.story);
 }

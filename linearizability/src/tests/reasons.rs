@@ -45,21 +45,21 @@ fn reason(told: &[(&str, &str, bool)], read: Command, reply: Reply) -> String {
 fn a_read_that_cannot_be_right_is_told_in_one_sentence() {
     let get = || Command::Get { key: "x".into() };
     let found = |value: &str| Reply::Value(Some(value.into()));
-    let unwritten = "client 9 read `1` from x, but nobody had written `1`.";
+    let unwritten = "client 9 read `1` from x, but no client had written `1`.";
     assert_eq!(reason(&[], get(), found("1")), unwritten);
     assert_eq!(reason(&[("put", "2", true), ("put", "3", false)], get(), found("1")), unwritten);
     assert_eq!(
         reason(&[("put", "1", true)], get(), Reply::Value(None)),
-        "client 9 read nothing from x, after `put x=1` had been answered."
+        "client 9 read nothing from x after `put x=1` had completed."
     );
     assert_eq!(
         reason(&[("put", "1", true), ("put", "2", true)], get(), found("1")),
-        "client 9 read the old value `1` from x, after `put x=2` had been answered."
+        "client 9 read the old value `1` from x after `put x=2` had completed."
     );
     let swap = Command::Cas { key: "x".into(), expected: Some("1".into()), value: "2".into() };
     assert_eq!(
         reason(&[], swap, Reply::CasResult { ok: true, actual: Some("1".into()) }),
-        "client 9 found `1` in x, but nobody had written `1`."
+        "client 9 found `1` in x, but no client had written `1`."
     );
     let mut history = History::default();
     for (client, input, output) in [
@@ -76,13 +76,13 @@ fn a_read_that_cannot_be_right_is_told_in_one_sentence() {
     let Verdict::Violation(violation) = verdict else { panic!("{verdict}") };
     assert_eq!(
         violation.reason(),
-        "client 3 read `2` from x, after client 2 had found `1`, with no write of `2` in between."
+        "client 3 read `2` from x after client 2 had seen `1`, with no write of `2` in between."
     );
     assert_eq!(violation.core, [2, 4, 5].map(OperationId));
     // The value after an append is not computed.
     assert_eq!(
         reason(&[("put", "3", true), ("append", "2", true)], get(), found("1")),
-        "client 9 asked `get x` and was told `1`, which no order of the operations on x explains."
+        "client 9 sent `get x` and got `1`, which no order of the operations on x can explain."
     );
 }
 

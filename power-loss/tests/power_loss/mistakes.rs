@@ -32,9 +32,9 @@ fn a_store_that_does_not_work_is_no_lost_data() {
         PowerLoss::new(elsewhere, Files::replace_and_sync, Files::read).try_run(),
     ];
     let expected = [
-        "a write fails: the table is missing",
-        "no power was lost so far",
-        "Does the store use another one?",
+        "a write failed: the table is missing",
+        "even without a power loss",
+        "Does the store use another folder?",
     ];
     for (result, expected) in results.into_iter().zip(expected) {
         let told = mistake(result);
@@ -49,7 +49,7 @@ fn a_test_on_another_thread_is_refused() {
     let named = thread::Builder::new().name("worker-1".to_owned()).spawn(run).unwrap().join().unwrap();
     for result in [unnamed, named] {
         let told = mistake(result);
-        assert!(told.contains("on the thread of the test function"), "{told}");
+        assert!(told.contains("on the test function's thread"), "{told}");
     }
 }
 
@@ -91,7 +91,7 @@ fn again(test: &str, variable: &str, value: &str) -> Output {
 fn a_seed_is_repeated_with_other_power_losses() {
     let output = again("stores::a_log_passes_if_it_is_synced", "WAVETANK_SEED", "1");
     let told = String::from_utf8_lossy(&output.stdout);
-    assert!(told.contains("acknowledged by the writes of seed 1"), "{output:?}");
+    assert!(told.contains("power losses with the writes from seed 1"), "{output:?}");
 }
 
 #[test]

@@ -67,5 +67,5 @@ fn any_text_is_compared_as_it_is() {
 fn a_write_that_is_there_in_part_is_found() {
     let found = tried(&PowerLoss::of(Several { is_atomic: false }));
     let damaged = found.expect_err("the items are written one by one");
-    assert!(damaged.problem.contains("in part"), "{}", damaged.problem);
+    assert!(damaged.problem.contains("partially applied"), "{}", damaged.problem);
 }

@@ -53,8 +53,8 @@ fn files_of_the_command_are_read() {
             let said = wavetank(folder, &search, &[0, 2]);
             // If the code has changed since the search was saved, it has to begin again.
             let is_outdated =
-                said.contains("may behave differently") || said.contains("the code has changed");
-            assert!(is_outdated || said.contains("every run of this scope passes"), "{said}");
+                said.contains("its behavior may differ") || said.contains("the code has changed");
+            assert!(is_outdated || said.contains("every run in this scope passed"), "{said}");
         }
     });
 }

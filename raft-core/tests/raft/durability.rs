@@ -313,7 +313,7 @@ mod receipts {
         let before = raft.clone();
         let [first, second] = receipts;
         let error = raft.on_persisted(second).expect_err("the first is due");
-        assert_eq!(error.to_string(), "the receipt is for write 2, but write 1 is due first");
+        assert_eq!(error.to_string(), "the receipt is for write 2, but write 1 must be acknowledged first");
         assert_eq!(raft, before);
         assert_eq!(raft.on_persisted(first), Ok(()));
         let ReceiptError::OutOfOrder { receipt, .. } = error else { panic!("{error}") };

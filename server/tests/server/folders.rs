@@ -238,7 +238,7 @@ fn a_member_gets_its_own_folder_back_after_a_copy_was_tried() {
     drop(running[follower].take());
     places[follower].folder = copied;
     let said = places[follower].refuses(places[follower].start(&peers));
-    assert!(said.contains("If the data folder that"), "{said}");
+    assert!(said.contains("If the original data folder of"), "{said}");
     places[follower].folder = own;
     running[follower] = Some(places[follower].start(&peers));
     places[follower].put("third", "3");

@@ -27,7 +27,7 @@ fn a_backup_founds_a_new_cluster() {
     assert!(run(&["dump", &format!("http://{address}"), "--output", &live]).status.success());
     let data = cluster.data.path().join("n0").to_str().unwrap().to_owned();
     let used = run(&["dump", &data]);
-    assert!(String::from_utf8_lossy(&used.stderr).contains("a member uses it"));
+    assert!(String::from_utf8_lossy(&used.stderr).contains("the folder is in use: stop the member"));
     drop(cluster.running.pop());
     assert!(run(&["dump", &data, "-o", &stopped]).status.success());
     let dump = std::fs::read_to_string(&live).unwrap();
@@ -52,8 +52,8 @@ fn a_backup_founds_a_new_cluster() {
     };
     let lines = dump.lines().collect::<Vec<_>>();
     for (damaged, says) in [
-        (lines[..30].join("\n"), "cut off"),
-        (lines[1..].join("\n"), ":1: this is no dump"),
+        (lines[..30].join("\n"), "the dump is truncated"),
+        (lines[1..].join("\n"), ":1: not a wavetank-kv dump"),
         (dump.replacen("\\\"7", "\\\"8", 1), ":53: the dump is damaged"),
         (
             dump.replacen("{\"key\"", "{\"kay\"", 2).replacen("{\"kay\"", "{\"key\"", 1),
@@ -106,9 +106,9 @@ fn a_new_member_needs_an_address_at_which_it_is() {
         assert_eq!(add(wrong).0, 400, "{wrong}");
     }
     let own = cluster.listen[0].to_string();
-    assert_eq!(add(&own), (400, format!("n1 is at {own}")));
+    assert_eq!(add(&own), (400, format!("n1 already uses the address {own}")));
     let unused = free_address().to_string();
-    assert_eq!(add(&unused), (503, format!("no server listens at {unused}")));
+    assert_eq!(add(&unused), (503, format!("no server is listening on {unused}")));
     assert_eq!(ask(cluster.http[0], "PUT", "/kv/x", "", "1").0, 204);
     let members = ask(cluster.http[0], "GET", "/status", "", "").json()["members"].as_array().map(Vec::len);
     assert_eq!(members, Some(1));
@@ -197,7 +197,7 @@ fn a_leader_whose_disk_hangs_hands_over_and_says_so() {
     assert!(leader().is_some_and(|leader| leader != sick));
     wait("it says why it is not healthy", || {
         let health = ask(address(sick), "GET", "/health", "", "");
-        health.0 == 503 && health.2.contains("the disk of this member has not answered for")
+        health.0 == 503 && health.2.contains("this member's disk has not responded for")
     });
     std::fs::remove_file(data.path().join(format!("n{sick}.hangs"))).unwrap();
     wait("it has recovered", || ask(address(sick), "GET", "/health", "", "").0 == 200);

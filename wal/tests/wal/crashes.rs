@@ -479,7 +479,8 @@ fn a_real_file_is_recovered_and_its_torn_tail_overwritten() {
     let refused = open().map(|(_, contents)| contents).unwrap_err();
     assert_eq!(
         refused.to_string(),
-        "the frame at offset 0 is damaged or lost: the one at 512 was written when everything before 512 was durable"
+        "the frame at offset 0 is corrupted or missing, although the frame at offset 512 shows that \
+         the first 512 bytes were durable"
     );
     assert_eq!(std::fs::read(&path).unwrap(), file, "a file that is refused is left alone");
 }

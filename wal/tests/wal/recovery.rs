@@ -245,7 +245,7 @@ fn what_recovery_refuses_is_not_written() {
 }
 
 #[test]
-#[should_panic(expected = "durable to 512 of 0")]
+#[should_panic(expected = "512 bytes are durable, but the file has only 0")]
 fn what_is_not_written_yet_is_not_durable() {
     let _ = Encoder::default().encode(&in_term(1), 512);
 }

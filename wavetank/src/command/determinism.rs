@@ -165,8 +165,9 @@ mod tests {
     fn the_first_event_that_differs_is_named_with_both_lines() {
         let (event, message) = part(&record("a", &["x", "y", "z"]), &record("b", &["x", "Y", "Z"]));
         assert_eq!(event, 2);
-        let expected = "line 2 of the trace is different elsewhere:\n  once: {\"event\":2,\"text\":\"y\"}\n  \
-                        then: {\"event\":2,\"text\":\"Y\"}";
+        let expected = "line 2 of the trace differs when rerun elsewhere:\n  \
+                        first: {\"event\":2,\"text\":\"y\"}\n  \
+                        rerun: {\"event\":2,\"text\":\"Y\"}";
         assert_eq!(message, expected);
     }
 
@@ -174,13 +175,13 @@ mod tests {
     fn a_run_that_ends_early_differs_there() {
         let (event, message) = part(&record("a", &["x"]), &record("b", &["x", "y"]));
         assert_eq!(event, 1);
-        assert!(message.contains("the run had ended after 1 events"), "{message}");
+        assert!(message.contains("the run ended after 1 events"), "{message}");
     }
 
     #[test]
     fn a_difference_that_no_trace_shows_is_one() {
         let (event, message) = part(&record("a", &["x"]), &record("b", &["x"]));
         assert_eq!(event, 1);
-        assert!(message.contains("the traces agree, but the hashes do not"), "{message}");
+        assert!(message.contains("the traces match, but the hashes differ"), "{message}");
     }
 }

@@ -93,7 +93,7 @@ mod tests {
     fn a_limit_is_no_forecast() {
         let words = |progress: Progress| progress.words(250, "no failure", Duration::from_secs(5));
         assert_eq!(words(Progress::new(1_000, "seeds")), "250 of 1,000 seeds, no failure, 15.0s left");
-        assert_eq!(words(Progress::up_to(1_000, "runs")), "250 of 1,000 runs at most, no failure");
+        assert_eq!(words(Progress::up_to(1_000, "runs")), "250 of at most 1,000 runs, no failure");
     }
 
     #[test]

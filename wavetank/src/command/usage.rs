@@ -31,7 +31,8 @@ pub(super) fn help_template<S: Subcommand>(everyday: &[&str]) -> String {
     let width = all.get_subcommands().map(|it| it.get_name().len()).max().unwrap_or_default();
     let row = |it: &Command| {
         let about = it.get_about().map(ToString::to_string).unwrap_or_default();
-        format!("  {literal}{:width$}{literal:#}  {about}\n", it.get_name())
+        let aliases = it.get_visible_aliases().map(|alias| format!(" [alias: {alias}]")).collect::<String>();
+        format!("  {literal}{:width$}{literal:#}  {about}{aliases}\n", it.get_name())
     };
     let first = everyday.iter().filter_map(|name| all.find_subcommand(name)).map(row).collect::<String>();
     let others = all.get_subcommands().filter(|it| !everyday.contains(&it.get_name()));

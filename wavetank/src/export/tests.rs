@@ -88,7 +88,9 @@ fn every_kind_of_message_goes_through_all_three_forms() {
     let gaps = files.iter().flat_map(|file| &file.gaps).map(|gap| &*gap.explanation).collect::<Vec<_>>();
     assert_eq!(
         gaps,
-        ["the test ends after step 5 of the script, since it cannot do this: n2 is asked for a read"]
+        [
+            "the test ends after step 5 of the script because it cannot express this: n2 receives a read request"
+        ]
     );
     let sent = schedules.iter().flat_map(|schedule| &schedule.letters).map(|letter| letter.kind);
     assert_eq!(sent.collect::<BTreeSet<_>>(), KINDS.iter().map(|(kind, ..)| Kind::of(kind)).collect());
@@ -99,14 +101,14 @@ fn sentences_say_that_a_server_is_still_starting() {
     let script = "settle_among([n2, n3]), campaign(n3), deliver(to: n1), deliver(to: n2)";
     let sentences = schedule("early", "by_hand: []", script).sentences();
     let early = sentences.lines().filter(|line| line.contains("still starting")).collect::<Vec<_>>();
-    assert!(matches!(early[..], [only] if only.contains("n1 gets from n3")), "{sentences}");
+    assert!(matches!(early[..], [only] if only.contains("n1 receives from n3")), "{sentences}");
 }
 
 #[test]
 fn no_request_is_left_out_and_the_log_is_expected() {
     let script = format!(r#"{ELECTED}, put(to: n2, key: "x", value: "1"), settle"#);
     let forwarded = schedule("forwarded", FORWARDS, &script);
-    assert!(forwarded.sentences().contains("n2 gets the command \"put x=1\".\n"));
+    assert!(forwarded.sentences().contains("n2 receives the command \"put x=1\".\n"));
     let file = forwarded.interaction().text;
     assert!(file.contains("\npropose 2 put_x_1\n"), "{file}");
     assert!(file.contains("raft-log 3\n----\n1/3 EntryNormal \"\"\n1/4 EntryNormal \"put_x_1\"\n"), "{file}");
@@ -128,7 +130,7 @@ fn no_request_is_left_out_and_the_log_is_expected() {
     assert!(twice.interaction().text.contains("2/5 EntryNormal \"put_x_1\""));
 
     let refused = schedule("refused", "", &script);
-    assert!(refused.sentences().contains("n2 gets the command \"put x=1\", and does not propose it."));
+    assert!(refused.sentences().contains("n2 receives the command \"put x=1\" but does not propose it."));
 }
 
 #[test]

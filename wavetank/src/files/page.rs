@@ -103,9 +103,6 @@ struct StoryLine {
     place: Option<usize>,
 }
 
-/// The most lines of an explanation beside the lanes.
-const STORY_LINES: usize = 30;
-
 /// The most events that are highlighted.
 const MAX_PATH: usize = 200;
 
@@ -142,13 +139,13 @@ impl<'a> From<&'a Drawing<'a>> for DrawnRun<'a, Event> {
             }
             Verdict::Fail(violation) => {
                 let place = |event: &Event| shown.iter().position(|other| std::ptr::eq(*other, event));
-                let lines = story::lines(violation, trace, STORY_LINES).into_iter();
+                let lines = story::for_report(violation, trace).into_iter();
                 facts.verdict = "fail";
                 facts.check = Some(&violation.check);
                 facts.message = Some(violation.message.trim_end());
                 facts.promise = invariants::of(&violation.check);
                 facts.story = lines
-                    .map(|line| StoryLine { place: line.event.and_then(place), text: line.text })
+                    .map(|(_, line)| StoryLine { place: line.event.and_then(place), text: line.text })
                     .collect();
                 facts.path = path(violation, trace).into_iter().filter_map(place).collect();
             }

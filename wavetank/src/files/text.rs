@@ -88,10 +88,10 @@ mod tests {
     #[test]
     fn what_is_no_text_is_named() {
         for (bytes, problem) in [
-            (b"{\n\xe9".as_slice(), "its byte 3 is not UTF-8 (line 2)"),
-            (b"\x1f\x8b\x08", "it is compressed with gzip: unpack it first"),
-            (b"\xff\xfea", "it begins like a text in UTF-16, and is none"),
-            (b"\xff\xfe\x00\xd8", "it begins like a text in UTF-16, and is none"),
+            (b"{\n\xe9".as_slice(), "invalid UTF-8 at byte 3 (line 2)"),
+            (b"\x1f\x8b\x08", "the file is compressed with gzip: decompress it first"),
+            (b"\xff\xfea", "the file appears to be invalid UTF-16"),
+            (b"\xff\xfe\x00\xd8", "the file appears to be invalid UTF-16"),
         ] {
             let error = decode(bytes.to_vec()).expect_err(problem).to_string();
             assert!(error.starts_with(problem), "{error}");

@@ -89,7 +89,7 @@ mod tests {
         assert_eq!(read(None, Some(" 9 ")), Ok(Directions::Seeds(9)));
         assert_eq!(read(Some("16"), Some("9")), Ok(Directions::Seed(16)));
         let told = read(Some("0x10"), None).unwrap_err().to_string();
-        let expected = "the environment variable WAVETANK_SEED is \"0x10\"; expected a whole number, as in WAVETANK_SEED=16";
+        let expected = "the environment variable WAVETANK_SEED is \"0x10\"; expected an integer, such as WAVETANK_SEED=16";
         assert_eq!(told, expected);
         assert_eq!(read(None, Some("")).unwrap_err().variable, "WAVETANK_SEEDS");
     }

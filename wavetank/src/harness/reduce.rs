@@ -62,8 +62,16 @@ impl Harness {
         self.failure(options, seed, report, origin, place, kept)
     }
 
+    /// Runs a seed twice, and fails if the runs differ: then no failure could be repeated.
+    pub(super) fn assert_repeatable(&self, seed: u64) -> Result<(), Failure> {
+        let options = self.options(seed);
+        let hash = || self.report(&options, seed, Keep::default()).hash;
+        let (first, second) = rayon::join(hash, hash);
+        if first == second { Ok(()) } else { Err(self.not_repeatable(seed, first, second)) }
+    }
+
     /// Returns the failure for a seed that gave these two different runs, and prints how they differ.
-    pub(super) fn not_repeatable(&self, seed: u64, first: Fingerprint, second: Fingerprint) -> Failure {
+    fn not_repeatable(&self, seed: u64, first: Fingerprint, second: Fingerprint) -> Failure {
         let evidence = determinism::evidence(|| {
             let report = self.report(&self.options(seed), seed, Keep { trace: true, ..Keep::default() });
             Some((report.verdict, report.trace))

@@ -61,7 +61,7 @@ pub(super) fn update(opened: &KnownFile, seen: &Seen) -> Result<Change, Mistake>
     let mut file = before.clone();
     let change = apply(&mut file, seen);
     // An unchanged file keeps its layout.
-    let is_new = fs::metadata(path).map_or(true, |metadata| metadata.len() == 0);
+    let is_new = fs::read_to_string(path).map_or(true, |text| text.trim().is_empty());
     if is_new || (&file.entries, &file.exam) != (&before.entries, &before.exam) {
         io::write(path, &file.to_text()).map_err(|error| unwritable(plainly(&error)))?;
     }

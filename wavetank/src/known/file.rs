@@ -103,6 +103,18 @@ struct Fields<'s> {
 }
 
 impl KnownFile {
+    fn new(path: &Path, questions: Arc<Questions>) -> Self {
+        let header = HEADER.map(str::to_owned).to_vec();
+        Self {
+            path: path.to_owned(),
+            exam: None,
+            entries: Vec::new(),
+            header,
+            trailer: Vec::new(),
+            questions,
+        }
+    }
+
     /// Reads a file. If `may_be_new`, a missing or blank file counts as one without entries.
     pub(super) fn load(
         path: &Path,
@@ -110,9 +122,7 @@ impl KnownFile {
         questions: impl Into<Arc<Questions>>,
     ) -> Result<Self, Mistake> {
         let name = path.display().to_string();
-        let header = HEADER.map(str::to_owned).to_vec();
-        let (entries, trailer, questions) = (Vec::new(), Vec::new(), questions.into());
-        let new = Self { path: path.to_owned(), exam: None, entries, header, trailer, questions };
+        let new = Self::new(path, questions.into());
         let lacks_entries = |problem: &str| {
             let title = format!(
                 "{name} {problem}. To create it, run once with `--accept`, or in a test with WAVETANK_ACCEPT=1"
@@ -213,6 +223,17 @@ impl KnownFile {
         let entries = self.entries.iter().map(Entry::to_text).collect::<String>();
         text + &format!("    failures: [\n{entries}    ],\n)\n") + &indented("", &self.trailer)
     }
+}
+
+/// Reads the text of a file, and returns the text that an update would write. This is for fuzzing.
+///
+/// # Errors
+/// Returns the error message if the text is invalid.
+#[doc(hidden)] // Internal.
+pub fn rewrite_known_failures(source: &str) -> Result<String, String> {
+    let questions = Questions { names: vec!["no-write"], fingerprint: "0".to_owned() };
+    let file = KnownFile::new(Path::new("known.ron"), questions.into()).filled_from("known.ron", source);
+    file.map(|file| file.to_text()).map_err(|error| error.to_string())
 }
 
 impl Entry {

@@ -136,7 +136,7 @@ fn a_cluster_whose_disks_have_lost_the_quorum_is_not_judged() {
     };
     assert_eq!(script(&lose("n2")), Verdict::Pass);
     let reason =
-        "no quorum is left without n2 n3: they are permanently lost, or their disks have failed".to_owned();
+        "there is no quorum without n2 n3 (permanently lost, or halted by a disk failure)".to_owned();
     assert_eq!(script(&format!("{}, {}", lose("n2"), lose("n3"))), Verdict::Inconclusive(reason));
 }
 

@@ -54,12 +54,9 @@ const WORDS: [Word; 13] = [
     },
 ];
 
-/// How traces write entries and times, and what that means.
-const NOTATIONS: [(&str, &str); 3] = [
-    ("@", "1@2: the entry with term 1 at index 2"),
-    ("0@0", "0@0: no entry"),
-    (" election timeouts after ", "a timer should fire after 1 to 2 election timeouts"),
-];
+/// How traces write entries, and what that means.
+const NOTATIONS: [(&str, &str); 2] =
+    [("@", "1@2: the entry with term 1 at index 2"), ("0@0", "0@0: no entry")];
 
 /// The most characters of the words that an implementation explains.
 const MAX_THEIR_WORDS: usize = 380;

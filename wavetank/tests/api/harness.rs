@@ -174,13 +174,13 @@ fn a_violation_says_what_where_and_what_next() {
         &[
             "seed 3 of faulty violates Panic\n",
             "60 inputs are too many",
-            "\ninvariant: a process does not panic",
+            "\ninvariant: regardless of the input, a process never panics",
             "\nsteps to reproduce",
-            "\nthe test       wavetank/tests/api/harness.rs:",
-            "\nwhole trace    ",
-            "\nas a page      ",
-            "\nthe scenario   ",
-            "\nrun it again   WAVETANK_SCENARIO=",
+            "\ntest           wavetank/tests/api/harness.rs:",
+            "\nfull trace     ",
+            "\nHTML trace     ",
+            "\nscenario       ",
+            "\nto reproduce   WAVETANK_SCENARIO=",
             &format!(" cargo test -p wavetank --test api harness::{name} -- --exact --nocapture"),
         ],
     );
@@ -197,12 +197,14 @@ fn a_run_that_stays_long_is_told_by_its_end() {
             "\nafter event ",
             "3 servers",
             "injected faults: partition 1, reorder 18",
-            "run it again   WAVETANK_SEED=3",
+            "to reproduce   WAVETANK_SEED=3",
         ],
     );
-    let report = told.lines().skip_while(|line| !line.ends_with("violates Panic"));
-    let shown = report.take_while(|line| !line.starts_with("run it again")).count();
-    assert!((20..30).contains(&shown), "{told}");
+    let events = told.lines().skip_while(|line| *line != "most recent related events:").skip(1);
+    let events = events.take_while(|line| line.starts_with("  ")).collect::<Vec<_>>();
+    // The run has 155 events. Only a selection is shown, which ends with the cause.
+    assert!((10..50).contains(&events.len()), "{told}");
+    assert!(events.last().is_some_and(|line| line.contains("60 inputs are too many")), "{told}");
 }
 
 #[test]
@@ -237,7 +239,7 @@ fn a_test_does_what_the_command_can() {
     assert_says(&told, &["passed: 12 seeds of faulty: 12 passed"]);
     let (passed, told) = this_test_again("run_panics_with_all_of_it", "WAVETANK", "replay 3");
     assert!(!passed, "{told}");
-    assert_says(&told, &["60 inputs are too many", "steps to reproduce", "`replay 3` has shown a failure"]);
+    assert_says(&told, &["60 inputs are too many", "steps to reproduce", "`replay 3` found a failure"]);
 }
 
 #[test]
@@ -273,7 +275,7 @@ fn the_file_holds_the_whole_trace() {
     assert_says(&text, &["violates Panic", "3 servers", "WAVETANK_SEED=3", "60 inputs are too many"]);
     let WrittenFile::Written(path) = &failed.page_file else { panic!("{:?}", failed.page_file) };
     let page = fs::read_to_string(path).expect("it was written");
-    assert_says(&page, &["<title>seed 3 of faulty</title>", "minimal scenario", "the whole run"]);
+    assert_says(&page, &["<title>seed 3 of faulty</title>", "shrunk scenario", "full run"]);
 }
 
 #[test]
@@ -290,9 +292,9 @@ fn a_file_that_cannot_be_written_hides_nothing() {
         &told,
         &[
             "violates Panic",
-            "whole trace    could not be written to ",
-            "as a page      could not be written to ",
-            "the scenario   could not be written to ",
+            "full trace     could not be written to ",
+            "HTML trace     could not be written to ",
+            "scenario       could not be written to ",
             "WAVETANK_SEED=3",
         ],
     );
@@ -343,11 +345,8 @@ fn an_event_to_stop_before_must_be_one_of_the_run() {
         "/../scenarios/a_split_vote_is_resolved_by_the_next_election.ron"
     );
     for replayed in [("WAVETANK_SEED", "3"), ("WAVETANK_SCENARIO", scenario)] {
-        assert_says(
-            &told(replayed, "first"),
-            &["WAVETANK_BREAK is \"first\"; expected the number of an event"],
-        );
-        assert_says(&told(replayed, "999999"), &["the run never comes to event 999999, its last one is "]);
+        assert_says(&told(replayed, "first"), &["WAVETANK_BREAK is \"first\"; expected an event number"]);
+        assert_says(&told(replayed, "999999"), &["the run never reaches event 999999; its last event is "]);
     }
     // Of many runs none is meant.
     let (passed, told) = this_test_again(test, "WAVETANK_BREAK", "first");
@@ -364,16 +363,13 @@ fn a_variable_changes_how_many_seeds_are_run() {
     assert_says(&told, &["faulty: 13 seeds passed"]);
     let (passed, told) = this_test_again(test, "WAVETANK_SEEDS", "many");
     assert!(!passed, "{told}");
-    assert_says(&told, &["WAVETANK_SEEDS is \"many\"; expected a whole number, as in WAVETANK_SEEDS=16"]);
+    assert_says(&told, &["WAVETANK_SEEDS is \"many\"; expected an integer, such as WAVETANK_SEEDS=16"]);
 }
 
 #[test]
 fn a_program_that_is_not_the_same_twice_is_told_why_that_is_bad() {
     let text = failure(&harness(Wrong::CountsAmbiently));
-    assert_says(
-        &text,
-        &["seed 3 is not the same run twice", "HashMap", "the simulator supply election timeouts"],
-    );
+    assert_says(&text, &["seed 3 is not deterministic", "HashMap", "the simulator supply election timeouts"]);
 }
 
 #[test]
@@ -381,10 +377,10 @@ fn what_cannot_be_judged_fails_unless_it_is_allowed() {
     let text = failure(&harness(Wrong::SpeaksDarkly));
     assert_says(
         &text,
-        &["seed 3 of faulty could not be judged", "could not be described", "`allow_inconclusive`"],
+        &["seed 3 of faulty was inconclusive", "could not be described", "`allow_inconclusive`"],
     );
     let other = failure(&harness(Wrong::SpeaksDarkly).allow_inconclusive("linearizability is open"));
-    assert_says(&other, &["could not be judged"]);
+    assert_says(&other, &["seed 3 of faulty was inconclusive"]);
     // Allowed for each, but not for all.
     let text = failure(&harness(Wrong::SpeaksDarkly).allow_inconclusive("could not be described"));
     assert_says(&text, &["all 12 runs were inconclusive"]);
@@ -420,7 +416,7 @@ fn a_misspelt_name_in_allow_idle_gets_a_warning() {
     assert!(passed, "{told}");
     assert_says(
         &told,
-        &["warning: allow_idle(\"Recovry\") names no check and no fault: did you mean `Recovery`?"],
+        &["warning: allow_idle(\"Recovry\") does not match any check or fault: did you mean `Recovery`?"],
     );
     assert!(!told.contains("allow_idle(\"transfer\")"), "{told}");
 }
@@ -438,11 +434,11 @@ fn few() -> Amount {
 fn a_test_that_makes_no_sense_is_told_so() {
     assert_says(
         &failure(&harness(Wrong::Nothing).seeds(4..4)),
-        &["no seeds to run in 4..4", "seeds(0..200)"],
+        &["the seed range 4..4 is empty", "seeds(0..200)"],
     );
     let model = FaultModel { heartbeat_ticks: Amount::Within(5..=30), ..FaultModel::default() };
     let text = failure(&harness(Wrong::Nothing).faults(model));
-    assert_says(&text, &["there can be no such run: `tank.raft.heartbeat_ticks` is 30; expected less than"]);
+    assert_says(&text, &["invalid run configuration: `tank.raft.heartbeat_ticks` is 30; expected less than"]);
 }
 
 #[test]
@@ -455,9 +451,9 @@ fn a_given_configuration_is_run_and_told_as_given() {
     let report = harness(Wrong::Nothing).run_one(&options, 5).expect("it passes");
     assert_eq!(report.verdict, Verdict::Pass);
     let text = panicking().run_one(&options, 5).expect_err("it must fail").to_string();
-    assert_says(&text, &["violates Panic", "steps to reproduce", "the scenario   ", "WAVETANK_SCENARIO="]);
+    assert_says(&text, &["violates Panic", "steps to reproduce", "scenario       ", "WAVETANK_SCENARIO="]);
     let mut impossible = options;
     impossible.tank.raft.heartbeat_ticks = 0;
     let text = harness(Wrong::Nothing).run_one(&impossible, 5).expect_err("it cannot run").to_string();
-    assert_says(&text, &["there can be no such run: `tank.raft.heartbeat_ticks` is 0"]);
+    assert_says(&text, &["invalid run configuration: `tank.raft.heartbeat_ticks` is 0"]);
 }

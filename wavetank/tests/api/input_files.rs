@@ -36,6 +36,11 @@ fn no_scenario_makes_the_simulator_panic() {
 }
 
 #[test]
+fn every_file_of_known_failures_is_refused_or_survives_an_update() {
+    read_spoilt(kind::known_failures(), 5_000);
+}
+
+#[test]
 #[ignore = "needs many runs"]
 fn no_saved_run_makes_the_simulator_panic() {
     read_spoilt(kind::saved_run(), 2_000);

@@ -430,7 +430,7 @@ fn a_server_is_upgraded_as_told() {
     let failure =
         scenario::play(&scenario, Subject::new(&upgrade)).verdict.expect_err("the way back is none");
     let told = failure.to_string();
-    assert!(told.contains("there is no version 1 of its program for it to start with"), "{told}");
+    assert!(told.contains("version 1 of the implementation is not available for this server"), "{told}");
 }
 
 /// `.ci/test_go` plays this step on a Raft that has threads.
@@ -441,7 +441,7 @@ fn a_raft_without_threads_cannot_be_preempted() {
     let source = format!("Scenario(story: \"s\", script: [{PREEMPTION}])");
     let scenario = scenario::parse("held.ron", &source).unwrap_or_else(|mistake| panic!("{mistake}"));
     let mistake = scenario::play(&scenario, Subject::new(&core())).verdict.expect_err("it is impossible");
-    assert!(mistake.to_string().contains("has no threads that can be held"), "{mistake}");
+    assert!(mistake.to_string().contains("has no preemptible threads"), "{mistake}");
 }
 
 /// A step that nobody uses might as well do nothing.

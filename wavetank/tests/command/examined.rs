@@ -24,9 +24,9 @@ fn a_mistake_is_the_questions_own_also_if_a_related_check_finds_it() {
     let program = sandbox.raft("raft.py", &[(ANSWERS, reads_at_once), ("\"confirms_answers\": True, ", "")]);
     let told = sandbox.wavetank(&["exam", &program, "--only", "read-before-the-first-commit"]).exited(1);
     told.says("\n  FAILED         A new leader commits an entry before it serves reads (c2 ");
-    told.says("\nFAILED  read-before-the-first-commit: the rule is: A new leader commits an entry")
-        .says("invariant: all answers fit one order");
-    assert!(!told.stdout.contains("another bug"), "{told:?}");
+    told.says("\nFAILED  read-before-the-first-commit: broken rule: A new leader commits an entry")
+        .says("invariant: all responses are consistent with a single order");
+    assert!(!told.stdout.contains("a different bug"), "{told:?}");
 }
 
 #[test]
@@ -37,8 +37,11 @@ fn a_check_that_a_question_does_not_expect_is_not_told_as_its_rule() {
     let crashes = format!("{READS}    assert 'propose' not in event\n");
     let program = sandbox.raft("raft.py", &[(READS, &crashes)]);
     let told = sandbox.wavetank(&["exam", &program, "--only", "no-write"]).exited(1);
-    told.says("\nFAILED  Panic, in the question no-write\n");
-    assert!(told.unwrapped().contains("(by another check, so perhaps not by this rule: Panic)"), "{told:?}");
+    told.says("\nFAILED  Panic in question no-write\n");
+    assert!(
+        told.unwrapped().contains("(a different check failed, so this rule may not be broken: Panic)"),
+        "{told:?}"
+    );
 }
 
 #[test]
@@ -54,9 +57,9 @@ fn different_crashes_are_shown_each_and_their_questions_keep_their_rows() {
     let told = sandbox.wavetank(&[&["exam", &program, "--verbose"], &only[..]].concat()).exited(1);
     told.says(
         "  stopped        A server does not vote for a candidate whose log is longer but ends in an older term \
-         (by another bug: Panic)",
+         (caused by a different bug: Panic)",
     );
-    assert_eq!(told.stdout.matches("\n    it crashed at: ").count(), 2, "{told:?}");
+    assert_eq!(told.stdout.matches("\n    crashed at: ").count(), 2, "{told:?}");
 }
 
 #[test]
@@ -65,7 +68,7 @@ fn a_raft_that_elects_nobody_is_told_only_that() {
     let sandbox = Sandbox::with_python("elects-nobody");
     let never = ("self.random.randrange(self.election_ticks, 2 * self.election_ticks)", "10**9");
     let told = sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[never])]).exited(1);
-    told.says("\nFAILED  no-election: the rule is: A healthy cluster elects a leader\n")
+    told.says("\nFAILED  no-election: broken rule: A healthy cluster elects a leader\n")
         .says("0 passed, 1 failed");
     assert!(!told.stdout.contains("random runs"), "{told:?}");
 }
@@ -85,8 +88,7 @@ fn a_raft_that_sends_entries_with_its_next_heartbeat_reaches_the_same_questions(
 }
 
 #[track_caller]
-fn assert_fits(told: &Told, most: usize) {
-    assert!(told.stdout.lines().count() <= most, "{}", told.stdout);
+fn assert_narrow(told: &Told) {
     assert!(told.stdout.lines().all(|line| line.chars().count() <= 100), "{}", told.stdout);
 }
 
@@ -98,7 +100,8 @@ fn ending(told: &Told) -> &str {
 #[test]
 fn a_pass_has_a_line_for_each_chapter_unless_it_is_verbose() {
     let told = wavetank(&["exam", "--until", "0"]).exited(0);
-    assert_fits(&told, 20);
+    assert_narrow(&told);
+    assert!(told.stdout.lines().count() <= 20, "{}", told.stdout);
     told.says("\n  passed         the basics: 2 passed\n").says("\npassed: 212 questions: ");
     let verbose = wavetank(&["exam", "--only", "no-write", "--verbose"]).exited(0);
     assert!(!verbose.stdout.contains("(not reached: "), "{verbose:?}");
@@ -123,14 +126,14 @@ fn a_broken_invariant_comes_last_and_a_question_without_its_premise_is_not_reach
     let sandbox = Sandbox::with_python("right-question");
     let program = sandbox.raft("raft.py", &[(" and up_to_date:", ":")]);
     let told = sandbox.wavetank(&["exam", &program]).exited(1);
-    assert_fits(&told, 70);
+    assert_narrow(&told);
     assert_eq!(told.stdout.matches("\nFAILED  ").count(), 1, "{told:?}");
-    told.says("\nFAILED  up-to-date-check-dropped: ").says("votes n3, with its log to 1@3");
+    told.says("\nFAILED  up-to-date-check-dropped: ").says("votes n3, with its log ending at 1@3");
     told.says("\n  FAILED         longer-log-of-an-older-term-wins (LeaderCompleteness)\n");
     assert!(ending(&told).ends_with("--only up-to-date-check-dropped --trace\n"), "{told:?}");
     assert!(!told.stdout.contains("random runs"), "{told:?}");
     let refused = sandbox.wavetank(&["exam", &program, "--only", "timer-reset-by-a-refused-request"]);
-    let legend = "\n(not reached: the Raft took another course than the question needs";
+    let legend = "\n(not reached: the test's precondition was not met";
     refused.exited(3).says("  not reached    A server does not reset its election timer").says(legend);
 }
 
@@ -142,8 +145,9 @@ fn a_failed_question_comes_after_random_runs_that_pass() {
     let keeps_timer = ("candidate\n            self.wait_for_election()\n", "candidate\n");
     let told =
         sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[keeps_timer]), "--until", "1s"]).exited(1);
-    assert_fits(&told, 70);
-    told.says(" random runs: ").says(" election timeouts after it voted for n1\n");
+    assert_narrow(&told);
+    told.says(" random runs: ").says("\nFAILED  timer-not-reset-by-a-vote: ");
+    told.says("`expect(role(n2, follower))` failed: n2 is a candidate\n");
     assert!(ending(&told).starts_with("FAILED: 212 questions: "), "{told:?}");
 }
 
@@ -157,13 +161,13 @@ fn a_failure_of_random_runs_comes_last_if_no_question_fails() {
          assert not it or it.role != 'leader' or it.election_ticks == 10\n"
     );
     let told = sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[(READS, &crashes)])]).exited(1);
-    assert_fits(&told, 70);
+    assert_narrow(&told);
     // A failure ends the runs after their first round of 64 seeds. On a busy computer, time ends them sooner.
     let has_run = |seeds| told.stdout.contains(&format!(" of {seeds} seeds failed; "));
     assert!((1..=64).any(has_run), "{told:?}");
     told.says("\n  FAILED         random runs: ").says(" violates Panic\n").says("AssertionError");
     assert!(ending(&told).contains(" seeds failed; 212 questions: "), "{told:?}");
-    assert!(ending(&told).contains("\nto see every event: wavetank run found/"), "{told:?}");
+    assert!(ending(&told).contains("\nto see the full trace: wavetank run found/"), "{told:?}");
 }
 
 #[test]
@@ -208,7 +212,7 @@ fn an_endless_exchange_is_named() {
     let sandbox = Sandbox::with_python("endless");
     let program = sandbox.raft("raft.py", &[("if not answer[\"success\"]:", "if True:")]);
     let told = sandbox.wavetank(&["exam", &program, "--only", "conflicting-entries-kept"]).exited(3);
-    told.says("again and again, n1 sends").says("answers with AppendEntriesReply");
+    told.says("n1 keeps sending").says("keeps replying with AppendEntriesReply");
 }
 
 #[test]
@@ -228,7 +232,7 @@ fn a_refusal_and_another_course_are_told_apart_in_json() {
 fn random_numbers_without_the_seed_are_named() {
     let sandbox = Sandbox::with_python("unseeded");
     let unseeded = sandbox.raft("unseeded.py", &[("random.Random(start[\"seed\"])", "random.Random()")]);
-    let cause = "draws random numbers without the `seed`";
+    let cause = "uses randomness that is not derived from its `seed`";
     let told = sandbox.wavetank(&["explore", &unseeded, "--threads", "1"]).exited(1);
     told.says("violates Determinism").says(cause).says("--check-determinism").says("1 of 1,000 seeds");
     let told = sandbox.wavetank(&["exam", &unseeded, "--only", "election-timer-never-reset"]).exited(1);
@@ -245,7 +249,7 @@ fn a_number_that_is_drawn_once_for_each_process_is_noticed() {
     ];
     let program = sandbox.raft("raft.py", &edits);
     sandbox.wavetank(&["explore", &program, "--seeds", "1"]).exited(1).says("violates Determinism");
-    sandbox.wavetank(&["exam", &program, "--until", "0"]).exited(1).says("is not the same run twice");
+    sandbox.wavetank(&["exam", &program, "--until", "0"]).exited(1).says("twice gave different results");
 }
 
 #[test]

@@ -13,10 +13,10 @@ fn histories_are_judged() {
     let stale = file("stale.jsonl", &history("null"));
     wavetank(&["check", &sound]).exited(0).says("linearizable  ").says("2 operations");
     let told = wavetank(&["check", &stale]).exited(1);
-    told.says("VIOLATION at event 4").says("client 2 asked `get x` and was told `∅`");
+    told.says("VIOLATION at event 4").says("client 2 sent `get x` and got `∅`");
     wavetank(&["check", "--html", "page.html", &sound, &stale])
         .exited(2)
-        .complains("a page shows one history");
+        .complains("--html supports only one history");
     let told = wavetank(&["check", "--json", &sound, &stale, &none]).exited(1).json();
     assert_eq!(
         told[0],
@@ -30,7 +30,7 @@ fn histories_are_judged() {
     assert_eq!((&told[1]["exact"], &told[1]["core"]), (&true.into(), &serde_json::json!([1, 2])));
     assert_eq!((&told[2]["file"], &told[2]["verdict"]), (&none.as_str().into(), &"mistake".into()));
     assert!(
-        told[2]["mistake"].as_str().is_some_and(|words| words.contains("there is no such file")),
+        told[2]["mistake"].as_str().is_some_and(|words| words.contains("no such file")),
         "{told:?}"
     );
 }
@@ -40,39 +40,44 @@ fn histories_of_jepsen_are_read_whatever_they_look_like() {
     let log = "INFO [2017-03-30 15:28:17,423] jepsen worker 2 - jepsen.util 0 :invoke :read nil\n\
                INFO [2017-03-30 15:28:17,427] jepsen worker 2 - jepsen.util 0 :ok :read 7\n";
     let log = file("register.log", log);
-    wavetank(&["check", &log]).exited(1).says("of Jepsen, 1 operation");
+    wavetank(&["check", &log]).exited(1).says(", Jepsen, 1 operation");
     wavetank(&["check", &log, "--initial", "7"]).exited(0);
     wavetank(&["check", &log, "--format", "json-lines"]).exited(2).complains("line 1: ");
     let edn = "[#jepsen.history.Op{:process 0, :type :invoke, :f :get, :key \"5\", :value nil}\n\
                #jepsen.history.Op{:process 0, :type :ok, :f :get, :key \"5\", :value \"\"}]\n";
-    wavetank(&["check", &file("history.edn", edn)]).exited(0).says("of Jepsen, 1 operation");
+    wavetank(&["check", &file("history.edn", edn)]).exited(0).says(", Jepsen, 1 operation");
     let told = wavetank(&["check", &file("history", "what is this")]).exited(2);
-    told.complains("cannot tell which format").complains("--format jepsen or json-lines");
+    told.complains("cannot detect the format").complains("--format jepsen or json-lines");
 }
 
 #[test]
 fn a_verdict_that_rests_on_how_a_file_is_read_says_so() {
     let read = "0 :invoke :read nil\n0 :ok :read 0\n0 :invoke :write 1\n0 :ok :write 1\n";
     let begun = file("begun.txt", read);
-    wavetank(&["check", &begun]).exited(1).says("`0` in the beginning, it is linearizable: --initial 0");
+    wavetank(&["check", &begun])
+        .exited(1)
+        .says("initially holds `0`, the verdict is linearizable. Check with: --initial 0");
     let negative = file("negative.txt", &read.replace(":ok :read 0", ":ok :read -3"));
-    wavetank(&["check", &negative]).exited(1).says("it is linearizable: --initial -3");
+    wavetank(&["check", &negative]).exited(1).says("the verdict is linearizable. Check with: --initial -3");
     wavetank(&["check", &negative, "--initial", "-3"]).exited(0);
     let quoted = file("quoted.txt", &read.replace(":ok :read 0", ":ok :read \"a b\""));
     let told = wavetank(&["check", &quoted, "--json"]).exited(1).last_json();
     assert_eq!(told["otherwise"]["options"], serde_json::json!(["--initial", "\"a b\""]));
     wavetank(&["check", &quoted]).exited(1).says("--initial '\"a b\"'");
     let unknown = file("unknown.txt", &format!("{read}0 :invoke :read nil\n0 :ok :read nil\n"));
-    wavetank(&["check", &unknown]).exited(1).says("it is linearizable: --initial 0 --nil-unknown");
+    wavetank(&["check", &unknown])
+        .exited(1)
+        .says("the verdict is linearizable. Check with: --initial 0 --nil-unknown");
     wavetank(&["check", &unknown, "--initial", "0", "--nil-unknown"]).exited(0);
     let compared = file("compared.txt", "0 :invoke :cas [nil 2]\n0 :fail :cas [nil 2]\nhello\n0 :invoke :re");
     let told = wavetank(&["check", &compared, "--verbose"]).exited(0);
-    told.says("it is a violation at event 2: --strict-cas").says("left out: a line without an event, line 3");
-    wavetank(&["check", &compared]).exited(0).says("left out: an event that is cut off");
+    told.says("there is a violation at event 2. Check with: --strict-cas")
+        .says("skipped: a line without an event, line 3");
+    wavetank(&["check", &compared]).exited(0).says("skipped: an event that is cut off");
     let told = wavetank(&["check", &compared, "--strict-cas", "--json"]).exited(1).last_json();
     assert_eq!((&told["lines"], &told["left_out"][0]["first_line"]), (&4.into(), &3.into()));
     let lock = "0 :invoke :acquire\n0 :ok :acquire\n1 :invoke :acquire\n1 :ok :acquire\n";
-    wavetank(&["check", &file("lock.txt", lock)]).exited(1).says("asked `acquire lock`");
+    wavetank(&["check", &file("lock.txt", lock)]).exited(1).says("sent `acquire lock`");
 }
 
 #[test]
@@ -80,14 +85,14 @@ fn a_value_that_is_read_before_it_is_written_may_be_the_initial_one() {
     let failed = "1 :invoke :cas [2 5]\n1 :fail :cas [2 5]\n";
     let text = "2 :invoke :read nil\n2 :ok :read 5\n1 :invoke :write 5\n1 :ok :write 5\n";
     let later = file("written-later.txt", &[failed, text].concat());
-    wavetank(&["check", &later]).exited(1).says("it is linearizable: --initial 5");
+    wavetank(&["check", &later]).exited(1).says("the verdict is linearizable. Check with: --initial 5");
     // If the times explain the read, nothing has to be guessed.
     let logged = |millisecond: u64, event: &str| {
         format!("INFO [2021-03-04 10:00:00,00{millisecond}] - jepsen.util {event}\n")
     };
     let lines = [3, 4, 1, 2].into_iter().zip(text.lines()).map(|(time, event)| logged(time, event));
     let unsorted = file("unsorted.log", &lines.collect::<String>());
-    wavetank(&["check", &unsorted]).exited(1).says("it is linearizable: --by-time");
+    wavetank(&["check", &unsorted]).exited(1).says("the verdict is linearizable. Check with: --by-time");
     // A value that does not help is not named.
     let overwritten = file("overwritten.txt", &["1 :invoke :write 2\n1 :ok :write 2\n", text].concat());
     assert_eq!(wavetank(&["check", &overwritten, "--json"]).exited(1).last_json()["otherwise"], Value::Null);
@@ -103,7 +108,9 @@ fn a_number_that_comes_back_in_quotes_gets_a_hint() {
         let text =
             format!("1 :invoke :{write} 8\n1 :ok :{write} 8\n2 :invoke :{read} nil\n2 :ok :{read} {found}\n");
         let quoted = file(name, &text);
-        wavetank(&["check", &quoted]).exited(1).says("it is linearizable: --ignore-quotes");
+        wavetank(&["check", &quoted])
+            .exited(1)
+            .says("the verdict is linearizable. Check with: --ignore-quotes");
         wavetank(&["check", &quoted, "--ignore-quotes"]).exited(0);
     }
 }
@@ -139,7 +146,7 @@ fn a_check_is_told_what_a_history_is_about_and_how_long_to_search() {
     wavetank(&["check", &read, "--model", "set", "--until", "1h"]).exited(0);
     let answer = "{\"event\":\"invoke\",\"op\":1,\"client\":1,\"input\":{\"add\":\"4\"}}\n\
                   {\"event\":\"complete\",\"op\":1,\"output\":\"present\"}\n";
-    let misfit = "line 2: expected an answer of the kind that this operation has";
+    let misfit = "line 2: expected an output that matches the type of this operation";
     wavetank(&["check", &file("set.jsonl", answer)]).exited(2).complains(misfit);
     let twice = answer
         .replace("{\"add\":\"4\"}", "\"elements\"")
@@ -154,7 +161,7 @@ fn a_history_that_was_not_read_does_not_pass() {
     for (name, content, complaint) in [
         ("hello.log", "Dec 17 05:54:18 - hello\n", "at least one operation"),
         ("misprint.log", "0 :invoke :read nil\n0 :okay :read nil\n", "line 2: expected `:invoke`, `:ok`"),
-        ("misfit.jsonl", answer, "line 2: expected an answer of the kind that this operation has"),
+        ("misfit.jsonl", answer, "line 2: expected an output that matches the type of this operation"),
     ] {
         wavetank(&["check", &file(name, content)]).exited(2).complains(complaint);
     }
@@ -165,13 +172,13 @@ fn a_broken_history_is_refused_with_its_line_and_the_others_are_judged() {
     let broken =
         file("broken.jsonl", &history("\"1\"").replace("\"op\":2,\"client\":2", "\"op\":2,\"client\""));
     let stale = file("also-stale.jsonl", &history("\"2\""));
-    wavetank(&["check", &broken]).exited(2).complains("broken.jsonl: line 3: expected an event in JSON");
+    wavetank(&["check", &broken]).exited(2).complains("broken.jsonl: line 3: expected a JSON event");
     let told = wavetank(&["check", "--json", &broken, &stale]).exited(1);
     told.complains("line 3");
     assert_eq!(told.json().len(), 2);
     wavetank(&["check", &file("void.jsonl", "\n")]).exited(2).complains("is empty");
     fs::write(path("bytes.jsonl"), [b'{', 0xff]).unwrap();
-    wavetank(&["check", &path("bytes.jsonl")]).exited(2).complains("its byte 2 is not UTF-8");
+    wavetank(&["check", &path("bytes.jsonl")]).exited(2).complains("invalid UTF-8 at byte 2");
 }
 
 #[test]
@@ -242,7 +249,7 @@ fn events_that_stand_in_another_order_than_their_times_are_sorted_or_doubted() {
                 wavetank(&["check", &history]).exited(1 - code).says(": --by-time");
             } else {
                 let told = wavetank(&["check", &history]).exited(code);
-                told.says("The events were sorted by time");
+                told.says("so they were sorted by time");
                 assert_eq!(told.stdout.lines().next(), sorted.stdout.lines().next());
             }
         }
@@ -260,7 +267,9 @@ fn events_that_stand_in_another_order_than_their_times_are_sorted_or_doubted() {
     let told = wavetank(&["check", &file("client-clocks.jsonl", &short), "--json"]).exited(0).last_json();
     assert_eq!((told.get("remarks"), told.get("otherwise")), (None, None), "{told}");
     let untimed = file("untimed.jsonl", &history("\"1\"").replace("\"time_ns\":4,", ""));
-    wavetank(&["check", &untimed, "--by-time"]).exited(2).complains("a time for each request and answer");
+    wavetank(&["check", &untimed, "--by-time"])
+        .exited(2)
+        .complains("a timestamp (`time_ns`, or Jepsen's `:time`) on every request and response");
 }
 
 #[test]
@@ -278,7 +287,7 @@ fn each_set_of_a_history_is_judged_by_itself() {
     ]);
     wavetank(&["check", &file("two-sets.txt", &sets)]).exited(0).says("4 operations");
     let lost = file("lost-element.txt", &sets.replace("[7 [1]]", "[7 []]"));
-    wavetank(&["check", &lost]).exited(1).says("asked `elements in 7` and was told `elements {}`");
+    wavetank(&["check", &lost]).exited(1).says("sent `elements in 7` and got `elements {}`");
     // Without keys, a vector of two is what was found.
     let one = events(&[
         "0 :invoke :add 3",
@@ -294,7 +303,7 @@ fn each_set_of_a_history_is_judged_by_itself() {
     wavetank(&["check", &file("counters.txt", &counters)])
         .exited(2)
         .complains("line 4: ")
-        .complains("counters are not judged");
+        .complains("counters are not supported");
 }
 
 /// An operation in a report of etcd's robustness tests.
@@ -320,7 +329,7 @@ fn a_client_of_etcd_is_judged_together_with_the_others() {
     // Other files may have such a name, too.
     wavetank(&["check", &file("client-1.jsonl", &history("\"1\""))]).exited(0);
     let alone = wavetank(&["check", &file("alone.json", &read)]).exited(2);
-    alone.complains("these are of client 5 alone, and another one made revision 2");
+    alone.complains("these are only from client 5, and a different client created revision 2");
 }
 
 #[test]
@@ -330,7 +339,8 @@ fn a_page_has_every_remark_that_the_terminal_has() {
         path("remark.html"),
     );
     let told = wavetank(&["check", &history, "--html", &page]).exited(1);
-    let remark = "If `:read nil` says that the value is not known, it is linearizable: --nil-unknown";
+    let remark =
+        "If `:read nil` means that the value is unknown, the verdict is linearizable. Check with: --nil-unknown";
     told.says(remark);
     assert!(fs::read_to_string(page).expect("it was written").contains(remark));
 }
@@ -338,12 +348,12 @@ fn a_page_has_every_remark_that_the_terminal_has() {
 #[test]
 fn what_is_no_history_is_refused_with_its_cause() {
     fs::create_dir_all(path("store/latest")).expect("a folder can be made");
-    wavetank(&["check", &path("store")]).exited(2).complains("there is no history in");
+    wavetank(&["check", &path("store")]).exited(2).complains("no history found in");
     file("store/latest/history.txt", "0 :INVOKE :READ nil\n0 :OK :READ nil\n");
     wavetank(&["check", &path("store/latest")]).exited(0).says("1 operation");
     for (name, text, cause) in [
         ("empty.csv", " \n", "empty.csv is empty"),
-        ("results.edn", "{:perf {:valid? true}, :valid? false}\n", "these are the results of its checkers"),
+        ("results.edn", "{:perf {:valid? true}, :valid? false}\n", "this file contains checker results"),
     ] {
         wavetank(&["check", &file(name, text)]).exited(2).complains(cause);
     }
@@ -362,14 +372,14 @@ fn a_collection_that_reads_as_nil_is_empty() {
         ("text", answered("append", "\"a\"", "\"a\"") + &answered("get", "nil", "nil")),
     ] {
         let lost = file(&format!("nil-{name}.txt"), &text);
-        wavetank(&["check", &lost]).exited(1).says("it is linearizable: --nil-unknown");
+        wavetank(&["check", &lost]).exited(1).says("the verdict is linearizable. Check with: --nil-unknown");
         wavetank(&["check", &lost, "--nil-unknown"]).exited(0);
     }
     let empty = answered("read", "nil", "nil") + &answered("add", "1", "1");
     wavetank(&["check", &file("nil-at-first.txt", &empty)]).exited(0);
     let drained = file("nil-drain.txt", &(answered("enqueue", "1", "1") + &answered("drain", "nil", "nil")));
-    wavetank(&["check", &drained]).exited(1).says("found queue empty while `1` was in it");
-    wavetank(&["check", &drained, "--nil-unknown"]).exited(2).complains("there may be any number");
+    wavetank(&["check", &drained]).exited(1).says("found queue empty while it still contained `1`");
+    wavetank(&["check", &drained, "--nil-unknown"]).exited(2).complains("may have removed any number");
 }
 
 #[test]
@@ -407,8 +417,8 @@ fn a_workload_that_is_not_about_linearizability_is_named() {
     for (function, before) in [("broadcast", ""), ("broadcast", &read), ("echo", ""), ("poll", "")] {
         let text = before.to_owned() + &answered(function, "1", "1");
         let told = wavetank(&["check", &file("workload.txt", &text)]).exited(2);
-        told.complains(&format!("`:{function}` belongs to")).complains("not linearizability");
-        told.complains("shows what clients may ask");
+        told.complains(&format!("`:{function}` belongs to")).complains("does not test linearizability");
+        told.complains("for the supported requests");
     }
 }
 
@@ -432,11 +442,11 @@ fn a_character_that_cannot_be_seen_is_named() {
     let write = answered("write", "1", "1");
     for (name, text, cause) in [
         ("nbsp.jsonl", event.replace(":\"inv", ":\u{a0}\"inv"), "column 10 has a no-break space (U+00A0)"),
-        ("em.jsonl", event.replace(',', ",\u{2003}"), "an unusual space (U+2003)"),
+        ("em.jsonl", event.replace(',', ",\u{2003}"), "a non-ASCII space (U+2003)"),
         ("mark.jsonl", format!("{event}\n\u{feff}{event}"), "column 1 has a byte order mark"),
-        ("zero-first", format!("\u{200b}{event}"), "in line 1, column 1 has a space without width"),
-        ("zero-first.txt", format!("\u{200b}{event}"), "in line 1, column 1 has a space without width"),
-        ("zero-value.txt", answered("write", "1\u{200b}", "1"), "a space without width (U+200B)"),
+        ("zero-first", format!("\u{200b}{event}"), "on line 1, column 1 has a zero-width space"),
+        ("zero-first.txt", format!("\u{200b}{event}"), "on line 1, column 1 has a zero-width space"),
+        ("zero-value.txt", answered("write", "1\u{200b}", "1"), "a zero-width space (U+200B)"),
         // These lines must not be left out as having no event.
         ("zero-words.txt", write.clone() + &answered("read", "nil", "2").replace(' ', "\u{200b}"), "U+200B"),
         ("zero-map.txt", write + "{\u{2060}:process 1, :type :invoke, :f :read}", "U+2060"),

@@ -30,9 +30,9 @@ fn new_replaces_no_file() {
     sandbox.write("raft.py", "mine");
     symlink("elsewhere", sandbox.0.join("raft.js")).unwrap();
     for language in ["python", "js"] {
-        sandbox.wavetank(&["new", language, "."]).exited(2).complains("exists already");
+        sandbox.wavetank(&["new", language, "."]).exited(2).complains("already exists");
     }
-    sandbox.wavetank(&["new", "js", "raft.py"]).exited(2).complains("where a folder is needed");
+    sandbox.wavetank(&["new", "js", "raft.py"]).exited(2).complains("expected a directory, but a file");
     assert_eq!(sandbox.read("raft.py"), "mine");
     assert!(!sandbox.0.join("elsewhere").exists());
 }
@@ -89,10 +89,10 @@ fn a_folder_that_a_file_names_is_not_built() {
         }
         for line in [["run", "bug.ron"], ["shrink", "bug.ron"], ["replay", "run.ron"], ["merge", "night"]] {
             let told = with_old_go(&sandbox, &line).exited(2);
-            told.complains("only one on the command line is built").complains(" --implementation ");
+            told.complains("only built when given on the command line").complains(" --implementation ");
         }
         sandbox.write("old.ron", &format!("// Found in {folder}, which it breaks.\n{PASSES}"));
-        with_old_go(&sandbox, &["run", "old.ron"]).exited(0).says("1 scenario of raft-core");
+        with_old_go(&sandbox, &["run", "old.ron"]).exited(0).says("1 scenario on raft-core");
     }
     assert!(!sandbox.0.join("started").exists());
 }

@@ -57,14 +57,16 @@ fn a_killed_exploration_goes_on_where_it_was_and_shards_add_up() {
     assert_eq!(summary(&["merge", &one])["seeds"], 37);
     assert_eq!(summary(&shard("1/2", &one))["seeds"], 37);
 
-    wavetank(&["merge", &one, &one]).exited(2).complains("some of its seeds are in another folder as well");
-    wavetank(&shard("2/2", &one)).exited(2).complains("this is the exploration of other seeds");
+    wavetank(&["merge", &one, &one])
+        .exited(2)
+        .complains("the seeds in this folder overlap with another folder");
+    wavetank(&shard("2/2", &one)).exited(2).complains("these results are for different seeds");
     let last: Value = serde_json::from_str(text.lines().last().expect("a line")).expect("JSON");
     let changed = text.replace(last["summary"]["first_hash"].as_str().expect("a text"), "1");
     fs::write(&journal, changed).expect("it can be written");
     wavetank(&shard("1/2", &one)).exited(2).complains("the code has changed");
     fs::write(&journal, text.replace("\"build\":\"", "\"build\":\"0")).expect("it can be written");
-    wavetank(&shard("1/2", &one)).exited(2).complains("may behave differently");
+    wavetank(&shard("1/2", &one)).exited(2).complains("its behavior may differ");
 }
 
 #[test]
@@ -160,7 +162,10 @@ fn a_saved_run_whose_program_is_gone_is_a_mistake() {
     fs::write(&run, text.replace("\"raft-core\"", "\"./gone\"")).expect("it can be written");
     fs::copy("../scenarios/a_timeout_leaves_the_outcome_open.ron", Path::new(&folder).join("b.ron"))
         .expect("there is one");
-    wavetank(&["replay", &run]).exited(2).complains("./gone cannot be started").complains("name another one");
+    wavetank(&["replay", &run])
+        .exited(2)
+        .complains("cannot start ./gone")
+        .complains("select a different implementation");
     let played = wavetank(&["run", &folder]).exited(2);
-    played.says("2 scenarios of raft-core: 1 passed, 0 failed, 0 inconclusive, 1 with errors");
+    played.says("2 scenarios on raft-core: 1 passed, 0 failed, 0 inconclusive, 1 with errors");
 }

@@ -95,9 +95,9 @@ fn a_time_limit_ends_a_run_in_its_middle() {
     let sandbox = Sandbox::with_python("time-limit");
     let program = hanging(&sandbox, "'receive' in event");
     for (arguments, words) in [
-        (&["explore"][..], "has ended in time"),
-        (&["shrink", "3"], "the time is over, and the run has not ended"),
-        (&["explain", "3"], "the time is over, and the run has not ended"),
+        (&["explore"][..], "finished in time"),
+        (&["shrink", "3"], "the time limit was reached before the run finished"),
+        (&["explain", "3"], "the time limit was reached before the run finished"),
     ] {
         let process = start(&sandbox, &[arguments, &[&program, "--until", "1s"]].concat());
         ended(&sandbox, process).exited(3).says(words);
@@ -120,12 +120,12 @@ fn the_first_signal_ends_a_search_with_what_it_has_found() {
     let program = hanging(&sandbox, "event['server'] > 14");
     let told =
         signalled(&sandbox, "TERM", &["shrink", "long.ron", &program, "--save", "short.ron"]).exited(1);
-    told.says("the search ended early").says("deliver(");
+    told.says("shrinking stopped early").says("deliver(");
     sandbox.wavetank(&["run", "short.ron"]).exited(1).says("Monotonic violated");
     signalled(&sandbox, "TERM", &["explain", "long.ron", &program]).exited(1).says("the search ended early");
     let told = signalled(&sandbox, "TERM", &["exam", &program]).exited(1);
-    told.says("\nFAILED  second-vote-in-a-term: the rule is: A server votes")
-        .says("not asked: it was interrupted");
+    told.says("\nFAILED  second-vote-in-a-term: broken rule: A server votes")
+        .says("not asked: the command was interrupted");
     assert!(!told.stdout.contains("random runs"), "{told:?}");
 }
 
@@ -149,7 +149,7 @@ fn a_scenario_that_stays_long_is_kept_away_from_the_sources() {
     let program = hanging(&sandbox, "event['server'] > 24");
     let told =
         signalled(&sandbox, "TERM", &["explore", &program, "--first-seed", "6", "--seeds", "1"]).exited(1);
-    told.says("For fewer:\n  wavetank shrink target/wavetank/monotonic-6.ron");
+    told.says("To shrink it further:\n  wavetank shrink target/wavetank/monotonic-6.ron");
     assert!(sandbox.read("target/wavetank/monotonic-6.ron").contains("breaks: Monotonic"));
     assert!(!sandbox.0.join("found").exists());
 }
@@ -202,19 +202,23 @@ fn the_first_hang_is_shown_at_once_and_the_third_is_the_last() {
     for (subcommand, first, last) in [
         (
             "exam",
-            "question no-election: the program hangs",
+            "question no-election: the implementation hung",
             "1 failed, 0 not reached, 0 not supported, 211 not asked",
         ),
         (
             "exam --only quorum-off-by-one --only second-vote-in-a-term --only stale-vote-counted --only half-of-the-voters-commit",
-            "question quorum-off-by-one: the program hangs",
+            "question quorum-off-by-one: the implementation hung",
             "3 failed, 0 not reached, 0 not supported, 1 not asked",
         ),
-        ("explore --shrink 1s", "seed 0: the program hangs", "3 of 1,000 seeds"),
+        ("explore --shrink 1s", "seed 0: the implementation hung", "3 of 1,000 seeds"),
     ] {
         let mut command = sandbox.command(&subcommand.split(' ').collect::<Vec<_>>());
         command.args(["sh ./raft.sh", "--threads", "1"]).env("WAVETANK_ANSWER_SECONDS", "1");
-        told(&mut command).exited(1).complains(first).says(last).says("it has not answered for 1 second");
+        told(&mut command)
+            .exited(1)
+            .complains(first)
+            .says(last)
+            .says("the program did not answer within 1 second");
     }
 }
 
@@ -224,7 +228,7 @@ fn a_program_has_ten_seconds_for_an_answer() {
     let sandbox = Sandbox::new("ten-seconds");
     let mut command = sandbox.command(&["replay", "0", "sh -c 'sleep 100' ./raft", "--until", "0"]);
     let told = told(command.env_remove("WAVETANK_ANSWER_SECONDS"));
-    assert!(format!("{told:?}").contains("it has not answered for 10 seconds"), "{told:?}");
+    assert!(format!("{told:?}").contains("the program did not answer within 10 seconds"), "{told:?}");
 }
 
 #[test]

@@ -128,25 +128,25 @@ fn wrong_usage_exits_with_2_and_says_what_would_be_right() {
         (&[], "Usage"),
         (&["dive"], "unrecognized subcommand 'dive'"),
         (&["explore", "--implementation", "raft-cor"], "[possible values: raft-core"),
-        (&["explore", "--seeds", "0"], "expected a whole number from 1 to"),
-        (&["explore", "--seeds", "-3"], "expected a whole number from 1 to"),
-        (&["replay", "-1"], "`-1` is neither a seed nor a file"),
+        (&["explore", "--seeds", "0"], "expected an integer from 1 to"),
+        (&["explore", "--seeds", "-3"], "expected an integer from 1 to"),
+        (&["replay", "-1"], "`-1` is neither a seed nor an existing file"),
         (&["explore", "--threads", "0"], "0 is not in 1.."),
-        (&["explore", "--first-seed", "1e6"], "a seed is a number from 0"),
-        (&["explore", "--seeds", "2", "--first-seed", "0xffffffffffffffff"], "there are no 2 seeds"),
-        (&["explore", "--seeds", "0xffffffffffffffff"], "expected a whole number"),
+        (&["explore", "--first-seed", "1e6"], "expected a seed from 0"),
+        (&["explore", "--seeds", "2", "--first-seed", "0xffffffffffffffff"], "cannot run 2 seeds"),
+        (&["explore", "--seeds", "0xffffffffffffffff"], "expected an integer"),
         (&["replay"], "SEED|FILE"),
-        (&["replay", "17x"], "`17x` is neither a seed nor a file that exists"),
-        (&["replay", "18446744073709551616"], "is neither a seed nor a file"),
-        (&["replay", "nowhere/run.ron"], "is neither a seed nor a file that exists"),
-        (&["replay", env!("CARGO_TARGET_TMPDIR")], "it is a directory"),
+        (&["replay", "17x"], "`17x` is neither a seed nor an existing file"),
+        (&["replay", "18446744073709551616"], "is neither a seed nor an existing file"),
+        (&["replay", "nowhere/run.ron"], "is neither a seed nor an existing file"),
+        (&["replay", env!("CARGO_TARGET_TMPDIR")], "the path is a directory"),
         (&["replay", "1", "--implementation", "etcd"], "[possible values: raft-core"),
         (&["replay", "1", "--save", "nowhere/run.ron"], "cannot write nowhere/run.ron"),
         (&["replay", "1", "--history", "nowhere/run.jsonl"], "cannot write nowhere/run.jsonl"),
         (&["run"], "FILE"),
         (&["run", "nowhere.ron"], "cannot read nowhere.ron"),
         (&["check"], "HISTORY"),
-        (&["check", "nowhere.jsonl"], "cannot read nowhere.jsonl: there is no such file"),
+        (&["check", "nowhere.jsonl"], "cannot read nowhere.jsonl: no such file"),
     ];
     for (arguments, complaint) in cases {
         wavetank(arguments).exited(2).complains(complaint);
@@ -188,16 +188,18 @@ fn scenarios_and_saved_runs_are_runs_for_every_subcommand() {
         wavetank(&[subcommand, &scenario]).exited(0).says("does not fail");
     }
     let fails = file("expects_too_much.ron", &PASSES.replace("expect(leader(n1))", "expect(leader(n2))"));
-    wavetank(&["replay", &fails]).exited(1).says("this does not hold");
-    wavetank(&["shrink", &fails]).exited(2).complains("fails by its own expectation");
+    wavetank(&["replay", &fails]).exited(1).says("expectation failed");
+    wavetank(&["shrink", &fails]).exited(2).complains("fails one of its own expectations");
     let given = "../scenarios/figure_7_a_leader_brings_every_log_into_line.ron";
-    wavetank(&["replay", given, "--save", &saved]).exited(2).complains("begins with `given`");
+    wavetank(&["replay", given, "--save", &saved]).exited(2).complains("uses `given`");
 }
 
 #[test]
 fn running_a_scope_names_the_command_that_searches_it() {
     let scope = "../scenarios/scopes/elections.ron";
-    wavetank(&["run", scope]).exited(0).says(&format!("for every run: `wavetank model-check {scope}`"));
+    wavetank(&["run", scope])
+        .exited(0)
+        .says(&format!("to check every run, use `wavetank model-check {scope}`"));
 }
 
 /// A saved run has no steps, only their effects.
@@ -298,7 +300,7 @@ fn a_replay_tells_how_the_run_came_out() {
 fn what_does_not_fail_needs_no_shrinking() {
     wavetank(&["shrink", "3"]).exited(0).says("nothing to shrink: seed 3 of raft-core does not fail");
     assert_eq!(wavetank(&["shrink", "3", "--json"]).exited(0).last_json()["verdict"], "pass");
-    wavetank(&["shrink", "no.ron"]).exited(2).complains("neither a seed nor a file");
+    wavetank(&["shrink", "no.ron"]).exited(2).complains("neither a seed nor an existing file");
 }
 
 #[test]
@@ -315,9 +317,9 @@ fn a_run_stops_for_a_debugger_before_an_event_that_it_has() {
         command
     };
     let cases = [
-        ("0x10", "WAVETANK_BREAK is \"0x10\"; expected the number of an event, as in WAVETANK_BREAK=812"),
-        ("0", "WAVETANK_BREAK=0: the run never comes to event 0, its last one is "),
-        ("1000000", "WAVETANK_BREAK=1000000: the run never comes to event 1000000, its last one is "),
+        ("0x10", "WAVETANK_BREAK is \"0x10\"; expected an event number, such as WAVETANK_BREAK=812"),
+        ("0", "WAVETANK_BREAK=0: the run never reaches event 0; its last event is "),
+        ("1000000", "WAVETANK_BREAK=1000000: the run never reaches event 1000000; its last event is "),
     ];
     for (value, expected) in cases {
         let told = breaking(value, &["replay", "3"]).output().expect("the command starts");
@@ -335,7 +337,7 @@ fn a_run_stops_for_a_debugger_before_an_event_that_it_has() {
     BufReader::new(stderr).read_line(&mut line).expect("it says something");
     let goes_on = waiting.try_wait().expect("it can be asked").is_none();
     waiting.kill().and_then(|()| waiting.wait()).expect("it can be ended");
-    let expected = format!("process {} waits before event 812 for a debugger", waiting.id());
+    let expected = format!("process {} is waiting for a debugger before event 812", waiting.id());
     assert!(goes_on && line.starts_with(&expected), "{line}");
 }
 
@@ -394,12 +396,12 @@ fn what_clients_saw_can_be_written_down_and_judged() {
 fn runs_and_scenarios_are_drawn_as_pages() {
     let page = path("run.html");
     let drawn = || fs::read_to_string(&page).expect("it was written");
-    wavetank(&["replay", "5", "--html", &page]).exited(0).says("drawn in      ");
+    wavetank(&["replay", "5", "--html", &page]).exited(0).says("HTML trace    ");
     assert!(drawn().contains("<title>seed 5 of raft-core</title>"));
     let fails = file("fails_on_a_page.ron", &PASSES.replace("expect(leader(n1))", "expect(leader(n2))"));
     let passes = file("passes_on_a_page.ron", PASSES);
     wavetank(&["run", &fails, &passes, "--html", &page]).exited(1);
-    assert!(drawn().contains("<title>2 scenarios, played by raft-core</title>"));
+    assert!(drawn().contains("<title>2 scenarios, run on raft-core</title>"));
     assert!(drawn().contains("\"check\":\"Expectation\""));
     wavetank(&["replay", "5", "--html", "nowhere/run.html"])
         .exited(2)
@@ -413,7 +415,11 @@ fn a_saved_run_that_is_another_one_now_proves_nothing() {
     let hash = hash.as_str().expect("a text");
     let other = "0123456789abcdef0123456789abcdef";
     fs::write(&saved, fs::read_to_string(&saved).unwrap().replace(hash, other)).unwrap();
-    wavetank(&["replay", &saved]).exited(3).says("this is not the run that was saved").says(hash).says(other);
+    wavetank(&["replay", &saved])
+        .exited(3)
+        .says("the replay diverged from the recording")
+        .says(hash)
+        .says(other);
     let told = wavetank(&["replay", &saved, "--json"]).exited(3).last_json();
     assert_eq!((&told["verdict"], &told["expected_hash"]), (&"inconclusive".into(), &other.into()));
 }
@@ -468,11 +474,11 @@ fn a_file_that_saves_no_run_is_refused_with_the_reason() {
             run("\"raft-core\"", "").replace("events: 10", "events: 10, crashes: 65536"),
             "`faults.crashes` is 65536; expected 0 to 1000",
         ),
-        ("nothing.ron", run("", ""), "`programs` names no implementation"),
+        ("nothing.ron", run("", ""), "`programs` is empty; expected at least one implementation"),
         (
             "unknown.ron",
             run("\"etcd\"", ""),
-            "there is no implementation named \"etcd\"; there are: raft-core",
+            "unknown implementation \"etcd\"; available implementations: raft-core",
         ),
     ];
     for (name, content, complaint) in cases {
@@ -481,7 +487,7 @@ fn a_file_that_saves_no_run_is_refused_with_the_reason() {
     let sound = run("\"raft-core\"", "");
     let misspelt = sound.replace("done: [", "done: [\n(event: 0, action: wale((1))),\n");
     let told = wavetank(&["replay", &file("action.ron", &misspelt)]).exited(2);
-    told.complains("there is no `wale`; did you mean `wake`?").complains("action.ron:2:");
+    told.complains("unknown name `wale`; did you mean `wake`?").complains("action.ron:2:");
     let empty = sound.replace("(event: 0, action: start((1)))", "");
     wavetank(&["replay", &file("empty_list.ron", &empty)]).exited(2).complains("`done` is empty");
     // With nothing wrong in it, the same file is a run.
@@ -505,7 +511,7 @@ fn scenarios_pass_fail_or_are_mistaken() {
     let passes = file("passes.ron", PASSES);
     let fails = file("fails.ron", &fails);
     let mistaken = file("mistaken.ron", &PASSES.replace("campaign", "champagne"));
-    wavetank(&["run", &passes]).exited(0).says("passed  passes\n").says("1 scenario of raft-core: 1 passed");
+    wavetank(&["run", &passes]).exited(0).says("passed  passes\n").says("1 scenario on raft-core: 1 passed");
     wavetank(&["run", &fails, &passes]).exited(1).says("FAILED  fails: ").says("passed  passes\n");
     wavetank(&["run", &mistaken, &passes]).exited(2).says("passed  passes\n").complains("mistaken.ron:1:");
     let told = wavetank(&["run", &mistaken, &fails, &passes, "--json"]).exited(1).json();
@@ -541,7 +547,7 @@ fn of_a_directory_all_scenarios_are_played_by_name() {
     // What a failed test left behind.
     let _ = fs::remove_dir_all(&directory);
     fs::create_dir_all(&directory).unwrap();
-    wavetank(&["run", &directory]).exited(2).complains("there is no scenario in");
+    wavetank(&["run", &directory]).exited(2).complains("no scenarios found in");
     for name in ["scenarios/b.ron", "scenarios/a.ron"] {
         file(name, PASSES);
     }
@@ -562,7 +568,7 @@ fn history(read: &str) -> String {
 fn what_is_in_a_file_is_shown_and_not_obeyed() {
     let key = "x\\u001b[31m\\n\\u009b1mlinearizable  forged";
     let evil = file("evil.jsonl", &history("null").replace("\"key\":\"x\"", &format!("\"key\":\"{key}\"")));
-    let shown = "asked `get x\\u{1b}[31m\\n\\u{9b}1mlinearizable  forged`";
+    let shown = "sent `get x\\u{1b}[31m\\n\\u{9b}1mlinearizable  forged`";
     wavetank(&["check", &evil]).exited(1).says(shown);
     let told = wavetank(&["check", &evil, "--json"]).exited(1);
     assert!(!told.stdout.trim_end().contains(char::is_control), "{told:?}");
@@ -582,12 +588,12 @@ fn what_is_too_much_is_refused_at_once_and_in_a_few_words() {
     for (arguments, complaint) in [
         (["run", &file("long.ron", &long)], "long.ron:1:1: "),
         (["replay", &file("long_run.ron", &long)], "long_run.ron:1:1: "),
-        (["run", &file("long_name.ron", &name)], "there is no `xxx"),
-        (["run", &file("long_check.ron", &check)], "there is no check `xxx"),
-        (["run", &file("jump.ron", &jump)], "expected 3600s at most"),
+        (["run", &file("long_name.ron", &name)], "unknown name `xxx"),
+        (["run", &file("long_check.ron", &check)], "unknown check `xxx"),
+        (["run", &file("jump.ron", &jump)], "expected at most 3600s"),
         (["check", &file("long.jsonl", &format!("{{\"event\":\"{long}\"}}"))], "unknown variant `xxx"),
         (["check", &file("long.edn", &format!("{{:{long} 1}}"))], "expected a `:process`"),
-        (["run", "/dev/zero"], "it has more than"),
+        (["run", "/dev/zero"], "the file is larger than"),
     ] {
         let told = wavetank(&arguments).exited(2);
         told.complains(complaint);
@@ -598,7 +604,7 @@ fn what_is_too_much_is_refused_at_once_and_in_a_few_words() {
 #[test]
 fn a_passing_scenario_says_what_it_was_to_break() {
     let scenario = file("broke_votes.ron", &PASSES.replace("cluster:", "breaks: Votes, cluster:"));
-    wavetank(&["run", &scenario]).exited(0).says("passed  broke_votes: raft-core does not break Votes\n");
+    wavetank(&["run", &scenario]).exited(0).says("passed  broke_votes: raft-core does not violate Votes\n");
 }
 
 #[test]
@@ -641,7 +647,7 @@ fn two_runs_are_the_same_up_to_where_they_differ() {
     wavetank(&["diff", scenario, scenario]).exited(0).says("no difference");
     wavetank(&["diff", scenario, "--with", "raft-core"])
         .exited(2)
-        .complains("name the implementation that goes wrong");
+        .complains("pass the failing implementation");
 
     let before = std::env::temp_dir().join(format!("wavetank-diff-{}", std::process::id()));
     fs::write(&before, wavetank(&["replay", "3", "--trace", "--json"]).stdout).expect("there is room");

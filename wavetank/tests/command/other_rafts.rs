@@ -13,7 +13,7 @@ fn another_implementation_makes_another_run() {
 fn a_saved_run_of_another_implementation_proves_nothing() {
     let saved = path("of-the-core.ron");
     wavetank(&["replay", "5", "--save", &saved]).exited(0);
-    wavetank(&["replay", &saved, "--implementation", "raft-rs"]).exited(3).says("cannot be done any more");
+    wavetank(&["replay", &saved, "--implementation", "raft-rs"]).exited(3).says("can no longer be replayed");
 }
 
 #[test]

@@ -65,7 +65,7 @@ fn drawn(name: &str, history: &str) -> (String, String) {
 fn the_page_of_a_history_says_what_is_wrong_and_can_be_walked_through() {
     let browser = browser();
     let (page, told) = drawn("history", &history(12));
-    let reason = "lient 2 read the old value `<an old value of more than thirty-six letters>` from x, after `put x=2` had been answered.";
+    let reason = "lient 2 read the old value `<an old value of more than thirty-six letters>` from x after `put x=2` had completed.";
     assert!(told.contains(reason), "{told}");
     let script = concat!(include_str!("pages/contrast.js"), include_str!("pages/history.js"));
     for sight in SIGHTS {

@@ -24,25 +24,25 @@ fn a_file_starts_nothing_but_a_program_below_the_current_folder() {
     sandbox.write_executable("tool", "#!/bin/sh\nexec \"$@\"\n");
     sandbox.write(".history", "touch marked\n");
     for (program, reason) in [
-        ("touch ./marked", "below the current folder"),
-        ("rm ./own", "below the current folder"),
-        ("./own; touch marked", "it needs a shell"),
-        ("./own $(touch marked)", "it needs a shell"),
-        ("./own > marked", "it needs a shell"),
-        ("LOG=1 ./own", "it needs a shell"),
-        ("cd . && ./own", "it needs a shell"),
-        ("sh -c 'touch marked' ./own", "an interpreter no switch"),
-        ("./sh -c 'touch marked'", "an interpreter no switch"),
-        ("python3 -u ./own", "an interpreter no switch"),
-        ("deno run --allow-all ./own", "an interpreter no switch"),
-        ("java -jar ./.history", "only a script"),
-        ("sh ./bug.ron", "only a script"),
-        ("./bug.ron", "does not start itself"),
-        ("../sandbox-outside/other.sh", "below the current folder"),
-        ("sh ../sandbox-outside/other.sh", "below the current folder"),
-        ("./link", "below the current folder"),
-        ("./tool touch marked", "only switches"),
-        ("sh ./.history", "only a script"),
+        ("touch ./marked", "inside the current folder"),
+        ("rm ./own", "inside the current folder"),
+        ("./own; touch marked", "need a shell"),
+        ("./own $(touch marked)", "need a shell"),
+        ("./own > marked", "need a shell"),
+        ("LOG=1 ./own", "need a shell"),
+        ("cd . && ./own", "need a shell"),
+        ("sh -c 'touch marked' ./own", "may not pass flags to an interpreter"),
+        ("./sh -c 'touch marked'", "may not pass flags to an interpreter"),
+        ("python3 -u ./own", "may not pass flags to an interpreter"),
+        ("deno run --allow-all ./own", "may not pass flags to an interpreter"),
+        ("java -jar ./.history", "only run scripts"),
+        ("sh ./bug.ron", "only run scripts"),
+        ("./bug.ron", "may not execute itself"),
+        ("../sandbox-outside/other.sh", "inside the current folder"),
+        ("sh ../sandbox-outside/other.sh", "inside the current folder"),
+        ("./link", "inside the current folder"),
+        ("./tool touch marked", "only pass flags"),
+        ("sh ./.history", "only run scripts"),
     ] {
         sandbox.write("bug.ron", &naming(program));
         let told = sandbox.wavetank(&["run", "bug.ron"]).exited(2);
@@ -60,7 +60,10 @@ fn a_file_that_a_pattern_has_named_is_not_started() {
         sandbox.write_executable(name, "touch marked\n");
     }
     sandbox.wavetank(&["run", "report/bug.ron", "report/repeat.sh"]).exited(2);
-    sandbox.wavetank(&["replay", "report/bug.ron", "report/second.ron"]).exited(2).complains("is no program");
+    sandbox
+        .wavetank(&["replay", "report/bug.ron", "report/second.ron"])
+        .exited(2)
+        .complains("is not an executable");
     assert!(!sandbox.0.join("marked").exists());
 }
 
@@ -97,22 +100,22 @@ fn a_file_starts_its_program_and_says_so() {
         sandbox.write("bug.ron", &naming(program));
         let told = sandbox.wavetank(&["run", "bug.ron"]).exited(0);
         told.complains(&format!("bug.ron starts {program}\n"))
-            .says(&format!("1 scenario of {program}: 1 passed"));
+            .says(&format!("1 scenario on {program}: 1 passed"));
     }
     sandbox.write("old.ron", &format!("// Found in ./wrapper, which it breaks.\n{PASSES}"));
-    sandbox.wavetank(&["run", "old.ron"]).exited(0).says("1 scenario of ./wrapper");
+    sandbox.wavetank(&["run", "old.ron"]).exited(0).says("1 scenario on ./wrapper");
 }
 
 /// The next day, nobody remembers in which program a scenario was found.
 #[test]
 fn a_scenario_is_played_on_the_implementation_that_it_names() {
     let missing = file("of_a_file.ron", &naming("./not-there"));
-    wavetank(&["run", &missing]).exited(2).complains("./not-there cannot be started");
+    wavetank(&["run", &missing]).exited(2).complains("cannot start ./not-there");
     wavetank(&["run", &missing, "--implementation", "raft-core"]).exited(0);
     wavetank(&["replay", &file("of_another.ron", &naming("tides"))])
         .exited(2)
         .complains("tides")
-        .complains("name another one with --implementation");
+        .complains("select a different implementation with --implementation");
 }
 
 #[test]
@@ -120,7 +123,7 @@ fn a_scenario_of_an_earlier_version_is_played_whatever_its_comment_names() {
     for name in ["tides", "./not-there", "touch ./marked", "raft-core, ./not-there"] {
         let old =
             file("of_an_earlier_version.ron", &format!("// Found in {name}, which it breaks.\n{PASSES}"));
-        wavetank(&["run", &old]).exited(0).says("1 scenario of raft-core: 1 passed");
+        wavetank(&["run", &old]).exited(0).says("1 scenario on raft-core: 1 passed");
     }
 }
 
@@ -181,16 +184,16 @@ fn a_program_that_is_named_wrongly_gets_a_hint_that_works() {
             "3 --implementation 'python3 ./raft.py'\n",
         ),
         (&["exam", "./ready", "--fast"], "wavetank exam './ready --fast'\n"),
-        (&["exam", "python3 raft.py"], "a program is named with a `/`: 'python3 ./raft.py'\n"),
+        (&["exam", "python3 raft.py"], "an executable must contain a `/`: 'python3 ./raft.py'\n"),
         (&["explore", "--implementation", "python3 raft.py"], "a `/`: 'python3 ./raft.py'\n"),
         (&["exam", "LOG=1 python3 raft.py"], "a `/`: 'LOG=1 python3 ./raft.py'\n"),
         (&["exam", "cd . && python3 raft.py"], "a `/`: 'cd ./. && python3 raft.py'\n"),
         (&["exam", "go run ."], "a `/`: 'go run ./'\n"),
         (&["exam", "python3 -m tides"], "/python3 -m tides'\n"),
         (&["exam", "raft.py"], "a `/`: 'python3 ./raft.py'\n"),
-        (&["exam", "./raft.py"], "name its interpreter too: 'python3 ./raft.py'\n"),
+        (&["exam", "./raft.py"], "interpreter in the command: 'python3 ./raft.py'\n"),
         (&["exam", "./wrapper"], "chmod +x ./wrapper\n"),
-        (&["exam", "./README.md"], "it is a text without `#!`. Name a program"),
+        (&["exam", "./README.md"], "a text file without a `#!` line. Pass an executable"),
         (&["explore", "./ready", "--seed-count", "5"], "a similar argument exists: '--seeds'"),
     ] {
         sandbox.wavetank(words).exited(2).complains(hint);
@@ -198,7 +201,7 @@ fn a_program_that_is_named_wrongly_gets_a_hint_that_works() {
     // These mistakes are other ones.
     for words in [["--until", "soon"], ["--only", "tides"], ["--untill", "5s"]] {
         let told = sandbox.wavetank(&[&["exam", "./ready"], &words[..]].concat()).exited(2);
-        assert!(!told.stderr.contains("in quotes"), "{told:?}");
+        assert!(!told.stderr.contains("as a single argument"), "{told:?}");
     }
 }
 
@@ -219,14 +222,14 @@ fn a_program_that_does_not_flush_is_asked_to() {
     let sandbox = Sandbox::with_python("flush");
     let program = sandbox.raft("raft.py", &[(", flush=True", "")]);
     let mut exam = sandbox.command(&["exam", &program]);
-    told(exam.env("WAVETANK_ANSWER_SECONDS", "1")).exited(2).complains("does it flush its standard output");
+    told(exam.env("WAVETANK_ANSWER_SECONDS", "1")).exited(2).complains("make sure to flush standard output");
 }
 
 #[test]
 fn an_answer_without_end_is_refused() {
     let sandbox = Sandbox::new("endless-line");
     let told = sandbox.wavetank(&["replay", "3", "cat /dev/zero", "--json"]).exited(1);
-    told.says("its answer is longer than 64 MiB");
+    told.says("the answer is longer than 64 MiB");
 }
 
 #[test]
@@ -243,9 +246,7 @@ fn a_crash_is_shown_with_its_callers_or_else_with_both_ends_of_its_last_words() 
         sandbox.wavetank(&["run", "leads.ron", &program]).exited(1)
     };
     let told = crash_with("at wave (sea.js:4:2)");
-    told.says(
-        "(exit status: 1): TypeError: no tide\n  it crashed at: wave (sea.js:4:2)\n  called from: wave",
-    );
+    told.says("(exit status: 1): TypeError: no tide\n  crashed at: wave (sea.js:4:2)\n  called from: wave");
     assert!(!told.stdout.contains("a log"), "{told:?}");
     crash_with("no frame").says("bytes are left out here").says("the last line");
 }
@@ -263,7 +264,7 @@ fn diff_goes_past_what_correct_rafts_do_differently() {
     );
     diff(&sandbox.raft("right.py", &[]))
         .exited(0)
-        .says("both run with `pre_vote: false`")
+        .says("both runs use `pre_vote: false`")
         .says("no difference");
     sandbox.write("bug.ron", TWO_CANDIDATES);
     let told = diff(&sandbox.raft("wrong.py", &[VOTES_TWICE])).exited(1);
@@ -299,5 +300,5 @@ fn diff_shows_another_verdict_and_the_lines_that_differ() {
          script: [elect(server: n1, by: [n3]), settle_among([n1, n3])], then: [elect(server: n2)])",
     );
     let told = diff(&sandbox.raft("ignores_logs.py", &[(" and up_to_date:", ":")])).exited(1);
-    told.says("lines that are the same in both)").says("RequestVoteReply t2 granted true");
+    told.says("identical lines omitted)").says("RequestVoteReply t2 granted true");
 }

@@ -54,7 +54,7 @@ fn a_report_has_no_setting_and_no_order_that_the_program_ignores() {
     let program = sandbox.raft("raft.py", &[VOTES_TWICE, (READS, &refuses), (ANSWERS, &answers)]);
     let exam = ["exam", &program, "--only", "second-vote-in-a-term"];
     let told = sandbox.wavetank(&exam).exited(1);
-    told.says("\nsteps to reproduce, in a cluster (voters: 5):\n");
+    told.says("\nsteps to reproduce, with cluster settings (voters: 5):\n");
     assert!(!told.stdout.contains("no orders"), "{told:?}");
     sandbox.wavetank(&[&exam[..], &["--trace"]].concat()).exited(1).says("n1 refuses: no orders");
 
@@ -78,7 +78,7 @@ fn a_check_of_the_program_is_reported_in_its_own_words() {
             .exited(1)
     };
     let told = failing("Tide");
-    told.says("\nFAILED  Tide, in the question no-write\n")
+    told.says("\nFAILED  Tide in question no-write\n")
         .says(": the tide is high\ninvariant: it stays low.\n")
         .says("state before: ");
     told.says("\nin your code: n1 is server 1, n2 is 2, n3 is 0; tide: self.commit\n");
@@ -99,7 +99,7 @@ fn a_refused_write_that_was_read_shows_its_refusal() {
         get(client: c2, to: n1, key: "x"), settle, expect(not(waiting(c2)))"#;
     sandbox.write("read.ron", &format!("Scenario(story: \"s\", cluster: (clients: 2), script: [{script}])"));
     let told = sandbox.wavetank(&["run", "read.ron", "--implementation", &program]).exited(1);
-    told.says("c1 #1 asked `put x=1` and was refused, but it seems to have taken effect");
+    told.says("c1 #1 sent `put x=1` and was refused, but it seems to have taken effect");
 }
 
 #[test]
@@ -122,13 +122,13 @@ fn a_missing_subcommand_or_option_gets_the_command_that_was_meant() {
 #[test]
 fn an_unknown_option_question_or_path_gets_a_tip() {
     for (words, tip) in [
-        (&["exam", "--sedes", "3"][..], "tip: `--seeds` is an option of `explore`; `exam --help` lists"),
-        (&["run", "--sedes", "3"], "tip: `--seeds` is an option of `explore`; `run --help` lists"),
+        (&["exam", "--sedes", "3"][..], "tip: `--seeds` is an option of `explore`; see `exam --help`"),
+        (&["run", "--sedes", "3"], "tip: `--seeds` is an option of `explore`; see `run --help`"),
         (&["explore", "--sedes", "3"], "tip: a similar argument exists: '--seeds'"),
-        (&["exam", "--harbour"], "tip: `exam --help` lists the options"),
-        (&["exam", "--only", "tides"], "this lists all: wavetank exam --until 0 --json\n"),
+        (&["exam", "--harbour"], "tip: see `exam --help` for the options"),
+        (&["exam", "--only", "tides"], "To list all questions: wavetank exam --until 0 --json\n"),
         (&["exam", "--only", "no-writ"], "tip: a similar value exists: 'no-write'"),
-        (&["exam", "./no-lab"], "there is no file or folder ./no-lab\nhint: name a program, or a folder"),
+        (&["exam", "./no-lab"], "no such file or folder: ./no-lab\nhint: pass an executable, or a folder"),
     ] {
         let told = wavetank(words).exited(2);
         told.complains(tip);

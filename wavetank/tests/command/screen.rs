@@ -1,8 +1,7 @@
-//! What is printed about a failure fits on one screen.
+//! What is printed about a failure fits the width of a terminal.
 
 use super::sandbox::{READS, Sandbox};
 
-const LINES: usize = 30;
 const COLUMNS: usize = 100;
 
 /// A Raft that crashes with a long message when one of the conditions holds.
@@ -18,15 +17,16 @@ fn is_narrow(line: &str) -> bool {
 
 #[test]
 #[ignore = "needs python3"]
-fn shrink_has_room_for_its_closing_lines() {
+fn a_long_shrink_report_is_narrow_and_ends_with_its_command() {
     let sandbox = Sandbox::with_python("screen-of-shrink");
     let program = crashing(&sandbox, &["any(len(server.log) > 30 for server in servers.values())"]);
     let writes = r#"put(to: n1, key: "x", value: "1"), settle, "#.repeat(31);
     let script = format!("[campaign(n1), settle, {writes}]");
     sandbox.write("long.ron", &format!(r#"Scenario(story: "s", breaks: Panic, script: {script})"#));
     let told = sandbox.wavetank(&["shrink", "long.ron", &program, "--runs", "1"]).exited(1);
-    told.says("this still has 60 steps").says(" other steps)");
-    assert!(told.stdout.lines().count() <= LINES && told.stdout.lines().all(is_narrow), "{told:?}");
+    told.says("the run still has 60 steps");
+    assert!(told.stdout.ends_with("\nto reproduce: wavetank run found/panic-long.ron --trace\n"), "{told:?}");
+    assert!(told.stdout.lines().all(is_narrow), "{told:?}");
 }
 
 #[test]

@@ -17,7 +17,7 @@ fn the_result_says_how_many_states_there_are() {
     assert!(results[0]["verdict"] == "pass" && results[0]["kinds"]["campaign"].as_u64() > Some(0));
     assert!(10 < results[0]["states"].as_u64().expect("a number"));
     assert_eq!(results[0]["states"], results[1]["states"]);
-    let states = format!("every run of this scope passes: {} states", results[0]["states"]);
+    let states = format!("every run in this scope passed: {} states", results[0]["states"]);
     wavetank(&["exhaust", &scope]).exited(0).says(&states);
 }
 
@@ -48,11 +48,11 @@ fn a_killed_search_goes_on_where_it_was() {
     assert_eq!(result(), whole, "a search that was complete");
 
     let other = scope("kept-other.ron", "campaign(n1)", "campaign: 1");
-    search(&other).exited(2).complains("this is the search of another scope");
+    search(&other).exited(2).complains("the saved search is for a different or modified scope");
     write(&[lines[0], lines[2]].concat());
     search(&scope_file).exited(2).complains("a line is missing");
     write(&text.replace("\"build\":\"", "\"build\":\"0"));
-    search(&scope_file).exited(2).complains("may behave differently");
+    search(&scope_file).exited(2).complains("its behavior may differ");
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn a_scope_whose_program_is_gone_is_still_a_scope() {
     let named = fs::read_to_string(&scope)
         .expect("it is there")
         .replace("cluster:", "implementation: \"./gone\", cluster:");
-    wavetank(&["exhaust", &file("gone.ron", &named)]).exited(2).complains("./gone cannot be started");
+    wavetank(&["exhaust", &file("gone.ron", &named)]).exited(2).complains("cannot start ./gone");
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn a_script_that_fails_is_told_as_when_it_is_run() {
     let scope = scope("wrong-leader.ron", "campaign(n1), settle, expect(leader(n2))", "campaign: 1");
     let shown = "^^^^^^^^^^^^^^^^^^ the leader is n1\n";
     wavetank(&["run", &scope]).exited(1).says(shown);
-    wavetank(&["exhaust", &scope]).exited(1).says(shown).says("before the search begins");
+    wavetank(&["exhaust", &scope]).exited(1).says(shown).says("before the search could start");
     let told = wavetank(&["exhaust", &scope, "--json"]).exited(1).last_json();
     assert_eq!((&told["verdict"], &told["violation"]["check"]), (&"fail".into(), &"Expectation".into()));
 }
@@ -86,8 +86,8 @@ fn a_file_of_another_kind_is_told_what_a_scope_is() {
     let page = file("no-scope.md", "# A page\n");
     wavetank(&["exhaust", &page])
         .exited(2)
-        .complains("does not say what may happen")
-        .complains("a part such as `may:");
+        .complains("has no `may` section")
+        .complains("a section such as `may:");
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn all_scopes_of_a_folder_are_searched() {
     let folder = path("scopes-and-others");
     fs::create_dir_all(&folder).expect("it can be made");
     file("scopes-and-others/a-scenario.ron", PASSES);
-    wavetank(&["exhaust", &folder]).exited(2).complains("does not say what may happen");
+    wavetank(&["exhaust", &folder]).exited(2).complains("has no `may` section");
     for (name, may) in [("one", "campaign: 1"), ("two", "campaign: 2")] {
         scope(&format!("scopes-and-others/{name}.ron"), "", may);
     }

@@ -74,6 +74,6 @@ fn a_long_report_says_so_first() {
     let program = sandbox.raft("raft.py", &[VOTES_TWICE]);
     let told = sandbox.wavetank(&["shrink", "6", &program, "--runs", "1"]).exited(1);
     let lines = told.stdout.lines().collect::<Vec<_>>();
-    assert!(lines[1].starts_with("this still has "), "{told:?}");
+    assert!(lines[1].starts_with("the run still has "), "{told:?}");
     assert!(lines[2].starts_with("  wavetank shrink found/monotonic-6.ron "), "{told:?}");
 }

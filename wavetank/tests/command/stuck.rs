@@ -40,14 +40,30 @@ fn each_part_of_an_election_is_named() {
     let sandbox = Sandbox::with_python("stuck-election");
     let cases = [
         // This cluster has no event at all while the step waits.
-        ((RANDOM_TIMEOUT, "10**9"), "no-election", "grants no vote, and does not campaign"),
-        ((RANDOM_TIMEOUT, "self.election_ticks"), "election-timeout-not-random", "campaign at the same time"),
-        (("for peer in self.peers:\n", "for peer in []:\n"), "no-election", "never asks the voter"),
-        (("self.answer_vote_request(sender, message)", "pass"), "no-election", "answers no RequestVote"),
-        ((" and up_to_date:", " and False:"), "no-election", "although it has not voted in them"),
-        (("        self.vote = None\n", ""), "vote-kept-in-a-later-term", "which is no candidate of"),
-        ((">= self.majority", "> len(self.voters)"), "no-election", "although it has the votes of n1 n2 n3"),
-        (("for peer in peers:", "for peer in []:"), "no-write", "a leader sends heartbeats more often"),
+        ((RANDOM_TIMEOUT, "10**9"), "no-election", "grants no votes, but does not campaign"),
+        (
+            (RANDOM_TIMEOUT, "self.election_ticks"),
+            "election-timeout-not-random",
+            "start elections at the same time",
+        ),
+        (
+            ("for peer in self.peers:\n", "for peer in []:\n"),
+            "no-election",
+            "never requests a vote from voter",
+        ),
+        (
+            ("self.answer_vote_request(sender, message)", "pass"),
+            "no-election",
+            "never replies to RequestVote",
+        ),
+        ((" and up_to_date:", " and False:"), "no-election", "although it has not voted in those terms"),
+        (("        self.vote = None\n", ""), "vote-kept-in-a-later-term", "which did not campaign in"),
+        ((">= self.majority", "> len(self.voters)"), "no-election", "although it has votes from n1 n2 n3"),
+        (
+            ("for peer in peers:", "for peer in []:"),
+            "no-write",
+            "a leader sends heartbeats before its followers",
+        ),
     ];
     assert_found(&sandbox, &cases, |bug| sandbox.raft("raft.py", &[bug]));
 }
@@ -59,12 +75,16 @@ fn each_part_of_a_write_is_named() {
     let acknowledges = r#"self.send(leader, "AppendEntriesReply", success=True, holds=same_up_to)"#;
     let adopts_commit = r#"min(request["commit"], same_up_to)"#;
     let cases = [
-        ((r#"if self.role != "leader":"#, "if command:"), "no-write", "refuses `#1 put x=1` of c1"),
-        ((r#"self.propose(event["propose"])"#, "pass"), "no-write", "does not answer `#1 put x=1` of c1"),
-        (("entries=self.log[previous + 1:]", "entries=[]"), "no-write", "and gets answers, but the log of"),
-        ((acknowledges, "pass"), "no-write", "answers no AppendEntries of its leader"),
+        ((r#"if self.role != "leader":"#, "if command:"), "no-write", "rejects `#1 put x=1` from c1"),
+        ((r#"self.propose(event["propose"])"#, "pass"), "no-write", "does not reply to `#1 put x=1` from c1"),
+        (
+            ("entries=self.log[previous + 1:]", "entries=[]"),
+            "no-write",
+            "and receives replies, but n1's log is stuck",
+        ),
+        ((acknowledges, "pass"), "no-write", "never replies to AppendEntries from its leader"),
         (NEVER_COMMITS, "no-write", "does not commit 1@1, although it is durable on n1 n2 n3"),
-        ((adopts_commit, "0"), "commit-index-not-passed-on", "the commit index of n2 stays at 0"),
+        ((adopts_commit, "0"), "commit-index-not-passed-on", "n2's commit index is stuck at 0"),
     ];
     assert_found(&sandbox, &cases, |bug| sandbox.raft("raft.py", &[bug]));
 }
@@ -83,9 +103,13 @@ fn snapshots_members_and_transfers_are_named() {
         (
             ("&& upToDate &&", "&& upToDate && !this.members.learners.includes(this.id) &&"),
             "learner-refuses-its-vote",
-            "without consulting its own configuration",
+            "regardless of its own configuration",
         ),
-        (("this.expireTransfer(ticks);", ""), "handover-never-given-up", "a leader abandons a transfer"),
+        (
+            ("this.expireTransfer(ticks);", ""),
+            "handover-never-given-up",
+            "a leader aborts a leadership transfer",
+        ),
     ];
     assert_found(&sandbox, &cases, |bug| {
         sandbox
@@ -101,7 +125,7 @@ fn a_random_run_that_does_not_recover_names_the_rule() {
     let program = sandbox.raft("raft.py", &[NEVER_COMMITS]);
     let told = sandbox.wavetank(&["explore", &program, "--seeds", "1", "--shrink", "0"]).exited(1);
     told.says("violates Liveness").says(HEADING);
-    assert!(told.unwrapped().contains("a leader commits an entry of its term"), "{}", told.stdout);
+    assert!(told.unwrapped().contains("a leader commits an entry from its own term"), "{}", told.stdout);
 }
 
 /// The stall that the report would name after these steps, of which the last must fail.

@@ -18,7 +18,7 @@ fn runs_are_compared_in_steps_logs_and_values() {
     };
     let (one, two) = (write("1"), write("2"));
     wavetank(&["diff", &one, &two]).exited(1).says("the step\n  put(key: \"x\", value: \"1\")");
-    wavetank(&["diff", &one, &one]).exited(0).says("no difference").says("committed entries");
+    wavetank(&["diff", &one, &one]).exited(0).says("no difference").says("commits");
 
     // The same steps, as they are told of two implementations that do not write the same.
     let trace = wavetank(&["run", &one, "--trace", "--json"]).exited(0).stdout;
@@ -37,12 +37,15 @@ fn a_scenario_is_written_for_a_bug_report_and_as_tests() {
     let written = scenario("written.ron", "put(key: \"x\", value: \"1\"), crash(n3)");
     let schedule = |form| wavetank(&["schedule", &written, "--as", form]).exited(0);
     schedule("sentences")
-        .says("1. n1 is told to campaign.\n2. All messages arrive, and all answers. n1 leads term 1.")
-        .says("n1 gets the command \"put x=1\"");
+        .says(
+            "1. n1 is told to campaign.\n2. All messages and their replies are delivered. \
+               n1 is the leader in term 1.",
+        )
+        .says("n1 receives the command \"put x=1\"");
     schedule("etcd-raft").says("\npropose 1 put_x_1\n----\nok\n").says("# n3 crashes.");
     schedule("raft-rs").says("#[test]\nfn scenario_written() {").says("    cluster.stop(3);\n");
     let paused = scenario("paused.ron", "pause(n3)");
-    wavetank(&["export", &paused, "--as", "etcd-raft"]).exited(3).complains("cannot do this: n3 pauses");
+    wavetank(&["export", &paused, "--as", "etcd-raft"]).exited(3).complains("cannot express this: n3 pauses");
     let saved = path("written-saved.ron");
     wavetank(&["replay", "3", "--save", &saved]).exited(0);
     wavetank(&["schedule", &saved]).exited(2).complains("is a saved run");
@@ -56,7 +59,7 @@ fn a_history_of_clients_is_no_run() {
         for runs in [[file, "3"], ["3", file]] {
             wavetank(&["diff", runs[0], runs[1]])
                 .exited(2)
-                .complains("holds no run")
+                .complains("does not contain a run")
                 .complains("`wavetank check FILE`");
         }
     }
@@ -68,17 +71,17 @@ fn with_json_a_mistake_is_a_line_on_standard_output() {
     let empty = path("no-scenarios");
     fs::create_dir_all(&empty).expect("a folder can be made");
     let cases: &[(&[&str], &str)] = &[
-        (&["replay", "17x"], "`17x` is neither a seed nor a file"),
+        (&["replay", "17x"], "`17x` is neither a seed nor an existing file"),
         (&["replay", &broken], "broken-run.ron:3:"),
-        (&["shrink", "17x"], "`17x` is neither a seed nor a file"),
-        (&["explain", "17x"], "`17x` is neither a seed nor a file"),
-        (&["diff", "17x", "3"], "`17x` is neither a seed nor a file"),
+        (&["shrink", "17x"], "`17x` is neither a seed nor an existing file"),
+        (&["explain", "17x"], "`17x` is neither a seed nor an existing file"),
+        (&["diff", "17x", "3"], "`17x` is neither a seed nor an existing file"),
         (&["merge", "nowhere"], "cannot read nowhere"),
-        (&["merge", &empty], "no exploration was written to this folder"),
+        (&["merge", &empty], "no exploration results in this folder"),
         (&["explore", "--seed", "5"], "replay 5"),
-        (&["explore", "--seeds", "2", "--shard", "1/3"], "2 seeds do not make 3 shards"),
-        (&["run", &empty], "there is no scenario in "),
-        (&["check", "a", "b", "--html", "page.html"], "a page shows one history"),
+        (&["explore", "--seeds", "2", "--shard", "1/3"], "cannot split 2 seeds into 3 shards"),
+        (&["run", &empty], "no scenarios found in "),
+        (&["check", "a", "b", "--html", "page.html"], "--html supports only one history"),
         (&["explore", "--seeds", "none"], "invalid value 'none' for '--seeds <N>'"),
         (&["replay"], "<SEED|FILE>"),
     ];
@@ -96,11 +99,11 @@ fn mistakes_of_the_system_are_told_in_plain_words() {
     let folder = file("no-folder", "");
     let below = format!("{folder}/below");
     for (arguments, words) in [
-        (["explore", "--output", &folder], "there is a file of this name, where a folder is needed"),
-        (["explore", "--output", &below], "a part of the path is a file, and no folder"),
-        (["merge", "--json", &folder], "a part of the path is a file, and no folder"),
-        (["replay", "1", &format!("--save={below}")], "a part of the path is a file, and no folder"),
-        (["replay", "1", &format!("--save={}", path(&"x".repeat(300)))], "no file can have this name"),
+        (["explore", "--output", &folder], "expected a directory, but a file with this name exists"),
+        (["explore", "--output", &below], "a component of the path is not a directory"),
+        (["merge", "--json", &folder], "a component of the path is not a directory"),
+        (["replay", "1", &format!("--save={below}")], "a component of the path is not a directory"),
+        (["replay", "1", &format!("--save={}", path(&"x".repeat(300)))], "invalid file name"),
     ] {
         let told = wavetank(&arguments).exited(2);
         told.complains(words);
@@ -115,7 +118,7 @@ fn a_server_that_is_to_join_needs_a_place() {
         ("change(learn: [n5])", "the cluster needs `spares: 2`"),
         (
             "crash(n4)",
-            "expected a server from n1 to n3; `voters`, `learners` and `spares` in `cluster` set how many",
+            "expected a server from n1 to n3; to add servers, set `voters`, `learners` or `spares` in `cluster`",
         ),
     ] {
         wavetank(&["run", &scenario("needs-a-place.ron", step)]).exited(2).complains(words);
@@ -130,13 +133,13 @@ fn a_program_that_is_wrong_from_the_start_is_told_of_at_once() {
     let greets = file("greets.py", &format!("print('listening on 7001', flush=True)\n{raft}"));
     let program = format!("python3 {greets}");
     let told = wavetank(&["shrink", "3", "--implementation", &program]).exited(1);
-    told.says("it answered: listening on 7001").says("there is nothing to shrink");
-    assert!(!told.stderr.contains("runs at most"), "{told:?}");
+    told.says("  answer: listening on 7001").says("nothing to shrink");
+    assert!(!told.stderr.contains(" of at most "), "{told:?}");
     let told =
         wavetank(&["explore", "--seeds", "1", "--threads", "1", "--implementation", &program]).exited(1);
     let (first, rest) = told.stdout.split_once('\n').expect("lines");
     assert!(first.starts_with("seed 0 fails: Panic"), "{told:?}");
-    assert!(rest.contains("    it answered: listening on 7001"), "{told:?}");
+    assert!(rest.contains("    answer: listening on 7001"), "{told:?}");
 }
 
 #[test]
@@ -144,6 +147,6 @@ fn the_time_in_which_failures_are_made_short_can_be_set() {
     for time in ["0", "5s", "1m30s"] {
         wavetank(&["explore", "--seeds", "1", "--shrink", time]).exited(0);
     }
-    wavetank(&["explore", "--shrink", "soon"]).exited(2).complains("expected a time, as in 5s");
+    wavetank(&["explore", "--shrink", "soon"]).exited(2).complains("expected a duration such as 5s");
     wavetank(&["explore", "--seeds", "1", "--until", "1h30m"]).exited(0);
 }

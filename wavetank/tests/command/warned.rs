@@ -27,7 +27,7 @@ fn every_subcommand_that_plays_a_run_gives_its_warnings() {
         assert!(lines[0]["warnings"][0]["rule"].is_string(), "{words:?}: {lines:?}");
     }
     let twice = sandbox.wavetank(&["run", "read.ron", "read.ron", "--implementation", &program]).exited(0);
-    twice.says("warning: read.ron of python3 ./raft.py breaks").says(", as does 1 other");
+    twice.says("warning: read.ron of python3 ./raft.py breaks").says(" (1 other run does too)");
 }
 
 /// The names of what is missing, in the last line of JSON.
@@ -66,13 +66,13 @@ fn explore_and_exam_warn_of_what_no_message_has_said() {
     let summary = sandbox.wavetank(&["exam", &no_holds, "--until", "0", "--json"]).exited(0).last_json();
     assert_eq!(missing(&summary), json!(["acknowledgement"]));
     for told in [explore(&no_holds, &[]), exam(&no_holds)] {
-        told.exited(0).says("warning: python3 ./no_holds.py commits, but").says("add `holds`");
+        told.exited(0).says("warning: python3 ./no_holds.py commits entries, but").says("add `holds`");
     }
 
     // No check can tell these votes from refusals, so the runs fail. The warning says why.
     let no_votes = sandbox.raft("no_votes.py", &[(", votes_for=candidate", "")]);
     for told in [explore(&no_votes, &[]), exam(&no_votes)] {
-        told.exited(1).says("which blinds ElectionQuorum").says("add `votes_for`");
+        told.exited(1).says("which limits these checks: ElectionQuorum").says("add `votes_for`");
     }
 }
 
@@ -109,5 +109,5 @@ fn a_passing_exam_prints_every_warning_in_full() {
     let source = super::examples::python(&[]).replace("holds", "upto").replace("AppendEntries", "Append");
     sandbox.write("raft.py", &source);
     let told = sandbox.wavetank(&["exam", "python3 ./raft.py", "--until", "0"]).exited(0);
-    told.says("add `holds`").says("name a leader's messages").says("`AppendEntriesReply`");
+    told.says("add `holds`").says("name the leader's messages").says("`AppendEntriesReply`");
 }

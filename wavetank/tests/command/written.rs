@@ -38,7 +38,7 @@ fn an_option_that_is_taken_for_a_switch_destroys_nothing() {
         "replay --history leads.ron 1",
     ] {
         let told = sandbox.wavetank(&line.split(' ').collect::<Vec<_>>()).exited(2);
-        told.complains("would be replaced by a ").complains("name a new file");
+        told.complains("refusing to overwrite ").complains("pass a new file");
         assert_eq!(contents(), before, "{line}");
     }
 }
@@ -65,7 +65,7 @@ fn two_options_cannot_write_one_file() {
     let sandbox = Sandbox::new("twice");
     for subcommand in ["replay", "shrink"] {
         let told = sandbox.wavetank(&[subcommand, "3", "--save", "both", "--html", "./both"]).exited(2);
-        told.complains("two options would write both");
+        told.complains("two options would both write to both");
         assert!(!sandbox.0.join("both").exists());
     }
     sandbox.wavetank(&["replay", "3", "--save", "/dev/null", "--html", "/dev/null"]).exited(0);
@@ -89,7 +89,7 @@ fn no_file_takes_the_place_of_what_it_is_made_from() {
     let (saved, history) = (path("own.ron"), path("own.jsonl"));
     wavetank(&["replay", "1", "--save", &saved, "--history", &history]).exited(0);
     let before = [&saved, &history].map(|path| fs::read(path).unwrap());
-    let refused = "would take the place of what it is made from";
+    let refused = "is an input and would be overwritten";
     let told = wavetank(&["replay", &saved, "--save", &saved]).exited(2);
     told.complains(refused);
     assert_eq!(told.stdout, "", "it was refused after the work");

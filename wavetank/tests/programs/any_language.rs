@@ -186,12 +186,12 @@ fn shrinking_shows_what_it_has_and_says_if_it_ends_early() {
     let mut slowly =
         slowly.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command is there");
     let mut progress = BufReader::new(slowly.stderr.take().expect("a pipe")).lines().map_while(Result::ok);
-    let is_shown = progress.any(|line| line.starts_with("the fewest steps so far"))
+    let is_shown = progress.any(|line| line.starts_with("best result so far"))
         && progress.any(|line| line.starts_with("  campaign(n"));
     assert!(runs("sh", &["-c", &format!("kill -s INT {}", slowly.id())]));
     let report = slowly.wait_with_output().expect("it ends");
     assert!(
-        is_shown && String::from_utf8_lossy(&report.stdout).contains("the search ended early"),
+        is_shown && String::from_utf8_lossy(&report.stdout).contains("shrinking stopped early"),
         "{report:?}"
     );
 }
@@ -297,12 +297,12 @@ fn a_program_that_does_not_answer_as_it_should_is_told_so() {
     let raft = examples::python(&[]);
     for (name, source, reason) in [
         ("ends.py", "import sys; sys.exit('I have had enough')", "I have had enough"),
-        ("greets.py", "while input(): print('Hello', flush=True)", "it answered: Hello"),
-        ("greets_once.py", &format!("print('Hello', flush=True)\n{raft}"), "it answered: Hello"),
+        ("greets.py", "while input(): print('Hello', flush=True)", "answer: Hello"),
+        ("greets_once.py", &format!("print('Hello', flush=True)\n{raft}"), "answer: Hello"),
         (
             "says_more.py",
             &examples::python(&[("flush=True)", "flush=True); print('debug', flush=True)")]),
-            "standard output is only for answers",
+            "standard output is reserved for answers",
         ),
         (
             "answers_stop.py",
@@ -310,12 +310,12 @@ fn a_program_that_does_not_answer_as_it_should_is_told_so() {
                 "continue",
                 "print('{\"role\":\"follower\",\"term\":0,\"commit\":0}', flush=True); continue",
             )]),
-            "it answers `stop`, which must get no answer",
+            "the program must not answer `stop`",
         ),
         (
             "commits.py",
             "while line := input():\n  if 'stop' not in line: print('{\"role\":\"follower\",\"term\":0,\"commit\":7}', flush=True)",
-            "its commit index is 7, but its log ends at index 0",
+            "the commit index is 7, but the log ends at index 0",
         ),
     ] {
         let verdict = verdict(&python(name, source), 0);
@@ -341,14 +341,14 @@ fn a_program_that_removes_a_committed_entry_has_a_bug_and_no_panic() {
 fn a_program_that_is_not_there_is_a_wrong_argument_and_no_failed_run() {
     for (program, reason) in [
         ("./nothing-here --fast", "cannot be started: no such file"),
-        ("sh ./nothing-here.sh", "cannot be started. It says:\n"),
+        ("sh ./nothing-here.sh", "cannot be started. It reported:\n"),
         ("./Cargo.toml", "cannot be started: permission denied"),
         (
             r#"sh -c 'read -r _; echo "{\"fail\":{\"check\":\"Start\",\"message\":\"no key\"}}"; cat' ./raft"#,
-            "cannot be started. It says:\nno key",
+            "cannot be started. It reported:\nno key",
         ),
         // It is there, and finds that something else is missing.
-        ("sh -c 'echo no module named tides >&2; exit 3' ./raft", "It says:\nno module named tides"),
+        ("sh -c 'echo no module named tides >&2; exit 3' ./raft", "It reported:\nno module named tides"),
     ] {
         let mut wavetank = Command::new(env!("CARGO_BIN_EXE_wavetank"));
         let output = wavetank.args(["explore", "--implementation", program]).output().unwrap();

@@ -210,7 +210,7 @@ fn a_leader_that_is_never_replaced_violates_liveness() {
         verdict => panic!("{verdict}"),
     };
     let stays = violation(adapter::<adapters::KeepsLeading>());
-    assert!(stays.contains("does not lead, although it was the target of a leadership transfer"), "{stays}");
+    assert!(stays.contains("the leadership transfer to n2 has not completed"), "{stays}");
     let sleeps = violation(adapter::<adapters::FallsAsleep>());
     assert!(sleeps.contains("there is no leader, although only"), "{sleeps}");
 }
@@ -249,8 +249,8 @@ fn a_run_that_never_ends_or_takes_all_memory_is_named() {
         panic!("it has ended: {:?}", hunt::run(&program, 7));
     }
     for (endless, variable, limit, words, code) in [
-        ("loop", "WAVETANK_EVENT_SECONDS", "1", "does not end", 1),
-        ("hoard", "WAVETANK_MEMORY_MIB", "200", "MiB of memory are in use", 3),
+        ("loop", "WAVETANK_EVENT_SECONDS", "1", "the run hangs", 1),
+        ("hoard", "WAVETANK_MEMORY_MIB", "200", "MiB, over the limit of 200 MiB", 3),
     ] {
         let mut program = Command::new(env::current_exe().expect("this is a program"));
         let itself = [
@@ -317,7 +317,7 @@ fn a_checker_of_histories_that_contradicts_itself_reports_no_violation() {
             Verdict::Pass => (),
             Verdict::Fail(violation) => panic!("{violation}"),
             Verdict::Inconclusive(reason) => {
-                assert!(reason.contains("the checker contradicted itself"), "{reason}");
+                assert!(reason.contains("the checker's two searches disagreed"), "{reason}");
                 contradictions += 1;
             }
         }

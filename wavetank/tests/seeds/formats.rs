@@ -17,7 +17,7 @@ use wavetank::{
 use wavetank_raft_core::RaftCore;
 
 /// What a version says that reads format 1 only.
-const UNREADABLE: &str = "has format 2, and this version reads 1 at most: start a newer version";
+const UNREADABLE: &str = "has format 2, but this version reads at most 1: start a newer version";
 
 /// The store as a version knows it that reads format 1 only.
 #[derive(Default)]
@@ -154,6 +154,6 @@ fn a_new_version_of_messages_is_written_when_all_members_read_it() {
     {
         let violation = violations(silent::<FirstVersion>(), new, upgrade, &restarts(0)).next();
         let violation = violation.expect("the second version is written");
-        assert!(violation.contains("the layout has version 238, and only 2 is known"), "{violation}");
+        assert!(violation.contains("unsupported layout version 238 (expected 2)"), "{violation}");
     }
 }

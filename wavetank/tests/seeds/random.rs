@@ -87,7 +87,7 @@ const ADAPTER: &[(&str, Proof)] = &[
     ("drain", EachRun),
     ("persisted", EachRun),
     ("applied", EachRun),
-    ("excuses_peer", Trace("refuses")),
+    ("excuses_peer", Trace("rejects a message from")),
     ("has_lost_entries", Unused("only after a mistake of an operator: see `designs/noticing.rs`")),
     ("install_snapshot", Branch(branches::INSTALLED)),
     ("may_install_snapshot", Branch(branches::INSTALLED)),

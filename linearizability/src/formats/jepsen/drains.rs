@@ -170,7 +170,7 @@ mod tests {
             ("0 :invoke :drain nil\n0 :ok :drain [1 2 3]\n", "linearizable"),
             ("0 :invoke :drain nil\n0 :ok :drain nil\n", "found queue empty while"),
             ("0 :invoke :drain nil\n0 :fail :drain nil\n", "linearizable"),
-            ("0 :invoke :drain nil\n0 :ok :drain [1 2]\n", "found queue empty while `3` was in it"),
+            ("0 :invoke :drain nil\n0 :ok :drain [1 2]\n", "found queue empty while it still contained `3`"),
             ("0 :invoke :drain nil\n0 :ok :drain [2 1 3]\n", "`2` from queue while `1` was ahead"),
             (
                 "0 :invoke :drain nil\n1 :invoke :drain nil\n1 :ok :drain [2]\n0 :ok :drain [1 3]\n",
@@ -187,7 +187,7 @@ mod tests {
             ),
             ("0 :invoke :drain [7 nil]\n0 :ok :drain [7 [1 2 3]]\n", "found `1` in 7"),
             ("0 :invoke :drain nil\n0 :ok :drain [7 [1]]\n", "line 8: expected the key"),
-            ("0 :ok :drain [1]\n", "line 7: expected the end of an operation"),
+            ("0 :ok :drain [1]\n", "line 7: expected this event to end an open operation"),
         ] {
             assert!(verdict(drains).contains(expected), "{drains}{}", verdict(drains));
         }

@@ -382,7 +382,9 @@ impl fmt::Display for What {
                 }?;
                 clock.map_or(Ok(()), |clock| write!(f, "{OWN_CLOCK}{clock})"))
             }
-            Self::Members { server, members } => write!(f, "{server} has the members {members}"),
+            Self::Members { server, members } => {
+                write!(f, "{server} has the members {members} according to its log")
+            }
             Self::Reached { server, branch } => write!(f, "{server} {}", branch.replace('_', " ")),
             Self::Logged { server, line } => write!(f, "{server} {line}"),
             Self::Durable { server, term, vote, base, last } => {

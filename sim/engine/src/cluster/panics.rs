@@ -189,6 +189,6 @@ mod tests {
     #[test]
     fn a_panic_that_the_hook_has_not_seen_keeps_its_words() {
         let panic = super::catch(|| resume_unwind(Box::new("no room"))).unwrap_err();
-        assert_eq!(panic.told_of("n1"), "no room (n1 panicked at an unknown place)");
+        assert_eq!(panic.told_of("n1"), "no room (n1 panicked at an unknown location)");
     }
 }

@@ -345,13 +345,13 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "among nothing")]
+    #[should_panic(expected = "has no options")]
     fn a_choice_needs_an_option() {
         Choices::new(Largest::default()).choose(SITE, 0);
     }
 
     #[test]
-    #[should_panic(expected = "choice 3 of 3 at EVENT_TIE 0 0")]
+    #[should_panic(expected = "choice 3 at EVENT_TIE 0 0 is not less than its bound, 3")]
     fn a_source_keeps_below_the_bound() {
         struct Bound;
         impl Source for Bound {

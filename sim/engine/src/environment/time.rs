@@ -331,7 +331,7 @@ mod tests {
         }
         assert_eq!(
             parse("5min").to_string(),
-            "`5min` needs a unit: one of `s`, `ms`, `us` and `ns`, right behind the number"
+            "`5min` needs a unit directly after the number: `s`, `ms`, `us` or `ns`"
         );
     }
 
@@ -356,7 +356,7 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "in the future")]
+    #[should_panic(expected = "`earlier` is later than `self`")]
     fn time_does_not_run_backwards() {
         let _ = Time(5) - Time(6);
     }

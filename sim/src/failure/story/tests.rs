@@ -50,7 +50,15 @@ fn message(to: u64, term: u64) -> What {
 }
 
 fn lines(violation: &Violation, trace: &[Event], most: usize) -> Vec<String> {
-    // A player puts each step before its heading.
+    super::lines(violation, &played(trace), most).into_iter().map(|line| line.text).collect()
+}
+
+fn report(violation: &Violation, trace: &[Event]) -> Vec<String> {
+    for_report(violation, &played(trace)).into_iter().map(|(_, line)| line.text).collect()
+}
+
+/// A player puts each step before its heading.
+fn played(trace: &[Event]) -> Vec<Event> {
     let with_step = |event: &Event| match &event.what {
         What::Step { words } => {
             let step = words.parse().unwrap_or(Step::Settle);
@@ -58,8 +66,7 @@ fn lines(violation: &Violation, trace: &[Event], most: usize) -> Vec<String> {
         }
         _ => vec![event.clone()],
     };
-    let trace = trace.iter().flat_map(with_step).collect::<Vec<_>>();
-    super::lines(violation, &trace, most).into_iter().map(|line| line.text).collect()
+    trace.iter().flat_map(with_step).collect()
 }
 
 fn violation(about: About) -> Violation {
@@ -111,7 +118,7 @@ fn lines_tell_steps_and_what_comes_of_them_and_what_a_server_has_lost() {
         "lose_power(n3, lost)",
         "    n3 loses power, 512 unsynced bytes lost",
         "restart(n3)",
-        "    n3 t3 follower, log to 0@0, and has lost that it was in t4, its vote for n2",
+        "    n3 t3 follower, log to 0@0, and has lost its term t4, its vote for n2",
     ];
     assert_eq!(lines(&violation, &trace, 20), told);
     // Without room for everything, the first steps stand without their consequences.
@@ -193,7 +200,7 @@ fn what_recover_does_is_told_and_who_leads_by_then() {
     let violation = Violation { check: "Liveness".to_owned(), ..violation(About::default()) };
     let told = lines(&violation, &trace, 20);
     assert_eq!(told[..4], ["crash(n2)", "recover", "    n2 restarts", "    n1 t4 candidate → leader"]);
-    assert_eq!(told[4..], ["    n1 → n2  AppendEntries t4 (the last of 25)"]);
+    assert_eq!(told[4..], ["    n1 → n2  AppendEntries t4 (last of 25)"]);
 }
 
 #[test]
@@ -205,20 +212,20 @@ fn what_a_cluster_repeats_is_one_line_and_silence_is_told() {
     let violation = Violation { check: "Liveness".to_owned(), ..violation(about) };
     let told = [
         "recover",
-        "    n1 → n3  AppendEntries t699 (the last of 698)",
-        "    n1 sends nothing but AppendEntries to n3",
+        "    n1 → n3  AppendEntries t699 (last of 698)",
+        "    n1 sends only AppendEntries to n3",
         "    n3 sends nothing to n1",
     ];
     assert_eq!(lines(&violation, &trace, 20), told);
 }
 
 #[test]
-fn equal_steps_are_joined_where_room_is_short() {
+fn the_earliest_lines_are_omitted_where_room_is_short() {
     let steps = ["settle", "settle", "settle", "campaign(n1)", "settle"];
     let trace = steps.map(|words| event(1, What::Step { words: words.to_owned() }));
     let violation = violation(About::default());
     assert_eq!(lines(&violation, &trace, 5), steps);
-    assert_eq!(lines(&violation, &trace, 4), ["settle, 3 times", "campaign(n1)", "settle"]);
+    assert_eq!(lines(&violation, &trace, 4), ["(2 lines omitted)", "settle", "campaign(n1)", "settle"]);
 }
 
 #[test]
@@ -233,7 +240,7 @@ fn an_answer_stands_where_it_was_sent() {
     let trace =
         [event(1, message(3, 4)), event(2, message(3, 4)), Event { cause: Some(1), ..event(3, reply) }];
     let told = lines(&violation(About::default()), &trace, 20);
-    assert_eq!(told[1], "    n3 answers c1: #1 written", "{told:?}");
+    assert_eq!(told[1], "    n3 replies to c1: #1 written", "{told:?}");
     assert_eq!(told.len(), 4, "{told:?}");
 }
 
@@ -270,16 +277,18 @@ fn what_happened_to_an_entry_is_told_however_long_ago() {
     ];
     let whats = early.into_iter().chain(noise(3, 40)).chain([found()]);
     let trace = (1..).zip(whats).map(|(number, what)| event(number, what)).collect::<Vec<_>>();
-    let told = lines(&violation(About::default().servers([server(3)]).indexes([LogIndex(2)])), &trace, 12);
+    let told = report(&violation(About::default().servers([server(3)]).indexes([LogIndex(2)])), &trace);
     let beginning = [
         "put(to: n1)",
         "    n1 appends 1@2 \"put x=1\"",
-        "    n3 takes 1@1 to 1@2",
+        "    n3 adds 1@1 to 1@2",
         "crash(n1)",
-        "    n3 removes its entry 2, and takes 2@2",
+        "    n3 removes entry 2, and adds 2@2",
     ];
     assert_eq!(told[..5], beginning, "{told:#?}");
-    assert!(told.len() <= 12 && told[5].ends_with("other steps)"), "{told:#?}");
+    // All 40 steps are shown, but the earliest messages, which are more recent than the entry, are not.
+    assert_eq!(told[5..7], ["run_for(\"2s\")", "run_for(\"3s\")"], "{told:#?}");
+    assert_eq!(told.len(), 40 + EFFECTS, "{told:#?}");
 }
 
 #[test]
@@ -290,8 +299,7 @@ fn a_request_that_is_in_the_log_twice_is_named() {
         event(3, entries(2, 3, 2, &["\"c1 #1 put x=1\""], true)),
     ];
     let violation = Violation { check: "Linearizability".to_owned(), ..violation(About::default()) };
-    let twice =
-        ["    n2 appends 2@3 no-op", "    n2 appends 2@4 \"c1 #1 put x=1\" (the same request as 1@2)"];
+    let twice = ["    n2 appends 2@3 no-op", "    n2 appends 2@4 \"c1 #1 put x=1\" (same request as 1@2)"];
     assert_eq!(lines(&violation, &trace, 20)[1..], twice);
 }
 
@@ -315,10 +323,10 @@ fn a_message_that_is_older_than_it_seems_says_so() {
     let about = About { client: Some(ClientId(1)), ..About::default() }.servers([server(3)]);
     let told = [
         "    n1 → n3  AppendEntries t2",
-        "    n1 → n3 (once more)  AppendEntries t2",
-        "    n1 → n3 (an old message)  AppendEntries t1",
+        "    n1 → n3 (duplicate)  AppendEntries t2",
+        "    n1 → n3 (out of order)  AppendEntries t1",
         "    c1 → n3  #1 get x",
-        "    n1 → n3 (sent before c1 asked)  AppendEntries t3",
+        "    n1 → n3 (sent before c1's request)  AppendEntries t3",
     ];
     assert_eq!(lines(&violation(about), &trace, 20), told);
 }
@@ -335,7 +343,7 @@ fn a_message_that_arrives_before_its_server_has_started_says_so() {
 
     let later = (4..).zip(noise(3, 40).chain([found()])).map(|(number, what)| sent(number, what));
     let long = trace.into_iter().chain(later).collect::<Vec<_>>();
-    assert_eq!(lines(&violation, &long, 12)[0], told[0], "however long ago");
+    assert_eq!(report(&violation, &long)[0], told[0], "however long ago");
 }
 
 /// For each term from 2 up to `end`, a step and a message to this server.
@@ -357,12 +365,13 @@ fn a_failed_sync_and_the_halt_after_it_are_told_however_long_ago() {
         file: "log".to_owned(),
         words: words.to_owned(),
     };
-    let trace = long_ago([
+    let early = [
         step("settle"),
         file("failed_sync", "fails to sync log"),
         What::Halted { server: server(3), reason: "no disk".to_owned() },
-    ]);
-    let told = lines(&violation(About::default().servers([server(3)])), &trace, 12);
+    ];
+    let trace = long_ago(early.into_iter().chain(noise(3, 30)));
+    let told = report(&violation(About::default().servers([server(3)])), &trace);
     assert_eq!(told[..3], ["settle", "    n3 fails to sync log", "    n3 halts: no disk"], "{told:#?}");
 }
 
@@ -371,7 +380,7 @@ fn the_snapshots_that_hold_an_entry_are_told() {
     let reached = |id, branch| What::Reached { server: server(id), branch };
     let early = [step("settle"), reached(4, branches::TAKEN), reached(3, branches::INSTALLED)];
     let about = About::default().servers([server(3), server(4)]).indexes([LogIndex(2)]);
-    let told = lines(&violation(about), &long_ago(early.into_iter().chain(noise(3, 30))), 12);
+    let told = report(&violation(about), &long_ago(early.into_iter().chain(noise(3, 30))));
     assert_eq!(told[..3], ["settle", "    n4 snapshot taken", "    n3 snapshot installed"], "{told:#?}");
 }
 
@@ -379,7 +388,7 @@ fn the_snapshots_that_hold_an_entry_are_told() {
 fn a_wrong_reply_is_told_with_the_message_that_it_answers() {
     let mut violation = violation(About::default().servers([server(1), server(3)]));
     violation.add_sent("n3 → n1  AppendEntriesReply t1".to_owned());
-    let told = lines(&violation, &long_ago([step("settle"), message(3, 1)]), 6);
+    let told = report(&violation, &long_ago([step("settle"), message(3, 1)]));
     assert!(told.contains(&"    n1 → n3  AppendEntries t1".to_owned()), "{told:#?}");
 }
 
@@ -395,7 +404,7 @@ fn a_missing_quorum_is_told_with_the_replies_that_were_counted() {
     let trace = long_ago([step("settle"), reply].into_iter().chain(noise(3, 30)));
     let is_told = |check: &str| {
         let about = About::default().servers([server(3)]);
-        let told = lines(&Violation { check: check.to_owned(), ..violation(about) }, &trace, 8);
+        let told = report(&Violation { check: check.to_owned(), ..violation(about) }, &trace);
         told.contains(&"    n4 → n3  AppendEntriesReply t1".to_owned())
     };
     assert!(is_told(names::COMMIT_DURABILITY) && !is_told(names::LOG_MATCHING));
@@ -407,7 +416,7 @@ fn any_number_of_lines_can_be_asked_for() {
     let trace = (1..).zip(whats).map(|(number, what)| event(number, what)).collect::<Vec<_>>();
     let violation = violation(About::default().servers([server(3)]));
     assert_eq!(lines(&violation, &trace, usize::MAX).len(), trace.len());
-    assert_eq!(lines(&violation, &trace, 0), ["(19 steps are left out here)"]);
+    assert_eq!(lines(&violation, &trace, 0), ["(19 lines omitted)"]);
     for most in 1..12 {
         assert!((1..=most).contains(&lines(&violation, &trace, most).len()), "{most}");
     }

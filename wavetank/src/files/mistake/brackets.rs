@@ -71,8 +71,8 @@ mod tests {
             ("a(b[c], {d})", None),
             ("a(\"(\", \"\\\"[\", // {\n /* ( */ ü)", None),
             ("a(b", Some((1, "this `(` is never closed"))),
-            ("a(\n[b)", Some((3, "this `[` is still open at the `)` of line 2"))),
-            ("a(b))", Some((4, "there is no bracket that this `)` could close"))),
+            ("a(\n[b)", Some((3, "this `[` is still open at the `)` on line 2"))),
+            ("a(b))", Some((4, "this `)` has no matching opening bracket"))),
             ("a(\"b)", None),
             ("", None),
         ] {

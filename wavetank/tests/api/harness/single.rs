@@ -113,15 +113,15 @@ fn a_script_that_cannot_be_played_says_why() {
     let told = |script: &str| panic_of(|| core().play(script));
     assert_says(
         &told("campaign(n1), settle, expect(leader(n2))"),
-        &["this does not hold", "the leader is n1"],
+        &["expectation failed", "the leader is n1"],
     );
     assert_says(&told("campain(n1)"), &["did you mean `campaign`?"]);
-    assert_says(&told("heal"), &["this step cannot be taken"]);
+    assert_says(&told("heal"), &["this step cannot be executed"]);
     assert_says(&told("nowhere.ron"), &["cannot read nowhere.ron"]);
     assert_says(&panic_of(|| core().play([Step::Crash(Server::Number(0))])), &["expected 1 to 9"]);
-    assert_says(&panic_of(|| core().play_folder("src")), &["no file that ends with .ron"]);
+    assert_says(&panic_of(|| core().play_folder("src")), &["contains no .ron files"]);
     assert_says(&panic_of(|| core().cluster(10)), &["expected 1 to 9 voters"]);
-    assert_says(&panic_of(|| core().cluster(3).crash(4).leader()), &["there is no n4"]);
+    assert_says(&panic_of(|| core().cluster(3).crash(4).leader()), &["n4 does not exist"]);
 }
 
 #[test]

@@ -35,10 +35,14 @@ fn a_raft_that_hides_its_kinds_passes() {
 #[test]
 fn a_test_warns_of_what_no_message_has_said() {
     let told = printed_by("a_raft_that_hides_its_acknowledgements_passes");
-    assert_says(&told, &["warning: faulty commits, but", "blinds Promises, Monotonic", "`Promise::Holds`"]);
-    assert_eq!(told.matches("which blinds").count(), 1, "{told}");
+    assert_says(&told, &["warning: faulty commits entries, but", "`Promise::Holds`"]);
+    assert_says(&told, &["limits these checks: Promises, Monotonic"]);
+    assert_eq!(told.matches("which limits").count(), 1, "{told}");
     let told = printed_by("a_raft_that_hides_its_kinds_passes");
-    assert_says(&told, &["known as a leader's, which blinds StepDown", "`AppendEntriesReply`"]);
+    assert_says(
+        &told,
+        &["coming from a leader, which limits these checks: StepDown", "`AppendEntriesReply`"],
+    );
 }
 
 #[cfg(feature = "proptest")]

@@ -165,3 +165,34 @@ fn judge(recorded: Result<Recorded, ReadError>) -> Option<Play> {
     }
     None
 }
+
+/// What `--known` reads. An update must write a file that reads back as the same one.
+pub fn known_failures() -> Kind {
+    let read = |text: &str| {
+        match wavetank::rewrite_known_failures(text) {
+            Ok(written) => assert_eq!(wavetank::rewrite_known_failures(&written), Ok(written.clone())),
+            Err(error) => assert!(!error.is_empty()),
+        }
+        None
+    };
+    assert!(wavetank::rewrite_known_failures(KNOWN_FAILURES).is_ok());
+    Kind { sound: vec![KNOWN_FAILURES.to_owned()], read }
+}
+
+const KNOWN_FAILURES: &str = r##"// A header.
+KnownFailures(
+    version: 1,
+    exam: "0",
+    failures: [
+        /* A comment
+           of two lines. */
+        (
+            signature: (check: "Monotonic", rule: "vote-kept"),
+            reason: "see \"bug 7\"\n// and 8", // Another one.
+            questions: ["no-write"],
+        ),
+        (signature: (check: "Panic", at: "raft.go", message: "größer"), reason: r#"raw"#, scenarios: ["a"]),
+    ],
+)
+// A trailer.
+"##;

@@ -143,7 +143,7 @@ fn a_question_does_not_fail_a_leader_that_waits_for_a_command() {
         then: [run_until(condition: converged, within: "1s")])"#;
     let question = scenario::parse("test.ron", question).unwrap_or_else(|mistake| panic!("{mistake}"));
     let mistake = scenario::examine(&question, Subject::new(&[raft])).verdict.expect_err("it is not reached");
-    assert!(mistake.expected().ends_with("until it gets a command"), "{mistake}");
+    assert!(mistake.expected().ends_with("until it receives a command"), "{mistake}");
 }
 
 #[test]

@@ -114,7 +114,7 @@ fn moments_are_counted_and_have_to_be_declared() {
     let report = run_seed_of(&raft, 1, Keep::default());
     assert!(0 < report.branches["elected"], "{:?}", report.branches);
     let raft = starting("undeclared-moment", "", "", &[elected]);
-    assert!(last_words(&raft, "voters: 1", "campaign(n1)").contains("did not declare it in `moments`"));
+    assert!(last_words(&raft, "voters: 1", "campaign(n1)").contains("is not declared in `moments`"));
 }
 
 #[test]

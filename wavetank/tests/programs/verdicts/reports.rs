@@ -13,7 +13,7 @@ fn an_expectation_that_fails_shows_logs_disks_and_members() {
     let about = violation(&raft, "", steps).expect("the disk of n1 hangs").about;
     let state = [
         "n1: t1 leader, log 1@1..3, commit 2; durable to 1@2; members n1 n2",
-        "n2: t1 follower of n1, log 1@1..2, commit 1; members n1 n2; the change at 2 counts already",
+        "n2: t1 follower of n1, log 1@1..2, commit 1; members n1 n2; membership change at 2 already in effect",
         "n3: not running; durable: t1, vote n1, log 1@1",
     ];
     assert_eq!(about.state, state);
@@ -45,7 +45,7 @@ fn a_member_that_is_stuck_after_a_change_is_named() {
 fn a_winner_that_clears_its_vote_is_told_that_it_took_it_back() {
     let wins = ("    this.role = 'leader';\n", "    this.role = 'leader';\n    this.vote = null;\n");
     let found = violation(&raft("winner_forgets", &[wins], ""), "voters: 3", "campaign(n1), settle").unwrap();
-    assert!(found.to_string().contains("n1: it took back its vote"), "{found}");
+    assert!(found.to_string().contains("n1: it withdrew its vote"), "{found}");
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn wrong_members_show_at_once_if_a_program_reports_them() {
     let found = violation(&raft("forgets_members", &[forgets], ""), cluster, steps).expect("n2 lacks n4");
     assert_eq!(
         found.message,
-        "n2 uses the configuration (n1 n2 n3), but its log up to the last index 2 leads to (n1 n2 n3 n4)"
+        "n2 uses the configuration (n1 n2 n3), but its log up to the last index 2 results in (n1 n2 n3 n4)"
     );
     assert!(violation(&raft("forgets_silently", &[forgets, NO_MEMBERS], ""), cluster, steps).is_none());
     assert!(violation(&raft("keeps_members", &[], ""), cluster, steps).is_none());

@@ -352,8 +352,8 @@ mod tests {
         let (mut check, mut cluster) = (CatchUp::default(), lagging(3));
         let finding = heartbeats_after(&mut check, &mut cluster, "AppendEntries", MAX_HEARTBEATS - 1);
         assert_eq!(finding, Finding::Holds);
-        let expected = "n2 replies to its leader n1 and has a log to index 3 only, not to index 5, but is sent nothing but \
-                        heartbeats";
+        let expected = "n2 is responding, but leader n1 only sends it heartbeats, although its log ends at \
+                        index 3 and the leader's ends at 5";
         assert_eq!(
             exchange(&mut check, &cluster, "Heartbeat", 1),
             Finding::violated(expected).at([LogIndex(3)]).breaks("laggard-served")

@@ -257,7 +257,7 @@ mod tests {
         assert_eq!(
             check.check(&Fact::Crashed, 2, &cluster),
             Finding::violated(
-                "the entry 2@2, which n1 took for committed, is durable on n1: that is only 1 of the 3 voters n1 n2 n3"
+                "entry 2@2, which n1 considers committed, is durable on n1: that is only 1 of the 3 voters n1 n2 n3"
             )
             .breaks("committed-on-majority")
             .with([cluster[0].id])

@@ -90,9 +90,12 @@ mod tests {
         assert_eq!(
             moved(Role::Leader, 1, 2),
             Finding::violated(
-                "n1, the leader of t4, committed 2 by counting, where an entry of t2 stands: a later leader may lack it"
+                "n1, the leader of t4, committed index 2 by counting replicas, but that entry is from t2: a \
+                 later leader may not have it"
                     .to_owned()
-            ).at([LogIndex(2)]).breaks("own-term-committed")
+            )
+            .at([LogIndex(2)])
+            .breaks("own-term-committed")
         );
     }
 

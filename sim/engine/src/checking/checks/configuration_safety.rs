@@ -315,11 +315,12 @@ mod tests {
         assert_eq!(
             finding(&[1, 2, 3]),
             Finding::violated(
-                "n1 uses the configuration (n1 n2 n3), but its log up to the applied index 2 leads to (n1 n2 n3 n4)"
+                "n1 uses the configuration (n1 n2 n3), but its log up to applied index 2 results in (n1 n2 n3 n4)"
             )
+            .of_kind("reported-members-wrong")
         );
         let Finding::Violated(apart) = finding(&[4]) else { panic!("n4 alone") };
-        assert!(apart.message.ends_with("either could decide without the other"), "{apart:?}");
+        assert!(apart.message.ends_with("the two allow disjoint quorums"), "{apart:?}");
     }
 
     #[test]
@@ -353,8 +354,9 @@ mod tests {
         assert_eq!(
             counts_by(InForce::WhenAppended, &[1, 2, 3, 4], 3, 3),
             Finding::violated(
-                "n1 uses the configuration (n1 n2 n3 n4), but its log up to the last index 9 leads to (n1 n2 n3 n4 n5)"
+                "n1 uses the configuration (n1 n2 n3 n4), but its log up to last index 9 results in (n1 n2 n3 n4 n5)"
             )
+            .of_kind("members-in-force-wrong")
             .at([LogIndex(4)])
         );
     }
@@ -366,7 +368,7 @@ mod tests {
         assert_eq!(counts_by(&[1, 2, 3], 1, 3), Finding::Trivial);
         assert_eq!(counts_by(&[1, 2, 3, 4], 1, 3), Finding::Holds);
         let Finding::Violated(late) = counts_by(&[1, 2, 3], 2, 3) else { panic!("n4 is missing") };
-        assert!(late.message.ends_with("the applied index 2 leads to (n1 n2 n3 n4)"), "{late:?}");
+        assert!(late.message.ends_with("up to applied index 2 results in (n1 n2 n3 n4)"), "{late:?}");
         let Finding::Violated(early) = counts_by(&[1, 2, 3, 4, 5], 2, 3) else { panic!("n5 is early") };
         assert!(early.message.contains("hint: "), "{early:?}");
     }
@@ -391,8 +393,8 @@ mod tests {
         assert_eq!(
             second_change(Role::Leader, add(5), 1),
             Finding::violated(
-                "n1 appended a change of voters at index 4, to (n1 n2 n3 n4 n5), although the configuration (n1 n2 n3) of index \
-                 0 may still be in force: it knows only index 1 to be committed"
+                "n1 appended the configuration (n1 n2 n3 n4 n5) at index 4 while its commit index was only \
+                 1, so the configuration (n1 n2 n3) from index 0 may still be in effect"
             )
             .at([LogIndex(2), LogIndex(4)])
             .breaks("one-change-at-a-time")
@@ -406,11 +408,11 @@ mod tests {
         reconfigured(&mut before[0], &[(2, add(4))], 3);
         reconfigured(&mut after[0], &[(2, add(5))], 3);
         recovered(&mut check, 0, &before, 3);
-        let differ = "at the applied index 3, the log and snapshot of n1 give the members (n1 n2 n3 n5), but the \
-                      members there were (n1 n2 n3 n4) before";
+        let differ = "at applied index 3, n1 has the members (n1 n2 n3 n5) according to its log and \
+                      snapshot, but it previously had (n1 n2 n3 n4) at that index";
         assert_eq!(
             recovered(&mut check, 0, &after, 3),
-            Finding::violated(differ).with([node(1)]).at([LogIndex(3)])
+            Finding::violated(differ).of_kind("members-differ").with([node(1)]).at([LogIndex(3)])
         );
     }
 
@@ -428,9 +430,10 @@ mod tests {
         assert_eq!(
             finding(5),
             Finding::violated(
-                "at the applied index 3, the log and snapshot of n2 give the members (n1 n2 n3 n5), but those of n1 \
-                 give (n1 n2 n3 n4)"
+                "at applied index 3, n2 has the members (n1 n2 n3 n5) according to its log and snapshot, but \
+                 n1 has (n1 n2 n3 n4)"
             )
+            .of_kind("members-differ")
             .with([cluster(1)[0].id])
             .at([LogIndex(3)])
         );
@@ -445,9 +448,12 @@ mod tests {
         assert_eq!(
             finding,
             Finding::violated(
-                "with index 2 the members change from (n1 n2 n3) to (n3 n4 n5), and either could decide without the other"
+                "at index 2, the membership changes from (n1 n2 n3) to (n3 n4 n5), which allows disjoint \
+                 quorums"
                     .to_owned()
-            ).at([LogIndex(2)])
+            )
+            .of_kind("quorums-disjoint")
+            .at([LogIndex(2)])
         );
     }
 }

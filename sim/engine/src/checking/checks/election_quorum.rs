@@ -154,7 +154,7 @@ mod tests {
         assert_eq!(
             elected(&[(2, 3, 1), (4, 2, 1)], 5),
             Finding::violated(
-                "n1 leads t3 with the votes of n1 n2: that is only 2 of the 5 voters n1 n2 n3 n4 n5"
+                "n1 became leader of t3 with votes from n1 n2: that is only 2 of the 5 voters n1 n2 n3 n4 n5"
             )
             .with([1, 2].map(node))
         );
@@ -172,7 +172,8 @@ mod tests {
         let candidate = |term, vote| Observation { vote, ..observation(Role::Candidate, term) };
         assert_eq!(elected(candidate(3, Some(node(1)))), Finding::Holds);
         let unrecorded = Finding::violated(
-            "n1 leads t3 with the vote of n2: that is only 1 of the 3 voters n1 n2 n3; it has not recorded a vote for itself",
+            "n1 became leader of t3 with a vote from n2: that is only 1 of the 3 voters n1 n2 n3; it did not \
+             record a vote for itself",
         )
         .with([node(2)]);
         assert_eq!(elected(candidate(3, None)), unrecorded);

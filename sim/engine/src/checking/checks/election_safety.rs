@@ -75,7 +75,7 @@ mod tests {
         );
         assert_eq!(
             check.check(&Fact::Recovered { now: &leader(2), log: None }, 2, &cluster),
-            Finding::violated("n1 has led t2, and n3 leads it too").with([cluster[0].id])
+            Finding::violated("n1 and n3 both became leader of t2").with([cluster[0].id])
         );
         // The term on its disk is t3.
         assert_eq!(

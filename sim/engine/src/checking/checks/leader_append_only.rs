@@ -99,7 +99,7 @@ mod tests {
         assert_eq!(
             compare(&before, &leader(3, EntryId::new(1, 1)), &[1]),
             Finding::violated(
-                "n1 leads t3, and the entry 2@2 is gone from its log, which ends at 1@1".to_owned()
+                "n1 is the leader of t3 but removed entry 2@2 from its log, which now ends at 1@1".to_owned()
             )
             .at([LogIndex(2)])
         );
@@ -122,7 +122,8 @@ mod tests {
         };
         assert_eq!(
             replaced(&leader(3, EntryId::new(3, 2))),
-            Finding::violated("n1 leads t3 and replaced its own log from 2 on".to_owned()).at([LogIndex(2)])
+            Finding::violated("n1 is the leader of t3 but overwrote its own log starting at index 2")
+                .at([LogIndex(2)])
         );
         assert_eq!(replaced(&observation(Role::Follower, 4)), Finding::Unconcerned, "it follows t4 by now");
     }

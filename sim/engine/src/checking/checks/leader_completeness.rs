@@ -134,7 +134,7 @@ mod tests {
         let bad = observation(Role::Leader, 4);
         assert_eq!(
             check.check(&Fact::Recovered { now: &bad, log: None }, 2, &cluster),
-            Finding::violated("n3 leads t4 without the entry 2@2, which was committed in t2")
+            Finding::violated("n3 became leader of t4 without entry 2@2, which was committed in t2")
                 .at([LogIndex(2)])
         );
     }
@@ -211,7 +211,7 @@ mod tests {
     fn an_entry_that_is_committed_after_a_later_election_is_looked_for_too() {
         assert_eq!(
             finding_of_late_commit(3, &[1, 3]),
-            Finding::violated("n1 commits the entry 2@2 in t2, and n3 was elected in t3 without it")
+            Finding::violated("n1 committed entry 2@2 in t2, but n3 was elected in t3 without it")
                 .with([cluster(3)[2].id])
                 .at([LogIndex(2)])
         );

@@ -153,7 +153,8 @@ mod tests {
         assert_eq!(check.check(&WROTE, 0, &cluster), Finding::Trivial);
         assert_eq!(
             check.check(&WROTE, 1, &cluster),
-            Finding::violated("two different entries 1@2 were written, by n1 and n2")
+            Finding::violated("two different entries were written as 1@2, by n1 and n2")
+                .of_kind("entries-differ")
                 .with([cluster[0].id])
                 .at([LogIndex(2)])
         );
@@ -199,7 +200,8 @@ mod tests {
             check.check(&WROTE, 0, &cluster)
         };
         assert_eq!(again(false), Finding::Trivial);
-        let twice = Finding::violated("two different entries 2@2 were written, both by n1");
+        let twice = Finding::violated("two different entries were written as 2@2, both by n1")
+            .of_kind("entries-differ");
         assert_eq!(again(true), twice.with([node(1)]).at([LogIndex(2)]), "n2 still knows the first one");
     }
 

@@ -283,11 +283,9 @@ mod tests {
         assert_eq!(replaced(5), Finding::Holds);
         assert_eq!(
             replaced(4),
-            Finding::violated(
-                "n1 replaced its log from 5 on, although it knew everything up to 5 to be committed"
-            )
-            .at([LogIndex(5)])
-            .breaks("committed-kept")
+            Finding::violated("n1 overwrote its log starting at index 5, although its commit index was 5")
+                .at([LogIndex(5)])
+                .breaks("committed-kept")
         );
     }
 

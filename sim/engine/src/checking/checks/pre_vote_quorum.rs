@@ -310,7 +310,9 @@ mod tests {
         assert_eq!(
             stands(&[Asks, Hears(2), Asks, Hears(3)]),
             Finding::violated(
-                "n1 campaigns in t7 without a majority: n1 n3 can have granted its last pre-vote, which is only 2 of the 5 voters n1 n2 n3 n4 n5".to_owned()
+                "n1 started an election in t7 without a majority: its last pre-vote could only have been \
+                 granted by n1 n3, which is only 2 of the 5 voters n1 n2 n3 n4 n5"
+                    .to_owned()
             )
             .breaks("pre-vote-majority")
         );
@@ -379,7 +381,8 @@ mod tests {
         assert_eq!(
             grants(&[EntryId::new(1, 5)]),
             Finding::violated(
-                "n2 grants n1 a pre-vote, although it has a log to 3@2, and n1 has asked with a log to 1@5 at most"
+                "n2 granted a pre-vote to n1, although its own log ends at 3@2 and n1's log ended at 1@5 or \
+                 earlier"
             )
             .at([EntryId::new(3, 2).index])
             .breaks("pre-vote-log-compared")
@@ -433,7 +436,7 @@ mod tests {
         let mut programs = with_voter();
         programs[1].is_program = true;
         let Finding::Violated(details) = replies(programs, &behind, 6, 0) else { panic!("it is granted") };
-        assert!(details.message.contains("hint: if the reply is a refusal"), "{details:?}");
+        assert!(details.message.contains("hint: if this reply is a rejection"), "{details:?}");
     }
 
     #[test]

@@ -156,9 +156,13 @@ mod tests {
         assert_eq!(
             sent(&acknowledgement, (3, None, &[1])),
             Finding::violated(
-                "n1 sent n2 its AppendEntriesReply of t3, which acknowledges the log to index 2, but the log on the disk ends at index 1"
+                "n1 sent n2 its AppendEntriesReply for t3, acknowledging entries up to index 2, but the log \
+                 on disk ends at index 1"
                     .to_owned()
-            ).at([LogIndex(2)]).breaks("written-before-sent")
+            )
+            .of_kind("entries")
+            .at([LogIndex(2)])
+            .breaks("written-before-sent")
         );
         assert!(matches!(sent(&acknowledgement, (2, None, &[1, 3])), Finding::Violated(_)));
         assert_eq!(

@@ -181,7 +181,11 @@ mod tests {
         durable(&mut cluster[0], 9, None, &[1, 2]);
         check.check(&restarted, 0, &cluster);
         durable(&mut cluster[0], 9, None, &[1, 3]);
-        let differ = Finding::violated("n1 committed an entry of t2 at index 2, and now another one of t3");
+        let differ = Finding::violated(
+            "n1 committed an entry from t2 at index 2, but later committed a \
+                                        different entry from t3",
+        )
+        .of_kind("commits-differ");
         assert_eq!(check.check(&restarted, 0, &cluster), differ.with([cluster[0].id]).at([LogIndex(2)]));
     }
 
@@ -201,9 +205,12 @@ mod tests {
         );
         assert_eq!(
             check.check(&Fact::Observed { before: &committed(1), now: &committed(2) }, 1, &cluster),
-            Finding::violated("n1 committed an entry of t2 at index 2, and n2 another one of t3")
-                .with([cluster[0].id])
-                .at([LogIndex(2)])
+            Finding::violated(
+                "n1 committed an entry from t2 at index 2, but n2 committed a different entry from t3"
+            )
+            .of_kind("commits-differ")
+            .with([cluster[0].id])
+            .at([LogIndex(2)])
         );
     }
 

@@ -660,9 +660,9 @@ mod tests {
         assert_eq!(
             messages(Voter::new().helps(3, 140)),
             [
-                "n2 grants n3 a pre-vote, although it has just heard from n1, the leader of t3",
-                "n2 follows the candidate n3 into t4, although it has just heard from n1, the leader of t3, and n3 \
-                 was not told to campaign"
+                "n2 granted a pre-vote to n3, although it had just heard from n1, the leader of t3",
+                "n2 moved to t4 on a vote request from n3, although it had just heard from n1, the leader of \
+                 t3, and n3 was not asked to campaign"
             ]
         );
         assert_ne!(Voter::new().helps(3, 100), FREE, "no time has passed");
@@ -681,7 +681,10 @@ mod tests {
         let mut heard = leader();
         heard.receives(1, 1, "HeartbeatReply", 3);
         let [grants, _] = messages(heard.helps(3, 110));
-        assert_eq!(grants, "n2 grants n3 a pre-vote, although it leads t3 and has just heard from a quorum");
+        assert_eq!(
+            grants,
+            "n2 granted a pre-vote to n3, although it was the leader of t3 and had just heard from a quorum"
+        );
     }
 
     #[test]

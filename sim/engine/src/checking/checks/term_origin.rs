@@ -94,7 +94,7 @@ mod tests {
         assert_eq!(enters(&mut check, 1, 4, None), Finding::Holds);
         assert_eq!(
             enters(&mut check, 1, 5, None),
-            Finding::violated("n2 entered t5, in which no server had campaigned".to_owned())
+            Finding::violated("n2 entered t5, but no server had campaigned in that term".to_owned())
                 .breaks("term-by-election")
         );
         assert!(matches!(enters(&mut check, 1, 6, Some(3)), Finding::Violated(_)), "n3 did not");

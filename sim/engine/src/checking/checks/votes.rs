@@ -90,7 +90,7 @@ mod tests {
         assert_eq!(sent(&mut check, 1, 2), Finding::Trivial);
         assert_eq!(sent(&mut check, 1, 2), Finding::Holds, "a repeated vote is the same vote");
         assert_eq!(sent(&mut check, 2, 3), Finding::Trivial);
-        assert_eq!(sent(&mut check, 1, 3), Finding::violated("n1 voted for n2 and for n3 in t1".to_owned()));
+        assert_eq!(sent(&mut check, 1, 3), Finding::violated("n1 voted for both n2 and n3 in t1".to_owned()));
     }
 
     #[test]

@@ -162,7 +162,7 @@ fn requests_to_one_file_complete_in_order_and_files_are_independent() {
 }
 
 #[test]
-#[should_panic(expected = "cannot complete before others to the same file")]
+#[should_panic(expected = "must wait for earlier requests to the same file")]
 fn nothing_overtakes_in_one_file() {
     let mut bench = Bench::new();
     bench.submit(write(0, vec![1]));

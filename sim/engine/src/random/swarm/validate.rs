@@ -318,7 +318,7 @@ mod tests {
             ),
             (
                 |run| (run.tank.tick, run.tank.raft.election_timeout_ticks) = (Span::from_millis(1), 9),
-                "`tank.raft.election_timeout_ticks` makes 9ms; expected 10ms or more",
+                "`tank.raft.election_timeout_ticks` results in a timeout of 9ms; expected 10ms or more",
             ),
             (|run| run.tank.raft.max_inflight_messages = 0, "`tank.raft.max_inflight_messages` is 0"),
             (
@@ -341,7 +341,7 @@ mod tests {
                 |run| {
                     (run.tank.raft.check_quorum, run.tank.raft.tuning.lease_margin_ticks) = (false, Some(1));
                 },
-                "`tank.raft.tuning.lease_margin_ticks` makes a lease; expected `check_quorum`",
+                "`tank.raft.tuning.lease_margin_ticks` enables leases, which require `check_quorum`",
             ),
             (
                 |run| run.tank.network.latency_mean = Span::MAX,
@@ -359,16 +359,16 @@ mod tests {
             (|run| run.tank.clients = vec![ClientOptions::default(); 101], "`tank.clients` is 101"),
             (
                 |run| run.tank.clients = vec![ClientOptions { keys: 2, ..ClientOptions::default() }; 21],
-                "`tank.clients` are 21 with 2 keys; expected at most 10 for each key",
+                "`tank.clients` has 21 clients for 2 keys; expected at most 10 per key",
             ),
             (|run| run.tank.clients[1].keys = 0, "`tank.clients.keys` is 0"),
             (
                 |run| run.tank.clients[1].read_percent = 76,
-                "`tank.clients.read_percent` makes 101 with cas_percent and append_percent; expected 100 at most",
+                "`tank.clients.read_percent` adds up to 101 with cas_percent and append_percent; expected at most 100",
             ),
             (
                 |run| run.tank.clients[1].cas_percent = u64::MAX,
-                "`tank.clients.read_percent` makes 18446744073709551615",
+                "`tank.clients.read_percent` adds up to 18446744073709551615",
             ),
             (|run| run.tank.clients[1].values = Some(0), "`tank.clients.values` is 0"),
             (
@@ -403,14 +403,17 @@ mod tests {
         let nothing = Amount::OneOf(vec![]);
         let backwards = |from, to| Amount::Within(from..=to);
         let models = [
-            (FaultModel { voters: nothing, ..usual() }, "`voters` is empty; expected something to draw from"),
+            (FaultModel { voters: nothing, ..usual() }, "`voters` is empty; expected at least one value"),
             (FaultModel { keys: backwards(2, 1), ..usual() }, "`keys` is empty"),
             (
                 FaultModel { clients: Amount::exactly(u64::MAX), ..usual() },
                 "`clients` is 18446744073709551615",
             ),
             (FaultModel { clients: Amount::exactly(101), ..usual() }, "`tank.clients` is 101"),
-            (FaultModel { clients: Amount::exactly(11), ..usual() }, "`tank.clients` are 11 with 1 keys"),
+            (
+                FaultModel { clients: Amount::exactly(11), ..usual() },
+                "`tank.clients` has 11 clients for 1 keys",
+            ),
             (FaultModel { voters: Amount::OneOf(vec![3, 0]), ..usual() }, "`tank.voters` is 0"),
             (FaultModel { spares: Amount::exactly(94), ..usual() }, "`tank.spares` is 94; expected 0 to 91"),
             (
@@ -428,7 +431,7 @@ mod tests {
             (FaultModel { drift_ppm: Amount::exactly(500_001), ..usual() }, "`tank.drift_ppm` is -500001"),
             (
                 FaultModel { read_percent: Amount::Within(0..=80), ..usual() },
-                "`tank.clients.read_percent` makes 105",
+                "`tank.clients.read_percent` adds up to 105",
             ),
             (FaultModel { retry_millis: Amount::NONE, ..usual() }, "`tank.clients.retry_after` is 0"),
             (FaultModel { crashes: Amount::exactly(1_001), ..usual() }, "`faults.crashes` is 1001"),

@@ -191,12 +191,11 @@ pub(super) fn voter_refuses(period: &Period<'_>, candidate: &HealthyServer) -> O
 pub(super) fn no_campaign(period: &Period<'_>, server: &HealthyServer) -> Option<Stall> {
     let HealthyServer { id, state, members, durable, .. } = server;
     let others = || period.end.healthy.iter().map(|other| other.id);
-    let asks = others().any(|other| period.sent(*id, other).into_iter().any(asks_for_vote));
     // A vote restarts the timer, also one for the server itself.
     let first = period.first_state(*id);
     let votes = states(period.events(), *id)
         .any(|now| now.vote.is_some() && (now.term, now.vote) != (first.term, first.vote));
-    if asks || votes || state.role == Role::Leader || period.hears_leader(*id) {
+    if period.may_ask_for_votes(*id) || votes || state.role == Role::Leader || period.hears_leader(*id) {
         return None;
     }
     let seen = format!("{id} has no active leader in its term and grants no votes, but does not campaign");

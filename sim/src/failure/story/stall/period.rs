@@ -109,6 +109,18 @@ impl<'t> Period<'t> {
         messages.filter(|message| (message.from, message.to) == (from.into(), to.into())).collect()
     }
 
+    /// Whether a server sends any server, healthy or not, a message that may be a request for a vote or a
+    /// pre-vote. A message with an unknown name may be one.
+    pub(super) fn may_ask_for_votes(&self, server: NodeId) -> bool {
+        self.events().iter().any(|event| match &event.what {
+            What::Message(message) | What::Lost { message, .. } => {
+                let is_to_peer = message.from == server.into() && message.to.server().is_some();
+                is_to_peer && (asks_for_vote(message) || message.known_kind() == MessageKind::Other)
+            }
+            _ => false,
+        })
+    }
+
     /// Whether a server sends another one anything that may be an answer. Refusals may have any name.
     pub(super) fn answers(&self, from: NodeId, to: NodeId) -> bool {
         self.sent(from, to).into_iter().any(|message| !asks_for_vote(message))

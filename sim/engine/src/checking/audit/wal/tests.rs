@@ -252,11 +252,11 @@ fn what_is_wrong_with_a_frame_is_named() {
     };
     assert_eq!(
         flaw(|writer| _ = writer.entries(1, 1, &[(3, None), (2, None)])),
-        "it has the entry 2@3 right after 3@2"
+        "it contains entry 2@3 directly after 3@2"
     );
     assert_eq!(
         flaw(|writer| _ = writer.entries(1, 4, &[(1, None)])),
-        "its entries follow 1@4, which the log lacks"
+        "its entries follow 1@4, which is not in the log"
     );
     let damaged = |writer: &mut Writer| writer.entries(1, 1, &[(1, None)]).image[512 + 33] ^= 1;
     assert_eq!(flaw(damaged), "it is incomplete, or its checksum is wrong");
@@ -264,7 +264,7 @@ fn what_is_wrong_with_a_frame_is_named() {
         writer.number += 1;
         writer.entries(1, 1, &[(1, None)]);
     };
-    assert_eq!(flaw(misnumbered), "its header does not follow from the record before");
+    assert_eq!(flaw(misnumbered), "its header is inconsistent with the previous record");
 }
 
 #[test]
