@@ -26,6 +26,8 @@ var hooks struct {
 	onLockOrSend func(func(uintptr))
 	countLocks   func(int32)
 	goroutine    func() uint64
+	creators     func() Calls
+	main         func() uintptr
 }
 
 // Prepare sets up the process. It must be called before the other functions.

@@ -14,5 +14,7 @@ func init() {
 	hooks.setExactTimers = runtime.WavetankSetExactTimers
 	hooks.onLockOrSend = runtime.WavetankOnLockOrSend
 	hooks.countLocks = runtime.WavetankCountLocks
+	hooks.creators = runtime.WavetankCreators
+	hooks.main = runtime.WavetankMain
 	hooks.goroutine = runtime.WavetankGoroutine
 }

@@ -1,8 +1,18 @@
 package bubble
 
 // OnLockOrSend makes each goroutine of the caller's bubble call f before it takes a lock or sends
-// on a channel, unless it holds a lock. The argument is where the goroutine was started.
-func OnLockOrSend(f func(creator uintptr)) { hooks.onLockOrSend(f) }
+// on a channel, unless it holds a lock.
+func OnLockOrSend(f func(goStatement uintptr)) { hooks.onLockOrSend(f) }
+
+// Calls has the program counters of the innermost calls of a stack, and then zeros.
+type Calls = [12]uintptr
+
+// Creators returns the calls that have led to the go statement of the calling goroutine. It has
+// none if a timer has started the goroutine.
+func Creators() Calls { return hooks.creators() }
+
+// Main returns the address of the program's function main.
+func Main() uintptr { return hooks.main() }
 
 // Shielded calls f, during which the calling goroutine counts as holding a lock.
 func Shielded(f func()) {

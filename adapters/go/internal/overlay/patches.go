@@ -16,8 +16,9 @@ type patch struct {
 const importRuntime = `$0; import wavetankruntime "runtime"`
 
 const (
-	beforeLock   = "$0 wavetankruntime.WavetankBeforeLockOrSend(); wavetankruntime.WavetankCountLocks(1);"
-	beforeUnlock = "$0 wavetankruntime.WavetankCountLocks(-1);"
+	mayPreempt  = " wavetankruntime.WavetankBeforeLockOrSend();"
+	countLock   = " wavetankruntime.WavetankCountLocks(1);"
+	countUnlock = " wavetankruntime.WavetankCountLocks(-1);"
 )
 
 var patches = []patch{
@@ -69,13 +70,29 @@ var patches = []patch{
 	{"runtime/runtime2.go", 1, "bubble  *synctestBubble", "$0; wavetankLocks int32"},
 	{"runtime/proc.go", 1, "newg.bubble = callergp.bubble", "$0; newg.wavetankLocks = 0"},
 	{"runtime/chan.go", 1, "func chansend1(c *hchan, elem unsafe.Pointer) {", "$0 WavetankBeforeLockOrSend();"},
+	{"runtime/chan.go", 1, "func selectnbsend(c *hchan, elem unsafe.Pointer) (selected bool) {",
+		"$0 WavetankBeforeLockOrSend();"},
+	{"runtime/chan.go", 1, "func reflect_chansend(c *hchan, elem unsafe.Pointer, nb bool) (selected bool) {",
+		"$0 WavetankBeforeLockOrSend();"},
+	{"runtime/chan.go", 1, "func closechan(c *hchan) {", "$0 WavetankBeforeLockOrSend();"},
 	{"runtime/select.go", 1, "nsends, nrecvs int, block bool) (int, bool) {",
 		"$0 if nsends > 0 { WavetankBeforeLockOrSend() };"},
 	{"sync/*mutex.go", 2, "package sync", importRuntime},
-	{"sync/mutex.go", 1, "func (m *Mutex) Lock() {", beforeLock},
-	{"sync/mutex.go", 1, "func (m *Mutex) Unlock() {", beforeUnlock},
-	{"sync/rwmutex.go", 1, "func (rw *RWMutex) RLock() {", beforeLock},
-	{"sync/rwmutex.go", 1, "func (rw *RWMutex) RUnlock() {", beforeUnlock},
+	{"sync/mutex.go", 1, "func (m *Mutex) Lock() {", "$0" + mayPreempt + countLock},
+	{"sync/mutex.go", 1, "return m.mu.TryLock()",
+		mayPreempt + " return wavetankruntime.WavetankCountIfLocked(m.mu.TryLock())"},
+	{"sync/mutex.go", 1, "func (m *Mutex) Unlock() {", "$0" + countUnlock},
+	{"sync/rwmutex.go", 1, "func (rw *RWMutex) RLock() {", "$0" + mayPreempt + countLock},
+	{"sync/rwmutex.go", 1, "func (rw *RWMutex) TryRLock() bool {", "$0" + mayPreempt},
+	{"sync/rwmutex.go", 1, "if rw.readerCount.CompareAndSwap(c, c+1) {", "$0" + countLock},
+	{"sync/rwmutex.go", 1, "func (rw *RWMutex) RUnlock() {", "$0" + countUnlock},
+	// Every call counts, since a Once in a package variable locks only for the first server.
+	{"sync/once.go", 1, "package sync", importRuntime},
+	{"sync/once.go", 1, "func (o *Once) Do(f func()) {", "$0" + mayPreempt},
+
+	// A goroutine remembers which packages have started it.
+	{"runtime/runtime2.go", 1, "bubble  *synctestBubble", "$0; wavetankCreators wavetankCalls"},
+	{"runtime/proc.go", 1, "newg.bubble = callergp.bubble", "$0; wavetankNoteCreators(newg, callergp)"},
 
 	// The order of a map follows from the seed. See also [fixedHashKeys].
 	{"runtime/rand.go", 1, "func rand() uint64 {",

@@ -27,11 +27,12 @@ type News struct {
 
 // Goroutines are those of one server.
 type Goroutines struct {
-	// concurrent are the packages that lock or send in goroutines of their own. The locks of others
-	// guard caches and loggers, which all servers of a process share, so whether they are taken differs.
+	// concurrent has the folders of the packages that lock or send in goroutines of their own. The
+	// locks of others guard caches and loggers, which all servers of a process share, so whether they
+	// are taken differs.
 	concurrent map[string]bool
-	// places has the names of the sites that were reached. They are numbered within their function,
-	// in the order in which that happened.
+	// places has the names of the sites that were reached. They are numbered within their function
+	// and series, in the order in which that happened.
 	places   map[*site]string
 	numbered map[string]int
 
@@ -76,17 +77,15 @@ func (g *Goroutines) TakeNews() News {
 }
 
 // arrive is called by a goroutine that is about to lock or send.
-func (g *Goroutines) arrive(creator uintptr) {
+func (g *Goroutines) arrive(uintptr) {
 	at := callerSite()
 	if at == nil {
 		return
 	}
-	if at.inPackage == packageAt(creator) {
-		g.concurrent[at.inPackage] = true
-	}
-	if !g.concurrent[at.inPackage] {
+	if !g.concurrent[at.folder] && !ownsGoroutine(at.folder) {
 		return
 	}
+	g.concurrent[at.folder] = true
 	place := g.placeOf(at)
 	if !g.wanted[place] {
 		return
@@ -106,8 +105,9 @@ func (g *Goroutines) arrive(creator uintptr) {
 func (g *Goroutines) placeOf(at *site) string {
 	place, ok := g.places[at]
 	if !ok {
-		g.numbered[at.function]++
-		place = at.function + "#" + strconv.Itoa(g.numbered[at.function])
+		series := at.function + "#" + at.series
+		g.numbered[series]++
+		place = series + strconv.Itoa(g.numbered[series])
 		g.places[at] = place
 		g.news.Places = append(g.news.Places, place)
 	}

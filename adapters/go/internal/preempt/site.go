@@ -7,25 +7,27 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+
+	"wavetank/internal/bubble"
 )
 
 // A site is a lock or a send in the library's source, together with the call that has led there.
 // Many libraries take all their locks in one small function.
 type site struct {
-	inPackage string
-	function  string // such as Start, or ticker/GetState
-	words     string // such as "the lock at raft.go:213"
-	isLock    bool
+	folder   string // that of its package
+	function string // such as Start, or ticker/GetState
+	series   string // see [operation]
+	words    string // such as "the lock at raft.go:213"
+	isLock   bool
 }
 
-// A stack has the innermost calls: those in runtime and sync, and two of the library.
-type stack [8]uintptr
+// A stack has the innermost calls: those of the operation, and two of the library.
+type stack [10]uintptr
 
 // Looking up names is slow, so each result is kept for all servers.
 var (
 	sitesByStack = map[stack]*site{}
 	sites        = map[site]*site{}
-	packages     = map[uintptr]string{}
 )
 
 // callerSite returns the site at which the calling goroutine is, or nil if that is not the library's.
@@ -38,7 +40,7 @@ func callerSite() *site {
 	if ok {
 		return known
 	}
-	if found, ok := siteOf(slices.Clone(calls[:depth])); ok {
+	if found, ok := siteOf(calls[:depth]); ok {
 		if sites[found] == nil {
 			sites[found] = &found
 		}
@@ -48,48 +50,105 @@ func callerSite() *site {
 	return known
 }
 
-// operations are the functions that may stand between a library and the call of [Goroutines.arrive].
-// The other ones of sync, such as those of Once and Pool, lock only in some processes.
-var operations = map[string]string{
-	"runtime.chansend1":     "send",
-	"runtime.selectgo":      "select",
-	"sync.(*Mutex).Lock":    "lock",
-	"sync.(*RWMutex).Lock":  "lock",
-	"sync.(*RWMutex).RLock": "lock",
-	"sync.(*rlocker).Lock":  "lock",
-	"sync.(*Cond).Wait":     "end of the wait",
+// An operation is something before which a goroutine can be held.
+type operation struct {
+	name string
+	// series goes before the number in the name of a place, as in Start#try1. Each series is numbered
+	// by itself, so that Start#2 in a saved scenario stays the second blocking lock or send.
+	series string
 }
 
+// operations are the functions that may stand between a library and the call of [Goroutines.arrive].
+// The other ones of sync and reflect, such as those of Pool, lock only in some processes.
+var operations = map[string]operation{
+	"runtime.chansend1":        {"send", ""},
+	"runtime.selectgo":         {"select", ""},
+	"runtime.selectnbsend":     {"select", "try"},
+	"runtime.closechan":        {"close", "close"},
+	"sync.(*Mutex).Lock":       {"lock", ""},
+	"sync.(*RWMutex).Lock":     {"lock", ""},
+	"sync.(*RWMutex).RLock":    {"lock", ""},
+	"sync.(*rlocker).Lock":     {"lock", ""},
+	"sync.(*Mutex).TryLock":    {"lock", "try"},
+	"sync.(*RWMutex).TryLock":  {"lock", "try"},
+	"sync.(*RWMutex).TryRLock": {"lock", "try"},
+	"sync.(*Cond).Wait":        {"end of the wait", ""},
+	"sync.(*Once).Do":          {"call of Once.Do", "once"},
+	"reflect.chansend0":        {"send", ""},
+	"reflect.chansend":         {"send", ""},
+	"reflect.Value.send":       {"send", ""},
+	"reflect.Value.Send":       {"send", ""},
+	"reflect.Value.TrySend":    {"send", "try"},
+	"reflect.rselect":          {"select", ""},
+	"reflect.Select":           {"select", ""},
+	"reflect.chanclose":        {"close", "close"},
+	"reflect.Value.Close":      {"close", "close"},
+}
+
+// lockMethods are the methods by which a type that wraps a mutex takes it.
+var lockMethods = []string{"Lock", "RLock", "TryLock", "TryRLock"}
+
 func siteOf(calls []uintptr) (site, bool) {
-	frames := runtime.CallersFrames(calls)
-	frame, more := frames.Next()
-	for more && operations[frame.Function] == "" {
-		frame, more = frames.Next()
-	}
-	isLock := strings.HasPrefix(frame.Function, "sync.")
-	var operation string
-	for more && operations[frame.Function] != "" {
-		operation = operations[frame.Function]
-		frame, more = frames.Next()
-	}
-	inPackage, function := split(frame.Function)
-	if operation == "" || !isLibrary(inPackage) {
+	frames := framesOf(calls)
+	isOperation := func(frame runtime.Frame) bool { return operations[frame.Function] != operation{} }
+	first := slices.IndexFunc(frames, isOperation)
+	if first < 0 {
 		return site{}, false
 	}
-	words := fmt.Sprintf("the %s at %s", operation, lineOf(frame))
-	caller, _ := frames.Next()
+	isLock := strings.HasPrefix(frames[first].Function, "sync.")
+	var op operation
+	// The empty frames stand for the callers of a goroutine's first function.
+	for frames = append(frames[first:], runtime.Frame{}, runtime.Frame{}); ; frames = frames[1:] {
+		if isOperation(frames[0]) {
+			op = operations[frames[0].Function]
+		} else if !wrapsMutex(frames[0], frames[1]) {
+			break
+		}
+	}
+	frame, caller := frames[0], frames[1]
+	if !isInLibrary(frame) {
+		return site{}, false
+	}
+	inPackage, function := split(frame.Function)
+	words := fmt.Sprintf("the %s at %s", op.name, lineOf(frame))
 	if callerPackage, callerFunction := split(caller.Function); callerPackage == inPackage {
 		function = callerFunction + "/" + function
 		words += ", called at " + lineOf(caller)
 	}
-	return site{inPackage, function, words, isLock}, true
+	return site{folderOf(frame), function, op.series, words, isLock}, true
 }
 
+// wrapsMutex reports whether a frame is the Lock of a mutex type that its caller has from another
+// package. The site is then the caller's, since that package has no goroutines.
+func wrapsMutex(frame, caller runtime.Frame) bool {
+	inPackage, function := split(frame.Function)
+	callerPackage, _ := split(caller.Function)
+	return slices.Contains(lockMethods, function) && inPackage != callerPackage
+}
+
+// isInLibrary is [isLibrary] for the code of a frame.
+func isInLibrary(frame runtime.Frame) bool {
+	importPath, function := split(frame.Function)
+	// A closure is named after the function into which its parent was inlined, even in another package.
+	if importPath == "main" && strings.Contains(function, ".func") {
+		return folderOf(frame) != mainFolder()
+	}
+	return isLibrary(importPath)
+}
+
+func mainFolder() string {
+	file, _ := runtime.FuncForPC(bubble.Main()).FileLine(bubble.Main())
+	return path.Dir(file)
+}
+
+// folderOf identifies the package of a frame. Unlike the name, it is also right for a closure.
+func folderOf(frame runtime.Frame) string { return path.Dir(frame.File) }
+
 // isLibrary is false for an adapter, which may rely on running until it blocks, and for the
-// standard packages that start goroutines.
+// standard packages that start goroutines or call a library.
 func isLibrary(importPath string) bool {
 	top, _, _ := strings.Cut(importPath, "/")
-	return !slices.Contains([]string{"main", "wavetank", "context", "runtime", "sync", "time"}, top)
+	return !slices.Contains([]string{"", "main", "wavetank", "reflect"}, top) && !isLauncher(importPath)
 }
 
 // lineOf leaves out the folder, which differs between computers.
@@ -97,14 +156,19 @@ func lineOf(frame runtime.Frame) string {
 	return fmt.Sprintf("%s:%d", path.Base(frame.File), frame.Line)
 }
 
-func packageAt(pc uintptr) string {
-	importPath, ok := packages[pc]
-	if !ok {
-		frame, _ := runtime.CallersFrames([]uintptr{pc}).Next()
-		importPath, _ = split(frame.Function)
-		packages[pc] = importPath
+// framesOf looks up program counters, of which the last ones may be zero.
+func framesOf(calls []uintptr) []runtime.Frame {
+	if end := slices.Index(calls, 0); end >= 0 {
+		calls = calls[:end]
 	}
-	return importPath
+	var all []runtime.Frame
+	frames := runtime.CallersFrames(slices.Clone(calls))
+	for more := len(calls) > 0; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		all = append(all, frame)
+	}
+	return all
 }
 
 var receiver = regexp.MustCompile(`\(.*?\)\.`)
