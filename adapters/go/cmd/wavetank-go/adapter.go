@@ -1,19 +1,32 @@
 package main
 
-// An adapter imports wavetank, which its go.mod need not mention. A temporary workspace adds that
-// module. A changed copy of go.mod would need a later `go` line, which changes what loops mean.
+// An adapter is built from the same files, modules and flags as by `go build`, or not at all.
+//
+// It imports wavetank, which its go.mod need not mention. A workspace or a changed copy of go.mod
+// would add that module, but also switch off the vendor folder, and change the language version or
+// the defaults of GODEBUG. So wavetank is added to the standard library instead.
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 )
 
 // adapter runs `go verb args` in the current folder.
 func (b *builder) adapter(verb string, args []string) error {
+	if b.usesModules() && b.workspace() == "" && (b.GOMOD == "" || b.GOMOD == os.DevNull) {
+		return errors.New("this folder is in no module. Go to the adapter's folder, or run: go mod init my-raft")
+	}
+	if err := b.checkToolchain(); err != nil {
+		return err
+	}
+	if b.usesModules() && !b.findsWavetank(args) {
+		if err := b.addWavetankToGOROOT(); err != nil {
+			return err
+		}
+	}
 	scratch, err := os.MkdirTemp("", "wavetank-go")
 	if err != nil {
 		return err
@@ -23,18 +36,9 @@ func (b *builder) adapter(verb string, args []string) error {
 	if err != nil {
 		return err
 	}
-	// With -modfile, the user's go.mod says nothing, and Go allows no workspace.
-	if b.usesModules() && !slices.ContainsFunc(slices.Concat(args, strings.Fields(b.GOFLAGS)), isModfile) {
-		workspace, err := b.workspace()
-		if err != nil {
+	if verb == "build" {
+		if err := b.checkPackages(command); err != nil {
 			return err
-		}
-		if workspace != "" {
-			file := filepath.Join(scratch, "go.work")
-			if err := os.WriteFile(file, []byte(workspace), 0o666); err != nil {
-				return err
-			}
-			command.Env = append(command.Env, "GOWORK="+file)
 		}
 	}
 	if err := command.Run(); err != nil {
@@ -43,67 +47,46 @@ func (b *builder) adapter(verb string, args []string) error {
 	return nil
 }
 
-func isModfile(arg string) bool {
-	return strings.HasPrefix(arg, "-modfile") || strings.HasPrefix(arg, "--modfile")
+// workspace returns the path of the go.work that is in use, if there is one.
+func (b *builder) workspace() string {
+	if b.GOWORK == "off" {
+		return ""
+	}
+	return b.GOWORK
 }
 
-// A manifest is a go.mod or a go.work, as `go mod edit -json` and `go work edit -json` print them.
-type manifest struct {
-	Module  moduleVersion
-	Use     []struct{ DiskPath string }
-	Replace []replacement
+// findsWavetank reports whether the user's own files say where the module wavetank is.
+func (b *builder) findsWavetank(args []string) bool {
+	list := []string{"list", "-find"}
+	for _, name := range []string{"mod", "modfile", "overlay"} {
+		if value, _, ok := cutFlag(args, name); ok {
+			list = append(list, "-"+name+"="+value)
+		}
+	}
+	// If something else is wrong, the build reports it.
+	return b.goCommand(append(list, "wavetank")...).Run() == nil
 }
 
-type replacement struct{ Old, New moduleVersion }
-
-// A moduleVersion without a version is a folder, or stands for all versions.
-type moduleVersion struct{ Path, Version string }
-
-// hasWavetank reports whether the file says where the module wavetank is.
-func (m manifest) hasWavetank() bool {
-	isWavetank := func(r replacement) bool { return r.Old.Path == "wavetank" }
-	return m.Module.Path == "wavetank" || slices.ContainsFunc(m.Replace, isWavetank)
-}
-
-// workspace returns the text of a go.work with the user's modules and wavetank. It is empty if the
-// user's own files say where wavetank is.
-func (b *builder) workspace() (string, error) {
-	var work manifest
-	var folder string // that of relative paths
-	switch {
-	case b.GOWORK != "" && b.GOWORK != "off":
-		folder = filepath.Dir(b.GOWORK)
-		if err := b.ask(&work, "work", "edit", "-json"); err != nil || work.hasWavetank() {
-			return "", err
-		}
-	case b.GOMOD != "" && b.GOMOD != os.DevNull:
-		folder = filepath.Dir(b.GOMOD)
-		work.Use = append(work.Use, struct{ DiskPath string }{"."})
-	default:
-		return "", errors.New("this folder is in no module. Go to the adapter's folder, or run: go mod init my-raft")
+// addWavetankToGOROOT changes GOROOT to a folder of the cache, which has links to everything in the
+// installed Go and to the module wavetank. An overlay would not do: go vet needs real folders.
+func (b *builder) addWavetankToGOROOT() error {
+	sum := sha256.Sum256(fmt.Appendln(nil, b.GOROOT, b.GOVERSION, b.module))
+	root := filepath.Join(b.cache, fmt.Sprintf("goroot-%x", sum[:8]))
+	if err := link(b.module, filepath.Join(root, "src", "wavetank")); err != nil {
+		return err
 	}
-	whole := func(path string) string {
-		if filepath.IsAbs(path) {
-			return path
+	for _, folder := range []string{"src", "."} {
+		entries, err := os.ReadDir(filepath.Join(b.GOROOT, folder))
+		if err != nil {
+			return err
 		}
-		return filepath.Join(folder, path)
-	}
-
-	// A workspace needs at least the version of each of its modules.
-	text := fmt.Sprintf("go %s\nuse %q\n", strings.TrimPrefix(b.Release(), "go"), b.module)
-	for _, use := range work.Use {
-		var module manifest
-		err := b.ask(&module, "mod", "edit", "-json", filepath.Join(whole(use.DiskPath), "go.mod"))
-		if err != nil || module.hasWavetank() {
-			return "", err
+		for _, entry := range entries {
+			name := filepath.Join(folder, entry.Name())
+			if err := link(filepath.Join(b.GOROOT, name), filepath.Join(root, name)); err != nil {
+				return err
+			}
 		}
-		text += fmt.Sprintf("use %q\n", whole(use.DiskPath))
 	}
-	for _, r := range work.Replace {
-		if r.New.Version == "" {
-			r.New.Path = whole(r.New.Path)
-		}
-		text += fmt.Sprintf("replace %q %s => %q %s\n", r.Old.Path, r.Old.Version, r.New.Path, r.New.Version)
-	}
-	return text, nil
+	b.GOROOT = root
+	return nil
 }

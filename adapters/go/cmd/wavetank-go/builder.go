@@ -17,7 +17,7 @@ import (
 type builder struct {
 	// These are read from `go env`.
 	overlay.Toolchain
-	GO111MODULE, GOPATH, GOMOD, GOWORK, GOFLAGS string
+	GO111MODULE, GOPATH, GOMOD, GOWORK, GOFLAGS, CGO_ENABLED string
 
 	command string // the go command
 	module  string // the folder of the module wavetank
@@ -36,9 +36,11 @@ func newBuilder() (*builder, error) {
 	return b, b.ask(b, "env", "-json")
 }
 
+func (b *builder) goCommand(args ...string) *exec.Cmd { return exec.Command(b.command, args...) }
+
 // ask runs the go command, and reads the JSON that it prints.
 func (b *builder) ask(answer any, args ...string) error {
-	command := exec.Command(b.command, args...)
+	command := b.goCommand(args...)
 	command.Stderr = os.Stderr
 	text, err := command.Output()
 	if err == nil {
@@ -55,41 +57,38 @@ func (b *builder) usesModules() bool { return b.GO111MODULE != "off" }
 // withOverlay returns the command `go verb args`. Without modules, the folder gopath comes first in
 // GOPATH, and gets a link to the module wavetank.
 func (b *builder) withOverlay(gopath, verb string, args ...string) (*exec.Cmd, error) {
-	list, err := b.Write(b.cache)
+	for _, detector := range []string{"race", "msan", "asan"} {
+		if b.isOn(args, detector) {
+			return nil, fmt.Errorf("-%s does not work with wavetank's scheduler. "+
+				"Remove it from the arguments and from GOFLAGS, and use it with plain `go test`", detector)
+		}
+	}
+	tags, args := b.takeFlag(args, "tags")
+	usersOverlay, args := b.takeFlag(args, "overlay")
+	list, err := b.Write(b.cache, usersOverlay)
 	if err != nil {
 		return nil, err
 	}
-	command := exec.Command(b.command, verb, "-overlay", list)
+	command := b.goCommand(append([]string{verb, "-overlay", list, "-tags", withTag(tags, "wavetank")}, args...)...)
 	command.Stdout = os.Stdout
 	command.Stderr = os.Stderr
-	command.Env = append(command.Environ(), "CGO_ENABLED=0")
+	command.Env = append(command.Environ(), "CGO_ENABLED=0", "GOROOT="+b.GOROOT)
 	if !b.usesModules() {
-		// Without modules, Go finds packages only in GOPATH, and uses the timers of Go 1.20.
-		if err := os.MkdirAll(filepath.Join(gopath, "src"), 0o777); err != nil {
-			return nil, err
-		}
-		err := os.Symlink(b.module, filepath.Join(gopath, "src", "wavetank"))
-		if err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := link(b.module, filepath.Join(gopath, "src", "wavetank")); err != nil {
 			return nil, err
 		}
 		command.Env = append(command.Env, "GOPATH="+gopath+string(os.PathListSeparator)+b.GOPATH)
-		command.Args = append(command.Args, "-ldflags=-X=runtime.godebugDefault=")
 	}
-	command.Args = append(command.Args, withTag(args, "wavetank")...)
 	return command, nil
 }
 
-// withTag adds a build tag to the arguments of the go command, which heeds only the last -tags.
-func withTag(args []string, tag string) []string {
-	tagged := append([]string{"-tags", tag}, args...)
-	for i := 2; i < len(tagged); i++ {
-		name, _, _ := strings.Cut(tagged[i], "=")
-		isTags := name == "-tags" || name == "--tags"
-		if isTags && name != tagged[i] {
-			tagged[i] += "," + tag
-		} else if isTags && i+1 < len(tagged) {
-			tagged[i+1] += "," + tag
-		}
+// link makes a symbolic link and its folder, unless the path exists.
+func link(target, path string) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
+		return err
 	}
-	return tagged
+	if err := os.Symlink(target, path); !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return nil
 }

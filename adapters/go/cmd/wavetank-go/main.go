@@ -32,6 +32,14 @@ func run(args []string) error {
 	if len(args) == 0 {
 		return errors.New(usage)
 	}
+	// The folder decides which go.mod counts. The go command takes -C only as the first flag.
+	if len(args) > 1 && flagName(args[1]) == "C" {
+		folder, rest, _ := cutFlag(args, "C")
+		if err := os.Chdir(folder); err != nil {
+			return err
+		}
+		args = rest
+	}
 	b, err := newBuilder()
 	if err != nil {
 		return err

@@ -65,12 +65,17 @@ func (t Toolchain) patched() (map[string]string, error) {
 
 // Write writes the overlay below the folder cache, and returns the argument for -overlay. The same
 // toolchain gets the same files, so Go compiles its standard library only once.
-func (t Toolchain) Write(cache string) (string, error) {
+//
+// The overlay also has the files of the user's own argument for -overlay, unless that is empty.
+func (t Toolchain) Write(cache, usersOverlay string) (string, error) {
 	texts, err := t.patched()
 	if err != nil {
 		return "", err
 	}
-	replace := map[string]string{}
+	replace, err := t.read(usersOverlay)
+	if err != nil {
+		return "", fmt.Errorf("-overlay %s: %w", usersOverlay, err)
+	}
 	for _, path := range slices.Sorted(maps.Keys(texts)) {
 		copied, err := writeByContent(cache, filepath.Base(path), []byte(texts[path]))
 		if err != nil {
@@ -83,6 +88,39 @@ func (t Toolchain) Write(cache string) (string, error) {
 		return "", err
 	}
 	return writeByContent(cache, "overlay.json", list)
+}
+
+// read returns the replacements in a user's overlay. Its relative paths stay valid, since they begin
+// at the folder of the go command.
+func (t Toolchain) read(path string) (map[string]string, error) {
+	replace := map[string]string{}
+	if path == "" {
+		return replace, nil
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	var list struct{ Replace map[string]string }
+	if err := json.Unmarshal(text, &list); err != nil {
+		return nil, err
+	}
+	library := filepath.Dir(resolved(filepath.Join(t.GOROOT, "src", "runtime")))
+	for file, replacement := range list.Replace {
+		if below, err := filepath.Rel(library, resolved(filepath.Dir(file))); err == nil && filepath.IsLocal(below) {
+			return nil, fmt.Errorf("%s is in Go's standard library, which wavetank overlays itself. Remove this entry", file)
+		}
+		replace[file] = replacement
+	}
+	return replace, nil
+}
+
+// resolved returns a path without symbolic links, or the same path if it does not exist.
+func resolved(path string) string {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		return target
+	}
+	return path
 }
 
 // apply changes texts, which holds the changed files by their paths.
