@@ -3,9 +3,13 @@
 //! Cargo packs nothing outside a package, but it follows links. So `embedded` has a link to each thing
 //! that the command contains.
 
-use std::{env, fs, io, path::Path};
+use std::{env, fs, io, path::Path, process};
 
 const MODULE: &str = "embedded/go";
+
+/// Without support for links, Git checks each one out as a small text file.
+const NO_LINKS: &str = "wavetank/embedded/go must be a symbolic link to a folder, but this checkout has no links. \
+    Clone it again with `git clone -c core.symlinks=true`, on a file system that supports them";
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");
@@ -13,6 +17,10 @@ fn main() -> io::Result<()> {
         return Ok(());
     }
     println!("cargo::rerun-if-changed={MODULE}");
+    if !Path::new(MODULE).is_dir() {
+        eprintln!("{NO_LINKS}");
+        process::exit(1);
+    }
     let mut files = Vec::new();
     collect(Path::new(MODULE), "", &mut files)?;
     files.sort();
