@@ -48,12 +48,13 @@ func TestPlaces(t *testing.T) {
 		"reflect.Close":       "operate#close1",
 		"logger":              "",
 		"lock within reflect": "",
+		"TryLock alone":       "",
 		"timer":               "",
 
-		"Once":                       "operate#once1",
-		"TryLock":                    "operate#try1",
-		"RWMutex.TryLock":            "operate#try1",
-		"TryRLock":                   "operate#try1",
+		"Once":                       "operate#1 operate#once1",
+		"TryLock":                    "operate#1 operate#try1",
+		"RWMutex.TryLock":            "operate#1 operate#try1",
+		"TryRLock":                   "operate#1 operate#try1",
 		"Unlock of an inner TryLock": "operate#1",
 		"failed TryLock":             "operate#1 operate#2",
 	}

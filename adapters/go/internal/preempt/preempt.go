@@ -82,10 +82,12 @@ func (g *Goroutines) arrive(uintptr) {
 	if at == nil {
 		return
 	}
-	if !g.concurrent[at.folder] && !ownsGoroutine(at.folder) {
+	if !g.concurrent[at.folder] && at.showsConcurrency() && ownsGoroutine(at.folder) {
+		g.concurrent[at.folder] = true
+	}
+	if !g.concurrent[at.folder] {
 		return
 	}
-	g.concurrent[at.folder] = true
 	place := g.placeOf(at)
 	if !g.wanted[place] {
 		return

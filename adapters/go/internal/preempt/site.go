@@ -21,6 +21,10 @@ type site struct {
 	isLock   bool
 }
 
+// showsConcurrency is false for a TryLock and a Once. They count only in a package that also waits
+// for a lock or sends, since by themselves they usually guard a cache or a background job.
+func (s *site) showsConcurrency() bool { return !s.isLock || s.series == "" }
+
 // A stack has the innermost calls: those of the operation, and two of the library.
 type stack [10]uintptr
 

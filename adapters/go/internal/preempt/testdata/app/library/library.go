@@ -84,16 +84,24 @@ func operate(operation string) {
 	case "timer":
 		<-time.After(0)
 
+	case "TryLock alone":
+		mu.TryLock()
+		c <- 1
+
 	// These send while they hold a lock.
 	case "Once":
+		newChannel() <- 1
 		new(sync.Once).Do(func() { c <- 1 })
 	case "TryLock":
+		newChannel() <- 1
 		mu.TryLock()
 		c <- 1
 	case "RWMutex.TryLock":
+		newChannel() <- 1
 		rw.TryLock()
 		c <- 1
 	case "TryRLock":
+		newChannel() <- 1
 		rw.TryRLock()
 		c <- 1
 	case "Unlock of an inner TryLock":
