@@ -8,7 +8,7 @@ use std::{
     collections::VecDeque,
     future::poll_fn,
     panic::{self, AssertUnwindSafe},
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, OnceLock},
     task::{Poll, Waker},
     thread,
     time::Duration,
@@ -26,6 +26,9 @@ use crate::{
     system::{self, lock},
     threads::{self, Member, Threads},
 };
+
+/// The resolution of tokio's timers, in nanoseconds.
+const TIMER_RESOLUTION: u64 = 1_000_000;
 
 /// Which thread runs the tasks.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -47,12 +50,14 @@ pub(crate) struct Host {
     threads: Arc<Threads>,
     /// It has several elements only while a task blocks the first thread.
     work: Arc<Mutex<VecDeque<Work>>>,
+    /// The time of the first input, from which tokio counts its milliseconds.
+    started: OnceLock<u64>,
 }
 
 impl Host {
     /// `kept` is dropped after the tasks, by a thread of the server: it may wait for other threads then.
     pub(crate) fn start(seed: u64, flavor: Flavor, kept: impl Send + 'static) -> Self {
-        let host = Self { threads: Threads::new(seed), work: Arc::default() };
+        let host = Self { threads: Threads::new(seed), work: Arc::default(), started: OnceLock::new() };
         let first = Member::of(&host.threads);
         let work = Arc::clone(&host.work);
         let thread = thread::Builder::new().name("simulated server".to_owned());
@@ -66,16 +71,28 @@ impl Host {
     }
 
     /// Sets the server's clock, does something in its runtime, and runs its tasks and threads until all
-    /// of them wait.
+    /// of them wait. Returns the time that they have seen.
     ///
     /// # Panics
     /// When a task or thread panics, or uses something that is not simulated. The simulator reports
     /// this, with the place.
-    pub(crate) fn run(&self, now: LocalTime, action: impl FnOnce() + Send + 'static) {
+    pub(crate) fn run(&self, now: LocalTime, action: impl FnOnce() + Send + 'static) -> LocalTime {
+        let now = self.past_deadlines(now);
         lock(&self.work).push_back(Work::Act(Box::new(action)));
         if let Err(trouble) = self.threads.run(now.0) {
             trouble.report();
         }
+        now
+    }
+
+    /// Moves a time off tokio's millisecond boundaries.
+    ///
+    /// tokio rounds each deadline up to such a boundary. A task that wakes exactly there could find
+    /// `Instant::now() > deadline` false, which does not happen with a real clock.
+    fn past_deadlines(&self, now: LocalTime) -> LocalTime {
+        let elapsed = now.0.saturating_sub(*self.started.get_or_init(|| now.0));
+        let is_on_boundary = 0 < elapsed && elapsed.is_multiple_of(TIMER_RESOLUTION);
+        if is_on_boundary { now.after(threads::LATENESS) } else { now }
     }
 
     /// Lets all threads of the server [find](Member::attachment) this.

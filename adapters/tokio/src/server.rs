@@ -176,7 +176,7 @@ impl<A: Application> Process for Tokio<A> {
         let refusal = matches!(input, Input::Control(_)).then(Refusal::default);
         let hearing = Arc::clone(parts);
         let told = refusal.clone();
-        host.run(self.now, move || {
+        self.now = host.run(self.now, move || {
             hearing.wire.pass_time();
             if input != Input::Timer {
                 host::spawn_first(hearing.hear(input, told));

@@ -48,6 +48,9 @@ pub(crate) const TOO_MANY_LEFT_OVER: &str = "But too many threads have outlived 
 /// at a flag now and then ends in this way.
 const LAST_TIMEOUTS: usize = 16;
 
+/// By how many nanoseconds a timeout ends late. After a real one, `Instant::now() > deadline` holds.
+pub(crate) const LATENESS: u64 = 1;
+
 static LEFT_OVER: AtomicUsize = AtomicUsize::new(0);
 static INCARNATIONS: AtomicUsize = AtomicUsize::new(0);
 
@@ -328,9 +331,11 @@ impl Member {
         lock(&self.threads.state).trouble.is_some()
     }
 
-    /// Lets others run until the condition holds, or the server's clock shows `deadline`.
+    /// Lets others run until the condition holds, or the server's clock has passed `deadline`.
     pub(crate) fn wait(&self, deadline: Option<u64>, condition: impl Fn() -> bool + Send + 'static) {
         let mut state = self.end_turn();
+        // A timeout of zero only polls, and must not make the simulator advance in nanoseconds.
+        let deadline = deadline.map(|end| if state.now < end { end.saturating_add(LATENESS) } else { end });
         state.waiting.push(Waiting {
             gate: Arc::clone(&self.gate),
             condition: Box::new(condition),

@@ -4,7 +4,7 @@
 
 use std::{
     collections::HashSet,
-    sync::{Arc, Mutex, mpsc},
+    sync::{Arc, Condvar, Mutex, mpsc},
     time::Instant,
 };
 
@@ -130,9 +130,87 @@ fn threads_wait_on_the_clock_of_their_server() {
         host.run(LocalTime(9 * MILLISECOND), || ());
         assert!(said.lock().unwrap().is_empty(), "wait {number}");
         let deadline = host.deadline().unwrap();
-        assert_eq!(deadline, LocalTime(10 * MILLISECOND), "wait {number}");
+        assert_eq!(deadline, LocalTime(10 * MILLISECOND + 1), "wait {number}");
         host.run(deadline, || ());
         assert_eq!(said.lock().unwrap().len(), 1, "wait {number}");
+    }
+}
+
+/// Runs a server with an input every 10 ms and at each of its deadlines, as the simulator does. Returns
+/// the lateness of each wait, which `start` adds to the list that it gets.
+fn lateness(flavor: Flavor, start: impl FnOnce(Said<Duration>) + Send + 'static) -> Vec<Duration> {
+    const TICK: u64 = 10 * MILLISECOND;
+    let host = Host::start(1, flavor, ());
+    let said = Said::default();
+    let says = Arc::clone(&said);
+    let mut now = LocalTime(0);
+    host.run(now, move || start(says));
+    while now.0 < 20 * TICK {
+        let next_tick = LocalTime((now.0 / TICK + 1) * TICK);
+        now = host.deadline().map_or(next_tick, |deadline| deadline.min(next_tick));
+        host.run(now, || ());
+    }
+    said.lock().unwrap().clone()
+}
+
+const NAP: Duration = Duration::from_millis(20);
+
+fn are_all_late(lateness: &[Duration], count: usize) -> bool {
+    let tick = Duration::from_millis(10);
+    lateness.len() == count && lateness.iter().all(|late| !late.is_zero() && *late <= tick)
+}
+
+#[test]
+fn timers_of_tasks_end_after_their_deadline_on_both_clocks() {
+    const WAYS: usize = 4;
+    async fn wait(way: usize, deadline: Instant) {
+        match way {
+            0 => sleep(NAP).await,
+            1 => tokio::time::sleep_until(deadline.into()).await,
+            2 => _ = tokio::time::timeout(NAP, std::future::pending::<()>()).await,
+            _ => _ = tokio::time::interval_at(deadline.into(), NAP).tick().await,
+        }
+    }
+    for flavor in [Flavor::CurrentThread, Flavor::Worker] {
+        for way in 0..WAYS {
+            let lateness = lateness(flavor, move |says| {
+                tokio::spawn(async move {
+                    for _ in 0..3 {
+                        let deadlines = (Instant::now() + NAP, tokio::time::Instant::now() + NAP);
+                        wait(way, deadlines.0).await;
+                        says.lock().unwrap().extend([deadlines.0.elapsed(), deadlines.1.elapsed()]);
+                    }
+                });
+            });
+            assert!(are_all_late(&lateness, 6), "way {way}: {lateness:?}");
+        }
+    }
+}
+
+#[test]
+fn timeouts_of_threads_end_after_their_deadline() {
+    // This does not end on a millisecond boundary, where the clock is moved on anyway.
+    const NAP: Duration = Duration::from_micros(20_300);
+    let waits: [fn(); 4] = [
+        || thread::sleep(NAP),
+        || thread::park_timeout(NAP),
+        || {
+            let (_sender, receiver) = mpsc::channel::<()>();
+            receiver.recv_timeout(NAP).unwrap_err();
+        },
+        || drop(Condvar::new().wait_timeout(Mutex::new(()).lock().unwrap(), NAP)),
+    ];
+    for (number, wait) in waits.into_iter().enumerate() {
+        let lateness = lateness(Flavor::CurrentThread, move |says| {
+            thread::spawn(move || {
+                for _ in 0..3 {
+                    let deadline = Instant::now() + NAP;
+                    wait();
+                    says.lock().unwrap().push(deadline.elapsed());
+                }
+            });
+        });
+        assert!(are_all_late(&lateness, 3), "wait {number}: {lateness:?}");
     }
 }
 
