@@ -4,6 +4,7 @@
 mod words;
 mod aliases;
 mod group;
+mod go_stack;
 mod errors;
 mod logs;
 mod pipes;

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -172,6 +173,22 @@ func TestVetSeesWavetankAndTheVendorFolder(t *testing.T) {
 	maps.Copy(changes, vendored)
 	if got, err := build(t, changes, nil, "vet", "."); err != nil {
 		t.Errorf("%v: %s", err, got)
+	}
+}
+
+// A report names the caller of log.Fatal by this stack.
+func TestAnExitOfAServerPrintsItsStack(t *testing.T) {
+	got, _ := build(t, files{"app/main.go": `package main
+		import ("log"; "os"; "wavetank")
+		func start(*wavetank.Server) (wavetank.Raft, error) { log.Fatal("no entry"); return nil, nil }
+		func main() {
+			reader, writer, _ := os.Pipe()
+			os.Stdin = reader
+			writer.WriteString("{\"server\":1,\"start\":{\"id\":1}}\n")
+			wavetank.Main(wavetank.Program{Start: start})
+		}`}, nil, "build")
+	if !regexp.MustCompile(`(?s)no entry\s+goroutine .*\nos.Exit\(.*/main.go:3`).MatchString(got) {
+		t.Errorf("got %q", got)
 	}
 }
 

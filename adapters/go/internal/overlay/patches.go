@@ -122,6 +122,9 @@ var patches = []patch{
 	{"math/rand/rng.go", 1, "Uint64() uint64 {",
 		"$0 if rng.shared && wavetankruntime.WavetankInBubble() { return runtime_rand() };"},
 
+	// An exit, as in log.Fatal, shows its stack like a panic, so that a report can name the place.
+	{"os/proc.go", 1, "func Exit(code int) {", "$0 if code != 0 { runtime.WavetankPrintExit() };"},
+
 	// What a library prints must not get between the answers.
 	{"os/file.go", 1, "NewFile(uintptr(syscall.Stdout),", "NewFile(uintptr(syscall.Stderr),"},
 }

@@ -3,6 +3,7 @@
 //! Python names an error at the end of its report; node, Go and Java name it at the beginning. So
 //! both ends are kept of what the program has written since the last question.
 
+use super::go_stack;
 use crate::text::shortened;
 
 /// How many bytes are kept of the beginning, and of the end. The error is looked for in all of them.
@@ -70,7 +71,9 @@ impl StandardError {
         let text = String::from_utf8_lossy(&kept);
         let lines = text.lines().filter(|line| !line.trim().is_empty()).collect::<Vec<_>>();
         let named = lines.iter().rposition(|line| names_an_error(line));
-        let (before, after) = lines.split_at(named.or(lines.len().checked_sub(1))?);
+        // The message of Go's `log.Fatal` comes before the stack of its exit.
+        let before_exit = go_stack::start_of_exit(&lines).map(|start| start.saturating_sub(1));
+        let (before, after) = lines.split_at(before_exit.or(named).or(lines.len().checked_sub(1))?);
         // Rust names the place first, and the error in the next line.
         if let ([_, error, ..], Some((_, place))) = (after, after[0].split_once(" panicked at ")) {
             let place = Some(place.trim_end_matches(':').to_owned());
@@ -80,15 +83,20 @@ impl StandardError {
                 callers: Vec::new(),
             });
         }
-        let mut frames = before.iter().rev().filter(|line| line.starts_with("  File \"")).collect::<Vec<_>>();
-        if frames.is_empty() {
-            frames.extend(after.iter().filter(|line| is_frame(line)));
+        let of_python = before.iter().rev().filter(|line| line.starts_with("  File \""));
+        let mut frames = of_python.copied().collect::<Vec<_>>();
+        for lines in [&go_stack::without_helpers(after), after] {
+            if frames.is_empty() {
+                frames.extend(lines.iter().filter(|line| is_frame(line)));
+            }
         }
         let mut frames = frames.into_iter().map(|line| line.trim().trim_start_matches("at ").to_owned());
         let place = frames.next();
         let own_folder = place.as_deref().and_then(folder);
         let callers = frames.filter(|frame| folder(frame) == own_folder).take(SHOWN_CALLERS).collect();
-        Some(LastWords { error: shortened(after[0].trim(), SHOWN_ERROR), place, callers })
+        // An exit without any message begins with the number of its goroutine, which varies.
+        let error = if after[0].starts_with("goroutine ") { "os.Exit" } else { after[0].trim() };
+        Some(LastWords { error: shortened(error, SHOWN_ERROR), place, callers })
     }
 }
 
@@ -165,5 +173,33 @@ mod tests {
             assert_eq!(words.place.into_iter().chain(words.callers).collect::<Vec<_>>(), frames);
         }
         assert_eq!(StandardError::default().crash(), None);
+    }
+
+    #[test]
+    fn a_crash_in_go_is_placed_at_the_caller_of_loggers_and_of_the_standard_library() {
+        const PANIC: &str = "panic: no entry\n\ngoroutine 8 [running]:\n";
+        const EXIT: &str = "\ngoroutine 8 [running]:\nos.Exit(0x1)\n\t/go/src/os/proc.go:62 +0x1d\n";
+        const PANICF: &str = "log.(*Logger).Panicf(0x1, {0x2?})\n\t/go/src/log/log.go:319 +0x89\n";
+        const FATAL: &str = "log.Fatal({0x2?})\n\t/go/src/log/log.go:424 +0x5f\n";
+        const TRIMMED: &str = "slices.Max[...](...)\n\tslices/sort.go:97\n";
+        const HEAP: &str = "container/heap.Pop({0x1})\n\t/go/src/container/heap/heap.go:61\n";
+        const LOGGER: &str = "a.b/zap.write()\n\t/zap/w.go:3\na.b/zap.(*Sugar).Panicf(...)\n\t/zap/s.go:7\n";
+        const OWN: &str = "database/raft.(*Raft).step(0x1)\n\t/my/raft/raft.go:7 +0x17b\n\
+                           created by database/raft.Make in goroutine 7\n\t/my/raft/raft.go:5\n";
+        let own = ["/my/raft/raft.go:7 +0x17b", "/my/raft/raft.go:5"];
+        for (parts, error, frames) in [
+            (&[PANIC, PANICF, OWN][..], "panic: no entry", &own[..]),
+            (&[PANIC, TRIMMED, HEAP, OWN], "panic: no entry", &own),
+            (&[PANIC, PANICF, LOGGER, OWN], "panic: no entry", &own),
+            (&["KeyError: earlier\nno entry\n", EXIT, FATAL, OWN], "no entry", &own),
+            (&[EXIT, OWN], "os.Exit", &own),
+            (&[PANIC, HEAP], "panic: no entry", &["/go/src/container/heap/heap.go:61"]),
+        ] {
+            let mut errors = StandardError::default();
+            errors.add(parts.concat().as_bytes());
+            let words = errors.crash().unwrap();
+            assert_eq!(words.error, error);
+            assert_eq!(words.place.into_iter().chain(words.callers).collect::<Vec<_>>(), frames, "{parts:?}");
+        }
     }
 }

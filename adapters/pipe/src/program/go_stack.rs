@@ -1,0 +1,70 @@
+//! Reads the stack that a Go program prints when it panics. Each frame has two lines: a function, and
+//! then a file and line number.
+//!
+//! The innermost frames are often those of `log.Panicf` or a similar helper. They are the same for
+//! different bugs, so a report names their caller.
+
+/// The first elements of the import paths in Go's standard library.
+const STANDARD_LIBRARY: &str = "archive bufio bytes cmp compress container context crypto database debug \
+    embed encoding errors expvar flag fmt go hash html image index internal io iter log maps math mime net \
+    os path plugin reflect regexp runtime slices sort strconv strings sync syscall testing text time unicode \
+    unique uuid vendor weak";
+
+/// The functions and methods with which loggers end a program.
+const ENDING_FUNCTIONS: [&str; 8] =
+    ["Panic", "Panicf", "Panicln", "Panicw", "Fatal", "Fatalf", "Fatalln", "Fatalw"];
+
+/// The index of the line that begins the stack of a call of `os.Exit`. Only programs that wavetank has
+/// built print one.
+pub(super) fn start_of_exit(lines: &[&str]) -> Option<usize> {
+    let exit = lines.iter().rposition(|line| line.starts_with("os.Exit("))?;
+    lines[..exit].iter().rposition(|line| line.starts_with("goroutine "))
+}
+
+/// These lines without the frames of the standard library, and of a logger that ends the program. Other
+/// languages' stacks are returned unchanged.
+pub(super) fn without_helpers<'a>(lines: &[&'a str]) -> Vec<&'a str> {
+    let frame_at = |index: usize| Frame::parse(lines.get(index.checked_sub(1)?)?, lines[index]);
+    // A fatal error of the runtime also prints the other goroutines.
+    let mut headings = (0..lines.len()).filter(|index| lines[*index].starts_with("goroutine "));
+    let end = headings.nth(1).unwrap_or(lines.len());
+    let logger = (0..end).rfind(|index| frame_at(*index).is_some_and(|frame| frame.ends_program()));
+    (logger.map_or(0, |index| index + 1)..lines.len())
+        .filter(|index| !frame_at(*index).is_some_and(|frame| frame.is_standard()))
+        .map(|index| lines[index])
+        .collect()
+}
+
+struct Frame<'a> {
+    /// The import path, such as `encoding/json`.
+    package: &'a str,
+    /// The function or method, without its receiver.
+    name: &'a str,
+    folder: &'a str,
+}
+
+impl<'a> Frame<'a> {
+    /// Parses lines such as `log.(*Logger).Panicf(0x1)` and `\t/go/src/log/log.go:319 +0x89`.
+    fn parse(function: &'a str, place: &'a str) -> Option<Self> {
+        let (file, _) = place.strip_prefix('\t')?.rsplit_once(".go:")?;
+        let function = match function.strip_prefix("created by ") {
+            Some(creator) => creator.split(' ').next()?,
+            None => function.rsplit_once('(')?.0,
+        };
+        let last_element = function.rfind('/').unwrap_or(0);
+        let package = &function[..last_element + function[last_element..].find('.')?];
+        Some(Self { package, name: function.rsplit('.').next()?, folder: file.rsplit_once('/')?.0 })
+    }
+
+    fn is_standard(&self) -> bool {
+        let top = self.package.split('/').next();
+        // A user's module may have a name such as `database/raft`. `-trimpath` leaves only the import path.
+        let root = self.folder.strip_suffix(self.package);
+        let is_in_goroot = root.is_some_and(|root| root.is_empty() || root.ends_with("/src/"));
+        is_in_goroot && STANDARD_LIBRARY.split(' ').any(|name| Some(name) == top)
+    }
+
+    fn ends_program(&self) -> bool {
+        ENDING_FUNCTIONS.contains(&self.name)
+    }
+}
