@@ -30,6 +30,34 @@ fn every_subcommand_that_plays_a_run_gives_its_warnings() {
     twice.says("warning: read.ron of python3 ./raft.py breaks").says(", as does 1 other");
 }
 
+#[test]
+#[ignore = "needs python3"]
+fn explore_and_exam_warn_of_a_program_without_preemption_points() {
+    const WARNING: &str = "warning: no goroutine was preempted";
+    let sandbox = Sandbox::with_python("no-preemption");
+    let answers = "    print(json.dumps(servers[event[\"server\"]].handle(event)), flush=True)";
+    let program = |file: &str, places: &str| {
+        let preemptible = format!(
+            r#"    place = event.pop("preempt", None)
+    is_order = event.pop("resume", None) or place
+    answer = servers[event["server"]].handle({{**event, "ticks": 0}} if is_order else event)
+    if "start" in event:
+        answer.update(supports=["preempt"], places={places})
+    if place:
+        answer["preempted"] = [{{"place": place, "before": "a lock"}}]
+    print(json.dumps(answer), flush=True)"#
+        );
+        sandbox.raft(file, &[(answers, &preemptible)])
+    };
+    let explore = |program: &str| sandbox.wavetank(&["explore", program, "--seeds", "3"]).exited(0);
+    let without_points = program("without.py", "[]");
+    explore(&without_points).says(WARNING);
+    sandbox.wavetank(&["exam", &without_points, "--until", "10s"]).exited(0).says(WARNING);
+    for program in [program("with.py", "['f#1']"), sandbox.raft("plain.py", &[])] {
+        assert!(!explore(&program).stdout.contains(WARNING), "{program}");
+    }
+}
+
 /// The names of what is missing, in the last line of JSON.
 fn missing(summary: &Value) -> Value {
     summary["blind_spots"]

@@ -171,7 +171,7 @@ fn counts(found: &Exploration<'_>) -> String {
 
 /// What a pass rests on.
 fn remarks(program: &dyn Implementation, summary: &Summary) -> Vec<Line> {
-    let mut remarks = Vec::new();
+    let mut remarks = Vec::from_iter(super::summary::no_preemption(summary));
     if matches!(program.audit(), Audit::ByItself) {
         remarks.push(Line::plain("it has read its disks itself: what it reads wrongly goes unnoticed"));
     }

@@ -18,7 +18,7 @@ use crate::{
         render::{self, Object, count, number},
         style::{FAILED, HEADING, OPEN, PASSED},
     },
-    report,
+    report::{self, Line, Tone},
     warning::{Warning, blind_spot::BlindSpots},
 };
 
@@ -90,6 +90,7 @@ pub(super) fn print(found: &Exploration<'_>, groups: &[Group], warnings: &[Warni
     groups::print(found.implementation, groups, output);
     print_inconclusive(found, output);
     print_idle(found, output);
+    output.report(no_preemption(found.summary).as_slice());
     print_figures(found, output);
     if reads_its_own_disks(found) {
         // The durability checks relied on what the implementation itself read from its disks.
@@ -166,6 +167,15 @@ fn print_idle(found: &Exploration<'_>, output: &mut Output) {
             unsupported.join(", ")
         ));
     }
+}
+
+/// The warning that runs were to preempt goroutines, but the implementation has offered no place for it.
+pub(super) fn no_preemption(summary: &Summary) -> Option<Line> {
+    const WARNING: &str = ": no goroutine was preempted, so races between critical sections were not tested. \
+        Only packages other than `main` that lock or send in their own goroutines have preemption points";
+    // Failing runs may end before any goroutine is held.
+    let is_idle = summary.faults.get("preemption").is_some_and(|counters| counters.fired == 0);
+    (is_idle && summary.failed.is_empty()).then(|| Line::new(Tone::Open, "warning", WARNING))
 }
 
 /// Whether the feature that this fault or check is about was seen in no run.
