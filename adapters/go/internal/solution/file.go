@@ -5,10 +5,12 @@ import (
 	"cmp"
 	"fmt"
 	"go/ast"
+	"go/build"
 	"go/parser"
 	"go/token"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,6 +23,8 @@ type file struct {
 	syntax *ast.File
 	// dropped are the declarations and imports that the copy lacks.
 	dropped map[ast.Node]bool
+	// edits are the other changes that are known before [file.rewrite].
+	edits []edit
 }
 
 func parse(name string) (*file, error) {
@@ -35,6 +39,22 @@ func parse(name string) (*file, error) {
 		return nil, err
 	}
 	return &file{path: name, text: text, syntax: syntax, dropped: map[ast.Node]bool{}}, nil
+}
+
+func parsePackage(folder string) ([]*file, error) {
+	found, err := build.ImportDir(folder, 0)
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", folder, err)
+	}
+	var files []*file
+	for _, name := range found.GoFiles {
+		f, err := parse(filepath.Join(folder, name))
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, f)
+	}
+	return files, nil
 }
 
 func (f *file) declares(name string) bool {
@@ -66,16 +86,15 @@ func pathOf(spec *ast.ImportSpec) string {
 	return importPath
 }
 
-// dropTester drops the declarations in the tester's files of a package, except those that the
-// solution uses. Students add helpers there, and use its constants.
-func dropTester(files []*file) {
-	used := map[string]bool{}
+// dropUnused drops the course's declarations from a package, except those that have a used name or
+// that the solution uses. Students add helpers to the tester, and use its constants.
+func dropUnused(files []*file, isCourses func(*file, ast.Node) bool, used map[string]bool) {
 	for _, f := range files {
 		for _, declaration := range f.syntax.Decls {
 			if general, ok := declaration.(*ast.GenDecl); ok && general.Tok == token.IMPORT {
 				continue
 			}
-			if f.isTester() {
+			if isCourses(f, declaration) {
 				f.dropped[declaration] = true
 			} else {
 				f.addUses(declaration, used)
@@ -97,7 +116,7 @@ func dropTester(files []*file) {
 		}
 	}
 	for _, f := range files {
-		if f.isTester() {
+		if isCourses(f, f.syntax) {
 			f.dropUnusedImports()
 		}
 	}
@@ -114,7 +133,8 @@ func (f *file) dropUnusedImports() {
 		}
 	}
 	for _, spec := range f.syntax.Imports {
-		name := path.Base(pathOf(spec))
+		// The folder tester1 has the package tester.
+		name := path.Base(cmp.Or(replacements[path.Base(pathOf(spec))], pathOf(spec)))
 		if spec.Name != nil {
 			name = spec.Name.Name
 		}
@@ -179,38 +199,42 @@ type edit struct {
 
 // rewrite returns the text of the copy. The function resolve maps import paths.
 func (f *file) rewrite(resolve func(string) (string, error)) (string, error) {
-	var edits []edit
 	var failure error
 	hasLoops := false
 	ast.Inspect(f.syntax, func(node ast.Node) bool {
 		if f.dropped[node] {
-			edits = append(edits, f.blank(node))
+			f.edits = append(f.edits, f.blank(node))
 			return false
 		}
 		switch node := node.(type) {
 		case *ast.GenDecl:
 			// The keyword cannot stay without its only import.
 			if node.Tok == token.IMPORT && !node.Lparen.IsValid() && f.dropped[node.Specs[0]] {
-				edits = append(edits, f.blank(node))
+				f.edits = append(f.edits, f.blank(node))
 				return false
 			}
 		case *ast.ImportSpec:
 			resolved, err := resolve(pathOf(node))
 			failure = cmp.Or(failure, err)
-			edits = append(edits, edit{node.Path.Pos(), node.Path.End(), strconv.Quote(resolved)})
+			f.edits = append(f.edits, edit{node.Path.Pos(), node.Path.End(), strconv.Quote(resolved)})
 		case *ast.ForStmt:
 			if node.Post == nil {
-				edits = append(edits, edit{node.Body.Lbrace, node.Body.Lbrace + 1, "{ wavetankbusy.Round();"})
+				f.edits = append(f.edits, edit{node.Body.Lbrace, node.Body.Lbrace + 1, "{ wavetankbusy.Round();"})
 				hasLoops = true
 			}
 		}
 		return true
 	})
 	if hasLoops {
-		end := f.syntax.Name.End()
-		edits = append(edits, edit{end, end, `; import wavetankbusy "wavetank/lab/busy"`})
+		f.addImport("wavetankbusy", "wavetank/lab/busy")
 	}
-	return f.apply(edits), failure
+	return f.apply(f.edits), failure
+}
+
+// addImport adds an import to the line of the package clause.
+func (f *file) addImport(name, importPath string) {
+	end := f.syntax.Name.End()
+	f.edits = append(f.edits, edit{end, end, fmt.Sprintf("; import %s %q", name, importPath)})
 }
 
 // blank removes a node, and keeps the numbers of the lines after it.
@@ -224,7 +248,7 @@ func (f *file) offset(position token.Pos) int {
 }
 
 func (f *file) apply(edits []edit) string {
-	slices.SortFunc(edits, func(a, b edit) int { return cmp.Compare(a.from, b.from) })
+	slices.SortStableFunc(edits, func(a, b edit) int { return cmp.Compare(a.from, b.from) })
 	var text strings.Builder
 	fmt.Fprintf(&text, "//line %s:1\n", f.path)
 	copied := 0

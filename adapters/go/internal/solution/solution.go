@@ -9,6 +9,7 @@ package solution
 import (
 	"errors"
 	"fmt"
+	"go/ast"
 	"go/build"
 	"go/version"
 	"io/fs"
@@ -37,12 +38,15 @@ func Copy(from, to, wavetank string) (buildArgs []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &copier{to: to, wavetank: wavetank, copied: map[string]string{}}
+	c := &copier{to: to, wavetank: wavetank, copied: map[string]string{}, additions: map[string]map[string]bool{}}
 	if err := c.readModule(folder); err != nil {
 		return nil, err
 	}
 	raft, err := c.copyPackage(folder)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.copyAdditions(); err != nil {
 		return nil, err
 	}
 	// Without a tester, a solution that has the method is taken to need it.
@@ -147,7 +151,8 @@ type copier struct {
 	// The student's module.
 	root, modulePath, goVersion, goMod string
 
-	copied         map[string]string // import paths in the copy, by the student's folders
+	copied         map[string]string          // import paths in the copy, by the student's folders
+	additions      map[string]map[string]bool // the used names, by the folder of a replaced package
 	hasTester      bool
 	testerInstalls bool // whether the tester calls CondInstallSnapshot
 	hasDependency  bool // on a module that is neither the student's nor the standard library
@@ -210,19 +215,15 @@ func (c *copier) copyPackage(folder string) (string, error) {
 	target := fmt.Sprintf("%d/%s", len(c.copied), filepath.Base(folder))
 	c.copied[folder] = Module + "/" + target
 
-	found, err := build.ImportDir(folder, 0)
+	files, err := parsePackage(folder)
 	if err != nil {
-		return "", fmt.Errorf("reading %s: %w", folder, err)
+		return "", err
 	}
-	var files []*file
-	for _, name := range found.GoFiles {
-		f, err := parse(filepath.Join(folder, name))
-		if err != nil {
-			return "", err
-		}
-		files = append(files, f)
+	kept, err := c.keepPersisterMethods(files)
+	if err != nil {
+		return "", err
 	}
-	dropTester(files)
+	dropUnused(files, func(f *file, node ast.Node) bool { return f.isTester() && !kept[node] }, map[string]bool{})
 	for _, f := range files {
 		if err := c.copyFile(f, target); err != nil {
 			return "", err
@@ -245,6 +246,13 @@ func (c *copier) copyFile(f *file, target string) error {
 		c.hasTester = true
 		c.testerInstalls = c.testerInstalls || f.selects("CondInstallSnapshot")
 	}
+	if err := c.redirectAdditions(f); err != nil {
+		return err
+	}
+	return c.writeFile(f, target)
+}
+
+func (c *copier) writeFile(f *file, target string) error {
 	text, err := f.rewrite(func(importPath string) (string, error) {
 		return c.resolve(importPath, filepath.Dir(f.path))
 	})
@@ -262,18 +270,24 @@ func (c *copier) resolve(importPath, folder string) (string, error) {
 	if replacement, ok := replacements[path.Base(importPath)]; ok {
 		return replacement, nil
 	}
-	if build.IsLocalImport(importPath) {
-		return c.copyPackage(filepath.Join(folder, importPath))
+	if own, ok := c.folderOf(importPath, folder); ok {
+		return c.copyPackage(own)
 	}
-	first, rest, _ := strings.Cut(importPath, "/")
-	if inModule, ok := strings.CutPrefix(importPath, c.modulePath+"/"); ok {
-		return c.copyPackage(filepath.Join(c.root, inModule))
-	}
-	if c.modulePath == "" && (first == "6.824" || first == "6.5840") {
-		return c.copyPackage(filepath.Join(c.root, rest))
-	}
+	first, _, _ := strings.Cut(importPath, "/")
 	c.hasDependency = c.hasDependency || strings.Contains(first, ".")
 	return importPath, nil
+}
+
+// folderOf returns the student's folder for a path that a file in a folder imports, if there is one.
+func (c *copier) folderOf(importPath, folder string) (string, bool) {
+	if build.IsLocalImport(importPath) {
+		return filepath.Join(folder, importPath), true
+	}
+	if inModule, ok := strings.CutPrefix(importPath, c.modulePath+"/"); ok {
+		return filepath.Join(c.root, inModule), true
+	}
+	first, rest, _ := strings.Cut(importPath, "/")
+	return filepath.Join(c.root, rest), c.modulePath == "" && (first == "6.824" || first == "6.5840")
 }
 
 func (c *copier) write(name, text string) error {

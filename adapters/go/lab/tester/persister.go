@@ -1,6 +1,9 @@
 package tester
 
-import "sync"
+import (
+	"bytes"
+	"sync"
+)
 
 // A Persister is a server's disk. Until 2024 this type is part of the solution's package, which then
 // gets a copy of this file. Some solutions use its fields, so they have the course's names.
@@ -27,6 +30,16 @@ func (p *Persister) Save(state, snapshot []byte) {
 	p.snapshot = append([]byte{}, snapshot...)
 	if p.saved != nil {
 		p.saved(p.raftstate, p.snapshot)
+	}
+}
+
+// watch is for a method that a student has added. The result saves what has changed since the call.
+func (p *Persister) watch() func() {
+	before := Persister{raftstate: p.ReadRaftState(), snapshot: p.ReadSnapshot()}
+	return func() {
+		if !bytes.Equal(before.raftstate, p.raftstate) || !bytes.Equal(before.snapshot, p.snapshot) {
+			p.Save(p.raftstate, p.snapshot)
+		}
 	}
 }
 
