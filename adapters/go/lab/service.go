@@ -50,6 +50,10 @@ func (n *node) applyCommand(message reflect.Value) {
 		n.Failf(checkApplyCh, "applyCh gets CommandIndex %d, but %d comes next", index, n.service.applied+1)
 	}
 	n.service.applied = index
+	if n.shape.log.name == "" {
+		n.Fatalf("wavetank cannot test commands, because it has not recognised your log. "+
+			"It needs a field like this: %s `wavetank:%q`", exampleLog, soughtLog.tag)
+	}
 
 	position, command := unlabel(message.FieldByName("Command"))
 	if position == 0 && !n.shape.hasNoOps {

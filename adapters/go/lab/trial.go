@@ -205,7 +205,8 @@ func (t *trial) measureElectionTimeout() {
 	var intervals []time.Duration
 	var terms [trialServers]int
 	var began [trialServers]time.Time
-	for range trialPatience / trialPoll {
+	// GetState may take long, if a candidate holds its lock while it waits for votes.
+	for start := time.Now(); time.Since(start) < trialPatience; {
 		time.Sleep(trialPoll)
 		for i, p := range t.peers {
 			term, _ := p.GetState()
@@ -240,7 +241,7 @@ func leaveRoomForHeartbeats(timeout time.Duration, calls []time.Time) time.Durat
 
 // replicate waits for a leader, and lets it commit some commands.
 func (t *trial) replicate() {
-	for range trialPatience / t.electionTimeout {
+	for start := time.Now(); time.Since(start) < trialPatience; {
 		time.Sleep(t.electionTimeout)
 		leader := slices.IndexFunc(t.peers, func(p peer) bool {
 			_, isLeader := p.GetState()
@@ -267,6 +268,8 @@ func (t *trial) replicate() {
 	}
 }
 
+const exampleLog = "log []struct{ Term int; Command any }"
+
 // recognise finds the fields in the leader, and by their names alone if there is none.
 func (t *trial) recognise() error {
 	model := t.peers[max(0, t.leader)]
@@ -288,7 +291,7 @@ func (t *trial) recognise() error {
 
 	t.term = find(soughtTerm, "currentTerm int", holdsInteger, t.behavesAsTerm)
 	t.vote = find(soughtVote, "votedFor int", holdsInteger, t.behavesAsVote)
-	t.log = find(soughtLog, "log []struct{ Term int; Command any }", holdsEntries, t.behavesAsLog)
+	t.log = find(soughtLog, exampleLog, holdsEntries, t.behavesAsLog)
 	t.entry, _ = entriesIn(t.log.value)
 	held := t.entries(t.log.value)
 	length := int64(len(slices.DeleteFunc(held, func(e entry) bool { return e.term == 0 })))
