@@ -84,6 +84,7 @@ var operations = map[string]operation{
 	"reflect.Value.Send":       {"send", ""},
 	"reflect.Value.TrySend":    {"send", "try"},
 	"reflect.rselect":          {"select", ""},
+	"reflect.select0":          {"select", ""},
 	"reflect.Select":           {"select", ""},
 	"reflect.chanclose":        {"close", "close"},
 	"reflect.Value.Close":      {"close", "close"},
