@@ -86,12 +86,22 @@ func pathOf(spec *ast.ImportSpec) string {
 	return importPath
 }
 
+// nameOf returns the name by which a file refers to a package that it imports.
+func nameOf(spec *ast.ImportSpec) string {
+	if spec.Name != nil {
+		return spec.Name.Name
+	}
+	// The folder tester1 has the package tester.
+	return path.Base(cmp.Or(replacements[path.Base(pathOf(spec))], pathOf(spec)))
+}
+
 // dropUnused drops the course's declarations from a package, except those that have a used name or
-// that the solution uses. Students add helpers to the tester, and use its constants.
-func dropUnused(files []*file, isCourses func(*file, ast.Node) bool, used map[string]bool) {
+// that the solution uses. Students add helpers to the tester, and use its constants. The copy gets
+// the replaced names from elsewhere.
+func dropUnused(files []*file, isCourses func(*file, ast.Node) bool, used, replaced map[string]bool) {
 	for _, f := range files {
 		for _, declaration := range f.syntax.Decls {
-			if general, ok := declaration.(*ast.GenDecl); ok && general.Tok == token.IMPORT {
+			if isImport(declaration) {
 				continue
 			}
 			if isCourses(f, declaration) {
@@ -101,8 +111,7 @@ func dropUnused(files []*file, isCourses func(*file, ast.Node) bool, used map[st
 			}
 		}
 	}
-	// The copy gets another persister.
-	isNeeded := func(name string) bool { return used[name] && name != "Persister" && name != "MakePersister" }
+	isNeeded := func(name string) bool { return used[name] && !replaced[name] }
 	for again := true; again; {
 		again = false
 		for _, f := range files {
@@ -122,10 +131,20 @@ func dropUnused(files []*file, isCourses func(*file, ast.Node) bool, used map[st
 	}
 }
 
+func isImport(declaration ast.Decl) bool {
+	general, ok := declaration.(*ast.GenDecl)
+	return ok && general.Tok == token.IMPORT
+}
+
+// keepsAnything reports whether the copy of a file would have a declaration.
+func (f *file) keepsAnything() bool {
+	return slices.ContainsFunc(f.syntax.Decls, func(d ast.Decl) bool { return !isImport(d) && !f.dropped[d] })
+}
+
 func (f *file) dropUnusedImports() {
 	used := map[string]bool{}
 	for _, declaration := range f.syntax.Decls {
-		if general, ok := declaration.(*ast.GenDecl); ok && general.Tok == token.IMPORT {
+		if isImport(declaration) {
 			continue
 		}
 		if !f.dropped[declaration] {
@@ -133,12 +152,7 @@ func (f *file) dropUnusedImports() {
 		}
 	}
 	for _, spec := range f.syntax.Imports {
-		// The folder tester1 has the package tester.
-		name := path.Base(cmp.Or(replacements[path.Base(pathOf(spec))], pathOf(spec)))
-		if spec.Name != nil {
-			name = spec.Name.Name
-		}
-		f.dropped[spec] = !used[name]
+		f.dropped[spec] = !used[nameOf(spec)]
 	}
 }
 

@@ -28,7 +28,7 @@ const Module = "solution"
 var replacements = map[string]string{
 	"labrpc":  "wavetank/lab/labrpc",
 	"labgob":  "wavetank/lab/labgob",
-	"tester1": "wavetank/lab/tester",
+	"tester1": Module + "/" + testerTarget,
 }
 
 // Copy copies the solution in or below the folder from into the new folder to. The folder wavetank
@@ -38,7 +38,8 @@ func Copy(from, to, wavetank string) (buildArgs []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &copier{to: to, wavetank: wavetank, copied: map[string]string{}, additions: map[string]map[string]bool{}}
+	c := &copier{to: to, wavetank: wavetank, copied: map[string]string{}}
+	c.additions = additions{used: map[string]bool{}, selected: map[string]bool{}}
 	if err := c.readModule(folder); err != nil {
 		return nil, err
 	}
@@ -46,7 +47,7 @@ func Copy(from, to, wavetank string) (buildArgs []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.copyAdditions(); err != nil {
+	if err := c.copyTester(); err != nil {
 		return nil, err
 	}
 	// Without a tester, a solution that has the method is taken to need it.
@@ -151,8 +152,8 @@ type copier struct {
 	// The student's module.
 	root, modulePath, goVersion, goMod string
 
-	copied         map[string]string          // import paths in the copy, by the student's folders
-	additions      map[string]map[string]bool // the used names, by the folder of a replaced package
+	copied         map[string]string // import paths in the copy, by the student's folders
+	additions      additions
 	hasTester      bool
 	testerInstalls bool // whether the tester calls CondInstallSnapshot
 	hasDependency  bool // on a module that is neither the student's nor the standard library
@@ -219,11 +220,15 @@ func (c *copier) copyPackage(folder string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	kept, err := c.keepPersisterMethods(files)
+	_, provided, err := c.ownTester()
 	if err != nil {
 		return "", err
 	}
-	dropUnused(files, func(f *file, node ast.Node) bool { return f.isTester() && !kept[node] }, map[string]bool{})
+	kept := keepPersisterMethods(files, func(name string) bool {
+		return !provided[name] && slices.ContainsFunc(files, func(f *file) bool { return !f.isTester() && f.selects(name) })
+	})
+	isCourses := func(f *file, node ast.Node) bool { return f.isTester() && !kept[node] }
+	dropUnused(files, isCourses, map[string]bool{}, map[string]bool{"Persister": true, "MakePersister": true})
 	for _, f := range files {
 		if err := c.copyFile(f, target); err != nil {
 			return "", err
@@ -246,9 +251,7 @@ func (c *copier) copyFile(f *file, target string) error {
 		c.hasTester = true
 		c.testerInstalls = c.testerInstalls || f.selects("CondInstallSnapshot")
 	}
-	if err := c.redirectAdditions(f); err != nil {
-		return err
-	}
+	c.noteUses(f)
 	return c.writeFile(f, target)
 }
 
