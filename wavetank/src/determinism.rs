@@ -12,7 +12,7 @@ use wavetank_sim::{
 
 /// Why runs differ, and what to do.
 pub(crate) const CAUSES: &str = "\
-The implementation uses randomness that is not derived from its `seed`, reads a clock, or depends on
+The implementation uses randomness that is not derived from its `seed`, reads a clock, or depends on \
 hash map order. Failures cannot be reproduced or shrunk until it depends only on its inputs.";
 
 /// The verdict and the trace of one run.

@@ -9,6 +9,7 @@ package solution
 import (
 	"errors"
 	"fmt"
+	"go/ast"
 	"go/build"
 	"go/version"
 	"io/fs"
@@ -27,7 +28,7 @@ const Module = "solution"
 var replacements = map[string]string{
 	"labrpc":  "wavetank/lab/labrpc",
 	"labgob":  "wavetank/lab/labgob",
-	"tester1": "wavetank/lab/tester",
+	"tester1": Module + "/" + testerTarget,
 }
 
 // Copy copies the solution in or below the folder from into the new folder to. The folder wavetank
@@ -38,11 +39,15 @@ func Copy(from, to, wavetank string) (buildArgs []string, err error) {
 		return nil, err
 	}
 	c := &copier{to: to, wavetank: wavetank, copied: map[string]string{}}
+	c.additions = additions{used: map[string]bool{}, selected: map[string]bool{}}
 	if err := c.readModule(folder); err != nil {
 		return nil, err
 	}
 	raft, err := c.copyPackage(folder)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.copyTester(); err != nil {
 		return nil, err
 	}
 	// Without a tester, a solution that has the method is taken to need it.
@@ -148,6 +153,7 @@ type copier struct {
 	root, modulePath, goVersion, goMod string
 
 	copied         map[string]string // import paths in the copy, by the student's folders
+	additions      additions
 	hasTester      bool
 	testerInstalls bool // whether the tester calls CondInstallSnapshot
 	hasDependency  bool // on a module that is neither the student's nor the standard library
@@ -210,19 +216,19 @@ func (c *copier) copyPackage(folder string) (string, error) {
 	target := fmt.Sprintf("%d/%s", len(c.copied), filepath.Base(folder))
 	c.copied[folder] = Module + "/" + target
 
-	found, err := build.ImportDir(folder, 0)
+	files, err := parsePackage(folder)
 	if err != nil {
-		return "", fmt.Errorf("reading %s: %w", folder, err)
+		return "", err
 	}
-	var files []*file
-	for _, name := range found.GoFiles {
-		f, err := parse(filepath.Join(folder, name))
-		if err != nil {
-			return "", err
-		}
-		files = append(files, f)
+	_, provided, err := c.ownTester()
+	if err != nil {
+		return "", err
 	}
-	dropTester(files)
+	kept := keepPersisterMethods(files, func(name string) bool {
+		return !provided[name] && slices.ContainsFunc(files, func(f *file) bool { return !f.isTester() && f.selects(name) })
+	})
+	isCourses := func(f *file, node ast.Node) bool { return f.isTester() && !kept[node] }
+	dropUnused(files, isCourses, map[string]bool{}, map[string]bool{"Persister": true, "MakePersister": true})
 	for _, f := range files {
 		if err := c.copyFile(f, target); err != nil {
 			return "", err
@@ -245,6 +251,11 @@ func (c *copier) copyFile(f *file, target string) error {
 		c.hasTester = true
 		c.testerInstalls = c.testerInstalls || f.selects("CondInstallSnapshot")
 	}
+	c.noteUses(f)
+	return c.writeFile(f, target)
+}
+
+func (c *copier) writeFile(f *file, target string) error {
 	text, err := f.rewrite(func(importPath string) (string, error) {
 		return c.resolve(importPath, filepath.Dir(f.path))
 	})
@@ -262,18 +273,24 @@ func (c *copier) resolve(importPath, folder string) (string, error) {
 	if replacement, ok := replacements[path.Base(importPath)]; ok {
 		return replacement, nil
 	}
-	if build.IsLocalImport(importPath) {
-		return c.copyPackage(filepath.Join(folder, importPath))
+	if own, ok := c.folderOf(importPath, folder); ok {
+		return c.copyPackage(own)
 	}
-	first, rest, _ := strings.Cut(importPath, "/")
-	if inModule, ok := strings.CutPrefix(importPath, c.modulePath+"/"); ok {
-		return c.copyPackage(filepath.Join(c.root, inModule))
-	}
-	if c.modulePath == "" && (first == "6.824" || first == "6.5840") {
-		return c.copyPackage(filepath.Join(c.root, rest))
-	}
+	first, _, _ := strings.Cut(importPath, "/")
 	c.hasDependency = c.hasDependency || strings.Contains(first, ".")
 	return importPath, nil
+}
+
+// folderOf returns the student's folder for a path that a file in a folder imports, if there is one.
+func (c *copier) folderOf(importPath, folder string) (string, bool) {
+	if build.IsLocalImport(importPath) {
+		return filepath.Join(folder, importPath), true
+	}
+	if inModule, ok := strings.CutPrefix(importPath, c.modulePath+"/"); ok {
+		return filepath.Join(c.root, inModule), true
+	}
+	first, rest, _ := strings.Cut(importPath, "/")
+	return filepath.Join(c.root, rest), c.modulePath == "" && (first == "6.824" || first == "6.5840")
 }
 
 func (c *copier) write(name, text string) error {
