@@ -110,9 +110,11 @@ part_seeds() {
 
 part_other_seeds() {
     step "optimised runs are the same" .ci/test_optimised_hashes
-    # Not new ones: two more of its known bugs are too rare for a rule that excuses them.
-    step "TiKV's raft" .ci/explore_other_raft raft-rs --seeds "$(amount 2000 20)"
-    step "openraft" .ci/explore_other_raft openraft --seeds "$(amount 2000 20)" "$(new_seeds)"
+    local explore=(cargo run --release --locked --features "wavetank/raft-rs,wavetank/openraft" -- explore)
+    explore+=(--seeds "$(amount 2000 20)")
+    # Not new seeds: some of its known bugs are too rare to have an entry in the file.
+    step "TiKV's raft" "${explore[@]}" raft-rs --known adapters/raft-rs/known.ron
+    step "openraft" "${explore[@]}" openraft --known adapters/openraft/known.ron "$(new_seeds)"
 }
 
 part_slurm() {
@@ -241,12 +243,42 @@ part_libraries() {
     need python3 gcc libraft-dev:/usr/include/raft.h golang-go:go "$etcd_in_go"
     need_from_pip PySyncObj==0.3.17
     step "bugs without the simulator" tests_named libraries:: cargo test --locked --test programs -- --ignored
-    step "the command" build_command
+}
+
+# Runs the exam on the Raft $1, of which only the failures in the file $2 are expected. WAVETANK_ACCEPT=1
+# updates that file, as it does for the gates that are tests in Rust.
+gate() {
+    step "$1" "$CARGO_TARGET_DIR/debug/wavetank" exam "$1" --known "$2" ${WAVETANK_ACCEPT:+--accept} ${SMALL:+--until 0}
+}
+
+# The third-party Rafts that the command can run, with all their features.
+part_gates() {
+    need python3 gcc libraft-dev:/usr/include/raft.h libjansson-dev:/usr/include/jansson.h golang-go:go
+    need "$etcd_in_go" "$hashicorp_in_go"
+    need_from_pip PySyncObj==0.3.17
+    local raft built=$CARGO_TARGET_DIR/debug known=quality/rafts/known
+    # Because a test is named, this is the build of the part `workspace`.
+    step "the command" cargo_wide build --bin wavetank --test messages
     step "compiling Rafts in Rust" cargo build --locked --manifest-path quality/rafts/Cargo.toml
-    local raft built=$CARGO_TARGET_DIR/debug
-    for raft in "$built"/{raftlog,simple-raft,raft-consensus} "python3 quality/rafts/pysyncobj_raft.py"; do
-        step "$raft elects a leader" "$built/wavetank" exam "$raft" --only no-election
+    step "compiling Canonical's raft" gcc -std=gnu11 -O2 quality/rafts/c-raft.c -lraft -ljansson -o "$built/c-raft"
+    step "compiling etcd's raft" env --chdir examples/etcd-raft GO111MODULE=off GOPATH=/usr/share/gocode \
+        go build -o "$built/etcd-raft"
+    for raft in raft-rs openraft; do
+        gate "$raft" "adapters/$raft/known.ron"
     done
+    for raft in raftlog simple-raft raft-consensus c-raft; do
+        gate "$built/$raft" "$known/$raft.ron"
+    done
+    gate "python3 quality/rafts/pysyncobj_raft.py" "$known/pysyncobj.ron"
+    gate "$built/etcd-raft" examples/etcd-raft/known.ron
+
+    if ! has_micromamba && [[ -z ${GO:-} ]]; then
+        not_tested "HashiCorp's Raft. This needs micromamba, or the path of a Go in GO"
+        return
+    fi
+    [[ -n ${GO:-} ]] || need_from_conda go-1.26 go-nocgo=1.26
+    step "compiling HashiCorp's Raft" env GO="${GO:-$tools/go-1.26/bin/go}" examples/hashicorp-raft/build
+    gate ./examples/hashicorp-raft/hashicorp-raft examples/hashicorp-raft/known.ron
 }
 
 # The power-loss test of a store, on ext4, with at most this many power losses.

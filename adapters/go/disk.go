@@ -6,29 +6,29 @@ import (
 	"slices"
 )
 
-// An Entry is an entry of the log. One with neither a command nor a change is a no-op.
+// An Entry is a log entry. An entry with neither a command nor a change is a no-op.
 type Entry struct {
 	Term    uint64 `json:"term"`
 	Command string `json:"command,omitempty"`
-	// Change has the steps from the configuration before this entry. If the library logs whole
-	// configurations, it is their difference.
+	// Change lists the steps that turn the previous configuration into the new one. If the library
+	// logs whole configurations, use the difference between the two.
 	Change *Change `json:"change,omitempty"`
 }
 
 // A Change is a membership change.
 type Change struct {
-	// Transition is 0 if a single step needs no joint consensus. See docs/any-language.md.
+	// Transition 0 means that a single step is applied without joint consensus. See docs/any-language.md.
 	Transition int    `json:"transition"`
 	Steps      []Step `json:"changes"`
 }
 
-// A Step changes one member.
+// A Step adds, removes or changes the role of one member.
 type Step struct {
 	Kind   StepKind `json:"type"`
 	Server ID       `json:"node_id"`
 }
 
-// A StepKind says what a step does to its server.
+// A StepKind identifies the change that a [Step] makes.
 type StepKind int
 
 // The kinds of steps. Adding a voter as a learner demotes it.
@@ -115,13 +115,13 @@ func (d *disk) finishWrite() {
 	d.pending = d.pending[1:]
 }
 
-// Term returns the term that was written last.
+// Term returns the most recently written term.
 func (s *Server) Term() uint64 { return s.term }
 
-// Vote returns the vote of this term, or zero.
+// Vote returns the server's vote in the current term, or zero if it has not voted.
 func (s *Server) Vote() ID { return s.vote }
 
-// SetTerm writes the term, and the vote in this term or zero.
+// SetTerm writes the current term and the vote in that term. A zero vote means no vote.
 func (s *Server) SetTerm(term uint64, vote ID) {
 	if term != s.term || vote != s.vote {
 		s.change()
@@ -130,15 +130,15 @@ func (s *Server) SetTerm(term uint64, vote ID) {
 	}
 }
 
-// Log returns the whole log: the entry with index i is at i-1. It includes the entries that the
-// library's snapshots cover. The slice is valid until the next write, and must not be changed.
+// Log returns the whole log, including entries covered by the library's snapshots. The entry with
+// index i is at position i-1. The slice is valid until the next write and must not be modified.
 func (s *Server) Log() []Entry { return s.log }
 
-// ReplaceLog writes entries in the place of all those after an index.
+// ReplaceLog replaces all entries after the given index with the given entries.
 func (s *Server) ReplaceLog(after uint64, entries ...Entry) {
 	last := uint64(len(s.log))
 	if last < after {
-		s.Fatalf("it writes an entry at index %d, but its log ends at index %d", after+1, last)
+		s.Fatalf("it wrote an entry at index %d, but its log ends at index %d", after+1, last)
 	}
 	for len(entries) > 0 && after < last && s.log[after].equal(entries[0]) {
 		after++
@@ -156,14 +156,13 @@ func (s *Server) ReplaceLog(after uint64, entries ...Entry) {
 	s.log = append(s.log[:after], entries...)
 }
 
-// Get returns the value that was written last for a key, or nil. The value must not be changed.
+// Get returns the most recently written value for key, or nil. The value must not be modified.
 func (s *Server) Get(key string) []byte { return s.store[key] }
 
-// Keys returns the keys that have values, in order.
+// Keys returns all keys that have a value, in sorted order.
 func (s *Server) Keys() []string { return slices.Sorted(maps.Keys(s.store)) }
 
-// Put writes something that wavetank does not check, such as a snapshot. An empty value deletes
-// the key.
+// Put stores data that wavetank does not check, such as a snapshot. An empty value deletes the key.
 func (s *Server) Put(key string, value []byte) {
 	if bytes.Equal(value, s.store[key]) {
 		return
@@ -181,7 +180,7 @@ func (s *Server) Put(key string, value []byte) {
 	w.store[key] = s.store[key]
 }
 
-// Sync blocks until everything that has been written is durable.
+// Sync blocks until all previous writes are durable.
 func (s *Server) Sync() {
 	if s.next != nil {
 		<-s.next.durable

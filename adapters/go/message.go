@@ -8,23 +8,24 @@ import (
 	"wavetank/internal/codec"
 )
 
-// A Message is a request or a reply. The checks read its first four fields, which
-// docs/any-language.md explains.
+// A Message is a request or a reply. Its first four fields are used by wavetank's checks and are
+// documented in docs/any-language.md.
 type Message struct {
 	Type string `json:"type"` // as in the paper: RequestVote, AppendEntriesReply
-	Term uint64 `json:"term"` // of the sender
-	// VotesFor is the candidate, in a granted vote.
+	Term uint64 `json:"term"` // the sender's term
+	// VotesFor identifies the candidate, if this message grants a vote.
 	VotesFor ID `json:"votes_for,omitempty"`
-	// Holds is the index up to which the sender has the leader's log, in an acknowledgement.
+	// Holds is set in acknowledgements. It is the index up to which the sender's log matches the
+	// leader's.
 	Holds uint64 `json:"holds,omitempty"`
-	// Note is shown in traces, as JSON. The receiver does not get it.
+	// Note is shown in traces as JSON. It is not delivered to the receiver.
 	Note any `json:"note,omitempty"`
 	// Data is the library's own message: see [Encode].
 	Data []byte `json:"data,omitempty"`
 }
 
-// Encode turns the exported fields of a value into bytes. Unlike those of encoding/gob, the bytes
-// are the same in each process. Encode panics if the value cannot be encoded, such as a channel.
+// Encode serializes the exported fields of a value. Unlike encoding/gob, it produces the same bytes
+// in every process. It panics if the value cannot be encoded (a channel, for example).
 func Encode(value any) []byte {
 	data, err := codec.Append(nil, value)
 	if err != nil {
@@ -33,19 +34,19 @@ func Encode(value any) []byte {
 	return data
 }
 
-// Register lets [Encode] and [Decode] handle values of this value's type in interfaces, as
-// gob.Register does. Call it before [Main].
+// Register records the type of value so that [Encode] and [Decode] can handle it inside an interface,
+// like gob.Register. Call it before [Main].
 func Register(value any) { codec.Register(value) }
 
-// Decode reads what [Encode] has written, through a pointer to a zero value. It panics if the types
-// do not fit: wavetank never damages data, so that is a bug of the adapter.
+// Decode deserializes the output of [Encode] into pointer, which must point to a zero value. It panics if
+// the types do not match. wavetank never corrupts data, so a mismatch is a bug in the adapter.
 func Decode(data []byte, pointer any) {
 	if _, err := codec.Read(data, pointer); err != nil {
 		panic(fmt.Errorf("wavetank.Decode: %w", err))
 	}
 }
 
-// ErrTimeout says that a reply has not come in time. The request may have been served.
+// ErrTimeout is returned when a reply does not arrive in time. The request may still have been handled.
 var ErrTimeout = errors.New("no reply in time")
 
 // A Call is a request that has been sent.
@@ -55,18 +56,18 @@ type Call struct {
 	reply  chan *Message
 }
 
-// Send sends a message that has no reply.
+// Send sends a one-way message.
 func (s *Server) Send(to ID, m *Message) {
 	s.send(to, envelope{Message: *m})
 }
 
-// Call sends a request, and blocks until its reply comes or the time is up. A later reply is
-// discarded, so a timeout that is shorter than that of the library's real transport hides bugs.
+// Call sends a request and blocks until the reply arrives or the timeout expires. Late replies are
+// discarded, so using a shorter timeout than the library's real transport hides bugs.
 func (s *Server) Call(to ID, request *Message, timeout time.Duration) (*Message, error) {
 	return s.Begin(to, request).Wait(timeout)
 }
 
-// Begin sends a request, and does not wait for its reply.
+// Begin sends a request without waiting for the reply.
 func (s *Server) Begin(to ID, request *Message) *Call {
 	s.lastCall++
 	call := &Call{server: s, number: s.lastCall, reply: make(chan *Message, 1)}
@@ -75,7 +76,8 @@ func (s *Server) Begin(to ID, request *Message) *Call {
 	return call
 }
 
-// Wait blocks until the reply comes, or returns [ErrTimeout]. It may be called once.
+// Wait blocks until the reply arrives, or returns [ErrTimeout] if the timeout expires first. It must
+// not be called more than once.
 func (c *Call) Wait(timeout time.Duration) (*Message, error) {
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()

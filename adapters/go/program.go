@@ -1,18 +1,19 @@
-// Package wavetank runs a Raft that has goroutines, timers and blocking calls in wavetank's
-// simulator. It speaks the lines of docs/any-language.md; docs/go.md is its manual.
+// Package wavetank runs a Raft implementation that uses goroutines, timers and blocking calls in
+// wavetank's simulator. It implements the JSON line protocol described in docs/any-language.md. See
+// docs/go.md for a guide.
 //
-// An adapter calls [Main] with a function that starts the library on a [Server]. The Server is the
-// library's disk and network.
+// An adapter calls [Main] with a function that starts the library on a [Server]. The Server provides
+// the library's disk and network.
 //
-// Each server lives in a bubble of Go's runtime, with a clock and random numbers of its own. One
-// goroutine runs at a time, until it blocks, so an adapter in package main needs no locks. Only in
-// the library may a goroutine also be held before a lock or a send. The server answers a line when
-// all its goroutines are blocked. This takes small changes to the runtime, so the program must be
-// built with `wavetank go build`.
+// Each server runs in its own Go runtime bubble, with its own clock and random numbers. Only one
+// goroutine runs at a time, and it runs until it blocks, so an adapter in package main needs no
+// locks. Library code is the exception: there, a goroutine may also be preempted before a lock or a
+// send. The server responds to an input line once all of its goroutines are blocked. This requires
+// small changes to the runtime, so the adapter must be built with `wavetank go build`.
 //
-// A stopped server's goroutines stay blocked for ever, and run no deferred calls, as in a crash.
-// wavetank replaces the process from time to time, which frees their memory. So servers must not
-// share state: those of one run may be in different processes.
+// When a server stops, its goroutines stay blocked forever and do not run deferred calls, as in a
+// real crash. wavetank periodically replaces the process to free their memory. Servers must therefore
+// not share state: even servers in the same run may be in different processes.
 package wavetank
 
 import (
@@ -27,56 +28,56 @@ import (
 	"wavetank/internal/bubble"
 )
 
-// A Raft is a running server of the library. Each call but Status has a goroutine of its own, and
-// may block. A Raft may also implement [Reader], [Changer], [Transferer], [Campaigner] and
-// [SnapshotTaker].
+// A Raft is a running instance of the library. Every method except Status is called in its own
+// goroutine and may block. A Raft may also implement [Reader], [Changer], [Transferer], [Campaigner]
+// and [SnapshotTaker].
 type Raft interface {
 	// Status is called after each input, while all goroutines are blocked. It must not block:
 	// see [Server.Try].
 	Status() Status
 	// Serve handles a message. It returns the reply, or nil if there is none.
 	Serve(from ID, request *Message) *Message
-	// Propose asks for a command in the log. It returns an error only if the command was not
-	// appended and never will be. wavetank learns all other outcomes from the log.
+	// Propose submits a command to be appended to the log. It returns an error only if the command
+	// was not appended and never will be. wavetank determines all other outcomes from the log.
 	Propose(command string) error
 }
 
-// A Reader serves reads without the log. Its program sets [Program.Reads].
+// A Reader serves reads without appending to the log. Set [Program.Reads] to enable it.
 type Reader interface {
 	// Read returns the index that must be applied before the read is served.
 	Read() (index uint64, err error)
 }
 
-// A Changer supports membership changes. Its program sets [Program.MembersChange].
+// A Changer supports membership changes. Set [Program.MembersChange] to enable it.
 type Changer interface {
-	// Change asks for a membership change. An error that comes at once is a refusal. Each entry
-	// that carries it out must be written with [Entry.Change].
+	// Change requests a membership change. An error returned immediately counts as a refusal. Every
+	// log entry that implements the change must be written with [Entry.Change] set.
 	Change(Change) error
 }
 
 // A Transferer supports leadership transfers.
 type Transferer interface {
-	// Transfer asks for another leader. An error that comes at once is a refusal.
+	// Transfer requests a leadership transfer. An error returned immediately counts as a refusal.
 	Transfer(to ID) error
 }
 
 // A Campaigner starts an election on request.
 type Campaigner interface {
-	// Campaign starts an election. An error that comes at once is a refusal.
+	// Campaign starts an election. An error returned immediately counts as a refusal.
 	Campaign() error
 }
 
-// A SnapshotTaker takes a snapshot on request, so that the exam can ask about snapshots.
+// A SnapshotTaker takes a snapshot on request, which lets the exam test snapshots.
 type SnapshotTaker interface {
-	// TakeSnapshot takes a snapshot of all that is applied, and removes those entries from the
-	// library's log. An error that comes at once is a refusal.
+	// TakeSnapshot takes a snapshot of all applied entries and removes them from the library's log.
+	// An error returned immediately counts as a refusal.
 	TakeSnapshot() error
 }
 
-// An ID is the number of a server, from 1 on. Zero stands for no server.
+// An ID identifies a server. IDs start at 1, and zero means no server.
 type ID uint64
 
-// A Role is what a server does in its term.
+// A Role is a server's Raft role in its current term.
 type Role string
 
 // The roles of a server.
@@ -87,62 +88,63 @@ const (
 	Leader       Role = "leader"
 )
 
-// Status is what a server knows besides the contents of its disk.
+// Status is the volatile state of a server.
 type Status struct {
 	Role   Role
 	Leader ID     // zero if unknown
 	Commit uint64 // the commit index
 }
 
-// A Program says how to start a library, and declares what the library can do.
+// A Program specifies how to start a library and declares which features it supports.
 type Program struct {
-	// Start starts the library with the contents of the server's disk. It may block.
+	// Start starts the library from the state on the server's disk. It may block.
 	Start func(*Server) (Raft, error) `json:"-"`
-	// ElectionTimeout is the library's shortest election timeout, if that is fixed. Otherwise
-	// leave it zero, and configure the library with [Server.ElectionTimeout].
+	// ElectionTimeout is the library's minimum election timeout, if it is not configurable. Otherwise
+	// leave it zero and configure the library with [Server.ElectionTimeout].
 	ElectionTimeout time.Duration `json:"-"`
-	// Reads says that the Raft is a [Reader].
+	// Reads declares that the Raft implements [Reader].
 	Reads bool `json:"-"`
-	// MembersChange says that the Raft is a [Changer].
+	// MembersChange declares that the Raft implements [Changer].
 	MembersChange bool `json:"members_change,omitempty"`
-	// FoundingEntry makes wavetank start the founding members in term 1, with a no-op of term 1 as
-	// entry 1. Do not bootstrap the library: give it this entry as its first configuration.
+	// FoundingEntry makes wavetank start the founding members in term 1, with a no-op entry of term 1 at
+	// index 1. Do not bootstrap the library; give it this entry as its initial configuration instead.
 	FoundingEntry bool `json:"founding_entry,omitempty"`
-	// LacksLearners says that all members are voters. Then no cluster begins with learners.
+	// LacksLearners declares that all members are voters. If set, clusters never start with learners.
 	LacksLearners bool `json:"lacks_learners,omitempty"`
-	// LacksPersistence says that the library saves nothing yet. Then no server restarts, and the
-	// adapter writes what the library has in memory.
+	// LacksPersistence declares that the library does not persist its state yet. If set, servers are
+	// never restarted, and the adapter writes the library's in-memory state instead.
 	LacksPersistence bool `json:"lacks_persistence,omitempty"`
-	// ClusterSizes are the numbers of founding voters that the library supports; nil means all.
+	// ClusterSizes lists the supported numbers of founding voters. If nil, all sizes are supported.
 	ClusterSizes []int `json:"cluster_sizes,omitempty"`
-	// Moments names the coverage points of [Server.Reached].
+	// Moments lists the coverage points that can be passed to [Server.Reached].
 	Moments []string `json:"moments,omitempty"`
-	// Enforces names the rules whose warnings fail a run. docs/checks.md lists them.
+	// Enforces lists the rules whose warnings should fail a run. See docs/checks.md for the names.
 	Enforces []string `json:"enforces,omitempty"`
-	// Endures names the lasting faults of a minority that the library tolerates, such as
-	// "hanging_disk". docs/reference.md lists them.
+	// Endures lists the lasting faults that the library tolerates on a minority of servers, such as
+	// "hanging_disk". See docs/reference.md for the names.
 	Endures []string `json:"endures,omitempty"`
-	// Semantics says where the library's design differs from etcd's.
+	// Semantics describes how the library's design differs from etcd's.
 	Semantics Semantics `json:"semantics"`
-	// Vocabulary lets reports speak of the library in its own words.
+	// Vocabulary lets reports use the library's own terminology.
 	Vocabulary *Vocabulary `json:"-"`
 }
 
-// A Vocabulary says what the authors of a library call the things that reports speak of.
+// A Vocabulary maps the terms used in reports to the library's own terminology.
 type Vocabulary struct {
-	// LastServerIsZero says that n1 is their server 1, and the last one their server 0.
+	// LastServerIsZero declares that n1 is the library's server 1 and the last server is its server 0.
 	LastServerIsZero bool `json:"last_server_is_zero,omitempty"`
-	// Words has words of reports, each with what it means in their code.
+	// Words maps words used in reports to their meaning in the library's code.
 	Words map[string]string `json:"words,omitempty"`
 	// Declarations selects the advice in warnings. Set it to "none" if the library's authors
 	// cannot edit this Program. The default is "go".
 	Declarations string `json:"declarations,omitempty"`
 }
 
-// Semantics has the fields that docs/reference.md describes under this name.
+// Semantics describes the library's design. Its fields are documented in docs/reference.md.
 type Semantics struct {
 	Configuration string `json:"configuration,omitempty"`
-	// With "before_next_input", a write needs no [Server.Sync], and messages wait for it.
+	// If Writes is "before_next_input", [Server.Sync] is not needed, and messages are held until the
+	// write is durable.
 	Writes              string   `json:"writes,omitempty"`
 	Acknowledgement     string   `json:"acknowledgement,omitempty"`
 	Links               string   `json:"links,omitempty"`
@@ -154,7 +156,7 @@ type Semantics struct {
 	StepsDownAsEtcd     bool     `json:"steps_down_as_etcd,omitempty"`
 	AnswersEveryRequest bool     `json:"answers_every_request,omitempty"`
 	Notices             []string `json:"notices,omitempty"`
-	// Deviations has a reason for each rule that the library may break.
+	// Deviations maps each rule that the library is allowed to break to the reason why.
 	Deviations map[string]string `json:"deviations,omitempty"`
 }
 
@@ -172,7 +174,7 @@ const (
 	bufferBytes = 64 << 10
 )
 
-// Main answers wavetank until its input ends, and then exits.
+// Main handles requests from wavetank until the input ends, and then exits the process.
 func Main(p Program) {
 	// The overlay turns os.Stdout into standard error, so that a library may print.
 	answers := os.NewFile(1, "answers")
@@ -196,7 +198,7 @@ func (p *Program) serve(questions io.Reader, answers io.Writer) error {
 	lines.Buffer(make([]byte, bufferBytes), maxLineBytes)
 	for lines.Scan() {
 		if err := in.read(lines.Bytes()); err != nil {
-			return fmt.Errorf("this program is not run by hand: try `wavetank exam %s` (%w)", os.Args[0], err)
+			return fmt.Errorf("this program is meant to be started by wavetank: try `wavetank exam %s` (%w)", os.Args[0], err)
 		}
 		if in.Stop {
 			delete(servers, in.Server)
@@ -216,7 +218,7 @@ func (p *Program) serve(questions io.Reader, answers io.Writer) error {
 			w.answer(a)
 		}
 		if w.err != nil {
-			return fmt.Errorf("the Note of a message cannot be written as JSON: %w", w.err)
+			return fmt.Errorf("cannot encode a message's Note as JSON: %w", w.err)
 		}
 		w.raw("\n")
 		if _, err := unsent.Write(w.line); err != nil {

@@ -13,17 +13,17 @@ import (
 	"wavetank/internal/preempt"
 )
 
-// A Server is the disk, the network and the settings of one process of the library, from its start
-// to its crash. Only the goroutines of this process may use it.
+// A Server provides the disk, network and settings for one process of the library, from startup until
+// it crashes. It may only be used by that process's goroutines.
 type Server struct {
 	ID ID
-	// Voters and Learners are the founding members. A server that joins later is in neither.
+	// Voters and Learners are the founding members. Servers that join later are in neither list.
 	Voters, Learners []ID
-	// ElectionTimeout is the shortest election timeout of this run.
+	// ElectionTimeout is the minimum election timeout in this run.
 	ElectionTimeout time.Duration
-	// HeartbeatInterval is the time between two heartbeats in this run.
+	// HeartbeatInterval is the interval between heartbeats in this run.
 	HeartbeatInterval time.Duration
-	// Limits vary from run to run. Pass on those that the library can be configured with.
+	// Limits vary from run to run. Pass the library any of them that it supports.
 	Limits Limits
 
 	disk
@@ -46,15 +46,15 @@ type Server struct {
 	answers chan *answer
 }
 
-// Limits are the settings of a run that make rare paths of a library common.
+// Limits are per-run settings that make a library's rare code paths run more often.
 type Limits struct {
-	MessageEntries   int  `json:"message_entries"`   // in one AppendEntries
-	MessageBytes     int  `json:"message_bytes"`     // of commands in one AppendEntries
-	InflightMessages int  `json:"inflight_messages"` // unanswered, to one follower
+	MessageEntries   int  `json:"message_entries"`   // maximum entries per AppendEntries
+	MessageBytes     int  `json:"message_bytes"`     // maximum command bytes per AppendEntries
+	InflightMessages int  `json:"inflight_messages"` // maximum unanswered messages per follower
 	PreVote          bool `json:"pre_vote"`
 	CheckQuorum      bool `json:"check_quorum"`
-	SnapshotEntries  int  `json:"snapshot_entries"` // between two snapshots; 0 for the library's usual
-	KeptEntries      int  `json:"kept_entries"`     // in the log behind a snapshot, with SnapshotEntries
+	SnapshotEntries  int  `json:"snapshot_entries"` // entries between snapshots; 0 for the library's default
+	KeptEntries      int  `json:"kept_entries"`     // entries kept after a snapshot; used with SnapshotEntries
 }
 
 // trialLimits are for the starts by which wavetank reads the declarations.
@@ -246,26 +246,26 @@ func (s *Server) finishAnswer() {
 	}
 }
 
-// IsPreempted reports whether a goroutine of the library is held before a lock or a send. A check of
-// the adapter's own must not expect that the library is on time then.
+// IsPreempted reports whether one of the library's goroutines is currently preempted before a lock or
+// a send. While it is, the adapter's own checks must not expect the library to meet deadlines.
 func (s *Server) IsPreempted() bool { return s.goroutines.IsAnyHeld() }
 
-// Reached counts a coverage point of [Program.Moments].
+// Reached records a hit on one of the coverage points in [Program.Moments].
 func (s *Server) Reached(moment string) {
 	if !slices.Contains(s.out.Reached, moment) {
 		s.out.Reached = append(s.out.Reached, moment)
 	}
 }
 
-// A Check is one of the adapter's own, for a rule that wavetank cannot see.
+// A Check is an adapter-defined check for a rule that wavetank cannot observe.
 type Check struct {
 	// Name is a capitalised word, such as ApplyOrder.
 	Name string `json:"check"`
-	// Invariant says what must always hold.
+	// Invariant describes the condition that must always hold.
 	Invariant string `json:"invariant,omitempty"`
 }
 
-// Failf fails the run, because the library has violated a check. It does not return.
+// Failf fails the run, reporting a violation of the given check. It does not return.
 func (s *Server) Failf(check Check, format string, args ...any) {
 	var w writer
 	w.value(`{"fail":`, failure{check, fmt.Sprintf(format, args...)})
@@ -276,7 +276,7 @@ func (s *Server) Failf(check Check, format string, args ...any) {
 	os.Exit(1)
 }
 
-// Fatalf is [Server.Failf] for a check that needs no name of its own.
+// Fatalf is like [Server.Failf], for failures that do not need a named check.
 func (s *Server) Fatalf(format string, args ...any) {
 	s.Failf(Check{Name: "Assertion"}, format, args...)
 }

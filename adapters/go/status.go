@@ -12,9 +12,9 @@ type watch struct {
 	freshCuts int
 }
 
-// Try lets [Raft.Status] call a function that may block, such as one that takes a lock. It returns
-// when f has returned or is blocked. In the second case f goes on during a later input, and Status
-// returns what it has learned last. The Server corrects a role that its disk shows to be over.
+// Try lets [Raft.Status] call a function that may block, such as one that takes a lock. It returns as
+// soon as f returns or blocks. If f blocks, it resumes during a later input, and Status should return
+// the last values it saw. The Server corrects the role if the disk shows that it is out of date.
 func (s *Server) Try(f func()) {
 	s.blockedTries++
 	go func() {

@@ -20,7 +20,7 @@ import (
 	"wavetank"
 )
 
-// Turn a feature off to get past its bugs, which docs/found.md lists.
+// The features of the library that are tested.
 var (
 	reads     = flag.Bool("reads", true, "serve reads with VerifyLeader instead of through the log")
 	members   = flag.Bool("members", true, "support membership changes")

@@ -37,8 +37,8 @@ pub struct Semantics {
     pub links: Links,
     /// Specifies what happens to a server after it is removed from the cluster.
     pub removed_server: RemovedServer,
-    /// Whether a server that was removed must never rejoin under the same id. If so, random runs do not
-    /// add it again, and a step that does is refused.
+    /// Whether a removed server must never rejoin under the same id. If so, random runs never add
+    /// it back, and scenario steps that try to do so are refused.
     pub never_reuses_ids: bool,
     /// Specifies how many voters a leader needs to commit an entry or to confirm a read.
     pub commit_quorum: CommitQuorum,

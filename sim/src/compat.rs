@@ -1,7 +1,8 @@
-//! Names and functions of earlier releases. Programs that use them keep working, and nothing in this crate
-//! does.
+//! Names and functions from earlier releases, kept for backward compatibility. This crate does not
+//! use them itself.
 //!
-//! Each module here has the old names of the public module that it is named after, which exports them.
+//! Each submodule contains the old names for the public module of the same name, which re-exports
+//! them.
 
 pub(crate) mod root {
     pub use wavetank_engine::{
@@ -45,8 +46,9 @@ pub(crate) mod shrink {
     #[doc(hidden)]
     pub const ABREAST: usize = BATCH;
 
-    /// Like `reduce`, and then leaves out single inputs with the rest of the budget. `progress` gets the
-    /// number of runs, and the recording, which gets shorter only in that second part.
+    /// Like `reduce`, but then spends the remaining budget on removing individual inputs.
+    /// `progress` receives the number of runs and the recording, which only gets shorter in this
+    /// second phase.
     #[doc(hidden)]
     pub fn shrink<'a>(
         options: &RunOptions,
@@ -59,7 +61,8 @@ pub(crate) mod shrink {
         shrink_within(RECOVERY_LIMIT, options, subject, check, recording, most_runs, progress)
     }
 
-    /// Like `shrink`, with another limit for the recovery phase, in longest election timeouts.
+    /// Like `shrink`, but with a custom limit for the recovery phase, in multiples of the longest
+    /// election timeout.
     #[doc(hidden)]
     pub fn shrink_within<'a>(
         recovery_limit: u64,
@@ -81,11 +84,12 @@ pub(crate) mod shrink {
         };
         let budget = &mut Budget::new(Work::Runs(most_runs), go_on);
         let Reduced { script, shrunk, .. } = search(recording, None, &oracle, budget)?.reduced;
-        // Without a script, the search has left out inputs already.
+        // If there is no script, the search has already removed the unnecessary inputs.
         Some(if script.is_some() { without_needless_inputs(shrunk, None, &oracle, budget) } else { shrunk })
     }
 
-    /// The first candidate that fails and is smaller than the present one, with its position.
+    /// Returns the first candidate that fails and is smaller than `present`, along with its
+    /// position.
     #[doc(hidden)]
     pub fn first_smaller<C: Send + Sync, S: Ord>(
         candidates: &[C],

@@ -1,18 +1,20 @@
-//! The simulator. It runs whole clusters of Raft servers on one thread, in virtual time, injects
-//! faults, and checks every event. The same seed always gives the same run.
+//! The simulator. It runs a whole Raft cluster on a single thread in virtual time, injects faults,
+//! and checks invariants after every event. The same seed always produces the same run.
 //!
-//! Tests use [`wavetank`](https://docs.rs/wavetank), which exports what they need of this crate.
+//! To write tests, use [`wavetank`](https://docs.rs/wavetank), which re-exports the parts of this
+//! crate that tests need.
 //!
 //! # Reading order
 //!
-//! What runs at every event is in the package `wavetank-engine`, in the folder `engine`. Begin there:
-//! with the [`environment`], the [checks](checking), the [`limits`], the [`cluster`],
+//! The code that runs on every event is in the `wavetank-engine` package, in the `engine` folder.
+//! Start there, with the [`environment`], the [checks](checking), the [`limits`], the [`cluster`],
 //! [scripts](script) and [model checking](exhaustive).
 //!
-//! This package adds what runs once for a seed or a failure, and needs no optimisation:
+//! This package adds the code that runs only once per seed or failure, and therefore does not need
+//! to be optimised:
 //!
-//! 1. Many [`random`] runs.
-//! 2. What makes a [`failure`] easy to understand: its story, a shorter run, its turning point.
+//! 1. Running many [`random`] simulations.
+//! 2. Explaining a [`failure`]: summarising the run, shrinking it, and finding its turning point.
 
 pub mod cluster;
 #[doc(hidden)] // Internal.

@@ -18,7 +18,7 @@ pub(crate) use ending::Ending;
 pub(crate) use ending::{Explanation, RandomRuns};
 #[cfg(feature = "cli")]
 pub(crate) use grading::Answer;
-pub(crate) use grading::{Candidate, ExamOutcome, Supervisor};
+pub(crate) use grading::{ExamLimits, ExamOutcome, UnderTest};
 #[cfg(feature = "cli")]
 pub(crate) use table::{Counts, row};
 pub(crate) use table::{Detail, Table};

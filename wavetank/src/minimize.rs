@@ -61,9 +61,9 @@ const TIME_FOR_HANGS: Duration = Duration::from_secs(30);
 /// About how many [lines](Account::lines) an account has.
 pub(crate) const ACCOUNT_LINES: usize = 11;
 
-/// The shortest failing run that was found, and what happens in it.
+/// A shrunk run, and what happens in it.
 #[derive(Clone, Debug)]
-pub(crate) struct Minimal {
+pub(crate) struct ShrunkFailure {
     pub(crate) found: Found,
     pub(crate) account: Account,
     /// Whether the steps are a newly built run, and not a reduction of the original one.
@@ -78,7 +78,7 @@ pub(crate) fn minimize(
     run: &FailingRun<'_, '_>,
     limit: &Limit,
     progress: &mut dyn FnMut(Progress<'_>),
-) -> Option<Minimal> {
+) -> Option<ShrunkFailure> {
     let FailingRun { subject, violation, .. } = *run;
     let check = &violation.check;
     let Limit { work, cutoff, end, .. } = limit;
@@ -122,7 +122,7 @@ pub(crate) fn minimize(
         let unread = if has_hung { None } else { cutoff.delayed(TIME_FOR_CORE).apply(look) };
         scenario.untold_settings = unread.unwrap_or(untold);
     }
-    Some(Minimal { found, account, is_rebuilt, others })
+    Some(ShrunkFailure { found, account, is_rebuilt, others })
 }
 
 /// Shrinks a run with the default settings, for use by tools that benchmark the shrinker. The
@@ -135,7 +135,7 @@ pub fn minimize_as_usual(run: &FailingRun<'_, '_>, enough: usize) -> Option<Foun
     let progress = &mut |Progress { left, .. }: Progress<'_>| {
         is_short.fetch_or(left <= enough, Ordering::Relaxed);
     };
-    minimize(run, &limit, progress).map(|minimal| minimal.found)
+    minimize(run, &limit, progress).map(|shrunk_failure| shrunk_failure.found)
 }
 
 /// The settings of a scenario without which it is the same run.

@@ -1,12 +1,13 @@
-//! Preconditions of exam questions: what must have happened in a run for "passed" to mean something.
+//! Preconditions of exam questions. They specify what must happen in a run for a pass to be
+//! meaningful.
 //!
-//! A question scripts a situation, but an implementation may never get into it. For example, its leader
-//! may step down before the decisive read arrives, or it may have no pre-votes. Nothing fails in such a
-//! run, and yet the rule was not tested. So every question lists the states and events that make up its
-//! situation.
+//! A question tries to set up a particular situation, but an implementation may never reach it. For
+//! example, the leader may step down before the read under test arrives, or the implementation may
+//! not support pre-votes. Such a run does not fail, but it does not test the rule either. Each
+//! question therefore lists the states and events that it requires.
 //!
-//! Preconditions only observe a run, and are evaluated only if it has passed. They can turn "passed" into
-//! "not reached", but can neither cause a failure nor hide one.
+//! Preconditions do not influence a run, and are evaluated only if it passed. They can turn
+//! "passed" into "not reached", but can neither cause a failure nor hide one.
 
 mod history;
 
@@ -154,7 +155,9 @@ impl Precondition {
             Self::Appends(server) => format!("{} did not append an entry", name(*server)),
             Self::Compacts(server) => format!("{} did not compact its log", name(*server)),
             Self::CompactsAll(server) => format!("{} did not compact its whole log", name(*server)),
-            Self::AtStart(_) | Self::AtEnd(_) | Self::LongerLog(..) => "a state is not an event".to_owned(),
+            Self::AtStart(_) | Self::AtEnd(_) | Self::LongerLog(..) => {
+                "expected an event, but found a state".to_owned()
+            }
         }
     }
 }
@@ -233,7 +236,9 @@ impl MessageFilter {
 fn name(server: Server) -> String {
     match server {
         Server::Number(number) => format!("n{number}"),
-        Server::Leader | Server::Follower | Server::LastCrashed => "a server without a number".to_owned(),
+        Server::Leader | Server::Follower | Server::LastCrashed => {
+            "a server that is not specified by number".to_owned()
+        }
     }
 }
 

@@ -28,7 +28,7 @@ use wavetank_sim::{
 
 use crate::{
     files::page::Drawing,
-    minimize::{Account, Found, Minimal},
+    minimize::{Account, Found, ShrunkFailure},
 };
 
 /// The most characters of a line of a report.
@@ -48,7 +48,7 @@ pub(crate) const MAX_SENTENCE: usize = 300;
 const STORY_INDENT: &str = "  ";
 const CONTINUED_INDENT: &str = "          ";
 
-impl Minimal {
+impl ShrunkFailure {
     /// Returns the report of the failure.
     pub(crate) fn report(&self) -> Vec<Line> {
         [steps(&self.account, self.found.settings()), self.origin_note()].concat()

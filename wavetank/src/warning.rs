@@ -34,7 +34,7 @@ use wavetank_sim::{
 };
 
 use crate::{
-    minimize::{Effort, FailingRun, Limit, Minimal, minimize},
+    minimize::{Effort, FailingRun, Limit, ShrunkFailure, minimize},
     report::{self, Line, Tone},
 };
 
@@ -153,16 +153,16 @@ impl Warning {
         self.report = report::indented(&self.message);
     }
 
-    fn add_steps(&mut self, mut minimal: Minimal) {
-        self.describe(&minimal.account.violation);
-        for event in &minimal.account.trace {
+    fn add_steps(&mut self, mut shrunk_failure: ShrunkFailure) {
+        self.describe(&shrunk_failure.account.violation);
+        for event in &shrunk_failure.account.trace {
             if let What::Step { words } = &event.what {
                 self.steps.push(words.clone());
             }
         }
         // The warning itself says how to allow the rule.
-        minimal.account.violation.about.rule = None;
-        self.report = minimal.report();
+        shrunk_failure.account.violation.about.rule = None;
+        self.report = shrunk_failure.report();
     }
 
     /// The first run that has broken the rule.
@@ -256,8 +256,8 @@ impl Tested<'_> {
         warning.describe(violation);
         let options = &(self.options)(*seed);
         let run = FailingRun { options, subject, violation, recording: &whole.recording, script: None };
-        if let Some(minimal) = minimize(&run, limit, &mut |_| ()) {
-            warning.add_steps(minimal);
+        if let Some(shrunk_failure) = minimize(&run, limit, &mut |_| ()) {
+            warning.add_steps(shrunk_failure);
         }
     }
 }

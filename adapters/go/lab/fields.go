@@ -211,13 +211,13 @@ func shapeOf(t reflect.Type) (entryShape, error) {
 	isInterface := func(f field) bool { return f.value.Kind() == reflect.Interface }
 	term, ok := soughtEntryTerm.among(fields, holdsInteger, always)
 	if !ok {
-		return entryShape{}, fmt.Errorf("the term of its entries was not recognised. "+
+		return entryShape{}, fmt.Errorf("the term field of its entries was not recognised. "+
 			"In the struct %s, add a tag to that integer, as in: Term int `wavetank:\"term\"`", t)
 	}
 	command, ok := soughtCommand.among(fields, isInterface, always)
 	if !ok {
-		return entryShape{}, fmt.Errorf("the command of its entries was not recognised. "+
-			"The struct %s needs a field of type any for it", t)
+		return entryShape{}, fmt.Errorf("the command field of its entries was not recognised. "+
+			"The struct %s needs a field of type any to hold the command", t)
 	}
 	return entryShape{term, command}, nil
 }

@@ -1,12 +1,12 @@
-// Package lab connects a solution of the Raft lab of MIT 6.5840 to wavetank. `wavetank go lab`
-// builds a program that calls [Main].
+// Package lab connects a solution to the MIT 6.5840 Raft lab to wavetank. `wavetank go lab` builds an
+// executable that calls [Main].
 //
-// The lab fixes only Make, Start, GetState, Snapshot, applyCh and the persister. Everything else is
-// read by reflection: the term, the vote and the log whenever the solution saves its state, and the
-// commit index after each input. A short trial shows which fields these are.
+// The lab specifies only Make, Start, GetState, Snapshot, applyCh and the persister. Everything else
+// is read by reflection: the term, vote and log whenever the solution saves its state, and the commit
+// index after each input. A short trial run identifies these fields.
 //
-// As in the course's tester, saving takes no time for the solution: its messages and its next input
-// wait for the disk instead.
+// As in the course's tester, saving appears instantaneous to the solution. Its messages and its next
+// input are delayed until the disk write completes.
 package lab
 
 import (
@@ -23,13 +23,13 @@ import (
 
 // A Solution is a student's package.
 type Solution struct {
-	// Make is its function of this name, whose types differ from year to year.
+	// Make is the solution's Make function. Its signature differs from year to year.
 	Make any
-	// CondInstallSnapshot says that the tester calls this method, as in 2021 and 2022.
+	// CondInstallSnapshot is true if the tester calls that method, as it did in 2021 and 2022.
 	CondInstallSnapshot bool
 }
 
-// Main answers wavetank. With the flag -describe, it prints what it has recognised instead.
+// Main handles requests from wavetank. With -describe, it prints the fields it recognised instead.
 func Main(solution Solution) {
 	// A set of its own, since a solution may define flags.
 	flags := flag.NewFlagSet(os.Args[0], flag.ExitOnError)
@@ -100,7 +100,7 @@ func (s Solution) make(env environment) (peer, reflect.Value, error) {
 		required--
 	}
 	if required != 4 || t.NumOut() != 1 || t.In(2).Kind() != reflect.Pointer || t.In(3).Kind() != reflect.Chan {
-		return nil, reflect.Value{}, fmt.Errorf("Make has the type %s, which is not the lab's", t)
+		return nil, reflect.Value{}, fmt.Errorf("Make has type %s, which does not match the lab's signature", t)
 	}
 	var ends []*labrpc.ClientEnd
 	for to := range env.servers {

@@ -102,13 +102,13 @@ func wholeLog(committed []wavetank.Entry, last snapshot, held []entry, hasNoOps 
 			return nil, fmt.Errorf("has an entry without a term at index %d", position)
 		}
 		if e.position != 0 && e.position != position {
-			return nil, fmt.Errorf("has the command of index %d at index %d, counted from %s: %s",
+			return nil, fmt.Errorf("has the command for index %d at index %d, counting from %s: %s",
 				e.position, position, last.describe(), describeShift(e.position, position))
 		}
 		if len(log) > 0 && uint64(e.term) < log[len(log)-1].Term {
 			problem := fmt.Sprintf("has an entry of term %d at index %d, after one of term %d", e.term, position, log[len(log)-1].Term)
 			if position == last.Position+1 {
-				problem += ", with which its snapshot ends. Does it keep its log without comparing the snapshot's term?"
+				problem += ", the last entry in its snapshot. Does it keep its log without comparing the snapshot's term?"
 			}
 			return nil, errors.New(problem)
 		}
@@ -125,9 +125,9 @@ func describeShift(own, actual uint64) string {
 	case own > actual:
 		return fmt.Sprintf("%d entries before it are missing", own-actual)
 	case own+1 == actual:
-		return "there is one entry too many before it"
+		return "there is one extra entry before it"
 	}
-	return fmt.Sprintf("there are %d entries too many before it", actual-own)
+	return fmt.Sprintf("there are %d extra entries before it", actual-own)
 }
 
 func (s snapshot) describe() string {

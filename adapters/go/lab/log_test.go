@@ -26,8 +26,8 @@ func TestWholeLog(t *testing.T) {
 		{"the snapshot's last entry as a dummy", afterB, []entry{b, c}, ""},
 		{"not trimmed", afterB, []entry{{}, a, b, c}, ""},
 		{"the snapshot is lost", snapshot{}, []entry{{term: 2}, c}, "begins at index 3, but the persister has no snapshot"},
-		{"an entry twice", snapshot{}, []entry{a, b, b, c}, "the command of index 2 at index 3"},
-		{"a stale log is kept", afterB, []entry{{term: 1, position: 3}}, "after one of term 2, with which its snapshot ends"},
+		{"an entry twice", snapshot{}, []entry{a, b, b, c}, "the command for index 2 at index 3"},
+		{"a stale log is kept", afterB, []entry{{term: 1, position: 3}}, "after one of term 2, the last entry in its snapshot"},
 		{"trimmed too far", snapshot{CommandIndex: 1, Position: 1}, []entry{c}, "ends at index 1: an entry before it is missing"},
 	}
 	for _, test := range tests {

@@ -81,7 +81,7 @@ func newNode(s *wavetank.Server, solution Solution, shape *shape) *node {
 func (n *node) awaitPeer() {
 	n.once.Do(func() {
 		if n.Get(keyState) == nil && n.Term() != n.firstTerm() {
-			n.Fatalf("a solution of the lab can start only from a state that it has saved itself")
+			n.Fatalf("a lab solution can only start from state that it saved itself")
 		}
 		savedInMake := false
 		p, applyCh, err := n.solution.make(environment{
@@ -281,7 +281,7 @@ func (n *node) showSaved() {
 	if err != nil && n.shape.savesNothing {
 		n.Failf(checkLog, "it has a log that %v", err)
 	} else if err != nil {
-		n.Failf(checkLog, "it saves a log that %v\nsaved in %v", err, n.savedBy)
+		n.Failf(checkLog, "it saved a log that %v\nsaved in %v", err, n.savedBy)
 	}
 	n.SetTerm(n.unshown.term, n.unshown.vote)
 	n.ReplaceLog(0, log...)
@@ -306,7 +306,7 @@ func (n *node) checkRecovery() {
 		n.Failf(checkRecovery, "after a restart it has term %d, but it had saved term %d. %s", s.term, n.Term(), advice)
 	}
 	if s.term == n.Term() && s.vote == 0 && n.Vote() != 0 {
-		n.Failf(checkRecovery, "after a restart it has lost its vote of term %d. %s", s.term, advice)
+		n.Failf(checkRecovery, "after a restart it has lost its vote in term %d. %s", s.term, advice)
 	}
 	if log, err := n.wholeLog(s); err == nil && len(log) < len(n.Log()) {
 		n.Failf(checkRecovery, "after a restart its log ends at index %d, but it had saved %d entries. %s",

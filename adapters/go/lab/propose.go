@@ -39,7 +39,7 @@ func (n *node) Propose(command string) error {
 		return errNotLeader
 	}
 	if leads && !n.shape.hasNoOps && uint64(index) != p.position && p.isAppended() {
-		n.Failf(checkStart, "Start returns index %d, but has appended the command at index %d", index, p.position)
+		n.Failf(checkStart, "Start returned index %d, but appended the command at index %d", index, p.position)
 	}
 	return nil
 }

@@ -77,8 +77,8 @@ func (n *node) isSurelyAppend(method string, args []field) bool {
 func (n *node) checkSender(term uint64) {
 	hasCampaigned := term <= max(n.askedTerm, n.ledTerm) || n.inMemory().vote == n.ID
 	if !hasCampaigned {
-		n.Failf(checkLeader, "it sends AppendEntries with term %d, but was no candidate in that term. "+
-			"Does it check its role again after it has released the lock?\nsent in %v",
+		n.Failf(checkLeader, "it sent AppendEntries with term %d, but was not a candidate in that term. "+
+			"Does it check its role again after releasing the lock?\nsent in %v",
 			int64(term)+n.shape.termOffset(), callers())
 	}
 }
@@ -93,7 +93,7 @@ func (n *node) checkSnapshotTerm(sent snapshot, args []field) {
 	for _, f := range args {
 		term, ok := integer(f.value)
 		if want := int64(sent.Term) + n.shape.termOffset(); ok && lastTermName.MatchString(f.lastName()) && term != want {
-			n.Failf(checkSnapshot, "it sends a snapshot with %s %d, but its last entry, at index %d, has term %d\n"+
+			n.Failf(checkSnapshot, "it sent a snapshot with %s %d, but its last entry, at index %d, has term %d\n"+
 				"sent in %v", f.name, term, sent.CommandIndex, want, callers())
 		}
 	}

@@ -47,23 +47,23 @@ func (n *node) applyCommand(message reflect.Value) {
 		return
 	}
 	if index != n.service.applied+1 {
-		n.Failf(checkApplyCh, "applyCh gets CommandIndex %d, but %d comes next", index, n.service.applied+1)
+		n.Failf(checkApplyCh, "applyCh received CommandIndex %d, but %d was expected", index, n.service.applied+1)
 	}
 	n.service.applied = index
 	if n.shape.log.name == "" {
-		n.Fatalf("wavetank cannot test commands, because it has not recognised your log. "+
+		n.Fatalf("wavetank cannot test commands, because it did not recognise your log. "+
 			"It needs a field like this: %s `wavetank:%q`", exampleLog, soughtLog.tag)
 	}
 
 	position, command := unlabel(message.FieldByName("Command"))
 	if position == 0 && !n.shape.hasNoOps {
-		n.Failf(checkApplyCh, "applyCh gets CommandIndex %d with a command that was never passed to Start", index)
+		n.Failf(checkApplyCh, "applyCh received CommandIndex %d with a command that was never passed to Start", index)
 	}
 	if position == 0 {
 		return
 	}
 	if position != index && !n.shape.hasNoOps {
-		n.Failf(checkApplyCh, "applyCh gets CommandIndex %d with the command of index %d", index, position)
+		n.Failf(checkApplyCh, "applyCh received CommandIndex %d with the command for index %d", index, position)
 	}
 	n.service.unchecked = append(n.service.unchecked, entry{position: position, command: command})
 	interval := cmp.Or(n.Limits.SnapshotEntries, snapshotInterval)
@@ -133,7 +133,7 @@ func (n *node) applySnapshot(message reflect.Value) {
 		return
 	}
 	if actual := findSnapshot(data).CommandIndex; actual != uint64(index) {
-		n.Failf(checkApplyCh, "applyCh gets SnapshotIndex %d with a snapshot that was taken at index %d", index, actual)
+		n.Failf(checkApplyCh, "applyCh received SnapshotIndex %d with a snapshot that was taken at index %d", index, actual)
 	}
 	n.Reached(momentSnapshotApplied)
 	n.service.applied = uint64(index)
@@ -149,7 +149,7 @@ func (n *node) checkApplied() {
 			if n.shape.savesNothing {
 				whose = "its log"
 			}
-			n.Failf(checkApplyCh, "applyCh gets a command of index %d, but %s lacks it", e.position, whose)
+			n.Failf(checkApplyCh, "applyCh received a command for index %d, but %s does not contain it", e.position, whose)
 		}
 		n.commit = max(n.commit, e.position)
 	}

@@ -69,11 +69,11 @@ election timeout: about %v`, s.term.name, s.vote.name, cmp.Or(s.log.name, missin
 		text += "\nYour log begins at index 0. In reports, " + describeIndexes + "."
 	}
 	if s.hasUnreadableReplies {
-		text += "\nYour replies to AppendEntries are not checked: no field for success was recognised. " +
+		text += "\nYour replies to AppendEntries are not checked: no success field was recognised. " +
 			"Tag a bool with `wavetank:\"success\"`, or an index with `wavetank:\"match\"`."
 	}
 	if s.savesNothing {
-		text += "\nYour solution saves nothing yet, so it is tested without crashes and snapshots."
+		text += "\nYour solution saves nothing yet, so it is tested without crashes or snapshots."
 	}
 	return text + describeWarnings(s.warnings) + "\n"
 }
@@ -304,8 +304,8 @@ func (t *trial) recognise() error {
 		t.commit = find(soughtCommit, "commitIndex int", holdsInteger, behavesAsCommit)
 	}
 	if len(missing) > 0 {
-		return fmt.Errorf("some fields were not recognised in the struct Raft, nor in your structs "+
-			"up to %d levels within it:\n%s", maxDepth-1, strings.Join(missing, "\n"))
+		return fmt.Errorf("some fields were not recognised in the Raft struct or in your structs nested "+
+			"up to %d levels inside it:\n%s", maxDepth-1, strings.Join(missing, "\n"))
 	}
 	if t.leader < 0 {
 		return nil

@@ -88,8 +88,8 @@ func TestTheAdviceNamesWhatIsMissing(t *testing.T) {
 		raft peer
 		want string // part of the error
 	}{
-		{&withLog[[]oddTerm]{}, "log: the term of its entries was not recognised. In the struct lab.oddTerm"},
-		{&withTaggedLog[[]*oddTerm]{}, "journal: the term of its entries was not recognised"},
+		{&withLog[[]oddTerm]{}, "log: the term field of its entries was not recognised. In the struct lab.oddTerm"},
+		{&withTaggedLog[[]*oddTerm]{}, "journal: the term field of its entries was not recognised"},
 		{&withLog[[]taggedTerm]{}, ""},
 		{&withLog[[]oddCommand]{}, "lab.oddCommand needs a field of type any"},
 		{&withTaggedLog[[]int]{}, "journal has the tag, but needs a type like this: log []struct"},

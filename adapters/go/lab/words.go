@@ -13,8 +13,8 @@ import (
 var (
 	checkApplyCh = wavetank.Check{
 		Name: "ApplyCh",
-		Invariant: "applyCh gets each committed command once, in the order of the log. " +
-			"A snapshot stands for the commands that it covers.",
+		Invariant: "applyCh receives each committed command once, in log order. " +
+			"A snapshot takes the place of the commands that it covers.",
 	}
 	checkLog = wavetank.Check{
 		Name: "SavedLog",
@@ -23,7 +23,7 @@ var (
 	}
 	checkStart = wavetank.Check{
 		Name:      "StartIndex",
-		Invariant: "Start returns the index at which it has appended the command.",
+		Invariant: "Start returns the index at which it appended the command.",
 	}
 	checkLeader = wavetank.Check{
 		Name:      "OnlyLeaderSends",
@@ -31,7 +31,7 @@ var (
 	}
 	checkSnapshot = wavetank.Check{
 		Name:      "SnapshotTerm",
-		Invariant: "InstallSnapshot names the term of the last entry that the snapshot covers (paper, Figure 13).",
+		Invariant: "InstallSnapshot carries the term of the last entry that the snapshot covers (paper, Figure 13).",
 	}
 	checkRecovery = wavetank.Check{
 		Name:      "Recovery",

@@ -1,8 +1,9 @@
-//! Lets only one server run at a time, even in different simulations, once a server in this process has
-//! started a thread. Otherwise a thread might wait for a lock that another simulation holds, such as that
-//! of a test's output, and real time would decide who has the next turn.
+//! Ensures that only one server runs at a time, across all simulations, once any server in this
+//! process has started a thread. Otherwise a thread could block on a lock held by a different
+//! simulation, such as the lock on the test's output, and scheduling would depend on real time.
 //!
-//! If a server hangs, all others wait. The watchdog knows this, and names the run that hangs.
+//! If one server hangs, it blocks all the others. The watchdog accounts for this and reports the
+//! run that actually hangs.
 
 use std::sync::{
     Mutex, MutexGuard,

@@ -1,4 +1,4 @@
-//! What a Raft on tokio provides to run in the simulator.
+//! The trait that a tokio-based Raft implements to run in the simulator.
 
 use std::{collections::BTreeSet, future::Future, io, time::Duration};
 
@@ -18,104 +18,109 @@ use crate::{
 /// The simulator has fewer clients than this, and each sends fewer requests.
 const MOST_REQUESTS: u64 = 1 << 24;
 
-/// What a server gets when it starts.
+/// The settings passed to a server when it starts.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The server's id, and the members of its cluster.
     pub boot: Boot,
-    /// The time between two heartbeats of a leader.
+    /// The leader's heartbeat interval.
     pub heartbeat: Duration,
-    /// The shortest election timeout. The longest one takes twice as long.
+    /// The minimum election timeout. The maximum is twice this value.
     pub election_timeout: Duration,
 }
 
 impl Settings {
-    /// The server's id.
+    /// Returns the server's id.
     pub fn id(&self) -> u64 {
         self.boot.id.number()
     }
 
-    /// The voters with which the cluster began. A server that is none of them, and no learner, waits to
-    /// be added.
+    /// Returns the cluster's initial voters. A server that is neither an initial voter nor a
+    /// learner waits to be added.
     pub fn voters(&self) -> impl Iterator<Item = u64> {
         self.boot.voters.iter().map(|id| id.number())
     }
 }
 
-/// A Raft on tokio: how its servers start, what they call each other, and what the checks see. A
-/// value of this type is a running server.
+/// A Raft implementation built on tokio. This trait defines how servers start, which calls they
+/// exchange, and what state they expose to the checks. A value of the implementing type is a
+/// running server.
 ///
-/// The functions for an operator's orders may wait until the order is carried out. It counts as refused
-/// only if they return an error before the server waits for anything from outside.
+/// Methods that handle operator requests may wait until the request completes. A request only
+/// counts as refused if the method returns an error before the server waits for any external event.
 pub trait Application: Send + Sync + Sized + 'static {
     /// The application's name on the command line and in traces.
     const NAME: &'static str;
 
-    /// Whether random runs ask for [membership changes](Self::propose_change).
+    /// Whether random runs request [membership changes](Self::propose_change).
     const MEMBERS_CHANGE: bool = false;
 
-    /// Whether the Raft calls `block_in_place`. Its tasks then run on a runtime with one worker thread.
-    /// That is slower, and does not delay the tasks that write.
+    /// Whether the Raft calls `block_in_place`. If set, its tasks run on a runtime with one worker
+    /// thread. This mode is slower, and does not delay tasks that write files.
     const BLOCKS_IN_PLACE: bool = false;
 
-    /// What a server keeps on its disk. Clones refer to the same storage.
+    /// The server's persistent storage. Clones refer to the same storage.
     type Storage: Clone + Send + Sync + 'static;
 
-    /// What servers call each other, usually an enum with a variant for each call. With tonic, `()`.
+    /// The type of the calls between servers, usually an enum with one variant per call. Use `()`
+    /// with tonic.
     type Call: Serialize + DeserializeOwned + Send + 'static;
 
-    /// Where the Raft's design differs from etcd's. The checks take this into account.
+    /// Returns the ways in which the Raft's design differs from etcd's. The checks take these
+    /// differences into account.
     fn semantics() -> Semantics {
         Semantics::default()
     }
 
-    /// The faults of a minority that do not keep the other servers from serving clients. Some random runs
-    /// end with one of these faults.
+    /// Returns the faults that the Raft tolerates on a minority of servers while the rest keep
+    /// serving clients. Some random runs end with one of these faults.
     fn endures() -> BTreeSet<LastingFault> {
         BTreeSet::new()
     }
 
-    /// What the Raft demands of its clusters, such as their sizes.
+    /// Returns the Raft's requirements for a cluster, such as its size.
     fn setup() -> Setup {
         Setup::default()
     }
 
-    /// Declares anything else, such as coverage points. The declaration comes filled with what the
-    /// items above say.
+    /// Declares any other properties, such as coverage points. The declaration is already filled in
+    /// from the items above.
     fn declare(_declaration: &mut Declaration) {}
 
-    /// The RPCs of tonic that carry terms and promises. Others work too, but the checks cannot read them.
+    /// Returns the tonic RPCs that carry terms and promises. Unlisted RPCs still work, but the
+    /// checks cannot inspect them.
     #[cfg(feature = "tonic")]
     fn rpcs() -> Vec<crate::grpc::Rpc> {
         Vec::new()
     }
 
-    /// Opens the files that earlier incarnations have left on the server's disk, or new ones: a
-    /// [`Store`](crate::Store), or your own files in [`DISK`](crate::DISK). The checks also call this
-    /// function, to read what a disk holds, and it is called twice when a server starts. So it must not
-    /// start threads, or wait for tasks.
+    /// Opens the files that earlier incarnations left on the server's disk, or creates new ones.
+    /// The storage can be a [`Store`](crate::Store) or your own files under [`DISK`](crate::DISK).
+    ///
+    /// This function must not start threads or wait for tasks, because it is called twice when a
+    /// server starts, and the checks also call it to read the contents of a disk.
     ///
     /// # Errors
-    /// When the files cannot be opened. The process then halts.
+    /// Returns an error if the files cannot be opened. The process then halts.
     fn open(boot: &Boot) -> io::Result<Self::Storage>;
 
-    /// Starts the server, with all its tasks.
+    /// Starts the server and all its tasks.
     ///
     /// # Errors
-    /// When the server cannot start. The error says why, and the process halts.
+    /// Returns an error with the reason if the server cannot start. The process then halts.
     fn start(
         settings: Settings,
         storage: Self::Storage,
         network: Network<Self::Call>,
     ) -> impl Future<Output = Result<Self, String>> + Send;
 
-    /// Answers a [call](Network::call) of another server, or takes its [message](Network::send). `None` if
-    /// there is no answer.
+    /// Handles a [call](Network::call) or a [message](Network::send) from another server. Returns
+    /// `None` if there is no response.
     fn answer(&self, _call: Self::Call) -> impl Future<Output = Option<Answer>> + Send {
         async { None }
     }
 
-    /// Serves a [stream](Network::open) that another server has opened. Each stream has a task of its own.
+    /// Serves a [stream](Network::open) opened by another server. Each stream runs in its own task.
     fn accept(
         &self,
         _sender: Sender<Self::Call>,
@@ -124,12 +129,14 @@ pub trait Application: Send + Sync + Sized + 'static {
         async {}
     }
 
-    /// Proposes a command for the log, and waits until it is applied. [`apply`](crate::apply) gives the reply to
-    /// the client. `None` if the command may have had an effect, or may still have one.
+    /// Proposes a command and waits until it is applied. Use [`apply`](crate::apply) to compute the
+    /// reply to the client. Returns `None` if the command may have taken effect, or may still do
+    /// so.
     fn propose(&self, command: Bytes) -> impl Future<Output = Option<Outcome>> + Send;
 
-    /// Serves a command that changes nothing. By default it goes through the log. A Raft that has reads
-    /// without an entry waits until it may serve one, and then [applies](crate::apply) the command.
+    /// Serves a read-only command. By default, the command goes through the log. A Raft that
+    /// supports reads without a log entry should wait until it is safe to serve the read, and then
+    /// [apply](crate::apply) the command.
     fn read(&self, command: Bytes) -> impl Future<Output = Option<Outcome>> + Send {
         self.propose(command)
     }
@@ -137,65 +144,70 @@ pub trait Application: Send + Sync + Sized + 'static {
     /// Starts an election.
     ///
     /// # Errors
-    /// When this server cannot start one now.
+    /// Returns an error if this server cannot currently start an election.
     fn campaign(&self) -> impl Future<Output = Result<(), String>> + Send {
         async { Err(format!("{} campaigns only when its timer says so", Self::NAME)) }
     }
 
-    /// Transfers the leadership to another server.
+    /// Transfers leadership to another server.
     ///
     /// # Errors
-    /// When this server does not lead, or the other one cannot take over.
+    /// Returns an error if this server is not the leader, or if the target cannot take over.
     fn transfer(&self, _to: u64) -> impl Future<Output = Result<(), String>> + Send {
         async { Err(format!("{} cannot hand its leadership over", Self::NAME)) }
     }
 
-    /// Changes the members. Also set [`MEMBERS_CHANGE`](Self::MEMBERS_CHANGE). If your Raft wants the
-    /// new members, [`apply_to`](ConfChange::apply_to) computes them.
+    /// Proposes a membership change. If you implement this, also set
+    /// [`MEMBERS_CHANGE`](Self::MEMBERS_CHANGE). If your Raft expects the new set of members,
+    /// compute it with [`apply_to`](ConfChange::apply_to).
     ///
     /// # Errors
-    /// When this server does not lead, or your Raft cannot make such a change.
+    /// Returns an error if this server is not the leader, or if your Raft cannot make this kind of
+    /// change.
     fn propose_change(&self, _change: ConfChange) -> impl Future<Output = Result<(), String>> + Send {
         async { Err(format!("the members of {} never change", Self::NAME)) }
     }
 
-    /// Takes a snapshot, because a scenario says so. In random runs, a Raft takes its snapshots itself, as
-    /// `settings.boot.options.snapshots` asks.
+    /// Takes a snapshot when a scenario requests one. In random runs, the Raft takes snapshots on
+    /// its own, as configured in `settings.boot.options.snapshots`.
     ///
     /// # Errors
-    /// When it cannot take one now.
+    /// Returns an error if the server cannot currently take a snapshot.
     fn take_snapshot(&self) -> impl Future<Output = Result<(), String>> + Send {
         async { Err(format!("{} takes no snapshots on request", Self::NAME)) }
     }
 
-    /// Removes from the log what the latest snapshot covers, because a scenario says so.
+    /// Removes the log entries covered by the latest snapshot, when a scenario requests it.
     ///
     /// # Errors
-    /// When there is no snapshot.
+    /// Returns an error if there is no snapshot.
     fn compact(&self) -> impl Future<Output = Result<(), String>> + Send {
         async { Err(format!("{} does not compact its log on request", Self::NAME)) }
     }
 
-    /// What the checks see. `server` is `None` before the server has started: then only its storage
-    /// is there. All tasks and threads wait meanwhile, so they must not hold a lock that this takes.
+    /// Returns the state that the checks inspect. Before the server has started, `server` is `None`
+    /// and only the storage is available. All tasks and threads are paused during this call, so
+    /// they must not hold a lock that it acquires.
     ///
-    /// A server may restore its state machine after its start. It must not answer a client before.
+    /// A server may restore its state machine after it starts, but must not respond to clients
+    /// until it has done so.
     fn observe(storage: &Self::Storage, server: Option<&Self>) -> Observation;
 
-    /// The log in the storage. For a [`Store`](crate::Store), that is `Some(storage)`.
+    /// Returns a view of the log in the storage. For a [`Store`](crate::Store), return
+    /// `Some(storage)`.
     fn view(_storage: &Self::Storage) -> Option<&dyn LogView> {
         None
     }
 
-    /// In place of a [`view`](Self::view), for a log without snapshots and membership changes: the term of
-    /// each entry and its command, from index 1 on. Entries of the Raft itself, such as no-ops, have no
-    /// command.
+    /// Returns the term and command of each log entry, starting at index 1. Internal entries, such
+    /// as no-ops, have no command. You can implement this instead of [`view`](Self::view) if the
+    /// log has no snapshots or membership changes.
     fn log(_storage: &Self::Storage) -> Vec<(u64, Option<Bytes>)> {
-        panic!("{} does not show its log: implement `Application::view`", Self::NAME)
+        panic!("{} does not expose its log: implement `Application::view`", Self::NAME)
     }
 
-    /// Renders a command of the log as text. Other bytes, such as a command that the Raft has wrapped, are
-    /// shown by their length.
+    /// Renders a command from the log as text. For unrecognized bytes, such as a command that the
+    /// Raft has wrapped, only the length is shown.
     fn render_command(command: &[u8]) -> String {
         match unframe_command(command) {
             Some((id, command)) if id.client.0.max(id.sequence) < MOST_REQUESTS => {

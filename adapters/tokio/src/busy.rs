@@ -1,8 +1,9 @@
-//! Notices tasks and threads that busy-wait.
+//! Detects tasks and threads that busy-wait.
 //!
-//! Time passes only between two inputs. So they get a limited number of turns for each input, and go on
-//! with the next one. The limit is high at first, because the checks should look at a server only when all
-//! its work is done. Once a loop is known it is low, because the loop will come again.
+//! Simulated time only advances between inputs, so tasks and threads get a limited number of turns
+//! per input and resume on the next one. The limit starts high, because the checks should only
+//! inspect a server after it has finished all its work. Once a busy loop is detected, the limit is
+//! lowered, because the loop will recur.
 
 use tokio::task::Id;
 

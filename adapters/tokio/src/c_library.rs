@@ -1,16 +1,17 @@
-//! What libraries ask of the operating system: the time (`std::time::Instant`), random numbers
-//! (`HashMap`, `rand::thread_rng`), [threads](waits) and [files].
+//! Intercepts the operating system services that libraries use: time (`std::time::Instant`), random
+//! numbers (`HashMap`, `rand::thread_rng`), [threads](waits) and [files].
 //!
-//! A program's own functions take precedence over those of the C library with the same names. So the
-//! functions below serve every library in a test. On other threads than those of simulated servers, and
-//! for other files than theirs, they call the C library.
+//! Functions defined in an executable take precedence over C library functions with the same name,
+//! so every library in a test calls the functions below. They forward to the C library for threads
+//! and files that do not belong to a simulated server.
 //!
-//! This works on Linux with glibc. On other systems, the functions are missing, and a server must use
-//! nothing of the system except through tokio's tasks and timers.
+//! This works on Linux with glibc. On other systems, these functions are not defined, and a server
+//! must access the system only through tokio's tasks and timers.
 //!
-//! Some of these functions are variadic in C. They are declared with all arguments that they may have: an
-//! argument that was not passed is whatever its register holds, or a word of the caller's stack, as the
-//! seventh of `syscall` on x86-64. It is only passed on, as glibc's own `syscall` does.
+//! Some of these functions are variadic in C, and are declared here with every argument they can
+//! take. An argument that the caller did not pass contains whatever is in its register or, like the
+//! seventh argument of `syscall` on x86-64, a word from the caller's stack. Such values are only
+//! forwarded, as in glibc's own `syscall`.
 
 #![expect(unsafe_code, reason = "these functions have the signatures of C")]
 
@@ -20,7 +21,7 @@ use std::{
     sync::atomic::{AtomicPtr, Ordering},
 };
 
-use crate::{panics, system, threads, trouble::Trouble, warning};
+use crate::{fatal::Fatal, panics, system, threads, warning};
 
 /// Calls the function of the C library with this name.
 macro_rules! real {
@@ -89,7 +90,7 @@ fn fail<T: From<i8>>(errno: c_int) -> T {
 
 /// Ends the run of this thread's server, because of something that is not simulated.
 fn refuse(deed: &str, advice: &str) {
-    threads::with_current(|thread| thread.note(Trouble::unsupported(deed, advice)));
+    threads::with_current(|thread| thread.note(Fatal::unsupported(deed, advice)));
 }
 
 /// On a thread of a server, warns once of something that is not simulated.
@@ -172,7 +173,7 @@ replace! {
     /// Refuses connections, and the other sockets of `tokio::net`, which do not block. The remaining ones
     /// are real: a logger may need them.
     fn socket(domain: c_int, kind: c_int, protocol: c_int) -> c_int {
-        const ADVICE: &str = "Send its messages through `Network`, or with the feature `tonic`";
+        const ADVICE: &str = "Send messages through `Network`, or use the `tonic` feature";
         system::now()?;
         let is_tcp = matches!(domain, libc::AF_INET | libc::AF_INET6) && kind & !libc::SOCK_CLOEXEC == libc::SOCK_STREAM;
         if is_tcp || kind & libc::SOCK_NONBLOCK != 0 {
@@ -180,7 +181,7 @@ replace! {
             return Some(fail(libc::ENETDOWN));
         }
         let deed = if domain == libc::AF_UNIX { "opens a real Unix socket" } else { "opens a real socket" };
-        warn(deed, || format!("No fault and no check sees what it carries. {ADVICE}"));
+        warn(deed, || format!("Its traffic bypasses fault injection and the checks. {ADVICE}"));
         None
     }
 }

@@ -1,7 +1,8 @@
-//! Finds the place in the Raft from which a function of the C library was called.
+//! Finds the call site in the Raft that led to a call into the C library.
 //!
-//! The standard library gives a backtrace only as text, and a crate that gives it as data is slow to
-//! compile. The place is only shown to the reader: nothing depends on it.
+//! This module parses a backtrace as text: the standard library offers no structured form, and a
+//! crate that does is slow to compile. The call site is only used for display, so no behavior
+//! depends on it.
 
 use std::{backtrace::Backtrace, path};
 
@@ -26,7 +27,7 @@ const ON_THE_WAY: &[&str] = &[
 /// The innermost running function that belongs to the Raft, with its line if the program knows it.
 pub(crate) fn caller() -> String {
     let found = caller_in(&Backtrace::force_capture().to_string());
-    found.unwrap_or_else(|| "a function that the compiler has left no trace of".to_owned())
+    found.unwrap_or_else(|| "a function that is missing from the backtrace".to_owned())
 }
 
 /// A backtrace has a line `7: FUNCTION` for each call, which `at FILE:LINE:COLUMN` may follow.

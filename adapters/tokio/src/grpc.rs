@@ -1,17 +1,19 @@
-//! The simulator between the clients and servers that tonic generates, without sockets. This needs the
-//! feature `tonic`, and tonic 0.12 or later.
+//! Connects tonic's generated clients and servers through the simulator, without sockets. Requires
+//! the `tonic` feature and tonic 0.12 or later.
 //!
-//! Both are services of tower. A client calls a [`channel`] in place of tonic's `Channel`, and the other
-//! server passes the request to what it [`serve`]s. Where a library names tonic's own `Channel`, that
-//! gets a [`connector`]. [`Application::rpcs`](crate::Application::rpcs) tells the checks what the
-//! messages mean.
+//! Clients and servers are both tower services. A client calls a [`channel`] instead of tonic's
+//! `Channel`, and the receiving server passes the request to a service registered with [`serve`].
+//! If a library requires tonic's own `Channel` type, give it a [`connector`].
+//! [`Application::rpcs`](crate::Application::rpcs) describes the messages to the checks.
 //!
-//! A unary RPC travels as a [call](crate::Network::call), and every other one as a
-//! [stream](crate::Network::open). If either fails, the client gets the status `Unavailable`.
+//! A unary RPC listed in `rpcs` is sent as a [call](crate::Network::call), and any other RPC as a
+//! [stream](crate::Network::open). If the call or stream fails, the client receives the status
+//! `Unavailable`.
 //!
-//! As in tonic, an RPC ends with `Cancelled` after the time of `Request::set_timeout`, and a handler is
-//! dropped when its caller has given up, unless that news is lost or the caller crashes. Without a
-//! timeout, a unary RPC that `rpcs` lists ends with `Unavailable` after one election timeout.
+//! As in tonic, an RPC ends with `Cancelled` when the timeout set by `Request::set_timeout`
+//! expires. A handler is dropped when its caller stops waiting, unless the cancellation is lost or
+//! the caller crashes. If no timeout is set, a unary RPC listed in `rpcs` ends with `Unavailable`
+//! after one election timeout.
 
 mod rpc;
 mod unused;
@@ -37,11 +39,11 @@ use crate::{threads, wire::Wire};
 /// The port of server 0, if there were one.
 const FIRST_PORT: u16 = 20_000;
 
-/// The address of a server, for the settings of a library. Nothing listens there: a [`connector`] reads
-/// the server's id from it.
+/// Returns a server's address, for use in a library's configuration. Nothing listens on this
+/// address; a [`connector`] only extracts the server's id from it.
 ///
 /// # Panics
-/// When the id is too large for a port.
+/// Panics if the id is too large to map to a port.
 pub fn address(server: u64) -> SocketAddr {
     let port = u16::try_from(server).ok().and_then(|server| FIRST_PORT.checked_add(server));
     SocketAddr::from((Ipv4Addr::LOCALHOST, port.expect("simulated servers have small ids")))

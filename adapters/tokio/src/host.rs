@@ -1,7 +1,7 @@
-//! The first thread of a server, with the runtime on which its tasks run.
+//! A server's main thread, and the runtime that runs its tasks.
 //!
-//! Each incarnation of a server has [threads](crate::threads) of its own. The simulator waits until all
-//! of them wait, and all tasks.
+//! Each incarnation of a server has its own [threads](crate::threads). The simulator waits until
+//! all of the server's threads and tasks are idle.
 
 use std::{
     cell::{Cell, RefCell},

@@ -1,4 +1,4 @@
-//! Passes the inputs of a server to its application, each in a task of its own.
+//! Passes a server's inputs to its application, spawning one task per input.
 
 use std::sync::{Arc, OnceLock};
 
@@ -46,7 +46,7 @@ impl<A: Application> Parts<A> {
             Input::Control(control) => {
                 if let Err(reason) = self.obey(control).await {
                     // Only this line tells of a refusal that comes late.
-                    logging::write(Level::Info, A::NAME, format_args!("an order has failed: {reason}"));
+                    logging::write(Level::Info, A::NAME, format_args!("operator request failed: {reason}"));
                     if let Some(refusal) = refusal {
                         _ = refusal.set(reason);
                     }

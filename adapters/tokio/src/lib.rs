@@ -1,15 +1,16 @@
-//! Runs Rafts on [`tokio`] in the simulator, with their tasks, threads, timers, files and network
-//! layer: [`Tokio`]. The page `docs/tokio.md` shows how to begin.
+//! Runs Raft implementations built on [`tokio`] in the simulator, including their tasks, threads,
+//! timers, files and network layer. The entry point is [`Tokio`]. To get started, see the guide in
+//! `docs/tokio.md`.
 //!
-//! An [`Application`] says how a server starts, how it answers other servers, and what the checks see
-//! of it. tokio runs below it as usual, except that
+//! An [`Application`] defines how a server starts, how it responds to other servers, and what state
+//! it exposes to the checks. It runs on a normal tokio runtime, with these differences:
 //!
-//! - its clock stands still, and the simulator lets time pass: see `host.rs`;
-//! - a server's threads take turns, in an order that the seed decides: see `threads.rs`;
-//! - libraries get the server's time, random numbers and [disk](DISK) from the system: see
-//!   `c_library.rs`;
-//! - tasks that send messages run before those that write files: see `order.rs`;
-//! - calls, single messages and streams travel as messages of the simulator: see [`Network`].
+//! - The clock is paused, and only the simulator advances it (see `host.rs`).
+//! - A server's threads run one at a time, in an order determined by the seed (see `threads.rs`).
+//! - System calls made by libraries use the server's simulated clock, random numbers and
+//!   [disk](DISK) (see `c_library.rs`).
+//! - Tasks that send messages run before tasks that write files (see `order.rs`).
+//! - Calls, one-way messages and streams are sent over the simulated network (see [`Network`]).
 
 #![cfg_attr(
     not(all(target_os = "linux", target_env = "gnu", feature = "tonic")),
@@ -19,7 +20,7 @@
 mod system;
 mod caller;
 mod warning;
-mod trouble;
+mod fatal;
 mod busy;
 mod alone;
 mod threads;

@@ -1,4 +1,5 @@
-//! What servers on tokio send each other: the Raft's own bytes, with what the checks need to know of them.
+//! The messages exchanged by tokio-based servers: the Raft's own bytes, plus metadata for the
+//! checks.
 
 use std::fmt;
 
@@ -10,7 +11,7 @@ use wavetank_process::{
     raft_core::{LogIndex, NodeId, Term},
 };
 
-/// What the checks know of a message: its kind, its term, and what it [promises](Promise).
+/// The metadata that the checks read from a message: its kind, its term and its [promise](Promise).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tag {
     pub(crate) kind: String,
@@ -22,25 +23,26 @@ pub struct Tag {
 }
 
 impl Tag {
-    /// A message that promises nothing. `kind` is its name in traces: [`Description::kind`] lists those
-    /// that checks know. `term` is the sender's term, or 0 if the message has none.
+    /// Creates a tag for a message that makes no promise. `kind` is the message's name in traces;
+    /// [`Description::kind`] lists the kinds that the checks recognize. `term` is the sender's
+    /// term, or 0 if the message has no term.
     pub fn new(kind: &str, term: u64) -> Self {
         Self { kind: kind.to_owned(), term, vote: None, holds: None }
     }
 
-    /// With `Some`, the message grants the sender's vote to this candidate.
+    /// Marks the message as granting the sender's vote to `candidate`, if it is `Some`.
     #[must_use]
     pub fn votes_for(self, candidate: Option<u64>) -> Self {
         Self { vote: candidate, ..self }
     }
 
-    /// With `Some`, the message says that the sender has the leader's log up to this index.
+    /// Marks the message as acknowledging the leader's log up to `index`, if it is `Some`.
     #[must_use]
     pub fn holds(self, index: Option<u64>) -> Self {
         Self { holds: index, ..self }
     }
 
-    /// The message makes this promise.
+    /// Marks the message as making the given promise.
     #[must_use]
     pub fn promising(self, promise: Promise) -> Self {
         match promise {
@@ -92,16 +94,16 @@ impl fmt::Display for Tag {
 pub(crate) struct Message {
     /// The number of the call or stream, among those of the server that has begun it.
     pub(crate) number: u64,
-    pub(crate) way: Way,
+    pub(crate) way: MessageType,
     pub(crate) tag: Tag,
-    /// In the encoding of [`message`]. An [answer](Way::Answer) is in JSON, because only the caller knows
+    /// In the encoding of [`message`]. An [answer](MessageType::Answer) is in JSON, because only the caller knows
     /// its type.
     pub(crate) body: Bytes,
 }
 
 /// How a message travels. The hashes of runs depend on the order of the variants.
 #[derive(Clone, Copy, Serialize, Deserialize)]
-pub(crate) enum Way {
+pub(crate) enum MessageType {
     Call,
     Answer,
     Single,
@@ -151,9 +153,13 @@ impl Message {
     /// Whether the body belongs to gRPC.
     pub(crate) fn is_grpc(&self) -> bool {
         match self.way {
-            Way::GrpcCall | Way::GrpcAnswer => true,
-            Way::Stream(protocol, part) => protocol == Protocol::Grpc && part.signal == Signal::Item,
-            Way::Call | Way::Answer | Way::Single | Way::GrpcCancel | Way::GrpcAlive => false,
+            MessageType::GrpcCall | MessageType::GrpcAnswer => true,
+            MessageType::Stream(protocol, part) => protocol == Protocol::Grpc && part.signal == Signal::Item,
+            MessageType::Call
+            | MessageType::Answer
+            | MessageType::Single
+            | MessageType::GrpcCancel
+            | MessageType::GrpcAlive => false,
         }
     }
 
@@ -163,9 +169,9 @@ impl Message {
         command: &dyn Fn(&[u8]) -> String,
     ) -> String {
         let body = match self.way {
-            Way::Answer => serde_json::from_slice(&self.body).ok(),
-            Way::GrpcCancel | Way::GrpcAlive => return self.tag.kind.clone(),
-            Way::Stream(_, part) if part.signal != Signal::Item => return self.tag.kind.clone(),
+            MessageType::Answer => serde_json::from_slice(&self.body).ok(),
+            MessageType::GrpcCancel | MessageType::GrpcAlive => return self.tag.kind.clone(),
+            MessageType::Stream(_, part) if part.signal != Signal::Item => return self.tag.kind.clone(),
             _ => match message::decode::<C>(&self.body).ok().and_then(|call| serde_json::to_value(call).ok())
             {
                 // The name of the variant says the same as the kind.
@@ -199,7 +205,8 @@ mod tests {
     fn an_answer_of_bare_bytes_is_shown_with_its_tag() {
         let rendered = |body: &'static str| {
             let tag = Tag::new("AppendEntriesReply", 2).holds(Some(5));
-            Message { number: 1, way: Way::Answer, tag, body: body.into() }.render::<()>(&|_| String::new())
+            Message { number: 1, way: MessageType::Answer, tag, body: body.into() }
+                .render::<()>(&|_| String::new())
         };
         assert_eq!(rendered("[2, 84]"), "AppendEntriesReply t2 holds 5 [2, 84]");
         assert_eq!(rendered(r#"{"from": 1, "data": [2]}"#), "AppendEntriesReply t2 holds 5 data [2]");

@@ -1,5 +1,5 @@
-//! How a Raft reaches other servers: by calls, by single messages, or by streams. Each message may be
-//! late, lost or duplicated in the simulator.
+//! Communication between servers, using calls, one-way messages or streams. The simulator may
+//! delay, drop or duplicate any message.
 
 use std::{fmt, marker::PhantomData, sync::Arc};
 
@@ -7,12 +7,12 @@ use serde::{Serialize, de::DeserializeOwned};
 use wavetank_process::{Output, Promise, message, raft_core::NodeId};
 
 use crate::{
-    message::{Message, Protocol, Signal, Tag, Way},
+    message::{Message, MessageType, Protocol, Signal, Tag},
     streams::{Broken, Inbox},
     wire::{Outlet, Unanswered, Wire, peer},
 };
 
-/// The answer to a call.
+/// The response to a call.
 #[derive(Debug)]
 pub struct Answer {
     term: u64,
@@ -21,18 +21,18 @@ pub struct Answer {
 }
 
 impl Answer {
-    /// Answers with `response`, whose sender is in this term. Its promise is a vote, or which entries
-    /// of the leader the sender has: see [`Promise`]. A promise with an earlier term than that of the
-    /// call counts for the term of the call.
+    /// Creates an answer from `response`. `term` is the sender's term. `promise` states the vote
+    /// that the sender grants, or which of the leader's entries it holds (see [`Promise`]). If
+    /// `term` is lower than the call's term, the promise applies to the call's term.
     ///
     /// # Panics
-    /// When `response` has no form in JSON.
+    /// Panics if `response` cannot be serialized as JSON.
     pub fn new(response: &impl Serialize, term: u64, promise: Promise) -> Self {
         let body = serde_json::to_vec(response);
         Self {
             term,
             promise,
-            body: body.unwrap_or_else(|error| panic!("this answer cannot be written: {error}")),
+            body: body.unwrap_or_else(|error| panic!("failed to serialize the answer: {error}")),
         }
     }
 
@@ -45,7 +45,7 @@ impl Answer {
 /// Connects a server to the others. `C` is the type of all calls and messages.
 ///
 /// # Panics
-/// Each function panics when it is to reach server 0.
+/// Methods that take a destination panic if it is server 0.
 pub struct Network<C> {
     wire: Arc<Wire>,
     calls: PhantomData<fn(C)>,
@@ -68,29 +68,30 @@ impl<C> Network<C> {
         Self { wire: Arc::clone(wire), calls: PhantomData }
     }
 
-    /// Ends the process for an external reason, such as a disk that fails.
+    /// Halts the process because of an external problem, such as a disk failure.
     pub fn halt(&self, reason: impl fmt::Display) {
         self.wire.emit(Output::Halt { reason: reason.to_string() });
     }
 
-    /// Says that the server has come to a coverage point. [`declare`](crate::Application::declare) lists
-    /// them in `moments`.
+    /// Reports that the server reached a coverage point. List your coverage points under `moments`
+    /// in [`declare`](crate::Application::declare).
     pub fn reached(&self, moment: &'static str) {
         self.wire.emit(Output::Reached { branch: moment });
     }
 }
 
 impl<C: Serialize> Network<C> {
-    /// Calls a server, and waits for its answer, at most an election timeout. If your Raft has a
-    /// shorter timeout of its own, that one applies.
+    /// Calls a server and waits up to one election timeout for its response. If your Raft has a
+    /// shorter timeout of its own, the shorter one applies.
     ///
-    /// `kind` and `term` are those of [`Tag::new`].
+    /// `kind` and `term` have the same meaning as in [`Tag::new`].
     ///
     /// # Errors
-    /// When there is no answer in time: the call, the answer or the server is lost.
+    /// Returns an error if no response arrives in time, for example because the call or the
+    /// response was lost, or the server is down.
     ///
     /// # Panics
-    /// When the answer has another type than `R`.
+    /// Panics if the response is not of type `R`.
     pub async fn call<R: DeserializeOwned>(
         &self,
         to: u64,
@@ -98,22 +99,23 @@ impl<C: Serialize> Network<C> {
         term: u64,
         call: &C,
     ) -> Result<R, Unanswered> {
-        let answer = self.wire.call(peer(to), Way::Call, Tag::new(kind, term), message::encode(call)).await?;
+        let answer =
+            self.wire.call(peer(to), MessageType::Call, Tag::new(kind, term), message::encode(call)).await?;
         Ok(serde_json::from_slice(&answer)
-            .unwrap_or_else(|error| panic!("this call has another answer: {error}")))
+            .unwrap_or_else(|error| panic!("the answer to this call has an unexpected type: {error}")))
     }
 
-    /// Sends a message that needs no answer. It arrives in [`answer`](crate::Application::answer).
+    /// Sends a one-way message. The receiver handles it in [`answer`](crate::Application::answer).
     pub fn send(&self, to: u64, tag: Tag, message: &C) {
         self.wire.send(peer(to), tag, message::encode(message));
     }
 
-    /// Opens a stream, on which both servers can send. It arrives in
+    /// Opens a bidirectional stream. The other server handles it in
     /// [`accept`](crate::Application::accept).
     ///
-    /// Each side gets the other's messages in order, once and without a gap, or learns that the stream
-    /// is [broken](Broken): half an election timeout after it has missed a message, or two election
-    /// timeouts after it has last heard of the other side.
+    /// Each side receives the other's messages in order, without duplicates or gaps, unless the
+    /// stream [breaks](Broken). A side reports the stream as broken half an election timeout after
+    /// it detects a missing message, or two election timeouts after it last heard from its peer.
     pub fn open(&self, to: u64) -> (Sender<C>, Receiver<C>) {
         let (outlet, inbox) = self.wire.open(peer(to), Protocol::Calls);
         // The other side may be the first that has something to say.
@@ -126,7 +128,8 @@ pub(crate) fn ends<C>(outlet: Outlet, inbox: Inbox) -> (Sender<C>, Receiver<C>) 
     (Sender { outlet, calls: PhantomData }, Receiver { inbox: Ok(inbox), calls: PhantomData })
 }
 
-/// Sends on a [stream](Network::open). When it is dropped, the other side learns that nothing follows.
+/// The sending half of a [stream](Network::open). Dropping it tells the other side that no more
+/// messages will follow.
 pub struct Sender<C> {
     outlet: Outlet,
     calls: PhantomData<fn(C)>,
@@ -139,21 +142,21 @@ impl<C> fmt::Debug for Sender<C> {
 }
 
 impl<C: Serialize> Sender<C> {
-    /// The server at the other end.
+    /// Returns the id of the server at the other end.
     pub fn peer(&self) -> u64 {
         self.outlet.peer().number()
     }
 
-    /// Sends the next message, at once.
+    /// Sends the next message immediately.
     ///
     /// # Errors
-    /// When the stream is known to be broken.
+    /// Returns an error if the stream is known to be broken.
     pub fn send(&self, tag: Tag, message: &C) -> Result<(), Broken> {
         self.outlet.send(tag, message::encode(message))
     }
 }
 
-/// Receives from a [stream](Network::open).
+/// The receiving half of a [stream](Network::open).
 #[derive(Debug)]
 pub struct Receiver<C> {
     inbox: Result<Inbox, Broken>,
@@ -161,16 +164,16 @@ pub struct Receiver<C> {
 }
 
 impl<C: DeserializeOwned> Receiver<C> {
-    /// Waits for the next message. `None` after the last one.
+    /// Waits for the next message. Returns `None` once the stream has ended.
     ///
     /// # Errors
-    /// When the stream is broken.
+    /// Returns an error if the stream is broken.
     ///
     /// # Panics
-    /// When serde cannot read what it has written of `C`.
+    /// Panics if a serialized value of type `C` cannot be deserialized again.
     pub async fn receive(&mut self) -> Result<Option<C>, Broken> {
         let inbox = self.inbox.as_mut().map_err(|broken| *broken)?;
         let next = inbox.recv().await.transpose().inspect_err(|broken| self.inbox = Err(*broken))?;
-        Ok(next.map(|bytes| message::decode(&bytes).unwrap_or_else(|reason| panic!("a stream has {reason}"))))
+        Ok(next.map(|bytes| message::decode(&bytes).unwrap_or_else(|reason| panic!("received an {reason}"))))
     }
 }

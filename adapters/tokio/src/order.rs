@@ -1,14 +1,16 @@
-//! The order in which a server's tasks run: messages first, files last.
+//! Schedules a server's tasks so that those that send messages run before those that write files.
 //!
-//! A task that syncs a file blocks the only thread of a simulated server. On a real server, other
-//! tasks would meanwhile send their messages. If the writing task simply ran first, every message
-//! would leave after the write, although nothing in the Raft makes it wait. Two rules prevent this:
+//! A task that syncs a file blocks the simulated server's only thread. On a real server, other
+//! tasks would send their messages in the meantime. If the writing task simply ran first, every
+//! message would be sent after the write, even if nothing in the Raft enforces that order. Two
+//! rules prevent this:
 //!
-//! - The tasks that answer servers and clients run as soon as they can, before all others.
-//! - A task that has used files lets other tasks go first. This needs `tokio_unstable`.
+//! - Tasks that respond to servers and clients run as soon as they are ready, before all other
+//!   tasks.
+//! - A task that has accessed files yields to other tasks. This requires `tokio_unstable`.
 //!
-//! Invariant: tasks really run in this order, and tokio promises no other. So a Raft that waits for
-//! its writes is never accused.
+//! Invariant: tasks really do run in this order, and tokio does not guarantee any other. A Raft
+//! that waits for its writes therefore never causes a false positive.
 
 use tokio::runtime::Builder;
 

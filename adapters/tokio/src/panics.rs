@@ -1,8 +1,8 @@
-//! Notes the panics of a server's tasks and threads. tokio catches them, so the other tasks would
-//! go on without the one that has ended.
+//! Records panics in a server's tasks and threads. tokio catches panics, so the remaining tasks
+//! would otherwise keep running without the one that panicked.
 //!
-//! Only a panic hook learns the place of a panic. A process has one hook, and a Raft may replace it.
-//! So ours installs itself again when it is dropped.
+//! The location of a panic is only available to the panic hook. A process has a single hook, which
+//! the Raft may replace, so our hook reinstalls itself when it is dropped.
 
 use std::{
     any::Any,
@@ -14,7 +14,7 @@ use std::{
 
 use wavetank_process::ProgramCrash;
 
-use crate::{system, threads, trouble::Trouble};
+use crate::{fatal::Fatal, system, threads};
 
 pub(crate) type AnyHook = Box<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
 
@@ -44,10 +44,10 @@ fn note(payload: &dyn Any, place: &str) {
     let text = payload.downcast_ref::<&str>().copied();
     let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str)).unwrap_or("no message");
     let trouble = match NO_WORKERS.contains(&text) {
-        true => Trouble::Unsupported(format!(
-            "calls `block_in_place` at {place}. For this, set `Application::BLOCKS_IN_PLACE`"
+        true => Fatal::Unsupported(format!(
+            "calls `block_in_place` at {place}. To allow this, set `Application::BLOCKS_IN_PLACE`"
         )),
-        false => Trouble::Crash(ProgramCrash {
+        false => Fatal::Crash(ProgramCrash {
             report: format!("a task that panicked at {place}: {text}"),
             place: place.to_owned(),
             error: text.lines().next().unwrap_or_default().to_owned(),
@@ -73,7 +73,7 @@ pub(crate) fn task_ends() {
 /// Notes a panic, which counts only if our hook has not seen it: a Raft may take the hook, keep it, and
 /// never call it.
 pub(crate) fn note_unless_seen() {
-    note(&"no message", "a place that only the Raft's own panic hook has seen");
+    note(&"no message", "a location known only to the Raft's own panic hook");
 }
 
 struct Hook {

@@ -1,7 +1,9 @@
-//! A server may restore its state machine some time after its start, for example at its first tick.
+//! Supports servers that restore their state machine some time after starting, for example on the
+//! first tick.
 //!
-//! The checks expect a server to begin with what its disk holds. So until the server has got that far,
-//! they are shown these indexes, and that the state machine is [not restored](Observation::NOT_RESTORED).
+//! The checks expect a server to start from the state on its disk. Until the server catches up with
+//! that state, they are given the stored indexes, and the state machine is reported as [not
+//! restored](Observation::NOT_RESTORED).
 
 use wavetank_process::{Observation, raft_core::LogIndex};
 

@@ -1,4 +1,4 @@
-//! A value in a file, for what a [`Store`](crate::Store) does not keep.
+//! A value persisted in a file, for state that a [`Store`](crate::Store) does not cover.
 
 use std::{
     io::{self, ErrorKind, Write},
@@ -9,7 +9,8 @@ use std::{
 use serde::{Serialize, de::DeserializeOwned};
 use wavetank_process::{fs, message};
 
-/// A value in a file. [`change`](Self::change) makes every change durable before it returns.
+/// A value persisted in a file. [`change`](Self::change) makes every change durable before it
+/// returns.
 #[derive(Debug)]
 pub struct Saved<T> {
     value: T,
@@ -27,10 +28,10 @@ impl<T> Deref for Saved<T> {
 }
 
 impl<T: Serialize + DeserializeOwned + Default> Saved<T> {
-    /// Reads the file. If there is none, the value is the default.
+    /// Reads the value from the file, or uses the default value if the file does not exist.
     ///
     /// # Errors
-    /// When the file cannot be read.
+    /// Returns an error if the file cannot be read.
     pub fn open(name: &str) -> io::Result<Self> {
         let path = Path::new("saved").join(name);
         let bytes = match fs::read(&path) {
@@ -47,10 +48,11 @@ impl<T: Serialize + DeserializeOwned + Default> Saved<T> {
         Ok(Self { value, path, has_folder: true })
     }
 
-    /// Changes the value, and replaces the file.
+    /// Modifies the value and replaces the file.
     ///
     /// # Panics
-    /// When the disk fails. It is unknown then what it holds, so the process must not go on.
+    /// Panics if the disk fails. The disk's contents are then unknown, so the process must not
+    /// continue.
     pub fn change<R>(&mut self, change: impl FnOnce(&mut T) -> R) -> R {
         let result = change(&mut self.value);
         self.save().unwrap_or_else(|error| panic!("{} cannot be written: {error}", self.path.display()));

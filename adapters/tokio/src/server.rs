@@ -1,4 +1,4 @@
-//! A server: a Raft on tokio, as a process that the simulator drives.
+//! Wraps a tokio-based Raft as a process that the simulator can drive.
 
 use std::{
     cell::RefCell,
@@ -20,19 +20,19 @@ use crate::grpc;
 use crate::{
     alone,
     application::{Application, Settings},
+    fatal::{self, Fatal},
     host::{self, Flavor, Host},
     inputs::{Parts, Refusal},
     message::Message,
     network::Network,
     restoring::Stored,
     system,
-    trouble::{self, Trouble},
     view::LogView,
     warning,
     wire::Wire,
 };
 
-/// A server of an application on tokio.
+/// A simulated server that runs an application on tokio.
 #[expect(missing_debug_implementations, reason = "applications have none")]
 pub struct Tokio<A: Application> {
     boot: Boot,
@@ -65,7 +65,7 @@ fn open_for_checks<A: Application>(boot: &Boot, now: u64) -> io::Result<A::Stora
     let opened = {
         let _alone = alone::keep_servers_waiting();
         let _entered = runtime.enter();
-        trouble::while_opening(|| system::with_clock(now, || A::open(boot)))
+        fatal::while_opening(|| system::with_clock(now, || A::open(boot)))
     };
     // Tasks would keep what they refer to.
     if runtime.metrics().num_alive_tasks() == 0 {
@@ -98,7 +98,7 @@ impl<A: Application> Tokio<A> {
             server: OnceLock::new(),
         });
         if A::BLOCKS_IN_PLACE && !cfg!(all(target_os = "linux", target_env = "gnu")) {
-            Trouble::Unsupported("calls `block_in_place`. That needs Linux with glibc".to_owned()).report();
+            Fatal::Unsupported("calls `block_in_place`. This needs Linux with glibc".to_owned()).report();
         }
         let flavor = if A::BLOCKS_IN_PLACE { Flavor::Worker } else { Flavor::CurrentThread };
         let host = Host::start(seed, flavor, Arc::clone(&parts));
@@ -230,7 +230,7 @@ impl<A: Application> Process for Tokio<A> {
         let log = self.show(|storage| Some(A::log(storage)))?.into_iter();
         let entries = log.map(|(term, command)| Entry { term: Term(term), payload: command.into() });
         let log = LogSlice::new(EntryId::ORIGIN, entries.collect());
-        Some(log.unwrap_or_else(|error| panic!("{} keeps a log that cannot be: {error}", A::NAME)))
+        Some(log.unwrap_or_else(|error| panic!("{} has an invalid log: {error}", A::NAME)))
     }
 
     fn log_behind(&self, index: LogIndex) -> Option<(EntryId, LogSlice)> {

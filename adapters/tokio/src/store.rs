@@ -1,5 +1,5 @@
-//! A ready-made storage for a Raft whose storage is a trait: term, vote, log and snapshot on the simulated
-//! disk, and the simulator's key-value store in memory.
+//! Ready-made storage for a Raft that accesses its storage through a trait. It keeps the term,
+//! vote, log and snapshot on the simulated disk, and the simulator's key-value store in memory.
 
 mod state;
 mod journal;
@@ -25,9 +25,9 @@ use wavetank_store::Kv;
 
 use crate::{saved, system::lock, trouble, view::LogView};
 
-/// Applies a [proposed](crate::Application::propose) command to the simulator's key-value store, and
-/// returns the reply to the client. A command that is applied twice has one effect, and a
-/// [read](crate::Application::read) has none.
+/// Applies a [proposed](crate::Application::propose) command to the simulator's key-value store and
+/// returns the reply for the client. A command that is applied twice takes effect only once, and a
+/// [read](crate::Application::read) does not modify the store.
 pub fn apply(store: &mut Kv, command: &[u8]) -> Bytes {
     match unframe_command(command) {
         Some((_, query)) if Kv::is_query(query) => store.query(query),
@@ -36,15 +36,15 @@ pub fn apply(store: &mut Kv, command: &[u8]) -> Bytes {
     }
 }
 
-/// The storage of a server, whose log has entries of your Raft's own type `E`. Clones refer to the same
-/// storage. Indexes begin at 1.
+/// A server's storage, with log entries of your Raft's own type `E`. Clones refer to the same
+/// storage. Log indexes start at 1.
 ///
-/// Each change is durable when its function returns. After a restart, the state machine is that of the
-/// snapshot.
+/// Each change to the log, vote or snapshot is durable by the time the method returns. After a restart, the state machine is
+/// restored from the snapshot.
 ///
 /// # Panics
-/// A function that changes the disk panics when the disk fails. It is unknown then what it holds, so the
-/// process must not go on.
+/// Methods that write to the disk panic if the disk fails. The disk's contents are then unknown, so
+/// the process must not continue.
 pub struct Store<E>(Arc<Mutex<Inner<E>>>);
 
 struct Inner<E> {
@@ -104,11 +104,12 @@ impl<E: Clone + Serialize> Inner<E> {
 }
 
 impl<E: Clone + Serialize + DeserializeOwned + Send + Sync + 'static> Store<E> {
-    /// Opens what the server's last process has left, or a new store. `describe` gives the term of an entry,
-    /// and what it means. Change the store only in [`start`](crate::Application::start) or later.
+    /// Opens the store left by the server's previous process, or creates a new one. `describe`
+    /// returns the term and content of an entry. Do not modify the store before
+    /// [`start`](crate::Application::start) is called.
     ///
     /// # Errors
-    /// When the file cannot be read or written.
+    /// Returns an error if the file cannot be read or written.
     pub fn open(boot: &Boot, describe: fn(&E) -> (u64, Content)) -> io::Result<Self> {
         let path = PathBuf::from(format!("store-{}", boot.id.number()));
         let bytes = match fs::read(&path) {
@@ -123,13 +124,14 @@ impl<E: Clone + Serialize + DeserializeOwned + Send + Sync + 'static> Store<E> {
         inner.restore().map_err(io::Error::other)?;
         // What was read may be torn at its end, or not durable because a sync has failed. The checks only
         // look at it, but a server will rely on it.
-        if !trouble::is_opening() {
+        if !fatal::is_opening() {
             inner.rewrite()?;
         }
         Ok(Self(Arc::new(Mutex::new(inner))))
     }
 
-    /// What the checks see of a follower with this storage. Its commit index is the last applied entry.
+    /// Returns the observation for a follower with this storage. The commit index is set to the
+    /// index of the last applied entry.
     pub fn observe(&self) -> Observation {
         let inner = lock(&self.0);
         Observation {
@@ -143,28 +145,28 @@ impl<E: Clone + Serialize + DeserializeOwned + Send + Sync + 'static> Store<E> {
         }
     }
 
-    /// The term, and the vote in it.
+    /// Returns the current term and the vote cast in that term.
     pub fn vote(&self) -> (u64, Option<u64>) {
         let state = &lock(&self.0).state;
         (state.term, state.vote)
     }
 
-    /// Writes the term, and the vote in it.
+    /// Persists the term and the vote cast in that term.
     pub fn save_vote(&self, term: u64, vote: Option<u64>) {
         lock(&self.0).append(Record::Vote { term, vote });
     }
 
-    /// The entry before the first one of the log.
+    /// Returns the id of the entry just before the first entry in the log.
     pub fn base(&self) -> EntryId {
         lock(&self.0).state.base
     }
 
-    /// The last entry of the log, or its [base](Self::base).
+    /// Returns the id of the last log entry, or the [base](Self::base) if the log is empty.
     pub fn last(&self) -> EntryId {
         lock(&self.0).state.last()
     }
 
-    /// Those entries with these indexes that the log holds.
+    /// Returns the entries in the given index range, skipping any that are not in the log.
     pub fn entries(&self, indexes: impl RangeBounds<u64>) -> Vec<E> {
         let state = &lock(&self.0).state;
         let before = match indexes.start_bound() {
@@ -177,58 +179,60 @@ impl<E: Clone + Serialize + DeserializeOwned + Send + Sync + 'static> Store<E> {
         later.take_while(|(index, _)| indexes.contains(index)).map(|(_, slot)| slot.entry.clone()).collect()
     }
 
-    /// Replaces all entries from the index `first` on by these, which may be none.
+    /// Replaces all entries from index `first` onward with `entries`, which may be empty.
     ///
     /// # Panics
-    /// When this would leave a gap in the log, replace compacted entries, or make its terms go down.
+    /// Panics if this would leave a gap in the log, replace compacted entries, or make the log's
+    /// terms decrease.
     pub fn append(&self, first: u64, entries: Vec<E>) {
         lock(&self.0).append(Record::Entries { first, entries });
     }
 
-    /// The members after the entry with this index, if that is in the log or is its base.
+    /// Returns the configuration as of the entry at `index`, if that entry is in the log or is the
+    /// log's base.
     pub fn members(&self, index: u64) -> Option<Configuration> {
         lock(&self.0).state.members(index).map(|members| (**members).clone())
     }
 
-    /// The index of the last applied entry.
+    /// Returns the index of the last applied entry.
     pub fn applied(&self) -> u64 {
         lock(&self.0).applied
     }
 
-    /// Applies the entry with this index, and returns the reply to its client. An entry without a command
-    /// has an empty reply.
+    /// Applies the entry at `index` and returns the reply for its client. The reply is empty if the
+    /// entry has no command.
     pub fn apply(&self, index: u64, command: Option<&[u8]>) -> Bytes {
         let mut inner = lock(&self.0);
         inner.applied = index;
         command.map(|command| apply(&mut inner.machine, command)).unwrap_or_default()
     }
 
-    /// Answers a [read](crate::Application::read) from what is applied.
+    /// Serves a [read](crate::Application::read) from the applied state.
     pub fn read(&self, command: &[u8]) -> Bytes {
         unframe_command(command).map(|(_, query)| lock(&self.0).machine.query(query)).unwrap_or_default()
     }
 
-    /// The snapshot that was last taken or installed.
+    /// Returns the most recently taken or installed snapshot.
     pub fn latest_snapshot(&self) -> Option<Snapshot> {
         lock(&self.0).state.snapshot.clone()
     }
 
-    /// Writes a snapshot of what is applied. The log stays.
+    /// Writes a snapshot of the applied state, without compacting the log.
     ///
     /// # Panics
-    /// When the log does not hold the last applied entry.
+    /// Panics if the last applied entry is not in the log.
     pub fn take_snapshot(&self) -> Snapshot {
         let mut inner = lock(&self.0);
         let applied = inner.applied;
         let found = inner.state.id(applied).zip(inner.state.members(applied));
         let (last, members) =
-            found.unwrap_or_else(|| panic!("index {applied} is applied, and not in the log"));
+            found.unwrap_or_else(|| panic!("index {applied} is applied but is not in the log"));
         let snapshot = Snapshot { last, members: (**members).clone(), machine: inner.machine.snapshot() };
         inner.append(Record::Snapshot(snapshot.clone()));
         snapshot
     }
 
-    /// Removes the entries up to this index, if the log holds it.
+    /// Removes all entries up to index `to`, if that index is in the log.
     pub fn compact(&self, to: u64) {
         let mut inner = lock(&self.0);
         if let Some((entry, members)) = inner.state.id(to).zip(inner.state.members(to)) {
@@ -237,15 +241,15 @@ impl<E: Clone + Serialize + DeserializeOwned + Send + Sync + 'static> Store<E> {
         }
     }
 
-    /// Replaces the state machine by the snapshot of another server. If the log holds the snapshot's last
-    /// entry, the entries after that one stay. All others are removed.
+    /// Replaces the state machine with a snapshot from another server. If the log contains the
+    /// snapshot's last entry, the entries after it are kept. All other entries are removed.
     ///
     /// # Panics
-    /// When the snapshot is damaged.
+    /// Panics if the snapshot is corrupted.
     pub fn install_snapshot(&self, snapshot: Snapshot) {
         let mut inner = lock(&self.0);
         Arc::make_mut(&mut inner.state).change(Record::Snapshot(snapshot.clone()));
-        inner.restore().unwrap_or_else(|reason| panic!("a damaged snapshot is installed: {reason}"));
+        inner.restore().unwrap_or_else(|reason| panic!("cannot install a corrupted snapshot: {reason}"));
         inner.begin_after(snapshot.last, snapshot.members);
     }
 }
@@ -271,7 +275,7 @@ impl<E: Clone> LogView for Store<E> {
         let (before, count) = state.id(index).zip(state.count_to(index)).expect("the log reaches there");
         let entries = state.slots[count..].iter().map(|slot| slot.shown.clone()).collect();
         let log =
-            LogSlice::new(before, entries).unwrap_or_else(|error| panic!("a log that cannot be: {error}"));
+            LogSlice::new(before, entries).unwrap_or_else(|error| panic!("the log is invalid: {error}"));
         (state.base, log)
     }
 

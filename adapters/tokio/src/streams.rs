@@ -1,11 +1,12 @@
-//! Streams between servers, on a network that loses, repeats and reorders messages.
+//! Streams between servers, over a network that drops, duplicates and reorders messages.
 //!
-//! A stream behaves like a connection: each side gets the other's items in order, once and without a
-//! gap, or learns that the stream is broken. Nothing is sent again, because the checks would take an
-//! old acknowledgement for a new promise. So a lost item breaks its stream.
+//! A stream behaves like a connection: each side either receives the other's items in order,
+//! without duplicates or gaps, or is notified that the stream is broken. Items are never
+//! retransmitted, because the checks would mistake an old acknowledgement for a new promise. A lost
+//! item therefore breaks its stream.
 //!
-//! A side that has nothing to send says now and then that it is there, and how much it has sent. So the
-//! other side also notices a lost last item, a crash and a partition.
+//! An idle side periodically sends a keepalive with the number of items it has sent. This lets the
+//! other side also detect the loss of the last item, a crash or a partition.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,12 +17,12 @@ use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
 use wavetank_process::raft_core::NodeId;
 
-use crate::message::{Message, Part, Protocol, Signal, Tag, Way};
+use crate::message::{Message, MessageType, Part, Protocol, Signal, Tag};
 
 /// After how many times the [patience](Streams::patience) a silent peer is given up.
 const SILENCES: u64 = 4;
 
-/// A stream has lost an item, or its other end.
+/// The error returned when a stream has lost an item or its peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Broken;
 
@@ -167,7 +168,7 @@ impl Streams {
             place: stream.sent,
             signal,
         };
-        let way = Way::Stream(stream.protocol, part);
+        let way = MessageType::Stream(stream.protocol, part);
         self.outbox.push((id.peer, Message { number: id.number, way, tag, body }));
         stream.sent += u64::from(signal != Signal::Alive);
         stream.sent_at = now;
@@ -184,7 +185,9 @@ impl Streams {
 
     /// Takes a message of a stream. Returns the stream, if the peer has just opened it.
     pub(crate) fn receive(&mut self, peer: NodeId, message: Message, now: u64) -> Option<Opened> {
-        let Message { number, way: Way::Stream(protocol, part), body, .. } = message else { return None };
+        let Message { number, way: MessageType::Stream(protocol, part), body, .. } = message else {
+            return None;
+        };
         let id = StreamId { peer, number, is_ours: !part.is_of_opener };
         // A restarted peer may have accepted a late copy of the first message.
         let heard = self.open.get(&id).and_then(|stream| stream.heard);
@@ -207,7 +210,7 @@ impl Streams {
                     place: 0,
                     signal: Signal::Reset,
                 };
-                let way = Way::Stream(protocol, reset);
+                let way = MessageType::Stream(protocol, reset);
                 self.outbox
                     .push((peer, Message { number, way, tag: tag_of(Signal::Reset), body: Bytes::new() }));
             }

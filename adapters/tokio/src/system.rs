@@ -1,13 +1,13 @@
-//! What a thread of a simulated server gets from the operating system: the server's time, and random
-//! numbers that follow from the run's seed.
+//! The simulated operating system state of a server's thread: the server's clock, and random
+//! numbers derived from the run's seed.
 
 use std::{
     cell::Cell,
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-/// The folder in which `std::fs` and `tokio::fs` find the server's simulated disk, on Linux with glibc.
-/// All other paths lead to the real disk.
+/// The directory under which `std::fs` and `tokio::fs` access the server's simulated disk, on Linux
+/// with glibc. All other paths refer to the real disk.
 pub const DISK: &str = "/simulated";
 
 /// A generator of random numbers (SplitMix64). It is small enough to be copied with each use.

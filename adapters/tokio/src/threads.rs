@@ -1,14 +1,15 @@
-//! The threads of one incarnation of a server. They take turns.
+//! Runs the threads of one server incarnation, one at a time.
 //!
-//! They are real threads, because libraries keep things in variables of their thread: random
-//! generators, the keys of hash maps, the present runtime. A thread runs until it waits. Then the seed
-//! decides which of the threads that can go on has the next turn. When none can, the simulator has it.
+//! These are real threads, because libraries keep state in thread-local variables: random number
+//! generators, hash map keys and the current runtime. A thread runs until it blocks. The seed then
+//! determines which runnable thread gets the next turn. If no thread is runnable, control returns
+//! to the simulator.
 //!
-//! A thread waits *for a condition*, such as "this word of memory has changed". So nothing has to wake
-//! it, and Rust's locks, channels and runtimes work as they are. A thread that waits in another way, such
-//! as a condition variable of C, keeps the turn.
+//! A blocked thread waits *for a condition*, such as "this word of memory has changed". It does not
+//! need to be woken explicitly, so Rust's locks, channels and runtimes work unmodified. A thread
+//! that blocks in any other way, for example on a C condition variable, keeps its turn.
 //!
-//! Invariant: only the thread that has the turn runs code of the server, or holds its files.
+//! Invariant: only the thread whose turn it is runs the server's code or holds the server's files.
 
 #![expect(unsafe_code, reason = "the files of a simulated server are lent to its threads")]
 
@@ -30,8 +31,8 @@ use wavetank_process::{
 use crate::{
     alone,
     busy::Turns,
+    fatal::Fatal,
     system::{self, Generator, lock},
-    trouble::Trouble,
 };
 
 /// The most threads of a server at a time. tokio starts up to 512 for blocking code.
@@ -41,8 +42,8 @@ const MOST_THREADS: usize = 1_024;
 /// memory, and Linux allows 65,530.
 const MOST_LEFT_OVER: usize = 10_000;
 
-pub(crate) const TOO_MANY_LEFT_OVER: &str = "But too many threads have outlived their servers. Let each \
-    thread end when its channels close, or run fewer seeds in one process";
+pub(crate) const TOO_MANY_LEFT_OVER: &str = "Too many threads have outlived their servers. Make each \
+    thread exit when its channels close, or run fewer seeds per process";
 
 /// How often the clock of a server that ends jumps to the next timeout of a thread. A thread that looks
 /// at a flag now and then ends in this way.
@@ -110,7 +111,7 @@ struct Schedule {
     logs: bool,
     lines: Vec<Line>,
     /// The first trouble since the simulator had the turn. That one is the cause of the others.
-    trouble: Option<Trouble>,
+    trouble: Option<Fatal>,
     /// Whether the server has crashed, so that no trouble matters any more.
     is_ending: bool,
 }
@@ -153,7 +154,7 @@ impl Threads {
     }
 
     /// Sets the clock, and runs the threads until all of them wait, or there is trouble.
-    pub(crate) fn run(&self, now: u64) -> Result<(), Trouble> {
+    pub(crate) fn run(&self, now: u64) -> Result<(), Fatal> {
         let _alone = alone::keep_servers_waiting();
         let mut state = lock(&self.state);
         state.now = state.now.max(now);
@@ -265,13 +266,13 @@ impl Member {
     }
 
     /// Another thread of the same server.
-    pub(crate) fn add_thread(&self) -> Result<Self, Trouble> {
+    pub(crate) fn add_thread(&self) -> Result<Self, Fatal> {
         if MOST_THREADS <= lock(&self.threads.state).waiting.len() {
-            let advice = format!("A server may have {MOST_THREADS} at a time");
-            return Err(Trouble::unsupported("starts a thread", &advice));
+            let advice = format!("A server can have at most {MOST_THREADS} threads at a time");
+            return Err(Fatal::unsupported("starts a thread", &advice));
         }
         if MOST_LEFT_OVER <= LEFT_OVER.load(Ordering::Relaxed) {
-            return Err(Trouble::unsupported("starts a thread", TOO_MANY_LEFT_OVER));
+            return Err(Fatal::unsupported("starts a thread", TOO_MANY_LEFT_OVER));
         }
         alone::demand();
         lock(&self.threads.state).has_several = true;
@@ -323,7 +324,7 @@ impl Member {
     }
 
     /// Ends the run when this thread next waits.
-    pub(crate) fn note(&self, trouble: Trouble) {
+    pub(crate) fn note(&self, trouble: Fatal) {
         lock(&self.threads.state).trouble.get_or_insert(trouble);
     }
 

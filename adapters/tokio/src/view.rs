@@ -1,36 +1,40 @@
-//! What the checks see of a log with snapshots or membership changes.
+//! The checks' view of a log that has snapshots or membership changes.
 
 use wavetank_process::raft_core::{Configuration, EntryId, LogIndex, LogSlice, SnapshotMeta};
 
-/// The log in a server's storage. [`Store`](crate::Store) has this view. For a storage of your own,
-/// implement it. The functions are those of [`Process`](wavetank_process::Process).
+/// A view of the log in a server's storage. [`Store`](crate::Store) implements this trait;
+/// implement it yourself if you use your own storage. The methods match those of
+/// [`Process`](wavetank_process::Process).
 pub trait LogView {
-    /// The entries that are written and not compacted yet, and the id of the entry before them.
+    /// Returns the entries that have been written and not yet compacted, along with the id of the
+    /// preceding entry.
     ///
-    /// If an entry of your Raft lists all members, [`payload`](wavetank_process::members::payload) says
-    /// what it changes.
+    /// If your Raft's entries list all members, use [`payload`](wavetank_process::members::payload)
+    /// to compute the change that such an entry makes.
     fn log(&self) -> LogSlice;
 
-    /// The snapshot that covers the entries before the log. Its `handle` may be any number.
+    /// Returns the snapshot that covers the entries before the log. Its `handle` can be any number.
     fn snapshot(&self) -> Option<SnapshotMeta> {
         None
     }
 
-    /// The members as of the last applied entry. The checks compare them with those that the log leads to.
+    /// Returns the configuration as of the last applied entry. The checks compare it with the
+    /// configuration derived from the log.
     fn configuration(&self) -> Option<Configuration> {
         None
     }
 
-    /// The entry before the first one of the log, and the entries after `index`: all entries if the log
-    /// begins later, none if it ends earlier. If the log is long, copy only these.
+    /// Returns the id of the entry just before the log, and the entries after `index`. The result
+    /// contains all entries if the log starts after `index`, and none if it ends before `index`.
+    /// For long logs, override this method to copy only those entries.
     fn log_behind(&self, index: LogIndex) -> (EntryId, LogSlice) {
         let log = self.log();
         let index = index.clamp(log.prev().index, log.last().index);
         (log.prev(), log.after(index).expect("the log reaches there"))
     }
 
-    /// A digest of the log from its beginning up to `index`. While it stays the same, the checks read only
-    /// the entries behind that index.
+    /// Returns a digest of the log from its start up to `index`. As long as the digest is
+    /// unchanged, the checks read only the entries after that index.
     fn log_digest(&self, _index: LogIndex) -> Option<u64> {
         None
     }

@@ -1,7 +1,7 @@
-//! Warnings about what a test does not cover. They never fail it.
+//! Warnings about behavior that a test does not cover. A warning never fails the test.
 //!
-//! They go directly to the standard error of the process, because `cargo test` hides what a passing test
-//! prints.
+//! Warnings are written directly to the process's standard error, because `cargo test` hides the
+//! output of passing tests.
 
 use std::{
     collections::BTreeSet,
@@ -38,8 +38,9 @@ pub(crate) fn of_failure(reason: &str) {
     let error = ERRORS_OF_THE_KERNEL.into_iter().find(|error| reason.contains(error));
     if let Some(error) = error.filter(|error| !cfg!(rustix_use_libc) && is_new(error)) {
         write(&format!(
-            "a server fails with \"{error}\". If it uses `tempfile`, `fs4` or another crate on `rustix`, they \
-             bypass the simulated disk: add `\"--cfg\", \"rustix_use_libc\"` to `rustflags` in .cargo/config.toml"
+            "a server failed with \"{error}\". `tempfile`, `fs4` and other crates built on `rustix` \
+             bypass the simulated disk. If the server uses one, add `\"--cfg\", \"rustix_use_libc\"` \
+             to `rustflags` in .cargo/config.toml"
         ));
     }
 }

@@ -1,4 +1,5 @@
-//! Between the tasks of a server and the simulator: what they have sent, and what they wait for.
+//! Connects a server's tasks to the simulator. Tracks the messages they have sent and the responses
+//! they are waiting for.
 
 use std::{
     collections::BTreeMap,
@@ -12,7 +13,7 @@ use tokio::sync::oneshot;
 use wavetank_process::{Output, fs, message, raft_core::NodeId};
 
 use crate::{
-    message::{Message, Protocol, Signal, Tag, Way},
+    message::{Message, MessageType, Protocol, Signal, Tag},
     streams::{Broken, Inbox, Opened, StreamId, Streams},
     system::{self, lock},
 };
@@ -20,7 +21,7 @@ use crate::{
 /// How often a slow handler says that it still runs, in the time for which its caller waits.
 const SIGNS_OF_LIFE: u32 = 4;
 
-/// A call was not answered in time.
+/// The error returned when a call is not answered in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unanswered;
 
@@ -138,14 +139,14 @@ impl Wire {
 
     pub(crate) fn send(&self, to: NodeId, tag: Tag, body: Bytes) {
         lock(&self.state)
-            .send(to, &Message { number: 0, way: Way::Single, tag: tag.sent_by(self.server), body });
+            .send(to, &Message { number: 0, way: MessageType::Single, tag: tag.sent_by(self.server), body });
     }
 
     /// Sends a call, and waits for the body of its answer.
     pub(crate) async fn call(
         self: &Arc<Self>,
         to: NodeId,
-        way: Way,
+        way: MessageType,
         tag: Tag,
         body: Bytes,
     ) -> Result<Bytes, Unanswered> {
@@ -159,9 +160,9 @@ impl Wire {
             number
         };
         let mut cancel = Cancel(None);
-        if matches!(way, Way::GrpcCall) {
+        if matches!(way, MessageType::GrpcCall) {
             let wire = Arc::clone(self);
-            cancel.0 = Some(Box::new(move || wire.signal(to, number, Way::GrpcCancel, "RpcCancel")));
+            cancel.0 = Some(Box::new(move || wire.signal(to, number, MessageType::GrpcCancel, "RpcCancel")));
         }
         let answer = loop {
             match tokio::time::timeout(self.limit, &mut answer).await {
@@ -180,7 +181,7 @@ impl Wire {
     }
 
     /// Sends a message about a call. It has no term.
-    fn signal(&self, to: NodeId, number: u64, way: Way, kind: &str) {
+    fn signal(&self, to: NodeId, number: u64, way: MessageType, kind: &str) {
         lock(&self.state).send(to, &Message { number, way, tag: Tag::new(kind, 0), body: Bytes::new() });
     }
 
@@ -198,21 +199,21 @@ impl Wire {
             return;
         }
         while tokio::time::timeout(self.limit / SIGNS_OF_LIFE, &mut cancelled).await.is_err() {
-            self.signal(caller, number, Way::GrpcAlive, "RpcAlive");
+            self.signal(caller, number, MessageType::GrpcAlive, "RpcAlive");
         }
     }
 
     /// Answers a call. A message that was sent one way gets no answer.
     pub(crate) fn answer(&self, to: NodeId, call: &Message, tag: Tag, body: Bytes) {
         let way = match call.way {
-            Way::Call => Way::Answer,
-            Way::GrpcCall => Way::GrpcAnswer,
-            Way::Answer
-            | Way::GrpcAnswer
-            | Way::GrpcCancel
-            | Way::GrpcAlive
-            | Way::Single
-            | Way::Stream(..) => return,
+            MessageType::Call => MessageType::Answer,
+            MessageType::GrpcCall => MessageType::GrpcAnswer,
+            MessageType::Answer
+            | MessageType::GrpcAnswer
+            | MessageType::GrpcCancel
+            | MessageType::GrpcAlive
+            | MessageType::Single
+            | MessageType::Stream(..) => return,
         };
         lock(&self.state)
             .send(to, &Message { number: call.number, way, tag: tag.answering(&call.tag), body });
@@ -225,7 +226,7 @@ impl Wire {
 
     /// Whether this is an answer for which no task waits any more.
     pub(crate) fn is_late(&self, message: &Message) -> bool {
-        let is_answer = matches!(message.way, Way::Answer | Way::GrpcAnswer);
+        let is_answer = matches!(message.way, MessageType::Answer | MessageType::GrpcAnswer);
         let state = lock(&self.state);
         is_answer && state.callers.get(&message.number).is_none_or(|caller| caller.answer.is_closed())
     }
@@ -233,22 +234,24 @@ impl Wire {
     /// Passes a message on to the task that waits for it. Returns what is new to the application.
     pub(crate) fn receive(self: &Arc<Self>, from: NodeId, message: Message) -> Option<Arrival> {
         match message.way {
-            Way::Call | Way::GrpcCall | Way::Single => Some(Arrival::Message(message)),
-            Way::Answer | Way::GrpcAnswer => {
+            MessageType::Call | MessageType::GrpcCall | MessageType::Single => {
+                Some(Arrival::Message(message))
+            }
+            MessageType::Answer | MessageType::GrpcAnswer => {
                 // The task may have stopped waiting.
                 _ = lock(&self.state).callers.remove(&message.number)?.answer.send(message.body);
                 None
             }
-            Way::GrpcAlive => {
+            MessageType::GrpcAlive => {
                 lock(&self.state).callers.get_mut(&message.number)?.is_served = true;
                 None
             }
-            Way::GrpcCancel => {
+            MessageType::GrpcCancel => {
                 let is_meant = |handler: &Handler| handler.caller == from && handler.number == message.number;
                 lock(&self.state).handlers.retain(|handler| !is_meant(handler));
                 None
             }
-            Way::Stream(protocol, _) => {
+            MessageType::Stream(protocol, _) => {
                 let (outlet, inbox) =
                     self.ends(self.with_streams(|streams, now| streams.receive(from, message, now))?);
                 Some(Arrival::Stream(protocol, outlet, inbox))

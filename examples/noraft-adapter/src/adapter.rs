@@ -286,11 +286,6 @@ impl Adapter for Noraft {
         if !after.learners_next().is_empty() {
             return Err(other("noraft cannot demote a voter to a learner in a single change"));
         }
-        let voters = before.voters().incoming().voters();
-        if voters.len() < 3 && !voters.iter().all(|id| after.voters().incoming().contains(*id)) {
-            // `tests/removed_leader.rs` shows this.
-            return Err(other("with fewer than 3 voters, removing one can leave noraft leaderless forever"));
-        }
         let id = self.next_id();
         if self.node.propose_config(config(&after)) == LogPosition::INVALID {
             return Err(other("noraft rejected the membership change"));

@@ -6,7 +6,7 @@
 //! voter. The other voter still needs its vote, and does not get it, because its log is shorter.
 //! Ongaro's dissertation says in §4.2.2 that such a server has to keep campaigning.
 //!
-//! If this test fails, `noraft` has been fixed: remove the limit from `Noraft::propose_change`.
+//! If this test fails, `noraft` has been fixed: remove its entry from `known.ron`.
 
 use noraft::{Action, ClusterConfig, Log, LogEntries, LogPosition, Message, Node, NodeId, Term};
 

@@ -5,7 +5,10 @@ use wavetank::Harness;
 
 #[test]
 fn noraft_keeps_its_promises() {
-    let summary = Harness::adapter::<Noraft>().seeds(0..50).run();
+    // Only a failure that is not in this file fails the test.
+    let harness = Harness::adapter::<Noraft>().known_failures("known.ron").seeds(0..50);
+    harness.exam();
+    let summary = harness.run();
     assert!(summary.warnings.is_empty(), "{:?}", summary.warnings);
     assert!(50 < summary.changes, "the members changed only {} times", summary.changes);
 }

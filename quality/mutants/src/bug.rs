@@ -46,7 +46,7 @@ impl Bug {
     fn parse(name: String, text: &str) -> Result<Self, String> {
         let patch = Patch::parse(text);
         let field = |key| patch.field(key);
-        let missing = |what: &str| format!("{name} lacks {what}");
+        let missing = |what: &str| format!("{name} is missing {what}");
         field("Source:").ok_or_else(|| missing("`Source: PAPER AND SECTION`"))?;
         let found_by = field("Found by:").map(|checks| {
             Expected::FoundBy(checks.split(',').map(|check| check.trim().to_owned()).collect())
@@ -56,7 +56,7 @@ impl Bug {
             .or_else(|| field("Impossible:").map(|why| Expected::Impossible(why.to_owned())))
             .ok_or_else(|| missing("`Found by: CHECK`, `Not found: WHY` or `Impossible: WHY`"))?;
         if patch.diff.is_empty() != matches!(expected, Expected::Impossible(_)) {
-            return Err(missing("a diff, or has one although it is impossible"));
+            return Err(missing("a diff, or has a diff but is marked `Impossible:`"));
         }
         let scope = field("Scope:").map(str::to_owned);
         Ok(Self { name, description: patch.description.clone(), expected, scope, diff: patch.diff.clone() })
@@ -103,9 +103,7 @@ impl Bug {
             |text: &str| text.matches('{').count().cast_signed() - text.matches('}').count().cast_signed();
         let open = edits.iter().find(|(_, edit)| braces(&edit.added) != braces(&edit.removed));
         if let Some((file, Edit { added, .. })) = open {
-            return Err(format!(
-                "does not fit {file}: a brace is opened and not closed, or the other way round:\n{added}"
-            ));
+            return Err(format!("does not apply to {file}: this change has unbalanced braces:\n{added}"));
         }
         Ok(edits)
     }
@@ -135,7 +133,7 @@ pub(crate) fn put_in(sources: &Sources, bugs: &[Bug]) -> Result<Sources, String>
     for (file, mut edits) in edits {
         edits.sort_by_key(|(_, edit)| edit.line);
         let correct = String::from_utf8_lossy(&sources[file]).into_owned();
-        let changed = edited(&correct, &edits).map_err(|reason| format!("does not fit {file}: {reason}"))?;
+        let changed = edited(&correct, &edits).map_err(|reason| format!("cannot patch {file}: {reason}"))?;
         wrong.insert(file.to_owned(), changed.into_bytes());
         let manifest = manifest(sources, file);
         if let Some(text) = manifest.and_then(|manifest| wrong.get_mut(manifest)) {
@@ -190,7 +188,10 @@ mod tests {
             ["", "It is wrong.\n", "Wrong.\n\nFound by: Votes\n", "Wrong.\n\nFound by: Votes\nSource: x\n"]
         {
             let refused = Bug::parse("a".to_owned(), text);
-            assert!(matches!(&refused, Err(error) if error.starts_with("a lacks ")), "{text:?}: {refused:?}");
+            assert!(
+                matches!(&refused, Err(error) if error.starts_with("a is missing ")),
+                "{text:?}: {refused:?}"
+            );
         }
     }
 
@@ -204,17 +205,17 @@ mod tests {
         assert_eq!(text("x/Cargo.toml"), "[dependencies]\nmistakes.workspace = true\n");
         let refused =
             put_in(&sources(), &[one.clone(), Bug { name: "same".to_owned(), ..one }]).expect_err("no");
-        assert_eq!(refused, "does not fit x/src/a.rs: same and one replace line 2");
+        assert_eq!(refused, "cannot patch x/src/a.rs: same and one both replace line 2");
     }
 
     #[test]
     fn what_does_not_fit_is_refused() {
         for (diff, reason) in [
-            ("@@ -1 +1 @@\n-5\n+five\n", "stand there 0 times"),
-            ("@@ -1 +1 @@\n-1\n+if {\n", "a brace is opened"),
+            ("@@ -1 +1 @@\n-5\n+five\n", "found 0 matches"),
+            ("@@ -1 +1 @@\n-1\n+if {\n", "unbalanced braces"),
         ] {
             let refused = put_in(&sources(), &[bug("a", diff)]).expect_err("it does not fit");
-            assert!(refused.contains(reason) && refused.starts_with("a does not fit"), "{refused}");
+            assert!(refused.contains(reason) && refused.starts_with("a does not apply"), "{refused}");
         }
     }
 }

@@ -38,14 +38,14 @@ pub(crate) fn examine(bugs: &[&Bug], mutants: &[&Mutant], scratch: &Scratch) -> 
 fn fails(name: &str, subject: &Subject, question: &str, scratch: &Scratch) -> Result<bool, String> {
     let failed = subject
         .failed_questions(&[question], scratch)?
-        .ok_or_else(|| format!("{name} does not start"))?
+        .ok_or_else(|| format!("{name} failed to start"))?
         .pop();
     match &failed {
         Some(failed) if failed.is_blamed => println!("{name}: found by {}", failed.check),
         Some(failed) => {
-            println!("{name}: FAILED: {} stops {question} before its decisive steps", failed.check);
+            println!("{name}: FAILED: {} fired during the setup of {question}", failed.check);
         }
-        None => println!("{name}: FAILED: {question} does not find it"),
+        None => println!("{name}: FAILED: {question} did not detect the bug"),
     }
     Ok(failed.is_some_and(|failed| failed.is_blamed))
 }
@@ -60,7 +60,7 @@ pub(crate) fn write_drafts(bugs: &[&Bug], scratch: &Scratch, seeds: u64) -> Resu
         let Some(draft) = shrunk.and_then(|shrunk| shrunk.scenario) else { continue };
         let path = path(&bug.name);
         fs::write(&path, draft).map_err(at(&path))?;
-        println!("{} is a draft: wavetank/src/exam/catalogue.rs says what a question needs", path.display());
+        println!("wrote draft {}; see wavetank/src/exam/catalogue.rs for how to complete it", path.display());
     }
     Ok(())
 }

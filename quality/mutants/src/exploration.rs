@@ -79,13 +79,13 @@ pub(crate) fn build(scratch: &Scratch) -> Result<(), String> {
     cargo.args(["--package", "mutants", "--bin", "explorer", "--bin", "tiny"]);
     cargo.args(["--package", "wavetank", "--bin", "wavetank"]);
     let output = cargo.output();
-    let output = output.map_err(|error| format!("does not build: {error}"))?;
+    let output = output.map_err(|error| format!("build failed: {error}"))?;
     if output.status.success() {
         return Ok(());
     }
     let errors = String::from_utf8_lossy(&output.stderr);
     let from = errors.find("error").unwrap_or(0);
-    Err(format!("does not build: {}", errors[from..].trim()))
+    Err(format!("build failed: {}", errors[from..].trim()))
 }
 
 /// Explores the last build with one of its bugs: at most so many seeds from `first` on, until `finds` of
@@ -124,7 +124,7 @@ pub(crate) fn shrink(
 }
 
 fn does_not_run(reason: impl Display) -> String {
-    format!("does not run: {reason}")
+    format!("failed to run: {reason}")
 }
 
 /// Runs the explorer, and reads what it prints.

@@ -1,15 +1,15 @@
-//! Tests the checks with known bugs of Raft implementations, and shows which check finds each of
-//! them.
+//! Mutation testing for the checks. Injects known Raft bugs, and shows which check detects each
+//! one.
 //!
-//! A check that never fires may be broken. Each file in `bugs/` is a bug that an implementation
-//! has had, and names the check that has to find it. This command puts all of them into a scratch
-//! copy of the workspace, each behind a switch, and builds it there. Then it explores one bug after
-//! the other as `wavetank explore` does, from seed 0 on and without any hint. Without a bug, the
-//! same seeds must pass.
+//! A check that never fires may be broken. Each file in `bugs/` describes a bug from a real
+//! implementation, and names the check that must detect it. This command applies all of the bugs to
+//! a scratch copy of the workspace, each behind a switch, and builds that copy. It then enables one
+//! bug at a time and searches for it as `wavetank explore` does, starting at seed 0 and without any
+//! hints. The same seeds must pass when no bug is enabled.
 //!
-//! [`others`] has the mutants of other Rafts, which `wavetank exam` has to find.
+//! [`others`] contains mutants of other Raft implementations, which `wavetank exam` must detect.
 //!
-//! Exit codes: 0 when all results are as the files say, 1 when not, 2 for bad usage.
+//! Exit codes: 0 if all results match the bug files, 1 if any do not, and 2 for a usage error.
 
 #![expect(clippy::disallowed_types, reason = "the table shows how long each bug took")]
 
@@ -35,83 +35,95 @@ use report::{Examined, Report, Row};
 use scratch::{Scratch, at, sources, workspace};
 use shrinking::Goal;
 
-/// Test the checks with bugs that Raft implementations have had
+/// Test the checks against known bugs from Raft implementations
 ///
-/// All bugs in quality/mutants/bugs are put into a scratch copy of the workspace, which is built once. Then
-/// one bug at a time is explored, from seed 0 on until a check fails. Each line of the table names
-/// that check, and says how many seeds, events and seconds it took, and how often the bug made a
-/// difference. The line says FAILED if no check finds the bug, or if the first check to find it is not
-/// named in the bug's file. For the correct core it says FAILED if any check fails.
+/// Applies all bugs in quality/mutants/bugs to a scratch copy of the workspace, and builds it once.
+/// Each bug is then enabled in turn, and seeds are run from 0 upwards until a check fails. Each row
+/// of the table shows that check, the number of seeds, events and seconds needed, and how often the
+/// bug was triggered. A row is marked FAILED if no check detects the bug, or if the first check to
+/// detect it is not listed in the bug's file. The row for the unmodified core is marked FAILED if
+/// any check fails.
 #[derive(Debug, Parser)]
 #[command(
     name = "mutants",
     after_help = "\
 Examples:
-  cargo run --release -p mutants                                   the correct core, then every bug
-  cargo run --release -p mutants -- --only quorum-off-by-one       one bug; give it twice for two
-  cargo run --release -p mutants -- --only correct --seeds 10000   the correct core alone
-  cargo run --release -p mutants -- --shrink                       how short each failure gets, and how soon
-  cargo run --release -p mutants -- --shrink --tokio --seeds 40    the same with the core as a task of tokio
-  cargo run --release -p mutants -- --shrink --others --seeds 40   the same for the Rafts in JavaScript and Python
-  cargo run --release -p mutants -- --exam                         does each question of the exam find its bug?
-  cargo run --release -p mutants -- --others                       what the exam finds in other Rafts
-  cargo run --release -p mutants -- --automatic                    the same for each small change of the Raft in Python
-  cargo run --release -p mutants -- --lay-out                      only write the copy, to see whether it compiles
+  cargo run --release -p mutants                                   test the unmodified core, then every bug
+  cargo run --release -p mutants -- --only quorum-off-by-one       test one bug; repeat the option for more
+  cargo run --release -p mutants -- --only correct --seeds 10000   test only the unmodified core
+  cargo run --release -p mutants -- --shrink                       measure shrunk size and shrinking time
+  cargo run --release -p mutants -- --shrink --tokio --seeds 40    shrink with the core on tokio
+  cargo run --release -p mutants -- --shrink --others --seeds 40   shrink the JavaScript and Python mutants
+  cargo run --release -p mutants -- --exam                         check that each question detects its bug
+  cargo run --release -p mutants -- --others                       run the exam on mutants of other Rafts
+  cargo run --release -p mutants -- --automatic                    run the exam on generated Python mutants
+  cargo run --release -p mutants -- --lay-out                      only write the copy, for a compile check
 
-A new bug is a file quality/mutants/bugs/NAME.patch: two or three sentences on what is wrong, a line `Found by: CHECK`, a line
-`Source: PAPER AND SECTION`, perhaps a line `Scope: NAME` for `--scopes`, and a unified diff as `diff -u` writes it, with paths from the workspace's root. The diff asks
-`mistakes::made(\"NAME\")` whether to be wrong, last and where it makes a difference, since that is counted. Every brace that it opens
-it closes at the same place, for the other bugs are in the same copy.
+To add a bug, create quality/mutants/bugs/NAME.patch with the following contents:
+  - two or three sentences that describe the bug
+  - a `Found by: CHECK` line and a `Source: PAPER AND SECTION` line
+  - optionally, a `Scope: NAME` line for `--scopes`
+  - a unified diff in `diff -u` format, with paths relative to the workspace root
+The patched code calls `mistakes::made(\"NAME\")` to check whether the bug is enabled. These calls
+are counted, so evaluate this condition last, and only where the bug changes the behaviour. Braces
+must be balanced within each change, because all bugs are applied to the same copy.
 
-What a user is told about a bug: `--only correct --seeds 1` builds `wavetank` once, then
+To see the report that a user would get for a bug, build `wavetank` once with
+`--only correct --seeds 1`, and then run:
 MISTAKE=NAME target/mutants/build/mutants/wavetank explore
 
-Exit codes: 0 as the files say, 1 FAILED somewhere, 2 bad usage"
+Exit codes: 0 if all results match the bug files, 1 if any result is FAILED, 2 for a usage error"
 )]
 struct Arguments {
-    /// Only this bug, or `correct` for none; can be given several times
+    /// Test only this bug, or `correct` for the unmodified core. Can be repeated
     #[arg(long, value_name = "NAME")]
     only: Vec<String>,
-    /// Only one share of the bugs: 2/3 is the second bug, the fifth, and so on
+    /// Test only one shard of the bugs. For example, 2/3 selects every third bug, starting with the
+    /// second
     #[arg(long, value_name = "K/N", default_value = "1/1", value_parser = Shard::parse, conflicts_with = "write")]
     shard: Shard,
-    /// How many seeds to run at most
+    /// Maximum number of seeds to run
     #[arg(long, value_name = "N", default_value_t = 4_000, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
-    /// The first seed
+    /// Seed to start from
     #[arg(long, value_name = "N", default_value_t = 0, conflicts_with = "write")]
     first_seed: u64,
-    /// How many failing seeds to look for. The table then says how many runs and events they took in sum
+    /// Number of failing seeds to find. The table shows the total runs and events needed to find
+    /// them
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..), conflicts_with = "write")]
     finds: u64,
-    /// Write the copy with all bugs, print its path, and neither build nor run anything
+    /// Write the scratch copy with all bugs applied and print its path, without building or running
+    /// it
     #[arg(long)]
     lay_out: bool,
-    /// Instead of exploring seeds, search the scopes in which bugs are found, according to their files
+    /// Model-check the scope named in each bug's file instead of running seeds
     #[arg(long, conflicts_with_all = ["lay_out", "write"])]
     scopes: bool,
-    /// Instead of the table, shrink the first failing run of each bug, and print how many steps are left
+    /// Shrink the first failing run of each bug and print the number of remaining steps, instead of
+    /// the usual table
     #[arg(long, conflicts_with_all = ["lay_out", "scopes", "write"])]
     shrink: bool,
-    /// End each search for fewer steps when 15 are left
+    /// Stop shrinking once a failure is down to 15 steps
     #[arg(long, requires = "shrink")]
     quick: bool,
-    /// Shrink the failures of raft-core as a task of tokio. It has no snapshots, reads or orders there, so many
-    /// bugs have no effect
+    /// Shrink failures with raft-core running as a tokio task. Snapshots, reads and operator
+    /// requests are not supported in this mode, so many bugs have no effect
     #[arg(long, requires = "shrink", conflicts_with = "others")]
     tokio: bool,
-    /// Instead of exploring seeds, see whether each question of `wavetank exam` finds its bug. For a bug that
-    /// was selected and has no question, write a draft from its shortest run
+    /// Check that each `wavetank exam` question detects its bug, instead of running seeds. If a bug
+    /// selected with --only has no question, draft one from its shrunk run
     #[arg(long, conflicts_with_all = ["lay_out", "scopes", "shrink", "write"])]
     exam: bool,
-    /// Instead of the bugs of raft-core, take the mutants in quality/mutants/others through `wavetank exam`.
-    /// It has to find them. With --shrink, shrink the failures of those that are programs
+    /// Check that `wavetank exam` detects the mutants in quality/mutants/others, instead of testing
+    /// the raft-core bugs. With --shrink, shrink the failures of the mutants that run as
+    /// subprocesses
     #[arg(long, conflicts_with_all = ["lay_out", "scopes", "exam"])]
     others: bool,
-    /// The same for a change of each comparison, condition and statement of the Raft in Python
+    /// Check that `wavetank exam` detects generated mutations of each comparison, condition and
+    /// statement in the Python Raft
     #[arg(long, conflicts_with_all = ["lay_out", "scopes", "shrink", "exam", "others"])]
     automatic: bool,
-    /// Write the table to its page in quality/mutants
+    /// Write the table to the corresponding Markdown file in quality/mutants
     #[arg(long, conflicts_with_all = ["lay_out", "only"])]
     write: bool,
 }
@@ -130,7 +142,7 @@ impl Shard {
             Some(Self { number: number.parse().ok()?, count: count.parse().ok()? })
         });
         let shard = shard.filter(|shard| (1..=shard.count).contains(&shard.number));
-        shard.ok_or_else(|| "expected which share of how many, as in 2/3".to_owned())
+        shard.ok_or_else(|| "expected a shard number and count, such as 2/3".to_owned())
     }
 
     fn of<T>(self, all: impl IntoIterator<Item = T>) -> Vec<T> {
@@ -253,7 +265,7 @@ fn refuse_unknown<'n>(bugs: &[Bug], mut names: impl Iterator<Item = &'n String>)
         return Ok(());
     };
     let known = bugs.iter().map(|bug| &*bug.name).collect::<Vec<_>>().join(", ");
-    Err(format!("there is no bug named {name:?}; there are: {CORRECT}, {known}"))
+    Err(format!("unknown bug {name:?}; available bugs: {CORRECT}, {known}"))
 }
 
 /// Explores a bug, or the correct sources, for one row of the table.

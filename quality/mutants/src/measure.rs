@@ -41,12 +41,12 @@ impl Found {
 
     fn words(&self, origin: &Origin) -> String {
         match (self, origin) {
-            (Self::AtItsStart, _) => "its first start".to_owned(),
+            (Self::AtItsStart, _) => "a crash at startup".to_owned(),
             (Self::ByItsRule(question), _) => format!("the question for its rule, `{question}`"),
             (Self::ByQuestion(question), _) => format!("a question, `{question}`"),
             (Self::ByRun(check), _) => format!("random runs, `{check}`"),
             (Self::Missed, Origin::Automatic { harmless: Some(why) }) => {
-                format!("missed, and harmless: {why}")
+                format!("missed, but harmless: {why}")
             }
             (Self::Missed, _) => "**missed**".to_owned(),
         }
@@ -114,7 +114,7 @@ fn tables(rows: &[Row<'_>]) -> String {
 fn sum(rows: &[Row<'_>]) -> String {
     let count = |is: fn(&Found) -> bool| rows.iter().filter(|(_, found)| is(found)).count();
     let counts = [
-        ("at their first start", count(|found| *found == Found::AtItsStart)),
+        ("by a crash at startup", count(|found| *found == Found::AtItsStart)),
         ("by the question for their rule", count(|found| matches!(found, Found::ByItsRule(_)))),
         ("by a question", count(|found| matches!(found, Found::ByQuestion(_)))),
         ("by random runs", count(|found| matches!(found, Found::ByRun(_)))),

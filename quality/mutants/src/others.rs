@@ -55,14 +55,14 @@ enum Change {
 impl Mutant {
     fn read(name: String, text: &str, sources: &Sources) -> Result<Self, String> {
         let patch = Patch::parse(text);
-        let field = |key| patch.field(key).ok_or_else(|| format!("lacks `{key}`"));
+        let field = |key| patch.field(key).ok_or_else(|| format!("is missing `{key}`"));
         ["Area:", "Rule:", "Source:"].into_iter().try_for_each(|key| field(key).map(drop))?;
         let origin = if field("Set aside:")? == "yes" { Origin::SetAside } else { Origin::Known };
         let edits = patch::edits(&patch.diff, sources)?;
         let is_changed = |file: &&str| edits.iter().all(|(changed, _)| changed == file);
         let file =
             [JAVASCRIPT, JOINT, PYTHON, TINY].into_iter().find(is_changed).filter(|_| !edits.is_empty());
-        let file = file.ok_or("has to change one of the four Rafts, and nothing else")?;
+        let file = file.ok_or("must modify exactly one of the four Rafts, and no other file")?;
         let change = match file {
             TINY => Change::Switched(Bug::of_other_raft(&name, &patch)),
             _ => Change::Program(patch::edited(&String::from_utf8_lossy(&sources[file]), &edits)?),
@@ -139,19 +139,19 @@ pub(crate) fn automatic() -> Result<Vec<Mutant>, String> {
         serde_json::from_str(&reasons).map_err(|error| format!("{}: {error}", path.display()))?;
     let mut python = Command::new("python3");
     let output = python.current_dir(workspace()).args(["quality/mutants/automatic.py", PYTHON]).output();
-    let output = output.map_err(|error| format!("python3 does not run: {error}"))?;
+    let output = output.map_err(|error| format!("failed to run python3: {error}"))?;
     if !output.status.success() {
-        return Err(format!("automatic.py fails: {}", String::from_utf8_lossy(&output.stderr)));
+        return Err(format!("automatic.py failed: {}", String::from_utf8_lossy(&output.stderr)));
     }
     let mut mutants = Vec::new();
     for line in serde_json::Deserializer::from_slice(&output.stdout).into_iter() {
         let Automatic { name, source } =
-            line.map_err(|error| format!("automatic.py prints no JSON: {error}"))?;
+            line.map_err(|error| format!("automatic.py printed invalid JSON: {error}"))?;
         let origin = Origin::Automatic { harmless: reasons.remove(&name) };
         mutants.push(Mutant { name, file: PYTHON, origin, question: None, change: Change::Program(source) });
     }
     match reasons.into_keys().next() {
-        Some(name) => Err(format!("{} names a change that does not exist: {name}", path.display())),
+        Some(name) => Err(format!("{} lists an unknown mutation: {name}", path.display())),
         None => Ok(mutants),
     }
 }

@@ -65,8 +65,8 @@ pub(crate) fn edits<'d>(diff: &'d str, sources: &Sources) -> Result<Vec<(&'d str
     let mut edits = Vec::new();
     for part in diff.split("\n--- a/").skip(1) {
         let file = part.split(['\t', '\n']).next().unwrap_or_default();
-        let refuse = |reason: &str| format!("does not fit {file}: {reason}");
-        let text = sources.get(file).ok_or_else(|| refuse("there is no such file"))?;
+        let refuse = |reason: &str| format!("does not apply to {file}: {reason}");
+        let text = sources.get(file).ok_or_else(|| refuse("file not found"))?;
         let text = String::from_utf8_lossy(text);
         let text: Vec<&str> = text.lines().collect();
         for hunk in part.split("\n@@").skip(1) {
@@ -79,7 +79,7 @@ pub(crate) fn edits<'d>(diff: &'d str, sources: &Sources) -> Result<Vec<(&'d str
             let more = places.count();
             let line = place.filter(|_| more == 0).ok_or_else(|| {
                 let times = more + usize::from(place.is_some());
-                refuse(&format!("these lines stand there {times} times:\n{}", old.join("\n")))
+                refuse(&format!("found {times} matches for these lines, expected 1:\n{}", old.join("\n")))
             })?;
             edits.extend(places_of(&hunk, line).into_iter().map(|edit| (file, edit)));
         }
@@ -116,7 +116,7 @@ pub(crate) fn edited(text: &str, edits: &[(&str, Edit)]) -> Result<String, Strin
         while let Some((name, edit)) = edits.next_if(|(_, edit)| edit.line == number) {
             if !edit.removed.is_empty() {
                 if number < removed.0 {
-                    return Err(format!("{name} and {} replace line {}", removed.1, number + 1));
+                    return Err(format!("{name} and {} both replace line {}", removed.1, number + 1));
                 }
                 removed = (number + edit.removed.lines().count(), name);
             }

@@ -49,7 +49,7 @@ impl Row {
         match (expected, &explored.found) {
             (Some(Expected::FoundBy(checks)), Some(found)) if checks.contains(&found.check) => None,
             (Some(Expected::FoundBy(checks)), Some(found)) => Some(format!(
-                "{} was to find it, not {}: {}",
+                "expected {} to detect the bug, but {} fired first: {}",
                 checks.join(" or "),
                 found.check,
                 found.message
@@ -58,12 +58,13 @@ impl Row {
                 let [checks, seeds, made] =
                     [checks.join(" or "), number(explored.seeds), number(explored.made)];
                 Some(format!(
-                    "{checks} has not found it in {seeds} seeds, in which the bug made a difference {made} times"
+                    "{checks} did not detect the bug in {seeds} seeds; it was triggered {made} times"
                 ))
             }
-            (Some(_), Some(found)) => {
-                Some(format!("it is found after all, by {}: {}", found.check, found.message))
-            }
+            (Some(_), Some(found)) => Some(format!(
+                "the bug was expected to be missed, but {} detected it: {}",
+                found.check, found.message
+            )),
             (None, Some(found)) => {
                 Some(format!("seed {} violates {}: {}", found.seed, found.check, found.message))
             }
@@ -138,7 +139,7 @@ impl Report {
         let width = bugs.iter().map(|bug| bug.name.len()).max().unwrap_or(0).max(8);
         println!(
             "{:<8} {:<width$} {:<18} {:>6} {:>11} {:>11} {:>7}",
-            "", "bug", "found by", "seeds", "events", "times made", "seconds"
+            "", "bug", "found by", "seeds", "events", "triggered", "seconds"
         );
         Self { width, rows: Vec::new() }
     }
@@ -161,13 +162,15 @@ impl Report {
         let missed = lines.len() - found - impossible;
         format!(
             "# Known bugs that the checks find\n\n\
-             {} bugs that Raft implementations have had, or that papers warn of, were put into this one. Found: {found}. Missed:\n\
-             {missed}. Impossible here: {impossible}. Each file says what is wrong, where it comes from, and which check has to find it.\n\
-             Most were known while wavetank was built, so this table tests the checks. [Other bugs](../../docs/found.md) were\n\
-             found in published libraries.\n\n\
-             `cargo run --release -p mutants -- --write` writes this table, with up to {} random runs for each bug, from seed 0 on.\n\
-             To compare two fault models, look for each bug several times, on seeds that were not used before:\n\
-             `--finds 12 --first-seed 200000000`.\n\n\
+             This table covers {} bugs that occurred in Raft implementations or that papers warn about.\n\
+             Each was injected into wavetank's own Raft. Found: {found}. Missed: {missed}. \
+             Impossible here: {impossible}.\n\
+             Each file describes the bug, its source, and the check that must detect it. Most of these\n\
+             bugs were known while wavetank was being developed, so the table is a test of the checks.\n\
+             [Other bugs](../../docs/found.md) were found in published libraries.\n\n\
+             `cargo run --release -p mutants -- --write` generates this table, using up to {} random\n\
+             runs per bug, starting at seed 0. To compare two fault models, search for each bug several\n\
+             times using fresh seeds: `--finds 12 --first-seed 200000000`.\n\n\
              | bug | first found by | runs | events |\n|---|---|--:|--:|\n{}",
             lines.len(),
             number(seeds),
@@ -180,7 +183,7 @@ impl Report {
         let failed = self.rows.iter().filter(|row| row.failure().is_some()).count();
         let rows = self.rows.len();
         if failed == 0 {
-            println!("all {rows} as they should be");
+            println!("all {rows} results are as expected");
         } else {
             println!("FAILED: {failed} of {rows}");
         }

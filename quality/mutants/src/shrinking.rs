@@ -1,8 +1,9 @@
-//! Shrinks the first failing run of each bug, and shows how many steps are left.
+//! Shrinks the first failing run of each bug, and reports how many steps remain.
 //!
-//! What a user sees of a failure is its minimal scenario. A long one explains nothing, and a late
-//! one is not waited for. So each failure has to get short with the usual work.
-//! And it has to pass on the correct sources, or it would show something else than the bug.
+//! Users see a failure as a shrunk scenario, which is only useful if it is short and is produced
+//! quickly. Failures must therefore shrink to a few steps within the default budget. The shrunk
+//! scenario must also pass on the unmodified sources, or it would demonstrate something other than
+//! the bug.
 
 use crate::{
     exploration::{self, Broken, Shrunk},
@@ -74,12 +75,12 @@ pub(crate) fn shrink(
             "{progress:>9} {name:<width$} {check:<19} {seed:>5} {actions:>7} {steps:>5} {runs:>6} {seconds:>7.1}"
         );
         if let Some(accusation) = accusation {
-            println!("FAILED: the result also fails without the bug: {accusation}");
+            println!("FAILED: the shrunk run also fails without the bug: {accusation}");
             is_fair = false;
         }
     }
     println!(
-        "{found} of {} bugs were found; {short} of them shrink to at most {FEW_STEPS} steps",
+        "{found} of {} bugs were found; {short} of them shrank to at most {FEW_STEPS} steps",
         bugs.len()
     );
     let is_met = goal.is_met(bugs.len(), found, short);

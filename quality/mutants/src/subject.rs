@@ -59,7 +59,7 @@ impl Subject {
     ) -> Result<Option<Vec<Failed>>, String> {
         let mut exam = self.exam(scratch);
         exam.args(["--json", "--until", "0"]).args(only.iter().flat_map(|question| ["--only", question]));
-        let output = exam.output().map_err(|error| format!("the exam does not run: {error}"))?;
+        let output = exam.output().map_err(|error| format!("failed to run the exam: {error}"))?;
         let mut failed = Vec::new();
         for text in String::from_utf8_lossy(&output.stdout).lines() {
             let line = read(text)?;
@@ -81,7 +81,7 @@ impl Subject {
     /// # Errors
     /// When the exam cannot be run.
     pub(crate) fn failed_run(&self, scratch: &Scratch) -> Result<Option<String>, String> {
-        let unusable = |error| format!("the exam does not run: {error}");
+        let unusable = |error| format!("failed to run the exam: {error}");
         let mut exam = self.exam(scratch).arg("--json").stdout(Stdio::piped()).spawn().map_err(unusable)?;
         let mut found = None;
         for text in BufReader::new(exam.stdout.take().expect("it was asked for")).lines() {
@@ -109,5 +109,5 @@ impl Subject {
 }
 
 fn read(text: &str) -> Result<Line, String> {
-    serde_json::from_str(text).map_err(|error| format!("the exam prints {text}: {error}"))
+    serde_json::from_str(text).map_err(|error| format!("failed to parse exam output {text}: {error}"))
 }

@@ -1,7 +1,8 @@
-//! Names and functions of earlier releases. Programs that use them keep working, and nothing in this crate
-//! does.
+//! Names and functions from earlier releases, kept for backward compatibility. This crate does not
+//! use them itself.
 //!
-//! Each module here has the old names of the public module that it is named after, which exports them.
+//! Each submodule contains the old names for the public module of the same name, which re-exports
+//! them.
 
 use wavetank_process::disk::FileName;
 
@@ -50,8 +51,8 @@ pub(crate) mod run {
         random::run::{RECOVERY_LIMIT, Run, recovery_options},
     };
 
-    /// Heals all faults. Returns whether the cluster gets stuck before it serves clients again and all
-    /// members have the same log.
+    /// Heals all faults. Returns `true` if the cluster gets stuck instead of recovering to a state
+    /// in which it serves clients and all members have the same log.
     #[doc(hidden)]
     pub fn gets_stuck(cluster: Cluster) -> bool {
         let options = recovery_options(cluster.options(), false, false);
@@ -68,7 +69,7 @@ pub(crate) mod exhaustive {
 
     use crate::cluster::{Cluster, Subject};
 
-    /// No servers are taken as interchangeable: every one is searched.
+    /// Never treats servers as interchangeable, so the search covers every server.
     #[doc(hidden)]
     pub fn interchangeable<'a>(
         _: Cluster,
@@ -139,8 +140,8 @@ impl ScenarioCluster {
 
 #[doc(hidden)]
 impl What {
-    /// The step of a script, if this is its heading. A heading is the source of its step, so it is read as a
-    /// file is.
+    /// Returns the script step if this event is a step heading. A heading contains the source text
+    /// of its step, and is parsed in the same way as a file.
     #[inline]
     pub fn step(&self) -> Option<Step> {
         match self {

@@ -1,22 +1,24 @@
-//! The part of the simulator that runs at every event. It is a package of its own so that a build
-//! can optimise it, and nothing that runs only once for a seed or a failure.
+//! The part of the simulator that runs on every event. It is a separate package so that it can be
+//! compiled with optimisations, without also optimising the code that runs only once per seed or
+//! failure.
 //!
-//! Programs use [`wavetank-sim`](https://docs.rs/wavetank-sim), which exports this package under
-//! the same paths. Hidden items are old names, which stay, or are for wavetank's own packages.
+//! Depend on [`wavetank-sim`](https://docs.rs/wavetank-sim) instead, which re-exports this package
+//! under the same paths. Hidden items are either old names kept for compatibility, or internal to
+//! wavetank's own packages.
 //!
 //! # Reading order
 //!
-//! Each part builds on those before it:
+//! Each module builds on the ones before it:
 //!
 //! 1. The [`environment`] of the servers: time, random decisions, the network, disks, clocks and clients.
 //! 2. The [checks](checking) and their invariants.
-//! 3. The [`limits`] of real time and memory.
-//! 4. The `language` of scripts, as plain data.
+//! 3. The [`limits`] on wall-clock time and memory.
+//! 4. The script `language`, represented as plain data.
 //! 5. The [`cluster`] that runs in this environment and is observed by the checks.
 //!    [Actions](cluster::action) change it, and [events](cluster::event) record what happened.
-//! 6. [Scripts](script): what is done to a cluster, step by step.
+//! 6. [Scripts](script), which drive a cluster step by step.
 //! 7. A [`random`] run, from its seed to its verdict.
-//! 8. [Model checking](exhaustive), which tries every run of a small scope.
+//! 8. [Model checking](exhaustive), which explores every possible run within a small scope.
 
 pub mod environment;
 pub mod checking;

@@ -30,7 +30,7 @@ use super::{
 };
 use crate::{
     exam::{
-        Answer, Candidate, Detail, Ending, ExamOutcome, Supervisor, Table,
+        Answer, Detail, Ending, ExamLimits, ExamOutcome, Table, UnderTest,
         catalogue::{self, Question},
     },
     files::generated,
@@ -123,9 +123,9 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     // A test that asks the questions leaves signals to its runner.
     let interrupt = if known.is_program { Interrupt::watch()? } else { Interrupt::default() };
     let hangs = Hangs::default();
-    let candidate = Candidate { subject: &|| known.subject(&programs), model: &known.model, gate };
+    let under_test = UnderTest { subject: &|| known.subject(&programs), model: &known.model, gate };
     let (answers, mut warnings, blind_spots) =
-        ask(&candidate, &catalogue::questions(only), &interrupt, &hangs);
+        ask(&under_test, &catalogue::questions(only), &interrupt, &hangs);
 
     let ask_again =
         |options: &str| format!("{} exam {} {options}", implementations::command(), quoted(&implementation));
@@ -157,8 +157,8 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     if !(*json && has_runs) {
         let known = &gate.finish().map_err(Mistake::Known)?;
         let (blind_spots, runs) = (&questions.blind_spots, runs.as_ref());
-        let (table, candidate, warnings) = (&table, &candidate, &warnings);
-        let ending = Ending { table, candidate, warnings, blind_spots, runs, known, scenario_file: None };
+        let (table, under_test, warnings) = (&table, &under_test, &warnings);
+        let ending = Ending { table, under_test, warnings, blind_spots, runs, known, scenario_file: None };
         if !json {
             // The explanation plays its question again, with other settings.
             unwritten.extend(interrupt.cutoff(None).enter(|| print_ending(ending, output)).err());
@@ -217,7 +217,7 @@ fn exit_of(outcome: ExamOutcome) -> Exit {
 
 /// Asks questions until a signal comes or the program has hung too often, and shows the progress.
 fn ask(
-    candidate: &Candidate<'_, '_>,
+    under_test: &UnderTest<'_, '_>,
     questions: &[Question],
     interrupt: &Interrupt,
     hangs: &Hangs,
@@ -229,15 +229,15 @@ fn ask(
         *done += 1;
         progress.update(*done, &format!("last finished: {}", question.name()), stopwatch.elapsed());
     };
-    let supervisor = Supervisor {
+    let limits = ExamLimits {
         cutoff: interrupt.cutoff(None),
         reason: &|| interrupt.reason(),
         hangs: hangs.clone(),
         progress: &count,
     };
-    let answers = candidate.answer(questions, &supervisor);
-    let warnings = supervisor.end().enter(|| candidate.warnings(&answers));
-    let blind_spots = supervisor.end().apply(|| candidate.blind_spots(&answers));
+    let answers = under_test.answer(questions, &limits);
+    let warnings = limits.end().enter(|| under_test.warnings(&answers));
+    let blind_spots = limits.end().apply(|| under_test.blind_spots(&answers));
     (answers, warnings, blind_spots.unwrap_or_default())
 }
 

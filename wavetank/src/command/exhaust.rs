@@ -146,7 +146,7 @@ fn search(
     };
     let (verdict, name, implementation) = (searched.verdict(), target.name.clone(), target.implementation());
     if !arguments.json {
-        print(&target.title(), &searched, &verdict, wall, output);
+        print(&format!("{name} on {implementation}"), &searched, &verdict, wall, output);
         if let Ending::Unfinished(_) = searched.ending {
             output.line(match (folder, arguments.until) {
                 (None, _) => "use --output FOLDER to make the search resumable",
@@ -164,15 +164,15 @@ fn search(
         let cutoff = interrupt.cutoff(left);
         let limit = Effort::Usual.limit(&cutoff);
         if let Some(whole) = target.record(&cutoff)?
-            && let Some(minimal) = shrink::with_progress(&target, &whole, &limit, Shown::Progress)
+            && let Some(shrunk_failure) = shrink::with_progress(&target, &whole, &limit, Shown::Progress)
         {
             if !arguments.json {
                 let run = path.display().to_string();
                 let longer = shrink::longer_command(&run, &target.implementation(), Effort::Usual);
-                shrink::print(&minimal, &longer, output);
+                shrink::print(&shrunk_failure, &longer, output);
             }
-            written = Some(shrink::write(&path, &minimal.found));
-            ended_early = minimal.found.ended_early;
+            written = Some(shrink::write(&path, &shrunk_failure.found));
+            ended_early = shrunk_failure.found.ended_early;
         } else {
             // There is no time for a scenario, but the way to the violation must not be lost.
             let saved = SavedRun { hash: None, options: target.options.clone(), done: recording.clone() };

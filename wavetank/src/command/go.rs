@@ -1,4 +1,4 @@
-//! `wavetank go`: passes its arguments to the script of the [module for Go](super::go_module).
+//! `wavetank go`: forwards its arguments to the script in the [Go module](super::go_module).
 
 use std::ffi::OsString;
 
@@ -10,26 +10,27 @@ use super::{
     mistake::Mistake,
 };
 
-/// Build a Raft in Go, so that the seed decides which goroutine runs
+/// Build a Raft written in Go, with goroutine scheduling controlled by the seed
 ///
-/// The command contains the module `wavetank`, which an adapter imports. A solution of the Raft lab of MIT 6.5840 needs no
-/// adapter and no build: pass its folder to `exam` or `explore`. The variable GO names another command than `go`.
+/// This command bundles the `wavetank` Go module, which adapters import. A solution to the MIT 6.5840 Raft
+/// lab needs no adapter or build step: pass its folder to `exam` or `explore`. Set the GO environment
+/// variable to use a command other than `go`.
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
-    "  wavetank go build -o my-raft .         build an adapter, with the arguments of `go build`\n",
-    "  wavetank go test ./...                 `go test` or `go vet` for an adapter\n",
-    "  wavetank go lab -o lab-raft ~/6.5840   keep a build of a lab's solution\n",
-    "  wavetank go path                       the folder of the module, for `go doc` or an editor\n",
-    "  wavetank go --download                 get a supported Go, if yours is too old or too new\n",
+    "  wavetank go build -o my-raft .         build an adapter (takes `go build` arguments)\n",
+    "  wavetank go test ./...                 run `go test` or `go vet` on an adapter\n",
+    "  wavetank go lab -o lab-raft ~/6.5840   build a lab solution and keep the executable\n",
+    "  wavetank go path                       print the module's path, for `go doc` or an editor\n",
+    "  wavetank go --download                 download a supported Go if yours is too old or new\n",
     "\n",
     exit_codes!()
 ))]
 pub(super) struct Arguments {
-    /// If your Go is not supported, let it download one that is into wavetank's cache, without asking
+    /// If your Go is unsupported, let it download a supported version into wavetank's cache without asking
     #[arg(long)]
     download: bool,
-    /// build, test, vet, lab or path, and its arguments
+    /// The subcommand (build, test, vet, lab or path) and its arguments
     #[arg(
         value_name = "ARGUMENT",
         trailing_var_arg = true,
@@ -39,13 +40,13 @@ pub(super) struct Arguments {
     words: Vec<OsString>,
 }
 
-/// Runs the script, which prints its results and errors itself.
+/// Runs the script, which prints its own results and errors.
 ///
 /// # Errors
-/// When the script cannot be written or started.
+/// Returns an error if the script cannot be written or started.
 pub(super) fn go(Arguments { download, words }: &Arguments) -> Result<Exit, Mistake> {
     let mut script = go_module::script()?;
     script.args(download.then_some("--download")).args(words);
-    let status = script.status().map_err(|source| go_module::unstarted(&source))?;
+    let status = script.status().map_err(|source| go_module::spawn_error(&source))?;
     Ok(if status.success() { Exit::Passed } else { Exit::BadInput })
 }

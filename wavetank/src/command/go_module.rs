@@ -1,5 +1,5 @@
-//! The module for Go, which the command contains. It is written to the user's cache, and its script
-//! `wavetank-go` does everything else, as it does in a clone.
+//! Unpacks the Go module that is embedded in the executable into the user's cache. The module's
+//! `wavetank-go` script does everything else, just as it does in a clone of the repository.
 
 use std::{env, fs, io, path::PathBuf, process::Command};
 
@@ -11,10 +11,10 @@ use crate::files::{io::write, mistake::plainly};
 /// The path and the text of each file. `build.rs` writes this list.
 const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/go_module.rs"));
 
-/// The script of the module, without arguments.
+/// Returns a command that runs the module's script, with no arguments yet.
 ///
 /// # Errors
-/// When the module cannot be written.
+/// Returns an error if the module cannot be written.
 pub(super) fn script() -> Result<Command, Mistake> {
     let mut script = Command::new("/bin/sh");
     script.arg(unpack()?.join("wavetank-go"));
@@ -23,9 +23,9 @@ pub(super) fn script() -> Result<Command, Mistake> {
     Ok(script)
 }
 
-/// The script cannot be started.
-pub(super) fn unstarted(source: &io::Error) -> Mistake {
-    Mistake::new(format!("cannot start /bin/sh, which builds Rafts in Go: {}", plainly(source)))
+/// Returns the error to report when the script cannot be started.
+pub(super) fn spawn_error(source: &io::Error) -> Mistake {
+    Mistake::new(format!("cannot start /bin/sh, which is needed to build a Raft in Go: {}", plainly(source)))
 }
 
 /// Writes the module, and returns its folder. Each version of the module has its own.
@@ -53,7 +53,6 @@ const OTHER_CACHE: &str = "set XDG_CACHE_HOME to the absolute path of a folder t
 fn cache() -> Result<PathBuf, Mistake> {
     let named = |variable| env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute());
     let caches = named("XDG_CACHE_HOME").or_else(|| Some(named("HOME")?.join(".cache")));
-    let missing =
-        || Mistake::with_advice("there is no folder for builds in Go: HOME is not set", OTHER_CACHE);
+    let missing = || Mistake::with_advice("no cache folder for Go builds: HOME is not set", OTHER_CACHE);
     Ok(caches.ok_or_else(missing)?.join("wavetank-go"))
 }

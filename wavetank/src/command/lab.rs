@@ -1,7 +1,7 @@
-//! Builds a folder with a solution of the Raft lab of MIT 6.5840, so that the folder can stand where a
-//! program does.
+//! Builds a solution to the MIT 6.5840 Raft lab, so that its folder can be passed wherever an executable
+//! is expected.
 //!
-//! Invariant: only a folder on the command line comes here. `programs.rs` refuses one that a file names.
+//! Invariant: only folders given on the command line are built. `programs.rs` rejects any named in a file.
 
 use std::{
     fs::{self, DirEntry},
@@ -11,10 +11,10 @@ use std::{
 
 use super::{go_module, mistake::Mistake, programs, shell::quoted};
 
-/// Builds the solution in this folder if it has changed. The folder's name then starts the program.
+/// Builds the solution in this folder if it has changed. The folder's name then refers to the executable.
 ///
 /// # Errors
-/// When the folder has no solution, or that cannot be built.
+/// Returns an error if the folder contains no solution or the solution cannot be built.
 pub(super) fn build(folder: &str) -> Result<(), Mistake> {
     let is_built = wavetank_pipe::command_line(folder) != folder;
     if is_built {
@@ -23,24 +23,24 @@ pub(super) fn build(folder: &str) -> Result<(), Mistake> {
     // A user without any Go code should not be told to install Go.
     if !has_go_files(Path::new(folder)) {
         return Err(Mistake::with_advice(
-            format!("{folder} is a folder, but has no solution of the Raft lab of MIT 6.5840"),
-            format!("for any other Raft, name its program, such as {}", quoted(&program_in(folder))),
+            format!("{folder} is a folder, but contains no solution to the MIT 6.5840 Raft lab"),
+            format!("to test any other Raft, pass its command, such as {}", quoted(&program_in(folder))),
         ));
     }
     let mut script = go_module::script()?;
     script.args(["lab", "-cached", "--", folder]);
     // It may ask whether to download a Go.
     script.stdin(Stdio::inherit()).stderr(Stdio::inherit());
-    let built = script.output().map_err(|source| go_module::unstarted(&source))?;
+    let built = script.output().map_err(|source| go_module::spawn_error(&source))?;
     if !built.status.success() {
-        return Err(Mistake::new(format!("{folder} cannot be tested, for the reason above")));
+        return Err(Mistake::new(format!("{folder} cannot be tested; see the error above")));
     }
     let program = String::from_utf8_lossy(&built.stdout);
     wavetank_pipe::start_as(folder, &quoted(program.trim_end_matches('\n')));
     Ok(())
 }
 
-/// Whether there is Go code in or below a folder.
+/// Returns `true` if the folder or any of its subfolders contains Go code.
 pub(super) fn has_go_files(folder: &Path) -> bool {
     let is_or_has_one = |entry: DirEntry| {
         let name = entry.file_name().to_string_lossy().into_owned();

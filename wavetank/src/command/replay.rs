@@ -7,7 +7,7 @@ use crate::{
         page::{self, Drawing},
         saved::SavedRun,
     },
-    minimize::{Effort, Minimal},
+    minimize::{Effort, ShrunkFailure},
     warning::Warning,
 };
 use clap::Args;
@@ -174,11 +174,12 @@ pub(super) fn verdict_of(target: &Target, report: &Report, difference: Option<&V
 }
 
 /// The HTML page with the run. If the run fails, the page opens with the shrunk run.
-fn draw(arguments: &Arguments, target: &Target, report: &Report, short: Option<&Minimal>) -> String {
+fn draw(arguments: &Arguments, target: &Target, report: &Report, short: Option<&ShrunkFailure>) -> String {
     let given = &arguments.given;
     let whole = Drawing::of_run(&target.options, report, given.command("replay"));
-    let short = short
-        .map(|Minimal { found, account, .. }| Drawing::of_found(found, account, given.command("shrink")));
+    let short = short.map(|ShrunkFailure { found, account, .. }| {
+        Drawing::of_found(found, account, given.command("shrink"))
+    });
     page::page(&target.title(), &short.into_iter().chain([whole]).collect::<Vec<_>>())
 }
 
@@ -199,7 +200,7 @@ struct Replayed<'a> {
     verdict: Verdict,
     warnings: Vec<Warning>,
     /// The shrunk run, if the run fails and there is no other explanation.
-    short: Option<Minimal>,
+    short: Option<ShrunkFailure>,
     /// Whether the run was the same every time, if this was checked.
     deterministic: Option<bool>,
     /// Whether the run was saved to a file.
@@ -294,7 +295,7 @@ impl Replayed<'_> {
 
     fn print_violation(&self, violation: &Violation, output: &mut Output) {
         match &self.short {
-            Some(minimal) => {
+            Some(shrunk_failure) => {
                 output.lines(violation);
                 output.line("");
                 output.line("a shrunk run that fails the same way:");
@@ -304,7 +305,7 @@ impl Replayed<'_> {
                     &self.target.implementation(),
                     Effort::of(self.arguments.until),
                 );
-                shrink::print(minimal, &longer, output);
+                shrink::print(shrunk_failure, &longer, output);
                 output.line("");
                 let command = self.arguments.given.command("shrink");
                 output.hint(format_args!("to save this as a scenario: {command}"));

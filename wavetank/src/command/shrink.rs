@@ -13,7 +13,7 @@ use crate::{
         saved::SavedRun,
         scenario::{self, Scenario},
     },
-    minimize::{Effort, FailingRun, Found, Limit, Minimal, minimize},
+    minimize::{Effort, FailingRun, Found, Limit, ShrunkFailure, minimize},
     play, report,
 };
 use clap::Args;
@@ -129,12 +129,12 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         ));
     };
     let shown = if arguments.json { Shown::Progress } else { Shown::Previews };
-    let Some(minimal) = from_script(&target, &whole, given.as_ref(), &limit, shown) else {
+    let Some(shrunk_failure) = from_script(&target, &whole, given.as_ref(), &limit, shown) else {
         let ended = cutoff.is_due().then(|| interrupt.reason());
         print_unshrunk(arguments, &target, &whole, violation, ended, output);
         return Ok(Exit::of(&whole.verdict));
     };
-    let Minimal { found, account, .. } = &minimal;
+    let ShrunkFailure { found, account, .. } = &shrunk_failure;
     let path =
         arguments.save.clone().unwrap_or_else(|| usual_path(Path::new(FOLDER), &violation.check, &target));
     let shorter = match arguments.save {
@@ -144,7 +144,8 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let written = if shorter.is_none() { write(&path, found) } else { Ok(path.display().to_string()) };
     // A device such as standard output has no place beside it.
     let is_new_file = shorter.is_none() && written.is_ok() && path.is_file();
-    let original = if is_new_file { save_original(&path, &minimal, &target, &whole) } else { Ok(None) };
+    let original =
+        if is_new_file { save_original(&path, &shrunk_failure, &target, &whole) } else { Ok(None) };
     let original_file = original.as_ref().ok().cloned().flatten();
     let drawn = arguments.html.as_ref().map_or(Ok(()), |path| {
         let drawing = Drawing::of_found(found, account, arguments.given.command("shrink"));
@@ -160,7 +161,7 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
             .with("steps", found.steps())
             // An earlier scenario in that file is kept if it is shorter.
             .with("steps_of_kept_scenario", shorter)
-            .with("rebuilt", minimal.is_rebuilt)
+            .with("rebuilt", shrunk_failure.is_rebuilt)
             .with_any("original", original_file)
             .with("events_before", whole.events)
             .with("events_after", account.events)
@@ -168,12 +169,16 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
             .with("ended_early", found.ended_early)
             .with_list(
                 "other_failures",
-                &minimal.others.iter().map(|other| &other.violation).collect::<Vec<_>>(),
+                &shrunk_failure.others.iter().map(|other| &other.violation).collect::<Vec<_>>(),
             );
         output.json(&line);
     } else {
         let run = written.as_ref().unwrap_or(&arguments.given.target);
-        print(&minimal, &longer_command(run, &target.implementation(), Effort::of(arguments.until)), output);
+        print(
+            &shrunk_failure,
+            &longer_command(run, &target.implementation(), Effort::of(arguments.until)),
+            output,
+        );
         print_file(found, &target, &whole, written.as_ref().ok(), output);
         original_file
             .iter()
@@ -278,11 +283,11 @@ pub(super) fn write(path: &Path, found: &Found) -> Result<String, Mistake> {
 /// Returns an error if the file cannot be written.
 pub(super) fn save_original(
     scenario: &Path,
-    minimal: &Minimal,
+    shrunk_failure: &ShrunkFailure,
     target: &Target,
     whole: &Report,
 ) -> Result<Option<String>, Mistake> {
-    if !minimal.is_rebuilt {
+    if !shrunk_failure.is_rebuilt {
         return Ok(None);
     }
     // With the extension `.ron`, `run FOLDER` would replay it, and report that it diverges after a fix.
@@ -302,7 +307,12 @@ fn is_wrong_from_the_start(target: &Target, whole: &Report) -> bool {
 
 /// Shrinks a failing run within a limit. Returns `None` if the run does not fail when it is played
 /// from its list of actions, if nothing can be left out, or if it is cut off before it has a result.
-pub(super) fn with_progress(target: &Target, whole: &Report, limit: &Limit, shown: Shown) -> Option<Minimal> {
+pub(super) fn with_progress(
+    target: &Target,
+    whole: &Report,
+    limit: &Limit,
+    shown: Shown,
+) -> Option<ShrunkFailure> {
     from_script(target, whole, None, limit, shown)
 }
 
@@ -313,7 +323,7 @@ fn from_script(
     script: Option<&Script>,
     limit: &Limit,
     shown: Shown,
-) -> Option<Minimal> {
+) -> Option<ShrunkFailure> {
     let Verdict::Fail(violation) = &whole.verdict else { return None };
     if limit.cutoff.is_due() || is_wrong_from_the_start(target, whole) {
         return None;
@@ -368,15 +378,15 @@ pub(super) fn longer_command(run: &str, implementation: &str, effort: Effort) ->
 }
 
 /// Prints the violation, and how it came about. `longer` is the command that goes on shrinking it.
-pub(super) fn print(minimal: &Minimal, longer: &str, output: &mut Output) {
-    output.styled(FAILED, format_args!("{} is violated", minimal.account.violation.check), "");
-    let before = minimal.found.notice_if_long(longer);
-    let mut after = minimal.other_failures();
-    if minimal.found.ended_early && before.is_empty() {
+pub(super) fn print(shrunk_failure: &ShrunkFailure, longer: &str, output: &mut Output) {
+    output.styled(FAILED, format_args!("{} is violated", shrunk_failure.account.violation.check), "");
+    let before = shrunk_failure.found.notice_if_long(longer);
+    let mut after = shrunk_failure.other_failures();
+    if shrunk_failure.found.ended_early && before.is_empty() {
         after.push("shrinking stopped early: more time or runs may produce a shorter scenario".to_owned());
     }
     before.iter().for_each(|line| output.line(line));
-    output.report(&minimal.report());
+    output.report(&shrunk_failure.report());
     after.iter().for_each(|line| output.line(line));
 }
 

@@ -6,7 +6,7 @@ use wavetank_sim::checking::{checks::Violation, names};
 
 use super::{
     blame::{Failure, grouped},
-    grading::{Candidate, ExamOutcome, Open},
+    grading::{ExamOutcome, Open, UnderTest},
     table::{Detail, Table, row},
 };
 use crate::{
@@ -51,7 +51,7 @@ pub(crate) struct RandomRuns {
 /// All that an exam has found.
 pub(crate) struct Ending<'a> {
     pub(crate) table: &'a Table<'a>,
-    pub(crate) candidate: &'a Candidate<'a, 'a>,
+    pub(crate) under_test: &'a UnderTest<'a, 'a>,
     pub(crate) warnings: &'a [Warning],
     pub(crate) blind_spots: &'a BlindSpots,
     pub(crate) runs: Option<&'a RandomRuns>,
@@ -111,7 +111,7 @@ impl Ending<'_> {
     #[cfg(feature = "cli")]
     pub(crate) fn cause_as_scenario(&self) -> Option<(&str, crate::files::scenario::Scenario)> {
         let answer = self.cause()?.answer;
-        Some((answer.question.name(), self.candidate.as_scenario(answer)?))
+        Some((answer.question.name(), self.under_test.as_scenario(answer)?))
     }
 
     fn explanation(&self, failure: &Failure<'_>) -> Explanation {
@@ -133,7 +133,7 @@ impl Ending<'_> {
         let seen = seen.collect::<Vec<_>>();
 
         let account = Account::of(violation.clone(), answer.trace.clone(), answer.events);
-        let settings = self.candidate.settings_read_in(answer);
+        let settings = self.under_test.settings_read_in(answer);
         let report = report::steps(&account, settings);
         let command = (self.table.ask_again)(&format!("--only {} --trace", question.name()));
         Explanation {

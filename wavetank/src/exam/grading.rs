@@ -182,7 +182,7 @@ impl ExamOutcome {
 }
 
 /// Reports an exam's progress and ends it early when necessary.
-pub(crate) struct Supervisor<'s> {
+pub(crate) struct ExamLimits<'s> {
     /// Ends the exam early, as a signal does.
     pub(crate) cutoff: Cutoff,
     /// Says why that cutoff is due.
@@ -192,14 +192,14 @@ pub(crate) struct Supervisor<'s> {
     pub(crate) progress: &'s (dyn Fn(&Question) + Sync),
 }
 
-impl Default for Supervisor<'_> {
+impl Default for ExamLimits<'_> {
     /// Only a program that hangs ends the exam.
     fn default() -> Self {
         Self { cutoff: Cutoff::NEVER, reason: &|| "", hangs: Hangs::default(), progress: &|_| () }
     }
 }
 
-impl Supervisor<'_> {
+impl ExamLimits<'_> {
     /// Due when no more questions are asked.
     pub(crate) fn end(&self) -> Cutoff {
         self.cutoff.or(&self.hangs.cutoff())
@@ -224,7 +224,7 @@ const NO_BASICS: &str = "every other question needs a leader and a write, so fix
 const NO_WRITE: &str = "they need working writes, so implement those next";
 
 /// The implementation that takes the exam.
-pub(crate) struct Candidate<'c, 'a> {
+pub(crate) struct UnderTest<'c, 'a> {
     pub(crate) subject: &'c (dyn Fn() -> Subject<'a> + Sync),
     /// The faults that it is tested with. Questions about others are left out.
     pub(crate) model: &'c FaultModel,
@@ -232,17 +232,17 @@ pub(crate) struct Candidate<'c, 'a> {
     pub(crate) gate: &'c Gate,
 }
 
-impl Candidate<'_, '_> {
+impl UnderTest<'_, '_> {
     /// Answers questions, on all threads.
-    pub(crate) fn answer(&self, questions: &[Question], supervisor: &Supervisor<'_>) -> Vec<Answer> {
+    pub(crate) fn answer(&self, questions: &[Question], limits: &ExamLimits<'_>) -> Vec<Answer> {
         // Random numbers show in timeouts.
         let takes_time =
             |step: &Step| matches!(step, Step::RunFor(_) | Step::RunUntil { .. } | Step::Recover);
         let timed = questions.iter().filter(|question| question.steps().any(takes_time));
         let repeated = timed.take(REPEATED_QUESTIONS).map(Question::name).collect::<Vec<_>>();
         let answer = |question: &Question| {
-            let answer = self.answer_surely(question, repeated.contains(&question.name()), supervisor);
-            answer.unwrap_or_else(|| Answer::unplayed(question, Open::NotAsked, &supervisor.why_ended()))
+            let answer = self.answer_surely(question, repeated.contains(&question.name()), limits);
+            answer.unwrap_or_else(|| Answer::unplayed(question, Open::NotAsked, &limits.why_ended()))
         };
         let (basic, others) = questions.split_at(questions.partition_point(Question::is_basic));
         let mut answers = Vec::new();
@@ -299,11 +299,11 @@ impl Candidate<'_, '_> {
         &self,
         question: &Question,
         is_repeated: bool,
-        supervisor: &Supervisor<'_>,
+        limits: &ExamLimits<'_>,
     ) -> Option<Answer> {
-        let end = supervisor.end();
+        let end = limits.end();
         let play = || end.apply(|| self.answer_once(question));
-        let (answer, has_hung) = supervisor.hangs.watch(|| format!("question {}", question.name()), play);
+        let (answer, has_hung) = limits.hangs.watch(|| format!("question {}", question.name()), play);
         let mut answer = answer?;
         answer.has_hung = has_hung;
         let fails = answer.violation().is_some();
@@ -321,7 +321,7 @@ impl Candidate<'_, '_> {
             };
             answer.grade = Grade::Failed(determinism::unrepeatable(question.name(), traced));
         }
-        (supervisor.progress)(question);
+        (limits.progress)(question);
         Some(answer)
     }
 

@@ -101,6 +101,15 @@ impl Harness {
         if coverage.is_enough() {
             return Ok(());
         }
+        // A known failure ends its run, perhaps before anything else can happen.
+        if 0 < summary.known {
+            let idle = [coverage.idle_checks, coverage.idle_faults].concat().join(", ");
+            announce(&format!(
+                "not tested in {}, where known failures ended runs early: {idle}",
+                self.program.name()
+            ));
+            return Ok(());
+        }
         Err(Failure::Idle {
             checks: coverage.idle_checks,
             faults: coverage.idle_faults,

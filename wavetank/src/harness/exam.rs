@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use linearizability::printable::printable;
 
 use super::{Directions, Failure, Harness, Place, known};
-use crate::exam::{Candidate, Detail, Ending, ExamOutcome, Supervisor, Table, catalogue};
+use crate::exam::{Detail, Ending, ExamLimits, ExamOutcome, Table, UnderTest, catalogue};
 
 impl Harness {
     /// Tests the implementation for bugs that are known from other Raft implementations, using a
@@ -27,8 +27,8 @@ impl Harness {
             return self.run_subcommand(words, place).map(drop);
         }
         let gate = &self.open_gate()?;
-        let candidate = Candidate { subject: &|| self.subject(), model: &self.supported_model(), gate };
-        let answers = candidate.answer(&catalogue::questions(&[]), &Supervisor::default());
+        let under_test = UnderTest { subject: &|| self.subject(), model: &self.supported_model(), gate };
+        let answers = under_test.answer(&catalogue::questions(&[]), &ExamLimits::default());
         // Only the command can ask a single question.
         let ask_again = |options: &str| {
             let command = place.subcommand(&format!("exam {options}"));
@@ -37,9 +37,9 @@ impl Harness {
         let table = Table::of(&answers, &*self.program, Detail::Chapters, &ask_again);
         let ending = Ending {
             table: &table,
-            candidate: &candidate,
-            warnings: &candidate.warnings(&answers),
-            blind_spots: &candidate.blind_spots(&answers),
+            under_test: &under_test,
+            warnings: &under_test.warnings(&answers),
+            blind_spots: &under_test.blind_spots(&answers),
             runs: None,
             known: &gate.finish().map_err(known::invalid_file)?,
             scenario_file: None,

@@ -17,7 +17,7 @@ use wavetank_sim::{
 use super::{Failure, Harness, PROGRESS_SECONDS, Place, WrittenFile, directions, place};
 use crate::{
     files::scenario::{self, Scenario},
-    minimize::{Account, Found, Minimal},
+    minimize::{Account, Found, ShrunkFailure},
     search::{self, Unsearched},
 };
 
@@ -94,7 +94,7 @@ impl Harness {
         let limit = directions::shrink_effort().unwrap_or_default().limit(&Cutoff::NEVER);
         let short = self.shrink(&options, &violation, &recording, None, &limit);
         let mut path = Path::new(scope.path()).to_owned();
-        if let Some(Minimal { found: Found { scenario: Some(scenario), .. }, account, .. }) = &short {
+        if let Some(ShrunkFailure { found: Found { scenario: Some(scenario), .. }, account, .. }) = &short {
             let folder = self.directory.clone().unwrap_or_else(place::usual_directory);
             let name = format!("{}-{}.ron", place.plain_name(), account.violation.check.to_lowercase());
             if let WrittenFile::Written(written) = WrittenFile::write(folder.join(name), scenario.source()) {
@@ -106,7 +106,7 @@ impl Harness {
             let report = run::play(&options, self.subject(), &recording, keep);
             Account::of(violation, report.trace, report.events)
         };
-        let account = short.map_or_else(whole, |minimal| minimal.account);
+        let account = short.map_or_else(whole, |shrunk_failure| shrunk_failure.account);
         self.broken_scenario(path, account, &place)
     }
 }

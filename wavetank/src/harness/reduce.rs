@@ -27,7 +27,7 @@ use super::{
 };
 use crate::{
     determinism,
-    minimize::{ACCOUNT_LINES, Account, Effort, FailingRun, Limit, Minimal, minimize},
+    minimize::{ACCOUNT_LINES, Account, Effort, FailingRun, Limit, ShrunkFailure, minimize},
 };
 
 /// The time between two lines of progress.
@@ -36,7 +36,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 thread_local! {
     /// The last result of [`Harness::shrink_once`] in this test. A test that proptest repeats has a new
     /// harness each time.
-    static SHRUNK: RefCell<Option<Minimal>> = const { RefCell::new(None) };
+    static SHRUNK: RefCell<Option<ShrunkFailure>> = const { RefCell::new(None) };
 }
 
 impl Harness {
@@ -135,7 +135,7 @@ impl Harness {
             self.shrink(options, violation, &whole.recording, None, &limit)
         };
         let is_generated = failed.origin == Origin::Given;
-        let Minimal { found, account, .. } =
+        let ShrunkFailure { found, account, .. } =
             if is_generated { self.shrink_once(violation, shrink)? } else { shrink()? };
         // A long scenario does not belong among the sources.
         let kept = kept.filter(|_| !found.is_long());
@@ -156,11 +156,11 @@ impl Harness {
     pub(super) fn shrink_once(
         &self,
         violation: &Violation,
-        shrink: impl FnOnce() -> Option<Minimal>,
-    ) -> Option<Minimal> {
+        shrink: impl FnOnce() -> Option<ShrunkFailure>,
+    ) -> Option<ShrunkFailure> {
         // The same thread may have tested another implementation before.
-        let is_still_shown = |minimal: &Minimal| {
-            let again = minimal.found.describe(self.subject(), ACCOUNT_LINES);
+        let is_still_shown = |shrunk_failure: &ShrunkFailure| {
+            let again = shrunk_failure.found.describe(self.subject(), ACCOUNT_LINES);
             again.is_some_and(|again| Signature::of(&again.violation) == Signature::of(violation))
         };
         let shrunk = SHRUNK.take().filter(is_still_shown).or_else(shrink);
@@ -176,7 +176,7 @@ impl Harness {
         recording: &[Entry],
         script: Option<&Script>,
         limit: &Limit,
-    ) -> Option<Minimal> {
+    ) -> Option<ShrunkFailure> {
         let run = FailingRun { options, subject: &|| self.subject(), violation, recording, script };
         let stopwatch = Stopwatch::start();
         let mut next_line = PROGRESS_INTERVAL;
@@ -190,10 +190,10 @@ impl Harness {
                 ));
             }
         };
-        let minimal = minimize(&run, limit, show)?;
-        minimal.origin_note().iter().for_each(|line| eprintln!("{line}"));
-        minimal.other_failures().iter().for_each(|line| eprintln!("{line}"));
-        Some(minimal)
+        let shrunk_failure = minimize(&run, limit, show)?;
+        shrunk_failure.origin_note().iter().for_each(|line| eprintln!("{line}"));
+        shrunk_failure.other_failures().iter().for_each(|line| eprintln!("{line}"));
+        Some(shrunk_failure)
     }
 
     /// The failure of the scenario in this file.

@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     files::scenario::{self, Scenario},
-    minimize::{Account, Minimal},
+    minimize::{Account, ShrunkFailure},
     play::Skipping,
     warning::Warning,
 };
@@ -225,9 +225,9 @@ impl Harness {
         self.broken_scenario(path, account, place)
     }
 
-    /// A minimal scenario for a generated script, and its account.
+    /// A shrunk scenario for a generated script, and its account.
     fn shrink_generated(&self, scenario: &Scenario, violation: &Violation) -> Option<(Scenario, Account)> {
-        let Minimal { found, account, .. } = self.shrink_once(violation, || {
+        let ShrunkFailure { found, account, .. } = self.shrink_once(violation, || {
             let keep = Keep { recording: true, ..Keep::default() };
             let (whole, _) = scenario.play_in_test(self.subject(), Skipping::Impossible, keep).ok()?;
             let options = scenario.run_options(vec![self.program.name().to_owned()]);

@@ -177,8 +177,8 @@ fn a_slash_in_the_name_of_an_adapter_does_not_make_it_a_program() {
     let recording = &whole.recording;
     let run = FailingRun { options: &options, subject: &subject, violation, recording, script: None };
     // With so few runs, the settings stay as they are.
-    let minimal = minimize(&run, &Limit::until(Work::Runs(3), &Cutoff::NEVER), &mut |_| ()).unwrap();
-    let settings = minimal.found.settings().unwrap();
+    let shrunk_failure = minimize(&run, &Limit::until(Work::Runs(3), &Cutoff::NEVER), &mut |_| ()).unwrap();
+    let settings = shrunk_failure.found.settings().unwrap();
     assert!(settings.contains("pre_vote: false"), "{settings}");
 }
 

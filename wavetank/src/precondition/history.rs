@@ -1,4 +1,5 @@
-//! Extracts the events that preconditions refer to from a trace, each with the state of the servers involved.
+//! Scans a trace for the events that preconditions can refer to, and records the state of the
+//! servers involved in each event.
 
 use std::collections::BTreeMap;
 

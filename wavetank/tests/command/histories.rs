@@ -29,10 +29,7 @@ fn histories_are_judged() {
     assert_eq!((&told[1]["first_violating_event"], &told[1]["key"]), (&4.into(), &"x".into()));
     assert_eq!((&told[1]["exact"], &told[1]["core"]), (&true.into(), &serde_json::json!([1, 2])));
     assert_eq!((&told[2]["file"], &told[2]["verdict"]), (&none.as_str().into(), &"mistake".into()));
-    assert!(
-        told[2]["mistake"].as_str().is_some_and(|words| words.contains("no such file")),
-        "{told:?}"
-    );
+    assert!(told[2]["mistake"].as_str().is_some_and(|words| words.contains("no such file")), "{told:?}");
 }
 
 #[test]
@@ -339,8 +336,7 @@ fn a_page_has_every_remark_that_the_terminal_has() {
         path("remark.html"),
     );
     let told = wavetank(&["check", &history, "--html", &page]).exited(1);
-    let remark =
-        "If `:read nil` means that the value is unknown, the verdict is linearizable. Check with: --nil-unknown";
+    let remark = "If `:read nil` means that the value is unknown, the verdict is linearizable. Check with: --nil-unknown";
     told.says(remark);
     assert!(fs::read_to_string(page).expect("it was written").contains(remark));
 }

@@ -248,7 +248,7 @@ fn a_crash_is_shown_with_its_callers_or_else_with_both_ends_of_its_last_words() 
     let told = crash_with("at wave (sea.js:4:2)");
     told.says("(exit status: 1): TypeError: no tide\n  crashed at: wave (sea.js:4:2)\n  called from: wave");
     assert!(!told.stdout.contains("a log"), "{told:?}");
-    crash_with("no frame").says("bytes are left out here").says("the last line");
+    crash_with("no frame").says("bytes omitted").says("the last line");
 }
 
 #[test]

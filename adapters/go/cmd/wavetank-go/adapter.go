@@ -17,7 +17,7 @@ import (
 // adapter runs `go verb args` in the current folder.
 func (b *builder) adapter(verb string, args []string) error {
 	if b.usesModules() && b.workspace() == "" && (b.GOMOD == "" || b.GOMOD == os.DevNull) {
-		return errors.New("this folder is in no module. Go to the adapter's folder, or run: go mod init my-raft")
+		return errors.New("this folder is not in a Go module. Change to the adapter's folder, or run: go mod init my-raft")
 	}
 	if err := b.checkToolchain(); err != nil {
 		return err

@@ -138,7 +138,7 @@ func TestRefusesWhatItCannotBuildAlike(t *testing.T) {
 		{nil, "GOFLAGS=-race", "-race does not work"},
 		{files{"app/go.mod": goMod("go " + laterGo[2:])}, "", "go.mod needs " + laterGo},
 		{files{"app/go.mod": goMod("go 1.25\ntoolchain " + laterGo)}, "", "would use " + laterGo},
-		{files{"go.work": "go 1.25\ntoolchain " + laterGo + "\nuse ./app"}, "", "go.work asks for it"},
+		{files{"go.work": "go 1.25\ntoolchain " + laterGo + "\nuse ./app"}, "", "go.work requires it"},
 		{nil, "GOTOOLCHAIN=" + laterGo, "because GOTOOLCHAIN is " + laterGo},
 		{files{"app/o.json": `{"Replace": {"` + inLibrary + `": ""}}`}, "GOFLAGS=-overlay=o.json", "standard library"},
 	}

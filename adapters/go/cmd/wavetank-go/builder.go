@@ -31,7 +31,7 @@ func newBuilder() (*builder, error) {
 		cache:   os.Getenv("WAVETANK_GO_CACHE"),
 	}
 	if b.command == "" || b.module == "" || b.cache == "" {
-		return nil, errors.New("start this command through `wavetank go`, or the script wavetank-go")
+		return nil, errors.New("run this command through `wavetank go` or the wavetank-go script")
 	}
 	return b, b.ask(b, "env", "-json")
 }

@@ -33,17 +33,17 @@ func (b *builder) checkToolchain() error {
 	least := "go" + directive(text, "go")
 	if version.Compare(least, own) > 0 {
 		return fmt.Errorf("%s needs %s or later, but `%s` is %s.\n"+
-			"Install that version and put it on PATH or set GO to its command, or lower the go line",
+			"Install that version and put it on PATH or set GO to its path, or lower the go line",
 			file, least, b.command, own)
 	}
 	for _, wanted := range []string{directive(text, "toolchain"), least} {
 		if maySwitch && version.Compare(wanted, chosen) > 0 {
-			chosen, reason = wanted, file+" asks for it"
+			chosen, reason = wanted, file+" requires it"
 		}
 	}
 	if version.Compare(chosen, own) != 0 {
 		return fmt.Errorf("the go command would use %s, because %s, but `%s` is %s.\n"+
-			"Install that version and put it on PATH or set GO to its command. "+
+			"Install that version and put it on PATH or set GO to its path. "+
 			"To build with %[4]s instead, set GOTOOLCHAIN=%[4]s", chosen, reason, b.command, own)
 	}
 	return nil
@@ -75,7 +75,7 @@ func (b *builder) checkPackages(build *exec.Cmd) error {
 	for _, p := range built {
 		if slices.Contains(strings.Split(p.DefaultGODEBUG, ","), "asynctimerchan=1") {
 			fmt.Fprintf(os.Stderr, "%s: note: `go build` gives %s the timer channels of Go 1.22, but wavetank "+
-				"can only run those of Go 1.23 and later. To get those in both, put "+
+				"only supports those of Go 1.23 and later. To use the newer ones in both builds, put "+
 				"`//go:debug asynctimerchan=0` before `package main`.\n", name, p.ImportPath)
 		}
 	}
@@ -91,7 +91,7 @@ func (b *builder) checkPackages(build *exec.Cmd) error {
 		// A package that only cgo brings in is imported by one that differs.
 		if isBuilt && !p.Standard && (len(p.CgoFiles) > 0 || !slices.Equal(p.GoFiles, withoutCgo)) {
 			return fmt.Errorf("`go build` compiles package %s with cgo, which wavetank cannot run.\n"+
-				"To test its code for builds without cgo, set CGO_ENABLED=0. If it has none, replace the package",
+				"To test its non-cgo code, set CGO_ENABLED=0. If it has none, replace the package",
 				p.ImportPath)
 		}
 	}

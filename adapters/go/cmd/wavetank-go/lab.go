@@ -24,8 +24,8 @@ import (
 // lab builds a copy of a student's solution, and says how to go on.
 func (b *builder) lab(args []string) error {
 	flags := flag.NewFlagSet(name+" lab", flag.ContinueOnError)
-	output := flags.String("o", "lab-raft", "the program to write")
-	cached := flags.Bool("cached", false, "leave the program in the cache, and print only its path")
+	output := flags.String("o", "lab-raft", "path of the output executable")
+	cached := flags.Bool("cached", false, "leave the executable in the cache and print only its path")
 	if err := flags.Parse(args); err != nil || flags.NArg() != 1 {
 		return errors.New(usage)
 	}
@@ -185,7 +185,7 @@ func describe(program, from string, to io.Writer) error {
 	if err := command.Run(); err != nil {
 		const shownBytes = 3000
 		text := strings.TrimSpace(log.String())
-		return fmt.Errorf("a trial of this solution has failed (%w):\n%s", err, text[max(0, len(text)-shownBytes):])
+		return fmt.Errorf("the trial run of this solution failed (%w):\n%s", err, text[max(0, len(text)-shownBytes):])
 	}
 	if later := solution.LaterLabs(from); len(later) > 0 {
 		fmt.Fprintf(to, "Only your Raft is tested, not the later labs (%s).\n", strings.Join(later, ", "))

@@ -1,5 +1,5 @@
-// Wavetank-go builds a Raft in Go for wavetank. The script of this name in the module's folder
-// runs it. See docs/go.md.
+// Wavetank-go builds a Go Raft implementation for testing with wavetank. It is run by the script of
+// the same name in the module's root folder. See docs/go.md.
 package main
 
 import (
@@ -15,10 +15,10 @@ var name = cmp.Or(os.Getenv("WAVETANK_GO_NAME"), "wavetank-go")
 
 var usage = strings.ReplaceAll(`usage:
   NAME build [arguments of go build]   build an adapter
-  NAME lab [-o FILE] FOLDER            build a solution of the Raft lab of MIT 6.5840
-  NAME test|vet [arguments]            go test or go vet, with the overlay
-  NAME path                            print the folder of the module wavetank
-  NAME --download [...]                download a supported Go, if yours is not
+  NAME lab [-o FILE] FOLDER            build a solution to the MIT 6.5840 Raft lab
+  NAME test|vet [arguments]            run go test or go vet with wavetank's overlay
+  NAME path                            print the path of the wavetank module
+  NAME --download [...]                download a supported Go version if needed
 `, "NAME", name)
 
 func main() {

@@ -1,6 +1,6 @@
-// Package bubble runs goroutines deterministically. A bubble is the group of goroutines of
-// testing/synctest, which has a clock of its own. Package overlay adds a seed to it, which decides
-// everything that Go leaves to chance.
+// Package bubble runs goroutines deterministically. As in testing/synctest, a bubble is a group of
+// goroutines with its own clock. Package overlay gives each bubble a seed, which determines every
+// choice that Go would otherwise make at random.
 package bubble
 
 import (
@@ -41,8 +41,8 @@ func Prepare() error {
 	return nil
 }
 
-// Go runs f as the first goroutine of a new bubble. The function must never return: to stop the
-// bubble, it blocks on a channel that was made outside.
+// Go runs f as the first goroutine of a new bubble. f must never return. To stop the bubble, it
+// should block on a channel created outside the bubble.
 func Go(seed uint64, f func()) {
 	go hooks.run(func() {
 		hooks.seed(seed)
@@ -50,8 +50,8 @@ func Go(seed uint64, f func()) {
 	})
 }
 
-// NextInput begins a new order of goroutines and maps in the caller's bubble. It follows from the
-// seed and this key, and not from what has happened before.
+// NextInput reseeds goroutine scheduling and map iteration order in the caller's bubble. The new
+// order depends only on the seed and key, not on earlier events.
 func NextInput(key uint64) { hooks.nextInput(key) }
 
 // Wait blocks until all other goroutines of the caller's bubble are blocked. No time passes.
@@ -63,14 +63,14 @@ func NextTimer() (time.Duration, bool) {
 	return wait, wait >= 0
 }
 
-// WithExactTimers calls f. The timers that f starts do not move the clock past their deadline. All
-// others do, as real timers are slightly late, except those of the bubble's first goroutine.
+// WithExactTimers calls f. Timers started by f do not advance the clock past their deadline. Other
+// timers fire slightly late, like real ones, unless the bubble's first goroutine started them.
 func WithExactTimers(f func()) {
 	defer hooks.setExactTimers(hooks.setExactTimers(true))
 	f()
 }
 
-// ExactNow returns the time of the caller's bubble without what late timers have added.
+// ExactNow returns the current time in the caller's bubble, excluding the delay added by late timers.
 func ExactNow() time.Time { return time.Now().Add(-time.Duration(hooks.lateness())) }
 
 const (
@@ -86,7 +86,7 @@ var (
 	allocated = []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
 )
 
-// Collect collects garbage if there may be much of it. All bubbles must be blocked.
+// Collect runs the garbage collector if enough garbage may have built up. All bubbles must be blocked.
 func Collect() {
 	calls++
 	if calls%callsPerLook != 0 {

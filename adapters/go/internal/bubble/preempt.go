@@ -4,17 +4,17 @@ package bubble
 // on a channel, unless it holds a lock.
 func OnLockOrSend(f func(goStatement uintptr)) { hooks.onLockOrSend(f) }
 
-// Calls has the program counters of the innermost calls of a stack, and then zeros.
+// Calls holds the program counters of a stack's innermost frames, padded with zeros.
 type Calls = [12]uintptr
 
-// Creators returns the calls that have led to the go statement of the calling goroutine. It has
-// none if a timer has started the goroutine.
+// Creators returns the call stack of the go statement that started the calling goroutine. The result
+// is empty if the goroutine was started by a timer.
 func Creators() Calls { return hooks.creators() }
 
-// Main returns the address of the program's function main.
+// Main returns the address of the program's main function.
 func Main() uintptr { return hooks.main() }
 
-// Shielded calls f, during which the calling goroutine counts as holding a lock.
+// Shielded calls f, treating the calling goroutine as holding a lock until f returns.
 func Shielded(f func()) {
 	// More than f can unlock for other goroutines.
 	const many = 1 << 20
@@ -23,5 +23,5 @@ func Shielded(f func()) {
 	f()
 }
 
-// Goroutine returns a number that only the calling goroutine has. It differs between processes.
+// Goroutine returns a unique ID for the calling goroutine. IDs differ between processes.
 func Goroutine() uint64 { return hooks.goroutine() }

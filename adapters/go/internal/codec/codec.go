@@ -1,7 +1,7 @@
-// Package codec encodes Go values by the rules of encoding/gob, in a format of its own.
+// Package codec encodes Go values following the rules of encoding/gob, but in its own format.
 //
-// The bytes of encoding/gob depend on which types a process has encoded before, and wavetank
-// needs the same bytes from each process. The rules that a caller can notice are kept:
+// The output of encoding/gob depends on which types the process has already encoded, but wavetank
+// needs identical output from every process. This package keeps the rules that callers can observe:
 //
 //   - Only exported fields are encoded, and fields are matched by name.
 //   - A field with a zero value or an empty slice is left out, so decoding does not overwrite it.
@@ -47,7 +47,7 @@ func init() {
 	}
 }
 
-// Register lets interfaces hold values of this value's type.
+// Register records the type of value so that it can be encoded inside an interface.
 func Register(value any) {
 	t := reflect.TypeOf(value)
 	registered.Store(typeName(t), t)

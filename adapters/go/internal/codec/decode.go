@@ -10,12 +10,12 @@ import (
 	"reflect"
 )
 
-// Read decodes the first value of data through a pointer, and returns the remaining bytes. If there
-// is no value, the error is [io.EOF].
+// Read decodes the first value in data into pointer and returns the remaining bytes. It returns
+// [io.EOF] if data contains no value.
 func Read(data []byte, pointer any) (rest []byte, err error) {
 	v := reflect.ValueOf(pointer)
 	if v.Kind() != reflect.Pointer || v.IsNil() {
-		return data, fmt.Errorf("cannot decode into %T, which is no pointer to a value", pointer)
+		return data, fmt.Errorf("cannot decode into %T, which is not a pointer to a value", pointer)
 	}
 	if len(data) == 0 {
 		return nil, io.EOF
@@ -102,7 +102,7 @@ func (d *decoder) value(v reflect.Value) {
 }
 
 func (d *decoder) mismatch(v reflect.Value) {
-	d.fail(fmt.Errorf("the encoded value is no %s", v.Type()))
+	d.fail(fmt.Errorf("the encoded value is not of type %s", v.Type()))
 }
 
 func (d *decoder) bytes(v reflect.Value, data []byte) {

@@ -1,9 +1,9 @@
-// Package overlay writes the files for `go build -overlay` that make a bubble deterministic: copies
-// of some files of the installed Go with small changes, and one new file of the runtime. The
-// installed Go is only read.
+// Package overlay generates the files that `go build -overlay` needs to make bubbles deterministic:
+// patched copies of a few files from the Go installation, and one new runtime file. The installation
+// itself is never modified.
 //
-// The changes touch private parts of Go. So only the versions in [Versions] are supported, and
-// a change that does not find exactly its places is an error.
+// The patches depend on Go internals, so only the versions in [Versions] are supported. It is an
+// error if a patch does not match exactly the expected number of times.
 package overlay
 
 import (
@@ -25,12 +25,12 @@ var Versions = []string{"go1.25", "go1.26", "go1.27"}
 //go:embed runtime.go.txt
 var runtimeFile string
 
-// A Toolchain is an installed Go. Its fields are those of `go env -json`.
+// A Toolchain describes a Go installation. Its fields come from `go env -json`.
 type Toolchain struct {
 	GOVERSION, GOROOT, GOMODCACHE string
 }
 
-// Check returns an error that says why, if the toolchain cannot be used.
+// Check returns a descriptive error if the toolchain cannot be used.
 func (t Toolchain) Check() error {
 	_, err := t.patched()
 	return err
@@ -63,10 +63,10 @@ func (t Toolchain) patched() (map[string]string, error) {
 	return texts, nil
 }
 
-// Write writes the overlay below the folder cache, and returns the argument for -overlay. The same
-// toolchain gets the same files, so Go compiles its standard library only once.
+// Write writes the overlay into the cache folder and returns the argument for -overlay. A given
+// toolchain always gets the same files, so Go compiles its standard library only once.
 //
-// The overlay also has the files of the user's own argument for -overlay, unless that is empty.
+// If usersOverlay is not empty, the files from that overlay are included as well.
 func (t Toolchain) Write(cache, usersOverlay string) (string, error) {
 	texts, err := t.patched()
 	if err != nil {
@@ -148,7 +148,7 @@ func (p patch) apply(source string, texts map[string]string) error {
 		}
 	}
 	if found != p.times {
-		return fmt.Errorf("%s contains %q %d times, and not %d", p.files, p.old, found, p.times)
+		return fmt.Errorf("%s contains %q %d times, expected %d", p.files, p.old, found, p.times)
 	}
 	return nil
 }

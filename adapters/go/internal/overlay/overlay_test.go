@@ -14,7 +14,7 @@ func TestCheck(t *testing.T) {
 		{runtime.Version(), build.Default.GOROOT, ""},
 		{runtime.Version() + " X:nodwarf5", build.Default.GOROOT, ""},
 		{runtime.Version() + "-X:nodwarf5", build.Default.GOROOT, ""},
-		{"go1.26.3", t.TempDir(), "0 times, and not 1"},
+		{"go1.26.3", t.TempDir(), "0 times, expected 1"},
 		{"go1.24.9", "/usr/local/go", "go1.24.9 is not supported"},
 		{"go1.28rc1", "/usr/local/go", "go1.28rc1 is not supported"},
 		{"go1.26.3", "/mod/golang.org/toolchain", "refuses to overlay"},

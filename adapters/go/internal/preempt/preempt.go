@@ -1,10 +1,11 @@
-// Package preempt holds goroutines between their critical sections.
+// Package preempt suspends goroutines between their critical sections.
 //
-// In a bubble, a goroutine runs until it blocks. So no message and no timer would come between an
-// Unlock and the next Lock. `go test -race` misses such races too, since each access holds the lock.
+// In a bubble, a goroutine runs until it blocks, so without preemption no message or timer could be
+// handled between an Unlock and the next Lock. `go test -race` also misses such races, because every
+// access holds the lock.
 //
-// A goroutine is held only while it has no lock. Otherwise its whole server would stand still, as
-// in a pause, and show a state that no other goroutine can see.
+// A goroutine is only preempted while it holds no lock. Otherwise the whole server would stall as if
+// paused, and would expose state that no other goroutine can observe.
 package preempt
 
 import (
@@ -13,19 +14,19 @@ import (
 	"wavetank/internal/bubble"
 )
 
-// A Preempted is a goroutine that has been held.
+// A Preempted describes a goroutine that was preempted.
 type Preempted struct {
 	Place  string `json:"place"`
 	Before string `json:"before"`
 }
 
-// News is what wavetank has not been told yet.
+// News holds the events that have not yet been reported to wavetank.
 type News struct {
 	Places    []string    `json:"places,omitempty"`
 	Preempted []Preempted `json:"preempted,omitempty"`
 }
 
-// Goroutines are those of one server.
+// Goroutines tracks the goroutines of one server.
 type Goroutines struct {
 	// concurrent has the folders of the packages that lock or send in goroutines of their own. The
 	// locks of others guard caches and loggers, which all servers of a process share, so whether they
@@ -42,7 +43,7 @@ type Goroutines struct {
 	news    News
 }
 
-// Watch begins to watch the goroutines of the caller's bubble.
+// Watch starts tracking the goroutines in the caller's bubble.
 func Watch() *Goroutines {
 	g := &Goroutines{
 		concurrent: map[string]bool{},
@@ -55,10 +56,10 @@ func Watch() *Goroutines {
 	return g
 }
 
-// HoldAt holds the next goroutine that comes to this place.
+// HoldAt preempts the next goroutine that reaches the given place.
 func (g *Goroutines) HoldAt(place string) { g.wanted[place] = true }
 
-// Resume lets all goroutines go on, and holds no more.
+// Resume resumes all preempted goroutines and cancels pending preemptions.
 func (g *Goroutines) Resume() {
 	clear(g.wanted)
 	close(g.resumed)
@@ -66,10 +67,10 @@ func (g *Goroutines) Resume() {
 	g.held = 0
 }
 
-// IsAnyHeld reports whether a goroutine is held.
+// IsAnyHeld reports whether any goroutine is currently preempted.
 func (g *Goroutines) IsAnyHeld() bool { return g.held > 0 }
 
-// TakeNews returns what has happened since the last call.
+// TakeNews returns the events since the previous call.
 func (g *Goroutines) TakeNews() News {
 	news := g.news
 	g.news = News{}
@@ -119,8 +120,8 @@ func (g *Goroutines) placeOf(at *site) string {
 // holders has the first argument of each running call of [Around], by its goroutine.
 var holders = map[uint64]func(isLock bool, wait func()){}
 
-// Around calls f. Whenever the calling goroutine is to be held during f, it calls hold, which must
-// call wait. It learns whether the goroutine is before a lock, and not before a send.
+// Around calls f. If the calling goroutine is preempted during f, it calls hold, which must call wait.
+// The isLock argument is true if the goroutine is about to lock, and false if it is about to send.
 func Around(hold func(isLock bool, wait func()), f func()) {
 	holders[bubble.Goroutine()] = hold
 	defer delete(holders, bubble.Goroutine())

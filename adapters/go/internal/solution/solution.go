@@ -1,9 +1,9 @@
-// Package solution copies a student's solution of the Raft lab into a module that package lab can
-// run. The student's folder is only read.
+// Package solution copies a student's Raft lab solution into a module that package lab can run. The
+// student's folder is never modified.
 //
-// The copy differs in three ways. It lacks the course's tester. It imports the packages of
-// wavetank/lab in the place of the course's. And its loops call package busy. Each line keeps its
-// number and the name of its file, so errors and stack traces point into the student's folder.
+// The copy differs from the original in three ways: it omits the course's tester, it imports the
+// wavetank/lab packages instead of the course's, and its loops call package busy. File names and line
+// numbers are preserved, so errors and stack traces point to the student's files.
 package solution
 
 import (
@@ -21,7 +21,7 @@ import (
 	"strings"
 )
 
-// Module is the path of the copy's module.
+// Module is the module path of the copy.
 const Module = "solution"
 
 // replacements are the packages that take the place of the course's, by the last part of the path.
@@ -31,8 +31,8 @@ var replacements = map[string]string{
 	"tester1": Module + "/" + testerTarget,
 }
 
-// Copy copies the solution in or below the folder from into the new folder to. The folder wavetank
-// is that of this module. Copy returns the arguments with which `go build` builds the program in to.
+// Copy finds the solution in or below from and copies it into the new folder to. The wavetank
+// argument is this module's folder. Copy returns the `go build` arguments for building the copy.
 func Copy(from, to, wavetank string) (buildArgs []string, err error) {
 	folder, err := find(from)
 	if err != nil {
@@ -80,7 +80,7 @@ func main() {
 
 var declaresMake = regexp.MustCompile(`(?m)^func\s+Make\s*\([^)]*\.ClientEnd\b`)
 
-// find returns the folder of the package that has the lab's function Make.
+// find returns the folder of the package that defines the lab's Make function.
 func find(root string) (string, error) {
 	root, err := filepath.Abs(root)
 	if err != nil {
@@ -109,10 +109,10 @@ func find(root string) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("looking for a solution: %w", err)
 	case len(folders) == 0:
-		return "", fmt.Errorf("no file below %s has the lab's function Make. Only the Raft is tested, "+
+		return "", fmt.Errorf("no file below %s defines the lab's Make function. Only the Raft is tested, "+
 			"not the later labs. Pass the folder src/raft or src/raft1", root)
 	case len(folders) > 1:
-		return "", fmt.Errorf("there are several solutions. Pass one of them:\n  %s", strings.Join(folders, "\n  "))
+		return "", fmt.Errorf("found several solutions. Pass one of them:\n  %s", strings.Join(folders, "\n  "))
 	}
 	return folders[0], nil
 }
@@ -120,8 +120,8 @@ func find(root string) (string, error) {
 // laterLab matches the course's folders for the services on top of Raft, in all years.
 var laterLab = regexp.MustCompile(`^(kvraft|shard(kv|ctrler|master))\d*$`)
 
-// LaterLabs returns the names of the folders below root that belong to the labs after Raft. The
-// copy has nothing of them.
+// LaterLabs returns the names of the folders below root that belong to the labs after Raft. These are
+// not included in the copy.
 func LaterLabs(root string) []string {
 	var names []string
 	// Copy reports a folder that cannot be read.

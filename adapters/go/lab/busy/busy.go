@@ -1,5 +1,5 @@
-// Package busy lets time pass in loops that wait without blocking, which many solutions have.
-// A server answers only when all its goroutines are blocked, so such a loop would hang it.
+// Package busy lets time advance in busy-wait loops, which are common in solutions. A server only
+// responds once all of its goroutines are blocked, so such a loop would otherwise hang it.
 package busy
 
 import "time"
@@ -12,7 +12,7 @@ const (
 
 var rounds int
 
-// Round begins each round of a loop that has no counter and no range, in the copy of a solution.
+// Round is called on each iteration of a copied solution's loops, except counting and range loops.
 func Round() {
 	rounds++
 	if rounds > maxRounds {
@@ -21,5 +21,5 @@ func Round() {
 	}
 }
 
-// Reset is called at the end of each input, so that no server sees the rounds of another.
+// Reset clears the iteration count. It is called after each input so that servers stay independent.
 func Reset() { rounds = 0 }

@@ -1,8 +1,8 @@
-// Package gob replaces encoding/gob in a solution of the lab.
+// Package gob replaces encoding/gob in lab solutions.
 //
-// encoding/gob does all the encoding and decoding, so a solution gets its results, its losses and
-// its errors. But its bytes depend on which types the process has encoded before, and wavetank needs
-// the same bytes from every process. The [Encoder] therefore rewrites them: see [rewriter].
+// All encoding and decoding is delegated to encoding/gob, so a solution sees the same results, data loss
+// and errors. However, gob's output depends on which types the process has already encoded, and wavetank
+// needs identical output from every process. The [Encoder] therefore rewrites it; see [rewriter].
 package gob
 
 import (
@@ -14,7 +14,7 @@ import (
 	"sync"
 )
 
-// These types are those of encoding/gob.
+// These types are the same as in encoding/gob.
 type (
 	Decoder    = gob.Decoder
 	GobEncoder = gob.GobEncoder
@@ -25,13 +25,13 @@ type (
 // NewDecoder returns a decoder that reads from r.
 func NewDecoder(r io.Reader) *Decoder { return gob.NewDecoder(r) }
 
-// Register lets interfaces hold values of this value's type.
+// Register records the type of value so that it can be encoded inside an interface.
 func Register(value any) { gob.Register(value) }
 
-// RegisterName is [Register] with a name for the type.
+// RegisterName is like [Register] but uses the given name for the type.
 func RegisterName(name string, value any) { gob.RegisterName(name, value) }
 
-// An Encoder writes a gob stream that depends only on the values that it is given.
+// An Encoder writes a gob stream that depends only on the values being encoded.
 type Encoder struct {
 	mutex    sync.Mutex
 	to       io.Writer

@@ -1,5 +1,5 @@
-// Package labgob replaces the course's package of this name. Like that one, it wraps gob, and warns
-// about the two ways in which gob loses data silently.
+// Package labgob replaces the course's labgob package. Like the original, it wraps gob and warns
+// about the two ways in which gob silently loses data.
 package labgob
 
 import (
@@ -20,10 +20,10 @@ type Decoder struct {
 	gob *gob.Decoder
 }
 
-// LabEncoder is the course's name of [Encoder].
+// LabEncoder is the course's name for [Encoder].
 type LabEncoder = Encoder
 
-// LabDecoder is the course's name of [Decoder].
+// LabDecoder is the course's name for [Decoder].
 type LabDecoder = Decoder
 
 // NewEncoder returns an encoder that writes to w.
@@ -32,13 +32,13 @@ func NewEncoder(w io.Writer) *Encoder { return &Encoder{gob.NewEncoder(w)} }
 // NewDecoder returns a decoder that reads from r.
 func NewDecoder(r io.Reader) *Decoder { return &Decoder{gob.NewDecoder(r)} }
 
-// Register lets interfaces hold values of this value's type.
+// Register records the type of value so that it can be encoded inside an interface.
 func Register(value any) {
 	warning.CheckFields(reflect.TypeOf(value))
 	gob.Register(value)
 }
 
-// RegisterName is [Register] with a name for the type.
+// RegisterName is like [Register] but uses the given name for the type.
 func RegisterName(name string, value any) {
 	warning.CheckFields(reflect.TypeOf(value))
 	gob.RegisterName(name, value)
@@ -54,7 +54,7 @@ func (e *Encoder) EncodeValue(v reflect.Value) error {
 	return e.gob.EncodeValue(v)
 }
 
-// Decode reads the next value through a pointer.
+// Decode reads the next value and stores it in the value that pointer points to.
 func (d *Decoder) Decode(pointer any) error {
 	v := reflect.ValueOf(pointer)
 	warning.CheckFields(v.Type())

@@ -1,5 +1,5 @@
-// Package labrpc takes the place of the course's package of this name. It lacks the simulated
-// network, which only the course's tester uses.
+// Package labrpc replaces the course's labrpc package. It omits the simulated network, which only the
+// course's tester uses.
 package labrpc
 
 import (
@@ -26,7 +26,7 @@ func NewClientEnd(call func(method string, args, reply any) bool) *ClientEnd {
 	return &ClientEnd{call}
 }
 
-// Call calls a method such as "Raft.RequestVote", and reports whether a reply has come.
+// Call invokes a method such as "Raft.RequestVote" and reports whether a reply was received.
 func (e *ClientEnd) Call(method string, args, reply any) bool {
 	return e.call(method, args, reply)
 }
@@ -40,7 +40,7 @@ func Marshall(value any) []byte {
 	return data.Bytes()
 }
 
-// Unmarshall decodes the result of [Marshall] through a pointer. It panics if gob cannot do that.
+// Unmarshall decodes the output of [Marshall] into pointer. It panics if gob cannot decode it.
 func Unmarshall(data []byte, pointer any) {
 	if err := labgob.NewDecoder(bytes.NewReader(data)).Decode(pointer); err != nil {
 		panic(fmt.Errorf("labrpc cannot decode into %T: %w", pointer, err))

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// A Persister is a server's disk. Until 2024 this type is part of the solution's package, which then
-// gets a copy of this file. Some solutions use its fields, so they have the course's names.
+// A Persister is a server's disk. Until 2024, this type was part of the solution's package, so such
+// solutions get a copy of this file. Its fields keep the course's names, as some solutions use them.
 type Persister struct {
 	mu        sync.Mutex
 	raftstate []byte
@@ -14,10 +14,10 @@ type Persister struct {
 	saved     func(state, snapshot []byte)
 }
 
-// MakePersister returns an empty disk that nothing watches.
+// MakePersister returns an empty Persister with no write callback.
 func MakePersister() *Persister { return new(Persister) }
 
-// Attach sets the contents, and the function that is told of each write.
+// Attach sets the contents and registers a callback that is called on each write.
 func (p *Persister) Attach(state, snapshot []byte, saved func(state, snapshot []byte)) {
 	p.raftstate = state
 	p.snapshot = snapshot
@@ -43,10 +43,10 @@ func (p *Persister) watch() func() {
 	}
 }
 
-// SaveStateAndSnapshot is the name of Save until 2022.
+// SaveStateAndSnapshot is the name that the course used for Save until 2022.
 func (p *Persister) SaveStateAndSnapshot(state, snapshot []byte) { p.Save(state, snapshot) }
 
-// SaveRaftState writes the state, and keeps the snapshot.
+// SaveRaftState writes the state and leaves the snapshot unchanged.
 func (p *Persister) SaveRaftState(state []byte) { p.Save(state, p.snapshot) }
 
 // ReadRaftState returns a copy of the state.
@@ -61,10 +61,10 @@ func (p *Persister) RaftStateSize() int { return len(p.raftstate) }
 // SnapshotSize returns the length of the snapshot.
 func (p *Persister) SnapshotSize() int { return len(p.snapshot) }
 
-// Copy returns a disk with the same contents that nothing watches.
+// Copy returns a Persister with the same contents and no write callback.
 func (p *Persister) Copy() *Persister {
 	return &Persister{raftstate: p.raftstate, snapshot: p.snapshot}
 }
 
-// Checkpoint is the name of Copy since 2026.
+// Checkpoint is the name that the course has used for Copy since 2026.
 func (p *Persister) Checkpoint() *Persister { return p.Copy() }

@@ -1,4 +1,4 @@
-// Package tester has what a solution may use of the course's package tester1.
+// Package tester provides the parts of the course's tester1 package that a solution may use.
 package tester
 
 import (
@@ -9,7 +9,7 @@ import (
 // Annotate does nothing. The course's tester draws annotations in its own reports.
 func Annotate(...any) {}
 
-// The other annotations do nothing either.
+// The other annotation functions are also no-ops.
 var (
 	AnnotateInfo            = Annotate
 	AnnotateInfoInterval    = Annotate
@@ -57,16 +57,16 @@ const (
 // GetAnnotateTimestamp returns the time for an annotation.
 func GetAnnotateTimestamp() int64 { return time.Now().UnixNano() }
 
-// GetAnnotatorTimestamp is the name of GetAnnotateTimestamp since 2026.
+// GetAnnotatorTimestamp is the name that the course has used for GetAnnotateTimestamp since 2026.
 func GetAnnotatorTimestamp() int64 { return GetAnnotateTimestamp() }
 
 // A Tgid identifies a group of servers. Some solutions keep one for their logs.
 type Tgid int
 
-// GRP0 is the group of a test that has only one.
+// GRP0 is the group ID in tests that have only one group.
 const GRP0 = 0
 
-// Randstring returns a random string of this length.
+// Randstring returns a random string of the given length.
 func Randstring(length int) string {
 	letters := make([]byte, length)
 	for i := range letters {

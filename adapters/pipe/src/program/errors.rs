@@ -1,7 +1,8 @@
-//! What a program writes to its standard error.
+//! Captures a program's standard error, and extracts the cause of a crash from it.
 //!
-//! Python names an error at the end of its report; node, Go and Java name it at the beginning. So
-//! both ends are kept of what the program has written since the last question.
+//! Python prints the error at the end of a stack trace, whereas Node.js, Go and Java print it at
+//! the beginning. This module therefore keeps both the beginning and the end of the output written
+//! since the last input.
 
 use super::go_stack;
 use crate::text::shortened;
@@ -59,7 +60,7 @@ impl StandardError {
         let mut kept = [&self.beginning[..], &self.end].concat();
         if 2 * SHOWN < kept.len() {
             let middle = SHOWN..kept.len() - SHOWN;
-            let gap = format!("\n({} bytes are left out here)\n", self.left_out + middle.len());
+            let gap = format!("\n({} bytes omitted)\n", self.left_out + middle.len());
             kept.splice(middle, gap.into_bytes());
         }
         String::from_utf8_lossy(&kept).trim().to_owned()
@@ -140,7 +141,7 @@ mod tests {
         last_words.as_bytes().chunks(700).for_each(|bytes| errors.add(bytes));
         let text = errors.text();
         assert!(text.starts_with("first\n") && text.ends_with("\nlast"), "{text}");
-        assert!(text.contains("(397011 bytes are left out here)") && text.len() < 3 * SHOWN, "{text}");
+        assert!(text.contains("(397011 bytes omitted)") && text.len() < 3 * SHOWN, "{text}");
         errors.begin_anew();
         errors.add(b"brief\n");
         assert_eq!(errors.text(), "brief");

@@ -1,8 +1,8 @@
-//! Reads the stack that a Go program prints when it panics. Each frame has two lines: a function, and
-//! then a file and line number.
+//! Parses the stack trace that a Go program prints when it panics. Each frame consists of two
+//! lines: the function, followed by its file and line number.
 //!
-//! The innermost frames are often those of `log.Panicf` or a similar helper. They are the same for
-//! different bugs, so a report names their caller.
+//! The innermost frames often belong to `log.Panicf` or a similar helper. Because unrelated bugs
+//! share these frames, reports show the helper's caller instead.
 
 /// The first elements of the import paths in Go's standard library.
 const STANDARD_LIBRARY: &str = "archive bufio bytes cmp compress container context crypto database debug \

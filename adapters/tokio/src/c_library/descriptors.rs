@@ -1,7 +1,7 @@
 //! The paths and file descriptors that belong to simulated disks.
 //!
-//! Their numbers are higher than any that the kernel gives out. So a function that is not replaced
-//! fails for them, and touches no real file.
+//! Simulated descriptors have higher numbers than any that the kernel assigns. A function that is
+//! not intercepted therefore fails on them instead of accessing a real file.
 
 use std::{
     collections::BTreeMap,
@@ -95,8 +95,8 @@ pub(super) unsafe fn resolve(folder: c_int, path: *const c_char) -> Option<io::R
 pub(super) fn warn_of_real_file(deed: &'static str, path: impl FnOnce() -> PathBuf) {
     warn(deed, || {
         format!(
-            "No power loss touches {}, and all servers and seeds share it. Keep the Raft's files below \
-             `wavetank_tokio::DISK`",
+            "Simulated power loss does not affect {}, and all servers and seeds share it. Keep the \
+             Raft's files under `wavetank_tokio::DISK`",
             path().display()
         )
     });

@@ -1,5 +1,5 @@
-//! The functions with which `std::fs`, and so `tokio::fs`, uses a file. Below [`DISK`](crate::DISK), they
-//! call [`wavetank_fs`](fs).
+//! The C functions that `std::fs`, and therefore `tokio::fs`, uses to access files. For paths under
+//! [`DISK`](crate::DISK), they call [`wavetank_fs`](fs).
 
 use std::{
     ffi::{c_char, c_int, c_uint, c_void},
@@ -162,7 +162,7 @@ replace! {
 
     fn readv(descriptor: c_int, parts: *const c_void, number: c_int) -> isize {
         find(descriptor)?;
-        refuse("reads into several buffers at once", "Call `read` for each");
+        refuse("reads into several buffers in one call", "Call `read` once per buffer");
         Some(fail(libc::EINVAL))
     }
 

@@ -1,4 +1,5 @@
-//! The functions with which `std::fs` lists folders, and creates, renames and removes their entries.
+//! The C functions that `std::fs` uses to list directories and to create, rename and remove their
+//! entries.
 
 use std::{
     ffi::{c_char, c_int, c_uint},

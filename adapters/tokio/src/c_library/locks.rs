@@ -1,5 +1,6 @@
-//! Locks on simulated files, as flock(2) has them: a lock belongs to one `open`, and ends when that is
-//! closed. A disk has one process at a time, so only the server's own locks can be in the way.
+//! Locks on simulated files, with the semantics of flock(2): a lock belongs to one `open` call and
+//! is released when that file is closed. Only one process uses a disk at a time, so a lock can only
+//! conflict with the server's own locks.
 
 use std::{
     ffi::c_int,
@@ -43,7 +44,7 @@ replace! {
                 return Some(fail(libc::EWOULDBLOCK));
             }
             if waits::wait(None, move || is_free(file, is_exclusive)).is_none() {
-                refuse("waits for a file that it has locked itself", "Close the other handle first");
+                refuse("waits for a file lock that it already holds", "Close the other handle first");
                 return Some(fail(libc::EDEADLK));
             }
         }

@@ -1,5 +1,5 @@
-//! Memory maps of simulated files. Each is a copy, so it misses the later writes that a real shared map
-//! would show. That causes a warning.
+//! Memory maps of simulated files. Each map is a copy, so unlike a real shared map it does not
+//! reflect later writes. Such a write triggers a warning.
 
 use std::{
     ffi::{c_int, c_void},
@@ -52,7 +52,7 @@ pub(super) fn note_write(open: &Open, written: Range<u64>) {
     if is_missed == Some(true) {
         warn("writes to a mapped part of a file", || {
             format!(
-                "The map of {} is a copy, and keeps the old bytes. Map the file again, or use `read_exact_at`",
+                "The map of {} is a copy and still has the old bytes. Remap the file, or use `read_exact_at`",
                 open.path.display()
             )
         });
@@ -64,7 +64,7 @@ replace! {
         let open = find(descriptor)?;
         let is_shared = kind & libc::MAP_SHARED != 0;
         if is_shared && access & libc::PROT_WRITE != 0 {
-            refuse("maps a file in order to write it", "Use `write_all_at` instead");
+            refuse("maps a file for writing", "Use `write_all_at` instead");
         }
         let start = offset as u64;
         let copied = copy(&open.file, length, start);

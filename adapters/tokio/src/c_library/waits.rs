@@ -1,5 +1,6 @@
-//! The functions with which a thread starts another one, or waits. In a server with several threads, a
-//! thread that waits [passes the turn on](crate::threads), and its timeout is on the server's clock.
+//! The C functions that start threads or block. In a server with several threads, a thread that
+//! blocks [yields to the next thread](crate::threads), and its timeout is measured on the server's
+//! clock.
 
 use std::{
     cell::Cell,
@@ -124,7 +125,7 @@ pub(super) unsafe fn futex(
         }
         refuse(
             "waits for a lock or condition in a `static`",
-            "All servers would share it: give each its own",
+            "All servers would share it: give each server its own",
         );
     }
     // SAFETY: the word exists as long as a thread waits for it.
@@ -163,7 +164,7 @@ fn has_events(epoll: c_int) -> impl Fn() -> bool {
 
 replace! {
     fn pthread_create(thread: *mut pthread_t, attributes: *const pthread_attr_t, start: Start, argument: *mut c_void) -> c_int {
-        if trouble::refuses_thread() {
+        if fatal::refuses_thread() {
             return Some(libc::EAGAIN);
         }
         threads::with_current(|parent| match parent.add_thread() {

@@ -1,4 +1,4 @@
-//! Turns the body of an HTTP request or response into [pieces](Piece), and pieces into a body.
+//! Converts between the body of an HTTP request or response and its [pieces](Piece).
 
 use std::{
     collections::VecDeque,
@@ -19,17 +19,17 @@ use super::{
     rpc::Rpc,
 };
 use crate::{
+    fatal::Fatal,
     message::Signal,
     streams::{Broken, Inbox},
     system::lock,
-    trouble::Trouble,
     wire::Outlet,
 };
 
 /// Before each message in a body: whether it is compressed, and its length in four bytes.
 const PREFIX: usize = 5;
 
-/// The body of a request or response that has come through the simulator.
+/// The body of a request or response received through the simulator.
 #[derive(Clone)]
 #[expect(missing_debug_implementations, reason = "only tonic reads it")]
 pub struct Body(Arc<Mutex<Source>>);
@@ -224,8 +224,8 @@ impl Outgoing {
             return Ok(Some(plain.into()));
         }
         let words =
-            format!("compresses the requests of {} with something else than gzip. Turn that off", self.path);
-        crate::threads::with_current(|thread| thread.note(Trouble::Unsupported(words)));
+            format!("compresses {} requests with an encoding other than gzip. Turn it off", self.path);
+        crate::threads::with_current(|thread| thread.note(Fatal::Unsupported(words)));
         Err(Broken)
     }
 }

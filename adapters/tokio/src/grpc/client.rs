@@ -26,7 +26,7 @@ use super::{
     unused,
 };
 use crate::{
-    message::{Protocol, Way},
+    message::{MessageType, Protocol},
     streams::Inbox,
     wire::{Wire, peer},
 };
@@ -34,7 +34,7 @@ use crate::{
 /// How many bytes may be on their way between tonic's `Channel` and ours.
 const BUFFER_BYTES: usize = 1 << 20;
 
-/// The way to another server, for a generated client.
+/// A channel to another server, for use with a generated client.
 #[derive(Clone)]
 pub struct Channel {
     wire: Arc<Wire>,
@@ -42,10 +42,10 @@ pub struct Channel {
     to: NodeId,
 }
 
-/// The way to another server: `RaftClient::new(channel(2))`.
+/// Creates a channel to another server, as in `RaftClient::new(channel(2))`.
 ///
 /// # Panics
-/// When this is no thread of a simulated server, or `to` is 0.
+/// Panics if the current thread does not belong to a simulated server, or if `to` is 0.
 pub fn channel(to: u64) -> Channel {
     let grpc = Grpc::current();
     Channel { wire: Arc::clone(&grpc.wire), rpcs: Arc::clone(&grpc.rpcs), to: peer(to) }
@@ -65,7 +65,7 @@ impl Channel {
             let request = request.whole().await.ok()?;
             let call = self.wire.call(
                 self.to,
-                Way::GrpcCall,
+                MessageType::GrpcCall,
                 request.tag(&self.rpcs, None),
                 message::encode(&request),
             );
@@ -115,12 +115,12 @@ impl<B: http_body::Body<Data = Bytes> + Send + 'static> Service<Request<B>> for 
 #[non_exhaustive]
 pub struct Connector;
 
-/// For a library that names tonic's `Channel`: in place of `endpoint.connect()`, call
-/// `endpoint.connect_with_connector(connector())`. The endpoint must have the
-/// [address](super::address) of a server.
+/// Creates a connector for libraries that require tonic's `Channel` type. Call
+/// `endpoint.connect_with_connector(connector())` instead of `endpoint.connect()`. The endpoint
+/// must use a server's [address](super::address).
 ///
-/// That `Channel` speaks HTTP/2 with a task of the same server, which passes the requests to a
-/// [`channel`]. So runs are slower.
+/// The resulting `Channel` speaks HTTP/2 to a task on the same server, which forwards the requests
+/// to a [`channel`]. This makes runs slower.
 pub fn connector() -> Connector {
     Connector
 }
@@ -137,7 +137,7 @@ impl Service<Uri> for Connector {
     fn call(&mut self, address: Uri) -> Self::Future {
         let to = address.port_u16().and_then(|port| port.checked_sub(FIRST_PORT)).filter(|to| 0 < *to);
         let to = to.unwrap_or_else(|| {
-            panic!("{address} is no simulated server: take its address from `grpc::address`")
+            panic!("{address} is not a simulated server: use an address from `grpc::address`")
         });
         let channel = channel(to.into());
         let (ours, theirs) = tokio::io::duplex(BUFFER_BYTES);

@@ -1,7 +1,7 @@
-//! Shows the commands in a message of gRPC in words.
+//! Renders the commands in a gRPC message as readable text.
 //!
-//! All that is known of a message's type is its `Debug` text. There, prost writes a field of bytes as a list
-//! of numbers, or as a byte string if it is a `Bytes`.
+//! Only the message's `Debug` output is available. In that output, prost prints a bytes field as a
+//! list of numbers, or as a byte string if the field's type is `Bytes`.
 
 use wavetank_process::message::MIN_COMMAND_BYTES;
 

@@ -1,4 +1,4 @@
-//! The parts of an HTTP request or response, as messages of the simulator carry them.
+//! The parts of an HTTP request or response, in the form in which simulator messages carry them.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What the messages of an RPC mean.
+//! Describes an RPC's messages to the checks.
 
 use std::fmt::{self, Debug};
 
@@ -11,10 +11,10 @@ type Reads<T> = Box<dyn Fn(&Bytes) -> Option<T> + Send + Sync>;
 /// The second argument is the first request.
 type ReadsResponse = Box<dyn Fn(&Bytes, &Bytes) -> Option<Tag> + Send + Sync>;
 
-/// A method of a gRPC service, with what the checks need to know of its messages.
+/// A method of a gRPC service, with the information that the checks need about its messages.
 ///
-/// Its path is `/package.Service/Method`, as in the file of protobuf. The functions that decode are
-/// those of prost, such as `VoteRequest::decode`.
+/// The path has the form `/package.Service/Method`, using the names in the protobuf file. The
+/// decoding functions come from prost, for example `VoteRequest::decode`.
 pub struct Rpc {
     pub(super) path: &'static str,
     pub(super) is_unary: bool,
@@ -31,7 +31,8 @@ impl Debug for Rpc {
 }
 
 impl Rpc {
-    /// An RPC with one request and one response. The tag of the response may depend on the request.
+    /// Describes an RPC with one request and one response. The response's tag may depend on the
+    /// request.
     pub fn unary<Request: Debug + 'static, Response: Debug + 'static, E: 'static>(
         path: &'static str,
         request: fn(Bytes) -> Result<Request, E>,
@@ -42,8 +43,8 @@ impl Rpc {
         Self { is_unary: true, ..Self::streaming(path, request, response, tag_request, tag_response) }
     }
 
-    /// An RPC with a stream of requests, of responses, or of both. The tag of a response may depend on the
-    /// first request. The checks do not read a response that comes before it.
+    /// Describes an RPC that streams requests, responses or both. A response's tag may depend on
+    /// the first request. The checks do not inspect responses sent before that request.
     pub fn streaming<Request: Debug + 'static, Response: Debug + 'static, E: 'static>(
         path: &'static str,
         request: fn(Bytes) -> Result<Request, E>,

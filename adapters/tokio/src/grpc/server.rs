@@ -1,4 +1,4 @@
-//! Passes requests to the services of a server, and sends their responses.
+//! Dispatches requests to a server's services and sends their responses.
 
 use std::{
     convert::Infallible,
@@ -24,11 +24,11 @@ use crate::{message::Message, streams::Inbox, system::lock, wire::Outlet};
 pub(super) type AnyService =
     Box<dyn Fn(Request<Body>) -> Pin<Box<dyn Future<Output = Outgoing> + Send>> + Send>;
 
-/// From now on, this server answers the RPCs of a generated service, such as `RaftServer::new(raft)`.
-/// Call it once for each service.
+/// Registers a generated service, such as `RaftServer::new(raft)`, so that this server handles its
+/// RPCs. Call this function once for each service.
 ///
 /// # Panics
-/// When this is no thread of a simulated server.
+/// Panics if the current thread does not belong to a simulated server.
 pub fn serve<S, B>(service: S)
 where
     S: Service<Request<Body>, Response = Response<B>, Error = Infallible, Future: Send>

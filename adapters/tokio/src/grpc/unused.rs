@@ -1,7 +1,7 @@
-//! Warns of a wrong path in [`rpcs`](crate::Application::rpcs), which would turn checks off: a listed RPC
-//! was never called, while unlisted ones were.
+//! Warns about a possibly incorrect path in [`rpcs`](crate::Application::rpcs), which would disable
+//! checks. The warning is printed if a listed RPC was never called but unlisted ones were.
 //!
-//! Some RPCs are rare, so this is known only when the process ends.
+//! Some RPCs are rare, so this can only be determined when the process exits.
 
 #![expect(unsafe_code, reason = "only the C library calls a function when the process ends")]
 
@@ -31,8 +31,8 @@ extern "C" fn warn() {
             called.iter().map(String::as_str).filter(|path| !listed.contains(path)).collect();
         if !unused.is_empty() && !unlisted.is_empty() {
             warning::write(&format!(
-                "`Application::rpcs` lists {}, which no server has called. Servers have called {}, which it does \
-                 not list, so the checks could not read those messages. If a path is wrong, correct it",
+                "`Application::rpcs` lists {}, which no server has called. Servers have called {}, which is \
+                 not listed, so the checks could not inspect those messages. Check for an incorrect path",
                 unused.join(", "),
                 unlisted.join(", ")
             ));

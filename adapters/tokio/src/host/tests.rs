@@ -281,7 +281,7 @@ fn trouble<T: 'static>(action: fn()) -> T {
 }
 
 fn reported(action: fn()) -> String {
-    trouble::<ProgramMistake>(action).0
+    fatal::<ProgramMistake>(action).0
 }
 
 /// One test for all panics, because all threads share the hook.
@@ -321,7 +321,7 @@ fn panics_of_tasks_are_reported_with_their_place() {
             panic!("while it keeps ours")
         });
         panic::set_hook(KEPT.lock().unwrap().take().unwrap());
-        assert!(told.contains("only the Raft's own panic hook has seen"), "{told}");
+        assert!(told.contains("known only to the Raft's own panic hook"), "{told}");
     }
 }
 

@@ -1,8 +1,8 @@
-//! The file of a [`Store`](super::Store): one [record](Record) after the other, each behind its length in
-//! four bytes and its checksum in eight. It ends at the first record that is torn.
+//! The file format of a [`Store`](super::Store): a sequence of [records](Record), each preceded by
+//! a four-byte length and an eight-byte checksum. Reading stops at the first torn record.
 //!
-//! After each sync, the checks open a copy of the disk. So a thread remembers the files that it has read
-//! last, and decodes only what was appended since.
+//! The checks open a copy of the disk after every sync. Each thread therefore caches the files that
+//! it read most recently, and decodes only the records appended since then.
 
 use std::{any::Any, cell::RefCell, ptr, sync::Arc};
 

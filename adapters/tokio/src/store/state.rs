@@ -1,4 +1,4 @@
-//! What a [`Store`](super::Store) keeps on its disk, and the changes of it.
+//! The state that a [`Store`](super::Store) keeps on disk, and the records that modify it.
 
 use std::sync::Arc;
 
@@ -10,29 +10,29 @@ use wavetank_process::{
 };
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::{threads, trouble::Trouble};
+use crate::{fatal::Fatal, threads};
 
-/// What an entry of your Raft means to the checks.
+/// The content of one of your Raft's log entries, as the checks interpret it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Content {
-    /// Nothing, as in the first entry of a leader.
+    /// An empty entry, such as the first entry of a new leader.
     Noop,
     /// A command, as it was [proposed](crate::Application::propose).
     Command(Bytes),
-    /// A membership change that says what changes.
+    /// A membership change, expressed as a difference from the previous configuration.
     Change(ConfChange),
-    /// A membership change that lists the members after it.
+    /// A membership change, expressed as the complete new configuration.
     Members(Configuration),
 }
 
 /// Gives the term and the content of an entry.
 pub(super) type Describe<E> = fn(&E) -> (u64, Content);
 
-/// The state machine as of an entry.
+/// A snapshot of the state machine as of a log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
-    /// The last entry that it covers.
+    /// The last entry that the snapshot covers.
     pub last: EntryId,
     /// The members as of that entry.
     pub members: Configuration,
@@ -40,15 +40,15 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// All of it, for a Raft that sends snapshots as bytes.
+    /// Serializes the whole snapshot, for a Raft that sends snapshots as bytes.
     pub fn to_bytes(&self) -> Bytes {
         message::encode(self)
     }
 
-    /// The opposite of [`to_bytes`](Self::to_bytes).
+    /// Deserializes a snapshot produced by [`to_bytes`](Self::to_bytes).
     ///
     /// # Errors
-    /// When the bytes are no snapshot. The error says why.
+    /// Returns an error with the reason if the bytes are not a valid snapshot.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, String> {
         message::decode(bytes)
     }
@@ -133,7 +133,7 @@ impl<E: Clone> State<E> {
                 let kept = first.checked_sub(1).and_then(|before| self.count_to(before));
                 let kept = kept.unwrap_or_else(|| {
                     panic!(
-                        "entries from index {first} on do not fit a log from {} to {}",
+                        "entries starting at index {first} do not fit a log that spans {} to {}",
                         self.base,
                         self.last()
                     )
@@ -162,7 +162,8 @@ impl<E: Clone> State<E> {
             let previous = self.last();
             assert!(
                 previous.term.0.max(1) <= term,
-                "the Raft writes an entry of t{term} after {previous}: terms begin at 1, and never go down in a log"
+                "the Raft wrote an entry of t{term} after {previous}: terms in a log start at 1 and \
+                 never decrease"
             );
             let (payload, members) = match content {
                 Content::Noop => (Payload::Noop, before),
@@ -218,10 +219,10 @@ fn change_between(before: &Configuration, after: &Configuration) -> Payload {
     if let Payload::ConfChange(change) = &payload
         && !change.apply_to(before).is_ok_and(|changed| changed.configuration == *after)
     {
-        let words = "changes several members in one entry, without joint consensus. The checks know no such \
-            change: let `propose_change` refuse it"
+        let words = "changes several members in one entry without joint consensus. The checks do not \
+            support such a change: reject it in `propose_change`"
             .to_owned();
-        threads::with_current(|thread| thread.note(Trouble::Unsupported(words)));
+        threads::with_current(|thread| thread.note(Fatal::Unsupported(words)));
     }
     payload
 }

@@ -343,8 +343,8 @@ table! {
         torn_sectors[16] = OneOf(vec![0, 1]);
         /// Whether a disk may reorder requests to the same file.
         reordered_requests[47] = OneOf(vec![0, 1]);
-        /// The fate of data whose sync has failed: 0 means that the next sync writes it, 1 that it
-        /// is marked as written, and 2 that it reverts to the old contents.
+        /// What happens to data after a failed sync: 0 means that the next sync writes it, 1 that
+        /// it is marked as written, and 2 that it reverts to the old contents.
         failed_syncs[55] = OneOf(vec![0, 1, 2]);
         /// Whether a power loss keeps or loses unsynced data in blocks of 4 KiB.
         large_blocks[56] = OneOf(vec![0, 1]);

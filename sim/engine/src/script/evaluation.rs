@@ -4,7 +4,10 @@ use super::{
     ClientName, Condition,
     scene::{Evaluation, Instead, Scene},
 };
-use crate::{checking::checks::ObservedServer, cluster::Status, environment::client::Status as Operation};
+use crate::{
+    checking::checks::ObservedServer, cluster::Status, environment::client::Status as Operation,
+    language::language,
+};
 
 impl Condition {
     /// Whether the condition holds; if not, what is the case instead.
@@ -65,7 +68,7 @@ impl Condition {
             Self::Joint(server) => format!("{} is in a joint configuration", id(server)?),
             Self::HoldsLogOf(server, other) => format!("{} holds the log of {}", id(server)?, id(other)?),
             Self::Waiting(ClientName(number)) => format!("c{number} is still waiting for an answer"),
-            _ => "the condition inside `not` is true".to_owned(),
+            _ => format!("`{}` is true", language().to_string(self).unwrap_or_else(|_| format!("{self:?}"))),
         })
     }
 }

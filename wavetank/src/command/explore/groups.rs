@@ -17,7 +17,7 @@ use crate::{
     },
     determinism,
     exam::{Directness, grouped},
-    minimize::{Effort, Limit, Minimal},
+    minimize::{Effort, Limit, ShrunkFailure},
     report::{self, Line},
 };
 use clap::Args;
@@ -76,7 +76,7 @@ pub(in crate::command) struct Group {
     seed: u64,
     /// The violation, in one line.
     message: String,
-    /// The number of steps in the minimal scenario.
+    /// The number of steps in the shrunk scenario.
     steps: usize,
     /// Whether the search for that scenario ended early.
     ended_early: bool,
@@ -92,7 +92,7 @@ pub(in crate::command) struct Group {
     details: String,
     /// The shrunk run, if there is one. JSON has only the failures with other signatures that its search has met.
     #[serde(rename = "other_failures", serialize_with = "other_violations")]
-    minimal: Option<Minimal>,
+    shrunk_failure: Option<ShrunkFailure>,
     /// If there is none, the whole run, for the group that is reported in full.
     #[serde(skip)]
     whole: Option<(RunOptions, Report)>,
@@ -108,8 +108,11 @@ pub(in crate::command) struct Group {
 }
 
 #[expect(clippy::ref_option, reason = "serde passes a reference")]
-fn other_violations<S: Serializer>(minimal: &Option<Minimal>, serializer: S) -> Result<S::Ok, S::Error> {
-    let others = minimal.iter().flat_map(|minimal| &minimal.others);
+fn other_violations<S: Serializer>(
+    shrunk_failure: &Option<ShrunkFailure>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let others = shrunk_failure.iter().flat_map(|shrunk_failure| &shrunk_failure.others);
     serializer.collect_seq(others.map(|other| &other.violation))
 }
 
@@ -160,8 +163,8 @@ pub(in crate::command) fn groups(
                 break;
             }
             let group = group(implementation, folder, outcome, effort, &limit, &end)?;
-            let is_last = group.minimal.is_some() || limit.cutoff.is_due();
-            if group.minimal.is_some() || best.is_none() {
+            let is_last = group.shrunk_failure.is_some() || limit.cutoff.is_due();
+            if group.shrunk_failure.is_some() || best.is_none() {
                 best = Some(group);
             }
             if is_last {
@@ -207,14 +210,16 @@ impl Group {
 
     /// The first sentence on what went wrong.
     fn finding(&self) -> &str {
-        let message =
-            self.minimal.as_ref().map_or(&self.details, |minimal| &minimal.account.violation.message);
+        let message = self
+            .shrunk_failure
+            .as_ref()
+            .map_or(&self.details, |shrunk_failure| &shrunk_failure.account.violation.message);
         message.lines().next().unwrap_or_default()
     }
 
     /// Repeats the run with its trace, if the report of this group has no shrunk run to show.
     fn add_whole_run(&mut self, implementation: &str, cutoff: &Cutoff) -> Result<(), Mistake> {
-        if self.minimal.is_some() {
+        if self.shrunk_failure.is_some() {
             return Ok(());
         }
         let target = Target::find(&self.seed.to_string(), Some(implementation))?;
@@ -226,13 +231,19 @@ impl Group {
 
     /// What comes before the report, if that still has many steps.
     pub(super) fn notice_if_long(&self) -> Vec<String> {
-        self.minimal.iter().flat_map(|minimal| minimal.found.notice_if_long(&self.longer_command)).collect()
+        self.shrunk_failure
+            .iter()
+            .flat_map(|shrunk_failure| shrunk_failure.found.notice_if_long(&self.longer_command))
+            .collect()
     }
 
     /// The other failures that shrinking has met, unless one of the `listed` groups has their signature.
     pub(super) fn failures_met(&self, listed: &[Self]) -> Vec<String> {
         let is_new = |met: &Signature| listed.iter().all(|group| group.signature.as_ref() != Some(met));
-        self.minimal.iter().flat_map(|minimal| minimal.other_failures_among(is_new)).collect()
+        self.shrunk_failure
+            .iter()
+            .flat_map(|shrunk_failure| shrunk_failure.other_failures_among(is_new))
+            .collect()
     }
 
     /// What to run after the report, and why.
@@ -242,13 +253,13 @@ impl Group {
 
     /// Returns the report of this group.
     pub(super) fn report(&self) -> Vec<Line> {
-        match (&self.minimal, &self.whole) {
-            (Some(minimal), _) => {
+        match (&self.shrunk_failure, &self.whole) {
+            (Some(shrunk_failure), _) => {
                 let saved = self
                     .original
                     .iter()
                     .map(|file| Line::plain(format!("the original run is saved as {file}")));
-                minimal.report().into_iter().chain(saved).collect()
+                shrunk_failure.report().into_iter().chain(saved).collect()
             }
             (None, Some((options, whole))) => report::whole(options, whole),
             (None, None) => report::message_lines(&self.details, report::MAX_SENTENCE),
@@ -277,11 +288,11 @@ fn group(
     let flag = implementations::flag(implementation);
     let steps = whole.recording.len();
     let mut group = Group { steps, ..Group::unshrunk(implementation, check, outcome) };
-    let Some(minimal) = shrink::with_progress(&target, &whole, limit, Shown::Progress) else {
+    let Some(shrunk_failure) = shrink::with_progress(&target, &whole, limit, Shown::Progress) else {
         group.ended_early = !effort.is_none() && limit.cutoff.is_due();
         return Ok(group);
     };
-    let Minimal { found, account, .. } = &minimal;
+    let ShrunkFailure { found, account, .. } = &shrunk_failure;
     group.steps = found.steps();
     group.ended_early = found.ended_early;
     group.message = account.violation.message.lines().next().unwrap_or_default().to_owned();
@@ -290,7 +301,7 @@ fn group(
         if found.is_long() && folder == Path::new(FOLDER) { Path::new(FOLDER_FOR_LONG) } else { folder };
     let path = shrink::usual_path(folder, check, &target);
     let written = shrink::write(&path, found)
-        .and_then(|file| Ok((file, shrink::save_original(&path, &minimal, &target, &whole)?)));
+        .and_then(|file| Ok((file, shrink::save_original(&path, &shrunk_failure, &target, &whole)?)));
     match written {
         Ok((path, original)) => {
             group.original = original;
@@ -305,7 +316,7 @@ fn group(
     if !found.is_long() && found.ended_early && MANY_STEPS < group.steps {
         group.command = format!("to shrink further: {}", group.longer_command);
     }
-    group.minimal = Some(minimal);
+    group.shrunk_failure = Some(shrunk_failure);
     Ok(group)
 }
 

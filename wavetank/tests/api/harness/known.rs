@@ -10,13 +10,9 @@ fn file() -> PathBuf {
     PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("known-in-a-test.ron")
 }
 
-/// Every run ends early, so most checks and faults stay idle.
+/// Every run ends early, so most checks and faults stay idle. That must not fail the test.
 fn gated(harness: Harness) -> Result<u64, Failure> {
-    match harness.known_failures(file()).try_run() {
-        Ok(summary) => Ok(summary.known),
-        Err(Failure::Idle { runs, .. }) => Ok(runs),
-        Err(failure) => Err(failure),
-    }
+    harness.known_failures(file()).try_run().map(|summary| summary.known)
 }
 
 /// The test runs itself again to accept the failure, since that takes an environment variable.

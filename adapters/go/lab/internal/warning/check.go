@@ -12,7 +12,7 @@ import (
 // lowerCaseByType caches the warnings about each type. Only one goroutine runs at a time.
 var lowerCaseByType = map[reflect.Type][]string{}
 
-// CheckFields warns about the fields that gob does not send.
+// CheckFields warns about fields that gob does not send.
 func CheckFields(t reflect.Type) {
 	warnings, ok := lowerCaseByType[t]
 	if !ok {
@@ -47,8 +47,8 @@ func lowerCaseWarnings(t reflect.Type, seen map[reflect.Type]bool) (warnings []s
 	return warnings
 }
 
-// CheckTarget warns about decoding into a variable that is not zero. Gob does not send a field that
-// is zero, so the old value would stay.
+// CheckTarget warns about decoding into a non-zero variable. Gob omits zero-valued fields, so the
+// variable would keep its old value.
 func CheckTarget(pointer reflect.Value) {
 	// The course looks at a pointer, a struct, and its fields.
 	const depth = 3

@@ -1,7 +1,7 @@
-// Package warning has the checks of the course's labgob, and keeps their warnings for package lab.
+// Package warning implements the checks in the course's labgob and collects warnings for package lab.
 //
-// The course prints each warning once per process. Here a process runs many servers of many runs,
-// so package lab decides which of them prints it.
+// The course prints each warning once per process. Here, one process hosts many servers from many
+// runs, so package lab decides which server prints it.
 package warning
 
 import "slices"
@@ -14,7 +14,7 @@ func add(text string) {
 	}
 }
 
-// Take returns the warnings that have come up since the last call.
+// Take returns the warnings raised since the previous call.
 func Take() []string {
 	taken := pending
 	pending = nil

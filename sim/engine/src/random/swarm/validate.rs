@@ -85,7 +85,8 @@ impl RunOptions {
         let clients = cluster.clients.len() as u64;
         let keys = cluster.clients.iter().map(|client| client.keys).min().unwrap_or(1);
         expect("tank.clients", clients <= keys.saturating_mul(MAX_CLIENTS_PER_KEY), || {
-            format!("has {clients} clients for {keys} keys; expected at most {MAX_CLIENTS_PER_KEY} per key")
+            let keys = if keys == 1 { "1 key".to_owned() } else { format!("{keys} keys") };
+            format!("has {clients} clients sharing {keys}; expected at most {MAX_CLIENTS_PER_KEY} per key")
         })?;
         within("faults.events", faults.events, 1, MAX_EVENTS)?;
         let mut counts = faults.counts().into_iter();
@@ -359,7 +360,7 @@ mod tests {
             (|run| run.tank.clients = vec![ClientOptions::default(); 101], "`tank.clients` is 101"),
             (
                 |run| run.tank.clients = vec![ClientOptions { keys: 2, ..ClientOptions::default() }; 21],
-                "`tank.clients` has 21 clients for 2 keys; expected at most 10 per key",
+                "`tank.clients` has 21 clients sharing 2 keys; expected at most 10 per key",
             ),
             (|run| run.tank.clients[1].keys = 0, "`tank.clients.keys` is 0"),
             (
@@ -412,7 +413,7 @@ mod tests {
             (FaultModel { clients: Amount::exactly(101), ..usual() }, "`tank.clients` is 101"),
             (
                 FaultModel { clients: Amount::exactly(11), ..usual() },
-                "`tank.clients` has 11 clients for 1 keys",
+                "`tank.clients` has 11 clients sharing 1 key;",
             ),
             (FaultModel { voters: Amount::OneOf(vec![3, 0]), ..usual() }, "`tank.voters` is 0"),
             (FaultModel { spares: Amount::exactly(94), ..usual() }, "`tank.spares` is 94; expected 0 to 91"),

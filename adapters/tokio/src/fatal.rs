@@ -1,4 +1,5 @@
-//! Why a server cannot go on: its code has panicked, or uses something that is not simulated.
+//! The reasons why a server cannot continue: its code panicked, or it used something that is not
+//! simulated.
 
 use std::{
     cell::Cell,
@@ -11,14 +12,14 @@ use crate::{caller::caller, warning};
 
 /// What ends a run.
 #[derive(Debug)]
-pub(crate) enum Trouble {
+pub(crate) enum Fatal {
     /// A bug of the Raft. Its report follows "n1 runs".
     Crash(ProgramCrash),
     /// A limit of wavetank, in words that follow "n1".
     Unsupported(String),
 }
 
-impl Trouble {
+impl Fatal {
     /// Refuses what the running function does, and says what to do instead.
     pub(crate) fn unsupported(deed: &str, advice: &str) -> Self {
         Self::Unsupported(format!("{deed} in {}. {advice}", caller()))
@@ -48,7 +49,7 @@ thread_local! {
     /// `None` outside `Application::open`.
     static OPENING: Cell<Option<Starts>> = const { Cell::new(None) };
     /// What was refused there.
-    static REFUSED: Cell<Option<Trouble>> = const { Cell::new(None) };
+    static REFUSED: Cell<Option<Fatal>> = const { Cell::new(None) };
 }
 
 /// Calls `Application::open` on the simulator's thread. It may start threads once, for example for the
@@ -86,8 +87,8 @@ pub(crate) fn refuses_thread() -> bool {
     let is_refused = OPENING.get() == Some(Starts::Refused);
     if is_refused {
         let advice =
-            "`Application::open` also reads copies of the disk. Start threads in `Application::start`";
-        REFUSED.set(Some(Trouble::unsupported("starts a thread", advice)));
+            "`Application::open` is also used to read disk copies. Start threads in `Application::start`";
+        REFUSED.set(Some(Fatal::unsupported("starts a thread", advice)));
     } else if is_opening() {
         OPENING.set(Some(Starts::Happened));
     }
