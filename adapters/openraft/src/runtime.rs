@@ -303,6 +303,9 @@ const SHORTEST_SLEEP: Duration = Duration::from_micros(1);
 /// pass.
 const FURTHEST_AHEAD: Duration = Duration::from_micros(100);
 
+/// The least time by which a sleep ends late. After a real one, `now > deadline` holds.
+const LATENESS: Duration = Duration::from_nanos(1);
+
 /// Waits until a given time.
 #[derive(Debug)]
 pub struct Sleep {
@@ -317,6 +320,7 @@ impl Future for Sleep {
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
         with_current(|runtime| {
             if self.until <= runtime.now {
+                runtime.now = runtime.now.max(self.until + LATENESS);
                 return Poll::Ready(());
             }
             if self.until <= runtime.now + SHORTEST_SLEEP && runtime.now <= runtime.since + FURTHEST_AHEAD {
@@ -457,6 +461,18 @@ impl AsyncRuntime for Runtime {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_sleep_ends_just_after_its_deadline() {
+        for duration in [Duration::ZERO, SHORTEST_SLEEP, Duration::from_millis(300)] {
+            let lateness = Runtime::seeded(0).block_on(async {
+                let deadline = <Instant as openraft_rt::Instant>::now() + duration;
+                Runtime::sleep_until(deadline).await;
+                <Instant as openraft_rt::Instant>::now() - deadline
+            });
+            assert_eq!(lateness, Duration::from_nanos(1), "after {duration:?}");
+        }
+    }
 
     /// openraft's own tests for runtimes, within a task of tokio.
     #[test]
