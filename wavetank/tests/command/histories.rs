@@ -22,6 +22,7 @@ fn histories_are_judged() {
         told[0],
         serde_json::json!({
             "file": sound, "verdict": "linearizable", "first_violating_event": null,
+            "completed_operations": 2, "nothing_checked": false,
             "lines": 4, "events": 4, "left_out": []
         })
     );

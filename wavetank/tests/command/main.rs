@@ -521,8 +521,7 @@ fn scenarios_pass_fail_or_are_mistaken() {
     assert_eq!(told[0]["file"], *mistaken);
     assert_eq!((&told[0]["mistake"]["line"], &told[0]["mistake"]["text"]), (&1.into(), &"champagne".into()));
     assert_keys(&told[1], &["file", "name", "hash", "events", "violation"]);
-    let summary =
-        serde_json::json!({"scenarios": 3, "passed": 1, "failed": 1, "inconclusive": 0, "mistaken": 1});
+    let summary = serde_json::json!({"scenarios": 3, "passed": 1, "failed": 1, "inconclusive": 0, "mistaken": 1, "known": 0});
     assert_eq!(told[3], summary);
     let traced = wavetank(&["run", &passes, "--trace"]).exited(0);
     traced.says("# campaign(n1)").says("RequestVote");

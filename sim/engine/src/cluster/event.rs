@@ -383,7 +383,7 @@ impl fmt::Display for What {
                 clock.map_or(Ok(()), |clock| write!(f, "{OWN_CLOCK}{clock})"))
             }
             Self::Members { server, members } => {
-                write!(f, "{server} has the members {members} according to its log")
+                write!(f, "{server} members according to its log: {members}")
             }
             Self::Reached { server, branch } => write!(f, "{server} {}", branch.replace('_', " ")),
             Self::Logged { server, line } => write!(f, "{server} {line}"),

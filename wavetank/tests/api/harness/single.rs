@@ -95,7 +95,10 @@ fn a_script_has_the_checks_and_the_settings_of_its_test() {
     assert!(core().check(|| OneTerm).try_play(&broken.path).is_err(), "its file fails as well");
 
     let recovery = "campaign(n1), settle, recover";
-    assert_says(&core().play(recovery).trace(), &["RequestPreVote", "TimeoutNow", "has the members"]);
+    assert_says(
+        &core().play(recovery).trace(),
+        &["RequestPreVote", "TimeoutNow", "members according to its log"],
+    );
     let model = FaultModel {
         pre_vote: Amount::OFF,
         transfers: Amount::NONE,
@@ -103,7 +106,7 @@ fn a_script_has_the_checks_and_the_settings_of_its_test() {
         ..FaultModel::default()
     };
     let trace = core().faults(model).play(recovery).trace();
-    for excluded in ["RequestPreVote", "TimeoutNow", "has the members"] {
+    for excluded in ["RequestPreVote", "TimeoutNow", "members according to its log"] {
         assert!(!trace.contains(excluded), "{excluded}");
     }
 }
