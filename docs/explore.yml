@@ -12,9 +12,10 @@ env:
   COMMAND: cargo run --release --example cluster --
   # A jq program that prints an annotation for each new failure in the output of --json.
   ANNOTATE: >-
-    (select(.question and .violation and (.known | not)) | "\(.question): \(.violation.message)"),
-    (select(.check) | "\(.check), seed \(.seed): \(.message)")
-    | "::error title=wavetank::" + (gsub("%"; "%25") | gsub("\r"; "%0D") | gsub("\n"; "%0A"))
+    (select(.question and .violation and (.known | not)) | "::error::\(.question): \(.violation.message)"),
+    (select(.check) | "::error::\(.check), seed \(.seed): \(.message)"),
+    (.known_remarks[]? | "::notice::\(.)")
+    | gsub("%"; "%25") | gsub("\r"; "%0D") | gsub("\n"; "%0A")
 defaults:
   # With this setting, a pipeline fails if its first command does.
   run: { shell: bash }

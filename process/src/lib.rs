@@ -60,7 +60,7 @@ pub use message_kind::MessageKind;
 pub use observation::{Description, Observation, Promise, Role};
 pub use options::{RaftOptions, Setup, SnapshotOptions, Tuning};
 #[doc(hidden)] // Internal.
-pub use process::ProgramCrash;
+pub use process::CrashInfo;
 pub use process::{
     Choose, ClientId, Context, Control, Input, Label, LocalTime, Outcome, Output, Process, ProgramMistake,
     RequestId, Unsupported, handle,

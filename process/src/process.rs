@@ -308,15 +308,19 @@ pub fn handle(
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProgramMistake(pub String);
 
-/// The panic payload for a crash at a known source location, in a subprocess or on another thread.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ProgramCrash {
+/// The panic payload for a crash in a subprocess or on another thread, or for a subprocess that hangs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CrashInfo {
     /// A description of the crash.
     pub report: String,
-    /// The file name and line number of the crash.
-    pub place: String,
-    /// The line that names the error.
+    /// The file name and line number of the crash, if they are known.
+    pub place: Option<String>,
+    /// The function that crashed, if it is known and `place` does not name it.
+    pub function: Option<String>,
+    /// The implementation's own line that names the error, or else its exit status.
     pub error: String,
+    /// Whether the subprocess was killed because it did not answer.
+    pub has_hung: bool,
 }
 
 /// The panic payload for a feature that wavetank cannot simulate. The message states which feature

@@ -8,7 +8,10 @@
 //! same way.
 
 use serde::{Deserialize, Serialize};
-use wavetank_engine::checking::{checks::Violation, names};
+use wavetank_engine::checking::{
+    checks::{Panicked, Violation},
+    names,
+};
 
 /// Only the first words of a message count. Later ones are often a dump of the state.
 const MESSAGE_WORDS: usize = 12;
@@ -63,15 +66,16 @@ impl StableSignature {
         let own_words = match (&about.panic, &about.clause) {
             (Some(panic), _) => Some(&*panic.error),
             (None, Some(invariant)) if about.is_self_reported => Some(&**invariant),
-            // A program may exit without a stack, or fail without naming its invariant.
+            (None, _) if about.reason.is_some() => about.reason.as_deref(),
+            // A program may break the protocol, or fail without naming its invariant.
             (None, _) if about.is_self_reported || check == names::PANIC => message.lines().next(),
-            (None, _) => about.reason.as_deref(),
+            (None, _) => None,
         };
         Self {
             check: check.clone(),
             rule: about.rule.clone(),
             kind: about.kind.as_deref().map(str::to_owned),
-            at: about.panic.as_ref().map(|panic| file_and_function(&panic.place)),
+            at: about.panic.as_ref().map(|panic| file_and_function(panic)),
             message: own_words.map(constant_words).filter(|words| !words.is_empty()),
         }
     }
@@ -99,13 +103,20 @@ fn constant_words(message: &str) -> String {
 }
 
 /// Reduces a stack frame to the names in it. Folders differ between machines, and lines between edits.
-fn file_and_function(frame: &str) -> String {
+fn file_and_function(Panicked { place, function, .. }: &Panicked) -> String {
+    // Rust names no function, and many of its files have the same name. So the path within the crate counts.
+    if let Some((path, _)) = place.split_once(".rs:")
+        && let Some((_, module)) = path.rsplit_once("src/")
+    {
+        return format!("{module}.rs");
+    }
     // Python quotes the path, and node puts it in brackets. Either may contain spaces.
-    let parts = frame.split(['(', ')', '"']).filter_map(|part| part.rsplit('/').next());
+    let parts = place.split(['(', ')', '"']).filter_map(|part| part.rsplit('/').next());
     let words = parts.flat_map(|part| part.split([' ', ',', ':']));
     let is_name = |word: &&str| word.starts_with(|first: char| first.is_alphabetic() || first == '_');
     let is_filler = |word: &&str| ["File", "line", "in"].contains(word);
-    words.filter(is_name).filter(|word| !is_filler(word)).collect::<Vec<_>>().join(" ")
+    let names = words.filter(is_name).filter(|word| !is_filler(word));
+    names.chain(function.as_deref()).collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]
@@ -147,7 +158,7 @@ mod tests {
     #[test]
     fn across_builds_a_crash_is_named_by_its_file_function_and_message() {
         for (frame, expected) in [
-            ("src/raft/log.rs:3:5", "log.rs"),
+            ("/my/raft-0.7.0/src/log/mod.rs:3:5", "log/mod.rs"),
             ("/my code/raft@v1.7/raft.go:1412 +0x1d", "raft.go"),
             ("Server.step (/my code/raft.js:12:3)", "Server.step raft.js"),
             ("File \"/my code/raft.py\", line 12, in on_vote", "raft.py on_vote"),
@@ -155,6 +166,9 @@ mod tests {
         ] {
             assert_eq!(StableSignature::of(&crash("", frame)).at.as_deref(), Some(expected));
         }
+        let mut in_go = crash("", "/my/raft.go:120 +0x1d");
+        in_go.about.panic.as_mut().unwrap().function = Some("countVote".to_owned());
+        assert_eq!(StableSignature::of(&in_go).at.as_deref(), Some("raft.go countVote"));
         let of = |error, place| StableSignature::of(&crash(error, place));
         assert_eq!(of("index 4 is not in [1 2]", "a.rs:3:5"), of("index 17 is not in []", "a.rs:9:5"));
         assert_ne!(of("no key", "a.rs:3:5"), of("no value", "a.rs:3:5"));

@@ -69,7 +69,7 @@ pub(crate) struct Gate {
 #[derive(Debug, Default)]
 struct Seen {
     failures: BTreeMap<StableSignature, Occurrences>,
-    /// The questions that ran without a violation.
+    /// The questions that passed.
     clean_questions: BTreeSet<String>,
     clean_scenarios: BTreeSet<String>,
     /// Whether all questions of the exam have run.
@@ -141,7 +141,7 @@ impl Gate {
         true
     }
 
-    /// Records that a question or a scenario has run without a violation.
+    /// Records that a question or a scenario has passed.
     pub(crate) fn note_clean(&self, source: Source<'_>) {
         match source {
             Source::Question(name) => _ = self.seen().clean_questions.insert(name.to_owned()),
@@ -205,7 +205,8 @@ impl Gate {
         } else if standings.iter().any(|standing| standing.is_fixed) {
             remarks
                 .push(format!("{path} has entries that are no longer needed: accept again to remove them"));
-        } else if file.has_other_questions() && !seen.clean_questions.is_empty() {
+        }
+        if !self.accepts && file.has_other_questions() && !seen.clean_questions.is_empty() {
             remarks.push(format!(
                 "{path} was accepted for other questions than those of this version, so its entries match any \
                  question: accept again to update it"
@@ -244,7 +245,7 @@ impl Seen {
 #[derive(Debug, Default)]
 pub(crate) struct Conclusion {
     pub(crate) standings: Vec<Standing>,
-    remarks: Vec<String>,
+    pub(crate) remarks: Vec<String>,
 }
 
 impl Conclusion {

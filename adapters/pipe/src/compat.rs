@@ -1,9 +1,18 @@
-//! Functions kept for compatibility with earlier releases. Each returns one field of a program's
+//! Items kept for compatibility with earlier releases. Each function returns one field of a program's
 //! declaration.
 
 use std::collections::BTreeSet;
 
 use crate::trial::declared_by;
+
+/// A panic payload for a crash at a known source location. The simulator still recognises it.
+#[derive(Debug)]
+pub struct ProgramCrash {
+    /// A description of the crash.
+    pub report: String,
+    /// The file name and line number of the crash.
+    pub place: String,
+}
 
 /// Returns the names of the coverage points that the given program declares.
 pub fn moments(program: &str) -> &'static [&'static str] {

@@ -32,6 +32,8 @@ mod piped;
 
 mod compat;
 
+#[doc(hidden)]
+pub use compat::ProgramCrash;
 pub use compat::{enforces, members_change, moments, untold_settings};
 pub use piped::Piped;
 // For the simulator and its command.
@@ -40,7 +42,5 @@ pub use program::{
     command_line, end_programs, hangs, is_any_running, plain_words, start_as, stop_waiting_when,
 };
 pub use trial::cannot_start;
-#[doc(hidden)] // Internal.
-pub use wavetank_process::ProgramCrash;
 #[doc(hidden)] // Internal.
 pub use {answer::FailedCheck, wrong::CommittedRemoved};

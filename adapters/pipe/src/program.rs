@@ -21,7 +21,7 @@ use std::{
 
 use litemap::LiteMap;
 use raft_core::NodeId;
-use wavetank_process::{ProgramCrash, ProgramMistake, logging};
+use wavetank_process::{CrashInfo, ProgramMistake, logging};
 
 use crate::{
     answer::ProgramAnswer,
@@ -96,8 +96,8 @@ pub(crate) struct Program {
     is_for_runs: bool,
     has_ever_answered: bool,
     was_silent: bool,
-    /// Where in its source the program has crashed, if it has said so.
-    crash: Option<ProgramCrash>,
+    /// How the program has crashed or hung, if it has.
+    crash: Option<CrashInfo>,
     /// Whether the program has failed. The next run then starts another process.
     is_lost: bool,
 }
@@ -247,7 +247,7 @@ impl Program {
     /// Ends the run, because the program has given no answer.
     pub(crate) fn fail(&mut self, report: String) -> ! {
         match self.crash.take() {
-            Some(crash) => panic_any(ProgramCrash { report, ..crash }),
+            Some(crash) => panic_any(CrashInfo { report, ..crash }),
             None => panic_any(ProgramMistake(report)),
         }
     }
@@ -319,13 +319,15 @@ impl Program {
     }
 
     fn report_exit(&mut self) -> String {
-        let mut what = format!("the program exited without answering{}", self.last_status());
-        if let Some(LastWords { error, place, callers }) = self.pipes.errors.crash() {
+        let status = self.last_status();
+        let mut what = format!("the program exited without answering{status}");
+        let crash = self.crash.insert(CrashInfo { error: status, ..CrashInfo::default() });
+        if let Some(LastWords { error, place, function, callers }) = self.pipes.errors.crash() {
             what += &format!(": {error}");
+            *crash = CrashInfo { place: place.clone(), function, error, ..CrashInfo::default() };
             if let Some(place) = place {
                 what += &format!("\n  crashed at: {place}");
                 what.extend(callers.iter().map(|caller| format!("\n  called from: {caller}")));
-                self.crash = Some(ProgramCrash { report: String::new(), place, error });
                 // That is a bug of the Raft. The report shows its input in words, and the trace its whole stack.
                 return format!("{}: {what}", self.name);
             }
@@ -335,6 +337,7 @@ impl Program {
 
     fn report_silence(&mut self) -> String {
         self.was_silent = true;
+        self.crash = Some(CrashInfo { has_hung: true, ..CrashInfo::default() });
         HANGS.set(HANGS.get() + 1);
         let seconds = *ANSWER_SECONDS;
         let unit = if seconds == 1 { "second" } else { "seconds" };

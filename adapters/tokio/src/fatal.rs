@@ -6,7 +6,7 @@ use std::{
     panic::{self, AssertUnwindSafe},
 };
 
-use wavetank_process::{ProgramCrash, Unsupported};
+use wavetank_process::{CrashInfo, Unsupported};
 
 use crate::{caller::caller, warning};
 
@@ -14,7 +14,7 @@ use crate::{caller::caller, warning};
 #[derive(Debug)]
 pub(crate) enum Fatal {
     /// A bug of the Raft. Its report follows "n1 runs".
-    Crash(ProgramCrash),
+    Crash(CrashInfo),
     /// A limit of wavetank, in words that follow "n1".
     Unsupported(String),
 }

@@ -12,7 +12,7 @@ use std::{
     thread,
 };
 
-use wavetank_process::ProgramCrash;
+use wavetank_process::CrashInfo;
 
 use crate::{fatal::Fatal, system, threads};
 
@@ -43,17 +43,18 @@ pub(crate) fn watch(after_panic: fn()) {
 fn note(payload: &dyn Any, place: &str) {
     let text = payload.downcast_ref::<&str>().copied();
     let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str)).unwrap_or("no message");
-    let trouble = match NO_WORKERS.contains(&text) {
+    let fatal = match NO_WORKERS.contains(&text) {
         true => Fatal::Unsupported(format!(
             "calls `block_in_place` at {place}. To allow this, set `Application::BLOCKS_IN_PLACE`"
         )),
-        false => Fatal::Crash(ProgramCrash {
+        false => Fatal::Crash(CrashInfo {
             report: format!("a task that panicked at {place}: {text}"),
-            place: place.to_owned(),
+            place: Some(place.to_owned()),
             error: text.lines().next().unwrap_or_default().to_owned(),
+            ..CrashInfo::default()
         }),
     };
-    threads::with_current(|thread| thread.note(trouble));
+    threads::with_current(|thread| thread.note(fatal));
     AFTER_PANIC.get()();
 }
 

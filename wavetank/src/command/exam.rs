@@ -35,6 +35,7 @@ use crate::{
     },
     files::generated,
     hangs::Hangs,
+    known::Conclusion,
     warning::{Warning, blind_spot::BlindSpots},
 };
 
@@ -154,36 +155,37 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     });
 
     // As JSON, the summary of the random runs is also that of the exam.
-    if !(*json && has_runs) {
-        let known = &gate.finish().map_err(Mistake::Known)?;
-        let (blind_spots, runs) = (&questions.blind_spots, runs.as_ref());
-        let (table, under_test, warnings) = (&table, &under_test, &warnings);
-        let ending = Ending { table, under_test, warnings, blind_spots, runs, known, scenario_file: None };
-        if !json {
-            // The explanation plays its question again, with other settings.
-            unwritten.extend(interrupt.cutoff(None).enter(|| print_ending(ending, output)).err());
-        } else if only.is_empty() {
-            // Programs that ask a single question read its line as the last one.
-            let summary = Object::default().with("implementation", programs[0].name());
-            output.json(&questions.add_to(summary.with_list("known_failures", &known.standings), of_runs));
-        }
+    let has_summary = *json && has_runs;
+    let known = &if has_summary { Conclusion::default() } else { gate.finish().map_err(Mistake::Known)? };
+    let (blind_spots, runs) = (&questions.blind_spots, runs.as_ref());
+    let (table, under_test, warnings) = (&table, &under_test, &warnings);
+    let mut ending = Ending { table, under_test, warnings, blind_spots, runs, known, scenario_file: None };
+    // Programs that ask a single question read its line as the last one, and expect nothing else.
+    if !json || only.is_empty() {
+        // Saving and explaining both play the question again.
+        interrupt.cutoff(None).enter(|| {
+            unwritten.extend(save_cause(&mut ending).err());
+            if !json {
+                output.report(&ending.lines());
+            } else if !has_summary {
+                let summary = Object::default().with("implementation", programs[0].name());
+                output.json(&questions.add_to(summary.with_known(known), of_runs));
+            }
+        });
     }
     Ok(output.written(exit.max(of_runs), unwritten.into_iter().map(Err)))
 }
 
-/// Saves the explained question as a scenario, and prints the end of the report.
+/// Saves the question that the report explains as a scenario.
 ///
 /// # Errors
-/// Returns an error if the scenario cannot be written. The report is printed anyway.
-fn print_ending(mut ending: Ending<'_>, output: &mut Output) -> Result<(), Mistake> {
-    let saved = ending.cause_as_scenario().map(|(name, scenario)| {
-        let path = generated::free_path(&Path::new(files::FOLDER).join(format!("{name}.ron")));
-        files::write_text(&path, &generated::stamped(scenario.source())).map(|()| path.display().to_string())
-    });
-    let saved = saved.transpose();
-    ending.scenario_file = saved.as_ref().ok().cloned().flatten();
-    output.report(&ending.lines());
-    saved.map(drop)
+/// Returns an error if the scenario cannot be written.
+fn save_cause(ending: &mut Ending<'_>) -> Result<(), Mistake> {
+    let Some((name, scenario)) = ending.cause_as_scenario() else { return Ok(()) };
+    let path = generated::free_path(&Path::new(files::FOLDER).join(format!("{name}.ron")));
+    files::write_text(&path, &generated::stamped(scenario.source()))?;
+    ending.scenario_file = Some(path.display().to_string());
+    Ok(())
 }
 
 /// Prints what is known before the random runs begin.

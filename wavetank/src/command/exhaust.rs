@@ -58,7 +58,7 @@ use crate::{
     exit_codes!()
 ))]
 pub(super) struct Arguments {
-    /// Scope files, or folders that contain them. A scope is a scenario with a section such as
+    /// Files that define a scope, or folders of such files. A scope is a scenario with a section such as
     /// `may: (campaign: 2)`
     #[arg(value_name = "FILE", required = true)]
     paths: Vec<PathBuf>,

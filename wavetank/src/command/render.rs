@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::warning::Warning;
+use crate::{known::Conclusion, warning::Warning};
 use clap::builder::styling::Style;
 use indicatif::HumanCount;
 use serde::{Serialize, Serializer};
@@ -50,6 +50,11 @@ impl Object {
     /// Adds a list, unless it is empty.
     pub(super) fn with_list(self, name: &'static str, values: &[impl Serialize]) -> Self {
         self.with_any(name, Some(values).filter(|values| !values.is_empty()))
+    }
+
+    /// Adds the summary of the known failures, if there is a file of them.
+    pub(super) fn with_known(self, known: &Conclusion) -> Self {
+        self.with_list("known_failures", &known.standings).with_list("known_remarks", &known.remarks)
     }
 
     /// Adds the fields of a verdict.

@@ -17,7 +17,6 @@ use crate::{
     warning::Warning,
 };
 use clap::Args;
-use serde::Serialize;
 use wavetank_sim::{
     cluster::Keep,
     random::run::{Report, Verdict},
@@ -75,7 +74,7 @@ pub(super) struct Arguments {
 }
 
 /// The number of scenarios for each verdict.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Default)]
 struct Counts {
     scenarios: u64,
     passed: u64,
@@ -119,7 +118,7 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
     let played_by = played_by.into_iter().collect::<Vec<_>>().join(", ");
     let known = gate.finish().map_err(Mistake::Known)?;
     if arguments.json {
-        output.json(&counts);
+        output.json(&counts.to_json().with_known(&known));
     } else {
         output.report(&known.lines());
         render::warnings(output, &warnings.into_values().collect::<Vec<_>>());
@@ -160,6 +159,16 @@ fn draw<'p>(path: &Path, all: &'p [PlayedFile], implementation: &str) -> Result<
 }
 
 impl Counts {
+    fn to_json(&self) -> Object {
+        Object::default()
+            .with("scenarios", self.scenarios)
+            .with("passed", self.passed)
+            .with("failed", self.failed)
+            .with("known", self.known)
+            .with("inconclusive", self.inconclusive)
+            .with("mistaken", self.mistaken)
+    }
+
     /// Counts a scenario, and returns its outcome.
     fn add(&mut self, played: &PlayedFile) -> Exit {
         self.scenarios += 1;

@@ -308,7 +308,6 @@ const QUESTIONS: &[QuestionFile] = questions! {
 };
 
 /// The names of all questions.
-#[cfg(any(test, feature = "cli"))]
 pub(crate) fn names() -> Vec<&'static str> {
     QUESTIONS.iter().map(|file| file.name).collect()
 }

@@ -30,7 +30,6 @@ use crate::{
 
 /// The result of a question.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(clippy::large_enum_variant, reason = "a question has only one")]
 pub(super) enum Grade {
     Passed,
     Failed(Violation),
@@ -121,12 +120,12 @@ impl Answer {
     /// the broken rule.
     pub(crate) fn ends_exam(&self) -> bool {
         let is_fatal = match &self.grade {
-            Grade::Failed(violation) | Grade::Known(violation) => {
+            Grade::Failed(violation) => {
                 [names::EXPECTATION, names::PANIC].contains(&&*violation.check)
                     || violation.about.is_self_reported
             }
             Grade::Open(open, _) => *open == Open::Endless,
-            Grade::Passed => false,
+            Grade::Passed | Grade::Known(_) => false,
         };
         is_fatal && self.question.is_basic()
     }
@@ -138,12 +137,15 @@ impl Answer {
     /// Reports the result to the gate, and marks a failure that the gate knows.
     fn pass_through(&mut self, gate: &Gate) {
         let source = Source::Question(self.question.name());
+        // A gate that accepted these could not test anything else.
+        let is_acceptable = !self.is_unrepeatable && !self.ends_exam();
         match &self.grade {
-            Grade::Failed(violation) if !self.is_unrepeatable && gate.admits(violation, source) => {
+            Grade::Failed(violation) if is_acceptable && gate.admits(violation, source) => {
                 self.grade = Grade::Known(violation.clone());
             }
-            Grade::Passed | Grade::Open(Open::NotReached | Open::NotSupported, _) => gate.note_clean(source),
-            Grade::Failed(_) | Grade::Known(_) | Grade::Open(Open::Endless | Open::NotAsked, _) => (),
+            Grade::Passed => gate.note_clean(source),
+            // A question that was not reached does not show that its bug is gone.
+            Grade::Failed(_) | Grade::Known(_) | Grade::Open(..) => (),
         }
     }
 

@@ -101,8 +101,8 @@ impl Harness {
         if coverage.is_enough() {
             return Ok(());
         }
-        // A known failure ends its run, perhaps before anything else can happen.
-        if 0 < summary.known {
+        // If known failures end most runs, there is little room for anything else to happen.
+        if summary.runs() < 2 * summary.known {
             let idle = [coverage.idle_checks, coverage.idle_faults].concat().join(", ");
             announce(&format!(
                 "not tested in {}, where known failures ended runs early: {idle}",

@@ -1,8 +1,8 @@
 //! Updates a file of known failures with the results of one command or test.
 //!
 //! Only what has run is changed: `explore` never removes a question, and `exam --only` touches only
-//! the questions that it asks. No text that a person wrote is lost. The reason and the comments of a
-//! removed entry move to the end of the file.
+//! the questions that it asks. No text that a person wrote is lost: when an entry is removed, its
+//! reason and comments are moved to the end of the file.
 
 use std::{
     fmt,

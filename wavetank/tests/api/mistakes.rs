@@ -368,3 +368,9 @@ fn typographic_punctuation_is_named() {
     let in_a_string = "Scenario(story: \"A “quoted” word.\", script: [setle])";
     assert_eq!(mistake(in_a_string).text(), "setle");
 }
+
+#[test]
+fn preconditions_without_decisive_steps_are_refused() {
+    let source = r#"Scenario(story: "s", script: [expect(no_leader)], preconditions: [at_end(leader(n2))])"#;
+    assert!(mistake(source).to_string().contains("has preconditions, but no `then`"));
+}

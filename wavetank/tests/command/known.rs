@@ -134,3 +134,49 @@ fn a_broken_outdated_or_empty_file_is_refused_and_kept() {
     with_known(&sandbox, &[&["explore", "--seeds", "1", "--accept"]]).exited(0);
     with_known(&sandbox, &[&["explore", "--seeds", "1"]]).exited(0);
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn an_exit_without_a_stack_is_known_by_the_programs_own_words() {
+    let sandbox = Sandbox::with_python("known-exit");
+    let explore = |words: &str, python: &str, more: &[&str]| {
+        let exit = format!(r#"exit("raft: fatal error: an invariant is violated: {words}")"#);
+        sandbox.raft("raft.py", &[(CRASHES.0, &CRASHES.1.replace("raise KeyError(after)", &exit))]);
+        let program = format!("{python} ./raft.py");
+        with_known(&sandbox, &[&["explore", &program, "--seeds", "4", "--shrink", "0"], more])
+    };
+    explore("cannot truncate", "python3", &["--accept"]).exited(0).says("Panic/exited");
+    explore("cannot truncate", "python3 -u", &[]).exited(0);
+    explore("two leaders", "python3", &[]).exited(1);
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_question_that_was_not_reached_proves_no_fix() {
+    let sandbox = Sandbox::with_python("known-unreached");
+    let entry = r#"(signature: (check: "Votes"), questions: ["pre-vote-never-repeated"])"#;
+    let file = format!("KnownFailures(version: 1, failures: [{entry}])");
+    sandbox.write("known.ron", &file);
+    let exam = ["exam", &sandbox.raft("raft.py", &[]), "--only", "pre-vote-never-repeated", "--accept"];
+    with_known(&sandbox, &[&exam]).says("0 added, 0 removed");
+    assert!(sandbox.read("known.ron").contains("pre-vote-never-repeated"));
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_failure_that_ends_the_exam_cannot_be_accepted() {
+    let sandbox = Sandbox::with_python("known-basic");
+    let program = sandbox.raft("raft.py", &[(CRASHES.0, "        raise KeyError(after)")]);
+    with_known(&sandbox, &[&["exam", &program, "--accept"]]).exited(1).says("0 added");
+}
+
+#[test]
+#[ignore = "needs python3"]
+fn a_gate_that_prints_json_saves_its_failed_question_and_keeps_its_remarks() {
+    let sandbox = Sandbox::with_python("known-json");
+    sandbox.write("known.ron", r#"KnownFailures(version: 1, exam: "older", failures: [])"#);
+    let exam = ["exam", &sandbox.raft("raft.py", &[VOTES_TWICE]), "--json", "--until", "0"];
+    let summary = with_known(&sandbox, &[&exam]).exited(1).last_json();
+    assert!(summary["known_remarks"][0].as_str().unwrap().contains("accept again"), "{summary}");
+    sandbox.wavetank(&["run", "found"]).exited(1);
+}

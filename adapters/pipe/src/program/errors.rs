@@ -35,6 +35,8 @@ pub(super) struct LastWords {
     pub(super) error: String,
     /// The innermost frame of the stack.
     pub(super) place: Option<String>,
+    /// The function of that frame, if the stack names it on a line of its own.
+    pub(super) function: Option<String>,
     /// The next frames of the program's own code. The bug is often in a caller.
     pub(super) callers: Vec<String>,
 }
@@ -81,6 +83,7 @@ impl StandardError {
             return Some(LastWords {
                 error: shortened(error.trim(), SHOWN_ERROR),
                 place,
+                function: None,
                 callers: Vec::new(),
             });
         }
@@ -97,7 +100,8 @@ impl StandardError {
         let callers = frames.filter(|frame| folder(frame) == own_folder).take(SHOWN_CALLERS).collect();
         // An exit without any message begins with the number of its goroutine, which varies.
         let error = if after[0].starts_with("goroutine ") { "os.Exit" } else { after[0].trim() };
-        Some(LastWords { error: shortened(error, SHOWN_ERROR), place, callers })
+        let function = place.as_deref().and_then(|place| go_stack::function_at(after, place));
+        Some(LastWords { error: shortened(error, SHOWN_ERROR), place, function, callers })
     }
 }
 
@@ -200,6 +204,7 @@ mod tests {
             errors.add(parts.concat().as_bytes());
             let words = errors.crash().unwrap();
             assert_eq!(words.error, error);
+            assert_eq!(words.function.unwrap(), if frames == own { "step" } else { "Pop" });
             assert_eq!(words.place.into_iter().chain(words.callers).collect::<Vec<_>>(), frames, "{parts:?}");
         }
     }

@@ -35,7 +35,23 @@ pub(super) fn without_helpers<'a>(lines: &[&'a str]) -> Vec<&'a str> {
         .collect()
 }
 
+/// Returns the name of the function in the first frame at this place. A closure is named after the function
+/// that contains it, because its own number changes when another closure is added.
+pub(super) fn function_at(lines: &[&str], place: &str) -> Option<String> {
+    let pair = lines.windows(2).find(|pair| pair[1].trim() == place)?;
+    let is_closure = |name: &str| {
+        let stem = name.trim_end_matches(|last: char| last.is_ascii_digit());
+        ["", "func", "gowrap", "deferwrap"].contains(&stem)
+    };
+    let frame = Frame::parse(pair[0], pair[1])?;
+    // `[...]` follows the name of a generic function.
+    let mut names = frame.function.split(['.', '[', ']']);
+    names.rfind(|name| !is_closure(name)).map(str::to_owned)
+}
+
 struct Frame<'a> {
+    /// The whole name, such as `log.(*Logger).Panicf`.
+    function: &'a str,
     /// The import path, such as `encoding/json`.
     package: &'a str,
     /// The function or method, without its receiver.
@@ -53,7 +69,7 @@ impl<'a> Frame<'a> {
         };
         let last_element = function.rfind('/').unwrap_or(0);
         let package = &function[..last_element + function[last_element..].find('.')?];
-        Some(Self { package, name: function.rsplit('.').next()?, folder: file.rsplit_once('/')?.0 })
+        Some(Self { function, package, name: function.rsplit('.').next()?, folder: file.rsplit_once('/')?.0 })
     }
 
     fn is_standard(&self) -> bool {
@@ -66,5 +82,18 @@ impl<'a> Frame<'a> {
 
     fn ends_program(&self) -> bool {
         ENDING_FUNCTIONS.contains(&self.name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn closures_and_generic_functions_are_named_as_in_the_source() {
+        for line in ["a.b/raft.(*Raft).run(0x1)", "raft.(*Raft).run.func2.1()", "raft.run[...]({0x1, 0x2})"] {
+            let function = function_at(&["panic: x", line, "\t/my/raft.go:7 +0x1b"], "/my/raft.go:7 +0x1b");
+            assert_eq!(function.as_deref(), Some("run"), "{line}");
+        }
     }
 }

@@ -319,7 +319,7 @@ pub struct About {
     /// because files of known failures store them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kind: Option<Box<str>>,
-    /// The implementation's own explanation, if it halted or rejected a message as impossible.
+    /// The implementation's own explanation, if it exited, halted or rejected a message as impossible.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<Box<str>>,
     /// The message or client response that violated the invariant. It is never delivered, so it
@@ -343,6 +343,9 @@ pub struct Panicked {
     pub message: String,
     /// The source location of the panic.
     pub place: String,
+    /// The function that panicked, if it is known and `place` does not name it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub function: Option<String>,
     /// The line that names the error, without the stack and the text that wavetank adds to `message`.
     #[serde(default)]
     pub error: String,

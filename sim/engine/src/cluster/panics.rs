@@ -9,8 +9,8 @@ use std::{
     sync::Once,
 };
 
-use wavetank_pipe::{CommittedRemoved, FailedCheck};
-use wavetank_process::{ProgramCrash, ProgramMistake, Unsupported};
+use wavetank_pipe::{CommittedRemoved, FailedCheck, ProgramCrash};
+use wavetank_process::{CrashInfo, ProgramMistake, Unsupported};
 
 use crate::checking::{
     checks::{About, Panicked, Violation},
@@ -31,10 +31,10 @@ thread_local! {
 pub(crate) enum Panic {
     /// Rust code has panicked.
     InRust { words: String, place: String },
-    /// A program in another language has crashed, or has broken the protocol.
+    /// A program in another language has broken the protocol.
     OfProgram { words: String },
-    /// Such a program, or a task on a runtime of its own, has crashed at a known place.
-    Crashed(ProgramCrash),
+    /// Such a program, or a task on a runtime of its own, has crashed or hung.
+    Crashed(CrashInfo),
     /// Such a program has removed a committed entry, and cannot go on.
     Removed(CommittedRemoved),
     /// Such a program has checks of its own, and one of them has failed.
@@ -58,7 +58,7 @@ impl Panic {
     pub(crate) fn told_of(&self, who: impl Display) -> String {
         match self {
             Self::InRust { words, place } => format!("{words} ({who} panicked at {place})"),
-            Self::OfProgram { words } | Self::Crashed(ProgramCrash { report: words, .. }) => {
+            Self::OfProgram { words } | Self::Crashed(CrashInfo { report: words, .. }) => {
                 format!("{who} runs {words}")
             }
             Self::Removed(CommittedRemoved { report: words, .. })
@@ -79,6 +79,11 @@ impl Panic {
                 is_self_reported: true,
                 ..About::default()
             },
+            Self::Crashed(CrashInfo { place: None, error, has_hung, .. }) => About {
+                kind: Some(if *has_hung { "hung" } else { "exited" }.into()),
+                reason: Some(error.as_str().into()),
+                ..About::default()
+            },
             _ => About { panic: self.details().map(Box::new), ..About::default() },
         }
     }
@@ -89,12 +94,14 @@ impl Panic {
             Self::InRust { words, place } => Some(Panicked {
                 message: words.clone(),
                 place: place.clone(),
+                function: None,
                 error: words.lines().next().unwrap_or_default().to_owned(),
                 is_program: false,
             }),
-            Self::Crashed(ProgramCrash { report, place, error }) => Some(Panicked {
+            Self::Crashed(CrashInfo { report, place, function, error, .. }) => Some(Panicked {
                 message: report.clone(),
-                place: place.clone(),
+                place: place.clone()?,
+                function: function.clone(),
                 error: error.clone(),
                 is_program: true,
             }),
@@ -115,8 +122,12 @@ impl Panic {
         if let Some(Unsupported(words)) = payload.downcast_ref() {
             return Self::Unsupported(words.clone());
         }
-        if let Some(crash) = payload.downcast_ref::<ProgramCrash>() {
+        if let Some(crash) = payload.downcast_ref::<CrashInfo>() {
             return Self::Crashed(crash.clone());
+        }
+        if let Some(ProgramCrash { report, place }) = payload.downcast_ref() {
+            let (report, place) = (report.clone(), Some(place.clone()));
+            return Self::Crashed(CrashInfo { report, place, ..CrashInfo::default() });
         }
         let words = payload.downcast_ref::<&str>().copied();
         let words = words.or_else(|| payload.downcast_ref::<String>().map(String::as_str));

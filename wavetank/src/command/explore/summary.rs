@@ -48,7 +48,7 @@ pub(super) fn print_json(
         .with("passed", summary.passed)
         .with("failed", summary.failed.len())
         .with("known", summary.known)
-        .with_list("known_failures", &known.standings)
+        .with_known(known)
         .with("inconclusive", summary.inconclusive.len())
         .with("events", summary.events)
         // Explorations of earlier versions have none.

@@ -26,6 +26,12 @@ pub(super) fn validate(scenario: &Scenario) -> Result<(), Mistake> {
             scenario.validate_messages(step, *place)?;
         }
     }
+    scenario.require(
+        scenario.preconditions.is_empty() || !scenario.then.is_empty(),
+        scenario.place_of("preconditions"),
+        "the scenario has preconditions, but no `then`",
+        "move the decisive steps to `then`, or use `expect(..)` instead",
+    )?;
     scenario.validate_scope()?;
     scenario.validate_recovery()
 }

@@ -83,7 +83,7 @@ fn wrong_members_show_at_once_if_a_program_reports_them() {
     let found = violation(&raft("forgets_members", &[forgets], ""), cluster, steps).expect("n2 lacks n4");
     assert_eq!(
         found.message,
-        "n2 uses the configuration (n1 n2 n3), but its log up to the last index 2 results in (n1 n2 n3 n4)"
+        "n2 uses the configuration (n1 n2 n3), but its log up to last index 2 results in (n1 n2 n3 n4)"
     );
     assert!(violation(&raft("forgets_silently", &[forgets, NO_MEMBERS], ""), cluster, steps).is_none());
     assert!(violation(&raft("keeps_members", &[], ""), cluster, steps).is_none());
