@@ -68,8 +68,8 @@ pub(crate) fn while_opening<R>(open: impl Fn() -> R) -> R {
         }));
     }
     OPENING.set(None);
-    if let Some(trouble) = REFUSED.take() {
-        trouble.report();
+    if let Some(fatal) = REFUSED.take() {
+        fatal.report();
     }
     opened.unwrap_or_else(|payload| {
         warning::of_failure(payload.downcast_ref::<String>().map_or("", String::as_str));

@@ -79,8 +79,8 @@ impl Host {
     pub(crate) fn run(&self, now: LocalTime, action: impl FnOnce() + Send + 'static) -> LocalTime {
         let now = self.past_deadlines(now);
         lock(&self.work).push_back(Work::Act(Box::new(action)));
-        if let Err(trouble) = self.threads.run(now.0) {
-            trouble.report();
+        if let Err(fatal) = self.threads.run(now.0) {
+            fatal.report();
         }
         now
     }

@@ -23,7 +23,7 @@ use wavetank_process::{
 };
 use wavetank_store::Kv;
 
-use crate::{saved, system::lock, trouble, view::LogView};
+use crate::{fatal, saved, system::lock, view::LogView};
 
 /// Applies a [proposed](crate::Application::propose) command to the simulator's key-value store and
 /// returns the reply for the client. A command that is applied twice takes effect only once, and a

@@ -110,9 +110,9 @@ struct Schedule {
     /// Whether log lines are collected.
     logs: bool,
     lines: Vec<Line>,
-    /// The first trouble since the simulator had the turn. That one is the cause of the others.
-    trouble: Option<Fatal>,
-    /// Whether the server has crashed, so that no trouble matters any more.
+    /// The first fatal error since the simulator had the turn. That one is the cause of the others.
+    fatal: Option<Fatal>,
+    /// Whether the server has crashed, so that no fatal error matters any more.
     is_ending: bool,
 }
 
@@ -141,7 +141,7 @@ impl Threads {
             files: Lent::default(),
             logs: logging::is_collecting(),
             lines: Vec::new(),
-            trouble: None,
+            fatal: None,
             is_ending: false,
         };
         Arc::new(Self {
@@ -153,7 +153,7 @@ impl Threads {
         })
     }
 
-    /// Sets the clock, and runs the threads until all of them wait, or there is trouble.
+    /// Sets the clock, and runs the threads until all of them wait, or there is a fatal error.
     pub(crate) fn run(&self, now: u64) -> Result<(), Fatal> {
         let _alone = alone::keep_servers_waiting();
         let mut state = lock(&self.state);
@@ -168,7 +168,7 @@ impl Threads {
         for line in state.lines.drain(..).filter(|line| !is_noise(line)) {
             logging::write(line.level, &line.target, line.message);
         }
-        state.trouble.take().map_or(Ok(()), Err)
+        state.fatal.take().map_or(Ok(()), Err)
     }
 
     /// When the next thread stops waiting, on the server's clock.
@@ -203,7 +203,7 @@ impl Threads {
 impl Schedule {
     /// Chooses the thread that has the next turn.
     fn take_next(&mut self) -> Option<Waiting> {
-        if self.trouble.is_some() && !self.is_ending {
+        if self.fatal.is_some() && !self.is_ending {
             return None;
         }
         if self.turns_for_input.are_used_up() {
@@ -324,12 +324,12 @@ impl Member {
     }
 
     /// Ends the run when this thread next waits.
-    pub(crate) fn note(&self, trouble: Fatal) {
-        lock(&self.threads.state).trouble.get_or_insert(trouble);
+    pub(crate) fn note(&self, fatal: Fatal) {
+        lock(&self.threads.state).fatal.get_or_insert(fatal);
     }
 
     pub(crate) fn has_trouble(&self) -> bool {
-        lock(&self.threads.state).trouble.is_some()
+        lock(&self.threads.state).fatal.is_some()
     }
 
     /// Lets others run until the condition holds, or the server's clock has passed `deadline`.

@@ -354,7 +354,8 @@ fn failures_of_every_part_come_down_to_scenarios() {
     let programs = [
         (adapter::<messages::ChangesCommands>(), "LogMatching", 4),
         (adapter::<adapters::ReadsLocally>(), "FreshAnswers", 2),
-        (adapter::<adapters::StaysJoint>(), "Liveness", 3),
+        // This bug can also keep the leader from applying entries. Shrinking preserves that kind, which needs a write.
+        (adapter::<adapters::StaysJoint>(), "Liveness/joint-configuration-stays", 3),
         (store::<stores::NeverSyncs>(), "Promises", 1),
         (state_machines::counting_queries(), "StateMachineSafety", 9),
         (state_machines::forgetting_sessions(), "Linearizability", 11),

@@ -18,9 +18,9 @@ use wavetank_process::logging;
 
 use super::{fail, refuse};
 use crate::{
+    fatal,
     system::{self, lock},
     threads::{self, Member},
-    trouble,
 };
 
 type Start = extern "C" fn(*mut c_void) -> *mut c_void;
@@ -174,8 +174,8 @@ replace! {
                 // SAFETY: the arguments are the caller's.
                 unsafe { start_member(thread, attributes, new) }
             }
-            Err(trouble) => {
-                parent.note(trouble);
+            Err(fatal) => {
+                parent.note(fatal);
                 libc::EAGAIN
             }
         })

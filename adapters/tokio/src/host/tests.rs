@@ -274,7 +274,7 @@ fn what_a_thread_logs_is_collected() {
 }
 
 /// The payload with which the simulator learns of a task that does this.
-fn trouble<T: 'static>(action: fn()) -> T {
+fn fatal<T: 'static>(action: fn()) -> T {
     let host = start(1);
     let run = || host.run(LocalTime(0), move || drop(tokio::spawn(async move { action() })));
     *panic::catch_unwind(AssertUnwindSafe(run)).unwrap_err().downcast().unwrap()
@@ -301,7 +301,7 @@ fn panics_of_tasks_are_reported_with_their_place() {
     assert!(told.ends_with("while another task runs"), "{told}");
     let told = reported(|| drop(tokio::task::spawn_blocking(|| panic!("on another thread"))));
     assert!(told.contains("tests.rs:") && told.ends_with("on another thread"), "{told}");
-    let Unsupported(told) = trouble(|| tokio::task::block_in_place(|| ()));
+    let Unsupported(told) = fatal(|| tokio::task::block_in_place(|| ()));
     assert!(told.contains("tests.rs:") && told.contains("BLOCKS_IN_PLACE"), "{told}");
     let told = reported(|| {
         panic::set_hook(Box::new(|_| ()));
@@ -357,7 +357,7 @@ fn time_passes_for_a_thread_that_never_waits() {
 #[test]
 fn to_wait_for_a_static_lock_of_a_waiting_thread_is_refused() {
     static LOCK: Mutex<()> = Mutex::new(());
-    let Unsupported(told) = trouble(|| {
+    let Unsupported(told) = fatal(|| {
         for _ in 0..2 {
             thread::spawn(|| {
                 let _held = LOCK.lock();

@@ -163,8 +163,13 @@ fn hunt(check: &str, seeds: Range<u64>, find: impl Fn(u64) -> String) -> u64 {
 
 /// Asserts that one of the first runs which this check finds comes down to a scenario of at most so many steps, and that it passes on
 /// the correct core; and, if asked to, that it comes down to the same one on one thread. Not every run has a script.
+/// With `CHECK/KIND`, only violations of that kind count.
 pub(crate) fn comes_down(program: &Arc<dyn Implementation>, check: &str, most: usize, compare_threads: bool) {
-    let is_found = |seed: &u64| matches!(run(program, *seed).verdict, Verdict::Fail(violation) if violation.check == check);
+    let (check, kind) = check.split_once('/').map_or((check, None), |(check, kind)| (check, Some(kind)));
+    let is_found = |seed: &u64| {
+        let Verdict::Fail(violation) = run(program, *seed).verdict else { return false };
+        violation.check == check && kind.is_none_or(|kind| violation.about.kind.as_deref() == Some(kind))
+    };
     let subject = || Subject::new(slice::from_ref(program));
     let find = |seed| {
         let whole = run::run_seed_of(program, seed, Keep { recording: true, ..Keep::default() }).recording;
