@@ -18,9 +18,8 @@ const testerTarget = "tester"
 
 // additions says what a solution uses of the course's code.
 type additions struct {
-	folder   string          // the student's tester1, if the solution imports it
-	used     map[string]bool // the names that it takes from there
-	selected map[string]bool // the names of all methods and fields that it uses
+	folder string          // the student's tester1, if the solution imports it
+	used   map[string]bool // the names that it takes from there, and each [member] that it uses
 }
 
 // noteUses records what the copy of a file uses.
@@ -35,7 +34,7 @@ func (c *copier) noteUses(f *file) {
 	}
 	ast.Inspect(f.syntax, func(node ast.Node) bool {
 		if selector, ok := node.(*ast.SelectorExpr); ok {
-			c.additions.selected[selector.Sel.Name] = true
+			c.additions.used[member(selector.Sel.Name)] = true
 			if name, ok := selector.X.(*ast.Ident); ok && name.Name == tester {
 				c.additions.used[selector.Sel.Name] = true
 			}
@@ -50,8 +49,8 @@ func (c *copier) ownTester() (files []*file, names map[string]bool, err error) {
 	names = map[string]bool{}
 	for _, f := range files {
 		for _, declaration := range f.syntax.Decls {
-			if function, ok := declaration.(*ast.FuncDecl); ok {
-				names[function.Name.Name] = true
+			if function, ok := declaration.(*ast.FuncDecl); ok && function.Recv != nil {
+				names[member(function.Name.Name)] = true
 			}
 			for _, name := range namesOf(declaration) {
 				names[name] = true
@@ -77,8 +76,8 @@ func (c *copier) copyTester() error {
 	}
 	// Most solutions need nothing from there. For the others, the compiler names what is missing.
 	files, _ := parsePackage(c.additions.folder)
-	kept := keepPersisterMethods(files, func(name string) bool { return c.additions.selected[name] && !provided[name] })
-	dropUnused(files, func(_ *file, node ast.Node) bool { return !kept[node] }, c.additions.used, provided)
+	dropUnused(files, func(*file) bool { return true }, c.additions.used, provided)
+	watchPersisterMethods(files)
 	for _, f := range files {
 		if !f.keepsAnything() {
 			continue
@@ -90,22 +89,23 @@ func (c *copier) copyTester() error {
 	return nil
 }
 
-// keepPersisterMethods returns the methods of the persister that the student has added. They write
-// to its fields, so each one gets a call that reports a change.
-func keepPersisterMethods(files []*file, isAdded func(name string) bool) map[ast.Node]bool {
-	kept := map[ast.Node]bool{}
+func isPersisterMethod(function *ast.FuncDecl) bool {
+	return function.Recv != nil && slices.Contains(namesOf(function), "Persister")
+}
+
+// watchPersisterMethods adds a call that reports a change to each method of the persister that the
+// copy keeps. The student has added these methods, and they write to its fields.
+func watchPersisterMethods(files []*file) {
 	for _, f := range files {
 		for _, declaration := range f.syntax.Decls {
 			method, ok := declaration.(*ast.FuncDecl)
-			if !ok || !slices.Contains(namesOf(method), "Persister") || !isAdded(method.Name.Name) {
+			if !ok || !isPersisterMethod(method) || f.dropped[method] {
 				continue
 			}
-			kept[method] = true
-			if receiver := method.Recv.List[0].Names; len(receiver) > 0 {
+			if receiver := method.Recv.List[0].Names; len(receiver) > 0 && receiver[0].Name != "_" {
 				start := method.Body.Lbrace + token.Pos(len("{"))
 				f.edits = append(f.edits, edit{start, start, fmt.Sprintf(" defer %s.watch()();", receiver[0])})
 			}
 		}
 	}
-	return kept
 }

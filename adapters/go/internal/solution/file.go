@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -86,47 +87,108 @@ func pathOf(spec *ast.ImportSpec) string {
 	return importPath
 }
 
+// majorVersion matches the end of paths such as math/rand/v2 and gopkg.in/yaml.v3.
+var majorVersion = regexp.MustCompile(`[/.]v\d+$`)
+
 // nameOf returns the name by which a file refers to a package that it imports.
 func nameOf(spec *ast.ImportSpec) string {
 	if spec.Name != nil {
 		return spec.Name.Name
 	}
 	// The folder tester1 has the package tester.
-	return path.Base(cmp.Or(replacements[path.Base(pathOf(spec))], pathOf(spec)))
+	return path.Base(cmp.Or(replacements[path.Base(pathOf(spec))], majorVersion.ReplaceAllString(pathOf(spec), "")))
 }
+
+// member returns the key of a method or a field in a set of names, where it must differ from a
+// function of the same name.
+func member(name string) string { return "." + name }
+
+func isMember(key string) bool { return strings.HasPrefix(key, ".") }
 
 // dropUnused drops the course's declarations from a package, except those that have a used name or
 // that the solution uses. Students add helpers to the tester, and use its constants. The copy gets
 // the replaced names from elsewhere.
-func dropUnused(files []*file, isCourses func(*file, ast.Node) bool, used, replaced map[string]bool) {
+func dropUnused(files []*file, isCourses func(*file) bool, used, replaced map[string]bool) {
 	for _, f := range files {
 		for _, declaration := range f.syntax.Decls {
 			if isImport(declaration) {
 				continue
 			}
-			if isCourses(f, declaration) {
+			if isCourses(f) {
 				f.dropped[declaration] = true
 			} else {
 				f.addUses(declaration, used)
 			}
 		}
 	}
-	isNeeded := func(name string) bool { return used[name] && !replaced[name] }
+	isMissing := func(name string) bool { return used[name] && !replaced[name] }
+	isNeeded := func(f *file, declaration ast.Node) bool {
+		function, ok := declaration.(*ast.FuncDecl)
+		switch {
+		case ok && isPersisterMethod(function):
+			return isMissing(member(function.Name.Name))
+		case ok && function.Recv == nil && function.Name.Name == "init":
+			return f.mentionsKeptVariable(function, files)
+		}
+		return slices.ContainsFunc(namesOf(declaration), isMissing)
+	}
 	for again := true; again; {
 		again = false
 		for _, f := range files {
 			for node := range f.dropped {
-				if slices.ContainsFunc(namesOf(node), isNeeded) {
+				if isNeeded(f, node) {
 					delete(f.dropped, node)
 					f.addUses(node, used)
+					f.blankNames(node, replaced)
 					again = true
 				}
 			}
 		}
 	}
 	for _, f := range files {
-		if isCourses(f, f.syntax) {
+		if isCourses(f) {
 			f.dropUnusedImports()
+		}
+	}
+}
+
+// mentionsKeptVariable reports whether a function, or one that it calls, mentions a package variable
+// that the copy has.
+func (f *file) mentionsKeptVariable(function *ast.FuncDecl, files []*file) bool {
+	mentioned := map[string]bool{}
+	f.addUses(function.Body, mentioned)
+	isMentioned := func(name string) bool { return mentioned[name] }
+	for known := 0; known < len(mentioned); {
+		known = len(mentioned)
+		for _, other := range files {
+			for _, declaration := range other.syntax.Decls {
+				if !slices.ContainsFunc(namesOf(declaration), isMentioned) {
+					continue
+				}
+				switch declaration := declaration.(type) {
+				case *ast.FuncDecl:
+					other.addUses(declaration, mentioned)
+				case *ast.GenDecl:
+					if declaration.Tok == token.VAR && !other.dropped[declaration] {
+						return true
+					}
+				}
+			}
+		}
+	}
+	return false
+}
+
+// blankNames renames the given names to _ where a group of declarations declares them. Removing
+// their lines instead would change the value of iota.
+func (f *file) blankNames(declaration ast.Node, names map[string]bool) {
+	group, ok := declaration.(*ast.GenDecl)
+	if !ok {
+		return
+	}
+	for _, name := range declaredBy(group) {
+		if names[name.Name] {
+			f.edits = append(f.edits, edit{name.Pos(), name.End(), "_"})
 		}
 	}
 }
@@ -162,6 +224,7 @@ func (f *file) addUses(declaration ast.Node, used map[string]bool) {
 	visit = func(node ast.Node) bool {
 		switch node := node.(type) {
 		case *ast.SelectorExpr:
+			used[member(node.Sel.Name)] = true
 			ast.Inspect(node.X, visit)
 			return false
 		case *ast.KeyValueExpr:
@@ -191,18 +254,24 @@ func namesOf(declaration ast.Node) []string {
 			}
 		}
 	case *ast.GenDecl:
-		for _, spec := range declaration.Specs {
-			switch spec := spec.(type) {
-			case *ast.TypeSpec:
-				names = append(names, spec.Name.Name)
-			case *ast.ValueSpec:
-				for _, name := range spec.Names {
-					names = append(names, name.Name)
-				}
-			}
+		for _, name := range declaredBy(declaration) {
+			names = append(names, name.Name)
 		}
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return name == "_" })
+}
+
+func declaredBy(group *ast.GenDecl) []*ast.Ident {
+	var names []*ast.Ident
+	for _, spec := range group.Specs {
+		switch spec := spec.(type) {
+		case *ast.TypeSpec:
+			names = append(names, spec.Name)
+		case *ast.ValueSpec:
+			names = append(names, spec.Names...)
+		}
+	}
+	return names
 }
 
 // An edit replaces the text between two positions.

@@ -9,10 +9,10 @@ package solution
 import (
 	"errors"
 	"fmt"
-	"go/ast"
 	"go/build"
 	"go/version"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -39,7 +39,7 @@ func Copy(from, to, wavetank string) (buildArgs []string, err error) {
 		return nil, err
 	}
 	c := &copier{to: to, wavetank: wavetank, copied: map[string]string{}}
-	c.additions = additions{used: map[string]bool{}, selected: map[string]bool{}}
+	c.additions = additions{used: map[string]bool{}}
 	if err := c.readModule(folder); err != nil {
 		return nil, err
 	}
@@ -224,11 +224,12 @@ func (c *copier) copyPackage(folder string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	kept := keepPersisterMethods(files, func(name string) bool {
-		return !provided[name] && slices.ContainsFunc(files, func(f *file) bool { return !f.isTester() && f.selects(name) })
+	// Only the persister is replaced in the solution's own package.
+	maps.DeleteFunc(provided, func(name string, _ bool) bool {
+		return !isMember(name) && name != "Persister" && name != "MakePersister"
 	})
-	isCourses := func(f *file, node ast.Node) bool { return f.isTester() && !kept[node] }
-	dropUnused(files, isCourses, map[string]bool{}, map[string]bool{"Persister": true, "MakePersister": true})
+	dropUnused(files, (*file).isTester, map[string]bool{}, provided)
+	watchPersisterMethods(files)
 	for _, f := range files {
 		if err := c.copyFile(f, target); err != nil {
 			return "", err

@@ -55,6 +55,56 @@ func TestCopy(t *testing.T) {
 	}
 }
 
+func TestCopyKeepsWhatAdditionsNeed(t *testing.T) {
+	const persister = `
+type Persister struct{}
+func (ps *Persister) Outer() { ps.inner() }
+func (ps *Persister) inner() { ps.Save(nil, nil) }
+func (ps *Persister) Save(state, snapshot []byte) {}`
+	from, to := t.TempDir(), t.TempDir()
+	err := os.CopyFS(from, fstest.MapFS{
+		"go.mod": {Data: []byte("module 6.5840")},
+		"raft/raft.go": {Data: []byte(`package raft
+import "6.5840/tester1"
+func Make(peers []*labrpc.ClientEnd) { tester.Debug(tester.COLOR_MINE); tester.Copy(); p.Outer() }`)},
+		"raft/persister.go":    {Data: []byte("package raft" + persister)},
+		"tester1/persister.go": {Data: []byte("package tester" + persister)},
+		"tester1/util.go": {Data: []byte(`package tester
+import ("log"; "math/rand/v2")
+const (COLOR_INFO = "a"; COLOR_MINE = "b")
+var l *log.Logger
+var limit int
+var unused int
+func init() { l = log.Default() }
+func init() { setUp() }
+func init() { unused = 1 }
+func setUp() { limit = 5 }
+func Copy() {}
+func Debug(string) { l.Print(rand.N(limit)) }`)},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Copy(from, to, "../.."); err != nil {
+		t.Fatal(err)
+	}
+	tests := []struct{ file, has, lacks string }{
+		{"tester/util.go", "func init() { l = log.Default() }", "unused"},
+		{"tester/util.go", "func init() { setUp() }", "unused"},
+		{"tester/util.go", `"math/rand/v2"`, "unused"},
+		{"tester/util.go", "func Copy()", "unused"},
+		{"tester/util.go", `COLOR_MINE = "b"`, "COLOR_INFO"},
+		{"tester/persister.go", "inner() { defer ps.watch()();", "Save(state"},
+		{"0/raft/persister.go", "inner() { defer ps.watch()();", "Save(state"},
+	}
+	for _, test := range tests {
+		data, err := os.ReadFile(filepath.Join(to, test.file))
+		if text := string(data); err != nil || !strings.Contains(text, test.has) || strings.Contains(text, test.lacks) {
+			t.Errorf("%s should have %q and lack %q. Error %v, text:\n%s", test.file, test.has, test.lacks, err, text)
+		}
+	}
+}
+
 func TestFindIgnoresFilesOfEditors(t *testing.T) {
 	root := filepath.Join(t.TempDir(), ".hidden")
 	files := maps.Clone(student)
