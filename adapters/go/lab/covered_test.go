@@ -44,7 +44,7 @@ func TestASnapshotMayCoverCommittedNoOps(t *testing.T) {
 		}
 		receiver.learn(taken, sent)
 		for _, c := range []coverage{sender, receiver} {
-			got, err := wholeLog(c.committed, c.whole(taken), test.held, true)
+			got, err := (&shape{hasNoOps: true}).wholeLog(c.committed, c.whole(taken), test.held)
 			if err != nil || !reflect.DeepEqual(got, log[:test.length]) {
 				t.Errorf("%s: got %v and error %v", test.name, got, err)
 			}

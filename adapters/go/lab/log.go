@@ -73,13 +73,13 @@ type entry struct {
 
 // wholeLog joins the entries that a snapshot covers with those that a solution holds besides it.
 // The first entries of committed are the covered ones.
-func wholeLog(committed []wavetank.Entry, last snapshot, held []entry, hasNoOps bool) ([]wavetank.Entry, error) {
+func (s *shape) wholeLog(committed []wavetank.Entry, last snapshot, held []entry) ([]wavetank.Entry, error) {
 	isDummyOrCovered := func(e entry) bool {
 		if e.position != 0 && e.term > 0 {
 			return e.position <= last.Position
 		}
 		// A no-op begins a term, and a dummy entry has the term of the snapshot.
-		return !hasNoOps || e.term <= int64(last.Term)
+		return !s.hasNoOps || e.term <= int64(last.Term)
 	}
 	for len(held) > 0 && isDummyOrCovered(held[0]) {
 		held = held[1:]
@@ -89,24 +89,25 @@ func wholeLog(committed []wavetank.Entry, last snapshot, held []entry, hasNoOps 
 		held = held[:len(held)-1]
 	}
 	if uint64(len(committed)) < last.Position {
-		return nil, fmt.Errorf("follows a snapshot up to index %d, which it neither took nor received", last.Position)
+		return nil, fmt.Errorf("follows a snapshot up to %s, which it neither took nor received", s.ownIndex(last.Position))
 	}
 	if last.Position == 0 && len(held) > 0 && 1 < held[0].position {
-		return nil, fmt.Errorf("begins at index %d, but the persister has no snapshot. "+
-			"Does each Save pass the snapshot?", held[0].position)
+		return nil, fmt.Errorf("begins at %s, but the persister has no snapshot. "+
+			"Does each Save pass the snapshot?", s.ownIndex(held[0].position))
 	}
 	log := slices.Grow(slices.Clone(committed[:last.Position]), len(held))
 	for _, e := range held {
 		position := uint64(len(log) + 1)
 		if e.term <= 0 {
-			return nil, fmt.Errorf("has an entry without a term at index %d", position)
+			return nil, fmt.Errorf("has an entry without a term at %s", s.ownIndex(position))
 		}
 		if e.position != 0 && e.position != position {
-			return nil, fmt.Errorf("has the command for index %d at index %d, counting from %s: %s",
-				e.position, position, last.describe(), describeShift(e.position, position))
+			return nil, fmt.Errorf("has the command for %s at %s, counting from %s: %s",
+				s.ownIndex(e.position), s.ownIndex(position), s.describeSnapshot(last), describeShift(e.position, position))
 		}
 		if len(log) > 0 && uint64(e.term) < log[len(log)-1].Term {
-			problem := fmt.Sprintf("has an entry of term %d at index %d, after one of term %d", e.term, position, log[len(log)-1].Term)
+			problem := fmt.Sprintf("has an entry of term %d at %s, after one of term %d",
+				s.ownTerm(uint64(e.term)), s.ownIndex(position), s.ownTerm(log[len(log)-1].Term))
 			if position == last.Position+1 {
 				problem += ", the last entry in its snapshot. Does it keep its log without comparing the snapshot's term?"
 			}
@@ -130,9 +131,9 @@ func describeShift(own, actual uint64) string {
 	return fmt.Sprintf("there are %d extra entries before it", actual-own)
 }
 
-func (s snapshot) describe() string {
-	if s.Position == 0 {
+func (s *shape) describeSnapshot(last snapshot) string {
+	if last.Position == 0 {
 		return "the beginning, since the persister holds no snapshot"
 	}
-	return fmt.Sprintf("the persister's snapshot, which ends at index %d", s.Position)
+	return fmt.Sprintf("the persister's snapshot, which ends at %s", s.ownIndex(last.Position))
 }

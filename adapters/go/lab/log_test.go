@@ -31,7 +31,7 @@ func TestWholeLog(t *testing.T) {
 		{"trimmed too far", snapshot{CommandIndex: 1, Position: 1}, []entry{c}, "ends at index 1: an entry before it is missing"},
 	}
 	for _, test := range tests {
-		got, err := wholeLog(want[:2], test.last, test.held, false)
+		got, err := new(shape).wholeLog(want[:2], test.last, test.held)
 		isRight := err == nil && reflect.DeepEqual(got, want)
 		if test.problem != "" {
 			isRight = err != nil && strings.Contains(err.Error(), test.problem)

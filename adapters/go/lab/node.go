@@ -184,12 +184,12 @@ func (n *node) inMemoryAfter(last snapshot) *state {
 // logInMemory returns the whole log that the solution works with, saved or not.
 func (n *node) logInMemory() ([]wavetank.Entry, error) {
 	held := n.inMemoryAfter(n.latestSnapshot()).held
-	return wholeLog(n.coverage.committed, n.latestSnapshot(), held, n.shape.hasNoOps)
+	return n.shape.wholeLog(n.coverage.committed, n.latestSnapshot(), held)
 }
 
 // wholeLog returns the log that this state and the saved snapshot make up.
 func (n *node) wholeLog(s *state) ([]wavetank.Entry, error) {
-	return wholeLog(n.coverage.committed, n.savedSnapshot(), s.held, n.shape.hasNoOps)
+	return n.shape.wholeLog(n.coverage.committed, n.savedSnapshot(), s.held)
 }
 
 // Status implements [wavetank.Raft].
@@ -303,13 +303,14 @@ func (n *node) checkRecovery() {
 	advice := "Do persist and readPersist handle it, and does Make keep it?" + describeWarnings(n.warnings)
 	s := n.inMemory()
 	if s.term < n.Term() {
-		n.Failf(checkRecovery, "after a restart it has term %d, but it had saved term %d. %s", s.term, n.Term(), advice)
+		n.Failf(checkRecovery, "after a restart it has term %d, but it had saved term %d. %s",
+			n.shape.ownTerm(s.term), n.shape.ownTerm(n.Term()), advice)
 	}
 	if s.term == n.Term() && s.vote == 0 && n.Vote() != 0 {
-		n.Failf(checkRecovery, "after a restart it has lost its vote in term %d. %s", s.term, advice)
+		n.Failf(checkRecovery, "after a restart it has lost its vote in term %d. %s", n.shape.ownTerm(s.term), advice)
 	}
 	if log, err := n.wholeLog(s); err == nil && len(log) < len(n.Log()) {
-		n.Failf(checkRecovery, "after a restart its log ends at index %d, but it had saved %d entries. %s",
-			len(log), len(n.Log()), advice)
+		n.Failf(checkRecovery, "after a restart its log ends at %s, but it had saved %d entries. %s",
+			n.shape.ownIndex(uint64(len(log))), len(n.Log()), advice)
 	}
 }

@@ -39,7 +39,8 @@ func (n *node) Propose(command string) error {
 		return errNotLeader
 	}
 	if leads && !n.shape.hasNoOps && uint64(index) != p.position && p.isAppended() {
-		n.Failf(checkStart, "Start returned index %d, but appended the command at index %d", index, p.position)
+		n.Failf(checkStart, "Start returned index %d, but appended the command at %s, so it must return %d",
+			index, n.shape.ownIndex(p.position), p.position)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ package lab
 // for a request that begins before the commit index.
 
 import (
+	"fmt"
 	"reflect"
 	"regexp"
 	"slices"
@@ -21,6 +22,9 @@ const (
 )
 
 var successName = regexp.MustCompile(`grant|^(is|has)?(succ|ok$|agree|accept|voted?$|votefor)`)
+
+// matchName matches the names of a match index or a next index. etcd calls its match index Index.
+var matchName = regexp.MustCompile(`match|next|^(last)?ack|^index$`)
 
 // success returns the flag by which a reply grants a vote or accepts entries, if it has one.
 func success(reply []field) (succeeded, says bool) {
@@ -50,11 +54,15 @@ type matchField struct {
 // accepted the entries up to there.
 func (s *shape) findMatchFields(reply []field, position int64) []matchField {
 	var found []matchField
+	_, hasFlag := success(reply)
 	for _, f := range reply {
 		value, ok := integer(f.value)
 		offset := value - position
 		isNear := offset == s.indexOffset() || offset == s.indexOffset()+1
-		if ok && isNear && !strings.Contains(f.lastName(), "term") {
+		// A hint such as the length of the log has the same value in the trial. With a flag, taking it
+		// for a match index would weaken the check. Without one, there would be no check otherwise.
+		isPlausible := !hasFlag || matchName.MatchString(f.lastName())
+		if ok && isNear && isPlausible && !strings.Contains(f.lastName(), "term") {
 			found = append(found, matchField{f.name, offset})
 		}
 	}
@@ -141,6 +149,35 @@ func (t *trial) recogniseReply(position int64) {
 		t.matchFields = t.findMatchFields(reply, position)
 		_, isTagged := t.taggedMatch(reply)
 		t.hasUnreadableReplies = !says && !isTagged && len(t.matchFields) == 0
+		t.replyRule = t.describeReply(reply)
 		return
 	}
+}
+
+// describeReply says what replies like this one are taken to acknowledge. It is empty if they are
+// not checked.
+func (s *shape) describeReply(reply []field) string {
+	_, hasFlag := success(reply)
+	for _, f := range reply {
+		if !holdsInteger(f) || f.tag != tagMatch && f.tag != tagNext {
+			continue
+		}
+		text := fmt.Sprintf("%s alone determines what a reply to AppendEntries acknowledges.", f.name)
+		if !hasFlag && f.tag == tagMatch && s.indexOffset() != 0 {
+			text += " Set it to -1 when rejecting a request, because 0 acknowledges your first entry."
+		}
+		return text
+	}
+	const all = "A successful reply to AppendEntries acknowledges all entries in the request"
+	var names []string
+	for _, m := range s.matchFields {
+		names = append(names, m.name)
+	}
+	switch {
+	case len(names) > 0:
+		return fmt.Sprintf("%s, or fewer if %s is lower.", all, strings.Join(names, " or "))
+	case hasFlag:
+		return all + ". If it has a match index, tag that field with `wavetank:\"match\"`."
+	}
+	return ""
 }

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"reflect"
+	"strings"
 	"testing"
 )
 
@@ -19,6 +20,41 @@ func appendOf(first, last uint64) reflect.Value {
 	return reflect.ValueOf(args)
 }
 
+// trialWith returns a trial that has seen this reply to entries 3 to 5.
+func trialWith(reply any, commitOffset int64) *trial {
+	tr := &trial{exchanges: []exchange{{appendOf(3, trialCommands), reflect.ValueOf(reply)}}}
+	tr.commitOffset = commitOffset
+	tr.log.value = reflect.ValueOf([]testEntry{})
+	tr.entry, _ = entriesIn(tr.log.value)
+	tr.recogniseReply(trialCommands)
+	return tr
+}
+
+func TestTheDescriptionSaysWhatRepliesAcknowledge(t *testing.T) {
+	type reply struct {
+		Success     bool
+		XLen, Match int
+	}
+	type tagged struct {
+		Upto int `wavetank:"match"`
+	}
+	tests := []struct {
+		reply        any
+		commitOffset int64
+		want         string
+	}{
+		{reply{true, 6, 5}, 0, "or fewer if Match is lower."},
+		{reply{true, 6, 0}, 0, "all entries in the request. If it has a match index"},
+		{tagged{5}, 0, "Upto alone determines what a reply to AppendEntries acknowledges.\n"},
+		{tagged{4}, -1, "Set it to -1 when rejecting"},
+	}
+	for _, test := range tests {
+		if got := trialWith(test.reply, test.commitOffset).String(); !strings.Contains(got, test.want) {
+			t.Errorf("%+v: got %q, want %q", test.reply, got, test.want)
+		}
+	}
+}
+
 func TestAcknowledged(t *testing.T) {
 	type figure2 struct {
 		Success          bool
@@ -27,6 +63,14 @@ func TestAcknowledged(t *testing.T) {
 	type indexed struct {
 		Success bool
 		Index   int
+	}
+	type hinted struct {
+		Success      bool
+		XLen, Backup int
+	}
+	type named struct {
+		Success   bool
+		LastMatch int
 	}
 	type flagless struct{ Index int }
 	type taggedMatch struct {
@@ -56,19 +100,20 @@ func TestAcknowledged(t *testing.T) {
 		{"a higher one, which may be unused", 0, indexed{true, 5}, indexed{true, 12}, true, 9},
 		{"a next index", 0, indexed{true, 6}, indexed{true, 8}, true, 7},
 		{"a log from index 0", -1, indexed{true, 4}, indexed{true, 7}, true, 8},
+		{"hints in every reply", 0, hinted{true, 6, 5}, hinted{true, 2, 1}, false, 9},
+		{"a named match index", 0, named{true, 5}, named{true, 8}, true, 8},
 		{"no flag", 0, flagless{5}, flagless{9}, true, 9},
 		{"no flag, and a hint", 0, flagless{5}, flagless{9}, false, 0},
 		{"a tagged match index", 0, taggedMatch{}, taggedMatch{12}, false, 12},
+		{"a tagged refusal", 0, taggedMatch{}, taggedMatch{0}, false, 0},
+		{"a tagged refusal in a log from index 0", -1, taggedMatch{}, taggedMatch{-1}, false, 0},
+		{"a tagged match index of 0 in such a log", -1, taggedMatch{}, taggedMatch{0}, true, 1},
 		{"a tagged next index", -1, taggedNext{}, taggedNext{true, 8}, true, 8},
 		{"a tagged flag", 0, taggedSuccess{}, taggedSuccess{true, false}, true, 9},
 		{"a flag that is not sent", 0, lowerCase{true}, lowerCase{true}, true, 0},
 	}
 	for _, test := range tests {
-		tr := &trial{exchanges: []exchange{{appendOf(3, trialCommands), reflect.ValueOf(test.inTrial)}}}
-		tr.commitOffset = test.commitOffset
-		tr.log.value = reflect.ValueOf([]testEntry{})
-		tr.entry, _ = entriesIn(tr.log.value)
-		tr.recogniseReply(trialCommands)
+		tr := trialWith(test.inTrial, test.commitOffset)
 		holds := func(uint64) bool { return test.isHeld }
 		got := tr.acknowledged(sentFields(appendOf(7, 9)), sentFields(reflect.ValueOf(test.reply)), holds)
 		if got != test.want {

@@ -79,7 +79,7 @@ func (n *node) checkSender(term uint64) {
 	if !hasCampaigned {
 		n.Failf(checkLeader, "it sent AppendEntries with term %d, but was not a candidate in that term. "+
 			"Does it check its role again after releasing the lock?\nsent in %v",
-			int64(term)+n.shape.termOffset(), callers())
+			n.shape.ownTerm(term), callers())
 	}
 }
 
@@ -92,9 +92,9 @@ func (n *node) checkSnapshotTerm(sent snapshot, args []field) {
 	}
 	for _, f := range args {
 		term, ok := integer(f.value)
-		if want := int64(sent.Term) + n.shape.termOffset(); ok && lastTermName.MatchString(f.lastName()) && term != want {
-			n.Failf(checkSnapshot, "it sent a snapshot with %s %d, but its last entry, at index %d, has term %d\n"+
-				"sent in %v", f.name, term, sent.CommandIndex, want, callers())
+		if want := n.shape.ownTerm(sent.Term); ok && lastTermName.MatchString(f.lastName()) && term != want {
+			n.Failf(checkSnapshot, "it sent a snapshot with %s %d, but its last entry, at %s, has term %d\n"+
+				"sent in %v", f.name, term, n.shape.ownIndex(sent.Position), want, callers())
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"reflect"
+	"slices"
 )
 
 // snapshotInterval is that of the course's tester. Most runs have another one.
@@ -18,6 +19,8 @@ type service struct {
 	last snapshot
 	// taken is the last snapshot that the solution was given, until it has saved it.
 	taken snapshot
+	// obsolete is how the log in memory began when taken was given, up to the last entry that it covers.
+	obsolete []entry
 	// wanted is the position at which the next snapshot is due, because an operator has asked for it.
 	wanted uint64
 	// taking keeps the calls of Snapshot and CondInstallSnapshot in order.
@@ -63,7 +66,7 @@ func (n *node) applyCommand(message reflect.Value) {
 		return
 	}
 	if position != index && !n.shape.hasNoOps {
-		n.Failf(checkApplyCh, "applyCh received CommandIndex %d with the command for index %d", index, position)
+		n.Failf(checkApplyCh, "applyCh received CommandIndex %d with the command for %s", index, n.shape.ownIndex(position))
 	}
 	n.service.unchecked = append(n.service.unchecked, entry{position: position, command: command})
 	interval := cmp.Or(n.Limits.SnapshotEntries, snapshotInterval)
@@ -87,7 +90,7 @@ func (n *node) TakeSnapshot() error {
 	if position == 0 {
 		return errors.New("no command is committed")
 	}
-	if position <= n.latestSnapshot().Position {
+	if position <= n.savedSnapshot().Position || position <= n.latestSnapshot().Position && n.hasTrimmed() {
 		return nil
 	}
 	// Many solutions send on applyCh only when a timer fires.
@@ -97,6 +100,13 @@ func (n *node) TakeSnapshot() error {
 	}
 	n.takeSnapshot()
 	return nil
+}
+
+// hasTrimmed reports whether the solution has shortened its log since the last call of Snapshot.
+// It may decline a snapshot.
+func (n *node) hasTrimmed() bool {
+	held, obsolete := n.shape.entries(n.read(n.shape.log)), n.service.obsolete
+	return len(held) < len(obsolete) || !slices.Equal(held[:len(obsolete)], obsolete)
 }
 
 // takeSnapshot gives the solution a snapshot of what it has applied.
@@ -119,6 +129,8 @@ func (n *node) takeSnapshot() {
 	n.coverage.offer(taken, log, n.commitInMemory())
 	n.Reached(momentSnapshotTaken)
 	n.service.taken = taken
+	held := n.shape.entries(n.read(n.shape.log))
+	n.service.obsolete = held[:1+slices.IndexFunc(held, func(e entry) bool { return e.position == position })]
 	taker.Snapshot(int(index), taken.bytes())
 }
 
@@ -149,7 +161,7 @@ func (n *node) checkApplied() {
 			if n.shape.savesNothing {
 				whose = "its log"
 			}
-			n.Failf(checkApplyCh, "applyCh received a command for index %d, but %s does not contain it", e.position, whose)
+			n.Failf(checkApplyCh, "applyCh received a command for %s, but %s does not contain it", n.shape.ownIndex(e.position), whose)
 		}
 		n.commit = max(n.commit, e.position)
 	}

@@ -37,6 +37,7 @@ type shape struct {
 	keepsLog bool
 
 	matchFields []matchField
+	replyRule   string // what its replies to AppendEntries acknowledge, for -describe
 	// hasUnreadableReplies says that it is unknown what its replies to AppendEntries acknowledge.
 	hasUnreadableReplies bool
 
@@ -67,6 +68,9 @@ election timeout: about %v`, s.term.name, s.vote.name, cmp.Or(s.log.name, missin
 	}
 	if s.indexOffset() != 0 {
 		text += "\nYour log begins at index 0. In reports, " + describeIndexes + "."
+	}
+	if s.replyRule != "" {
+		text += "\n" + s.replyRule
 	}
 	if s.hasUnreadableReplies {
 		text += "\nYour replies to AppendEntries are not checked: no success field was recognised. " +

@@ -83,6 +83,18 @@ func (s *shape) vocabulary() *wavetank.Vocabulary {
 // describeIndexes is for a solution whose first entry has index 0, which wavetank cannot show.
 const describeIndexes = "index 1 is your index 0"
 
+// ownIndex names a position by the solution's index. If that differs, it adds the number that the
+// rest of the report has.
+func (s *shape) ownIndex(position uint64) string {
+	if s.indexOffset() == 0 {
+		return fmt.Sprintf("index %d", position)
+	}
+	return fmt.Sprintf("your index %d (index %d in reports)", int64(position)+s.indexOffset(), position)
+}
+
+// ownTerm returns the solution's number for a term of wavetank.
+func (s *shape) ownTerm(term uint64) int64 { return int64(term) + s.termOffset() }
+
 // describeTerms is for a solution with a first term that wavetank cannot show.
 func (s *shape) describeTerms() string {
 	const example = maxFirstTerm + 1
