@@ -143,6 +143,13 @@ impl Answer {
             Grade::Failed(violation) if is_acceptable && gate.admits(violation, source) => {
                 self.grade = Grade::Known(violation.clone());
             }
+            // Such a question makes the exam inconclusive, so it has to be acceptable like a failure.
+            Grade::Open(Open::Endless, why) if is_acceptable => {
+                let violation = Violation::new(names::LIVELOCK, self.events, why.clone());
+                if gate.admits(&violation, source) {
+                    self.grade = Grade::Known(violation);
+                }
+            }
             Grade::Passed => gate.note_clean(source),
             // A question that was not reached does not show that its bug is gone.
             Grade::Failed(_) | Grade::Known(_) | Grade::Open(..) => (),

@@ -9,7 +9,7 @@ use std::{
 };
 
 use tokio::time::sleep;
-use wavetank_process::{ProgramMistake, Unsupported};
+use wavetank_process::{CrashInfo, Unsupported};
 
 use super::*;
 
@@ -281,7 +281,7 @@ fn fatal<T: 'static>(action: fn()) -> T {
 }
 
 fn reported(action: fn()) -> String {
-    fatal::<ProgramMistake>(action).0
+    fatal::<CrashInfo>(action).report
 }
 
 /// One test for all panics, because all threads share the hook.

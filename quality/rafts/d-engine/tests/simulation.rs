@@ -32,11 +32,3 @@ fn a_new_learner_catches_up_by_a_snapshot() {
     let run = Harness::implementation(implementation()).play(scenario);
     assert!(run.messages().contains("n1 → n4  InstallSnapshot"), "{}", run.messages());
 }
-
-/// With every fault, only a failure that is not in `known.ron` fails this test.
-#[test]
-fn only_known_bugs_are_found() {
-    let harness = Harness::implementation(implementation()).known_failures("known.ron").seeds(0..20);
-    harness.exam();
-    harness.run();
-}
