@@ -32,13 +32,20 @@ fn a_bug_is_found() {
     assert!(check == "Linearizability" || check == "StateMachineSafety", "{check} has failed");
 }
 
-/// With every fault, snapshots and membership changes, most runs hit one of the bugs in `known.ron`. Only
-/// another failure fails this test.
+/// With every fault, snapshots and membership changes, most runs show a bug.
 #[test]
-fn only_known_bugs_are_found() {
-    let harness = Harness::server::<Tokio<AsyncRaft>>().known_failures("known.ron").seeds(0..20);
-    harness.exam();
-    assert!(0 < harness.run().known);
+fn more_bugs_are_found() {
+    let failure = Harness::server::<Tokio<AsyncRaft>>().seeds(0..3).try_run().unwrap_err();
+    println!("{failure}");
+    let Failure::Run(run) = &failure else { panic!("no run has failed") };
+    assert_ne!(run.violation().expect("a check has failed").check, "Unsupported");
+}
+
+/// Only a failure that is not in `known.ron` fails this test. It has no random runs, because a run in which
+/// the leader busy-loops takes minutes to end.
+#[test]
+fn the_exam_finds_only_known_bugs() {
+    Harness::server::<Tokio<AsyncRaft>>().known_failures("known.ron").exam();
 }
 
 /// Runs the same seeds here, and in another process, which starts with other random numbers and uses

@@ -180,3 +180,14 @@ fn a_gate_that_prints_json_saves_its_failed_question_and_keeps_its_remarks() {
     assert!(summary["known_remarks"][0].as_str().unwrap().contains("accept again"), "{summary}");
     sandbox.wavetank(&["run", "found"]).exited(1);
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn a_question_that_never_settles_can_be_accepted() {
+    let sandbox = Sandbox::with_python("known-endless");
+    let program = sandbox.raft("raft.py", &[("if not answer[\"success\"]:", "if True:")]);
+    let exam = ["exam", &program, "--only", "conflicting-entries-kept"];
+    sandbox.wavetank(&exam).exited(3);
+    with_known(&sandbox, &[&exam, &["--accept"]]).exited(0);
+    with_known(&sandbox, &[&exam]).exited(0).says("Livelock: 1 question");
+}
