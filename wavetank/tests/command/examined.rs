@@ -265,3 +265,17 @@ fn a_failing_question_is_asked_again() {
         .last_json();
     assert_eq!((&line["violation"]["check"], &line["deterministic"]), (&"Monotonic".into(), &false.into()));
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn broken_safety_is_explained_rather_than_a_missing_election() {
+    let sandbox = Sandbox::with_python("safety-first");
+    let never_repeats = (
+        "        elif self.timer <= 0:\n",
+        "        elif self.timer <= 0 and self.role == \"candidate\":\n            self.timer = 1\n        elif self.timer <= 0:\n",
+    );
+    let program = sandbox.raft("raft.py", &[never_repeats, (" and up_to_date:", ":")]);
+    let only = ["--only", "election-never-repeated", "--only", "up-to-date-check-dropped"];
+    let told = sandbox.wavetank(&[&["exam", &program], &only[..]].concat()).exited(1);
+    told.says("2 failed").says("saved as a scenario: found/up-to-date-check-dropped.ron");
+}

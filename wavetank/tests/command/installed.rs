@@ -111,3 +111,19 @@ fn the_module_for_go_is_written_to_the_cache_and_mended_there() {
         assert_eq!(fs::read_to_string(module.join(name)).unwrap(), in_clone(&format!("adapters/go/{name}")));
     }
 }
+
+#[test]
+fn the_build_explains_a_checkout_without_symbolic_links() {
+    let sandbox = Sandbox::new("no-links");
+    let build_script = sandbox.0.join("build-script");
+    let mut rustc = std::process::Command::new("rustc");
+    rustc.args(["--edition", "2024", concat!(env!("CARGO_MANIFEST_DIR"), "/build.rs"), "-o"]);
+    assert!(rustc.arg(&build_script).status().expect("Rust is installed").success());
+    // This is what Git writes instead of the link.
+    std::fs::create_dir(sandbox.0.join("embedded")).unwrap();
+    sandbox.write("embedded/go", "../../adapters/go");
+    let mut build = std::process::Command::new(build_script);
+    let built = build.current_dir(&sandbox.0).env("CARGO_FEATURE_CLI", "1").output().unwrap();
+    assert!(!built.status.success());
+    assert!(String::from_utf8_lossy(&built.stderr).contains("core.symlinks=true"), "{built:?}");
+}

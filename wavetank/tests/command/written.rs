@@ -133,3 +133,17 @@ fn the_starter_in_javascript_runs_in_a_project_of_es_modules() {
     sandbox.wavetank(&["new", "js", "my-raft"]).exited(0);
     sandbox.wavetank(&["exam", "node ./my-raft/raft.js", "--only", "second-vote-in-a-term"]).exited(0);
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn a_rebuilt_run_says_so_and_its_original_is_saved_beside_it() {
+    let sandbox = Sandbox::with_python("rebuilt");
+    let program = sandbox.raft("raft.py", &[(" and up_to_date:", ":")]);
+    let shrunk = sandbox.wavetank(&["shrink", "0", &program, "--runs", "150"]).exited(1);
+    shrunk.says("these steps are a new run").says("saved as found/leadercompleteness-0.original");
+    let replay = |run: &str| {
+        let arguments = ["replay", run, "--implementation", &program, "--until", "0", "--json"];
+        sandbox.wavetank(&arguments).exited(1).last_json()["violation"].clone()
+    };
+    assert_eq!(replay("found/leadercompleteness-0.original"), replay("0"));
+}
