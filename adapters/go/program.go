@@ -114,6 +114,10 @@ type Program struct {
 	// LacksPersistence declares that the library does not persist its state yet. If set, servers are
 	// never restarted, and the adapter writes the library's in-memory state instead.
 	LacksPersistence bool `json:"lacks_persistence,omitempty"`
+	// NeverReusesIDs declares that a removed server must never be added again under the same ID.
+	NeverReusesIDs bool `json:"never_reuses_ids,omitempty"`
+	// CommitQuorum is "half" if a leader commits with half of the voters, such as two of four.
+	CommitQuorum string `json:"commit_quorum,omitempty"`
 	// ClusterSizes lists the supported numbers of founding voters. If nil, all sizes are supported.
 	ClusterSizes []int `json:"cluster_sizes,omitempty"`
 	// Moments lists the coverage points that can be passed to [Server.Reached].
@@ -149,8 +153,6 @@ type Semantics struct {
 	Acknowledgement     string   `json:"acknowledgement,omitempty"`
 	Links               string   `json:"links,omitempty"`
 	RemovedServer       string   `json:"removed_server,omitempty"`
-	NeverReusesIDs      bool     `json:"never_reuses_ids,omitempty"`
-	CommitQuorum        string   `json:"commit_quorum,omitempty"`
 	ConfirmsAnswers     bool     `json:"confirms_answers,omitempty"`
 	RemovedLeaderStays  bool     `json:"removed_leader_stays,omitempty"`
 	StepsDownAsEtcd     bool     `json:"steps_down_as_etcd,omitempty"`

@@ -126,8 +126,15 @@ impl Declaration {
             untold_settings: _,
             has_chosen_configuration: _,
         } = self;
-        let Setup { election_ticks, cluster_sizes, founding_entry, lacks_learners, lacks_persistence } =
-            setup;
+        let Setup {
+            election_ticks,
+            cluster_sizes,
+            founding_entry,
+            lacks_learners,
+            lacks_persistence,
+            never_reuses_ids,
+            commit_quorum,
+        } = setup;
         fields.field("members_change", members_change);
         fields.field("semantics", semantics);
         fields.field("endures", endures);
@@ -139,5 +146,7 @@ impl Declaration {
         fields.field("founding_entry", founding_entry);
         fields.field("lacks_learners", lacks_learners);
         fields.field("lacks_persistence", lacks_persistence);
+        fields.field("never_reuses_ids", never_reuses_ids);
+        fields.field("commit_quorum", commit_quorum);
     }
 }

@@ -58,7 +58,7 @@ pub use declaration::{Declaration, DeclarationSyntax, Vocabulary};
 pub use log_store::{DiskQueue, LogStore, StoreError, StoreEvent};
 pub use message_kind::MessageKind;
 pub use observation::{Description, Observation, Promise, Role};
-pub use options::{RaftOptions, Setup, SnapshotOptions, Tuning};
+pub use options::{CommitQuorum, RaftOptions, Setup, SnapshotOptions, Tuning};
 #[doc(hidden)] // Internal.
 pub use process::CrashInfo;
 pub use process::{
@@ -69,8 +69,7 @@ pub use raft_core;
 pub use raft_wal::{Values, disk};
 pub use replica::{LOST_ENTRIES, Replica, WRITE_UNDER_WAY, branches, frame_command, unframe_command};
 pub use semantics::{
-    Acknowledgement, CommitQuorum, InForce, LastingFault, Links, OperatorMistake, RemovedServer, Semantics,
-    Writes,
+    Acknowledgement, InForce, LastingFault, Links, OperatorMistake, RemovedServer, Semantics, Writes,
 };
 pub use server::Server;
 pub use state_hasher::StateHasher;

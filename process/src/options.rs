@@ -146,6 +146,25 @@ pub struct Setup {
     /// Whether the implementation does not persist its state yet, so that a crash would make a
     /// server forget its promises. If so, servers are never restarted.
     pub lacks_persistence: bool,
+    /// Whether a removed server must never rejoin under the same id. If so, random runs never add
+    /// it back, and scenario steps that try to do so are refused.
+    pub never_reuses_ids: bool,
+    /// Specifies how many voters a leader needs to commit an entry or to confirm a read.
+    pub commit_quorum: CommitQuorum,
+}
+
+/// Specifies how many voters a leader needs to commit an entry or to confirm a read. Elections always
+/// need a majority.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum CommitQuorum {
+    /// More than half of the voters.
+    #[default]
+    Majority,
+    /// At least half of the voters: two of four, but still three of five. This is safe because such a
+    /// set overlaps with every majority.
+    Half,
 }
 
 impl Setup {

@@ -37,11 +37,6 @@ pub struct Semantics {
     pub links: Links,
     /// Specifies what happens to a server after it is removed from the cluster.
     pub removed_server: RemovedServer,
-    /// Whether a removed server must never rejoin under the same id. If so, random runs never add
-    /// it back, and scenario steps that try to do so are refused.
-    pub never_reuses_ids: bool,
-    /// Specifies how many voters a leader needs to commit an entry or to confirm a read.
-    pub commit_quorum: CommitQuorum,
     /// Whether a leader that has been removed from the cluster remains leader until an operator
     /// restarts it. If so, random runs perform this restart.
     pub removed_leader_stays: bool,
@@ -234,20 +229,6 @@ pub enum Links {
     /// Messages arrive in the order they were sent and at most once, as with TCP. They may still be
     /// lost. When a server goes down, all in-flight messages to and from it are lost.
     Ordered,
-}
-
-/// Specifies how many voters a leader needs to commit an entry or to confirm a read. Elections always
-/// need a majority.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum CommitQuorum {
-    /// More than half of the voters.
-    #[default]
-    Majority,
-    /// At least half of the voters: two of four, but still three of five. This is safe because such a
-    /// set overlaps with every majority.
-    Half,
 }
 
 /// Specifies what happens to a server after it is removed from the cluster.

@@ -204,7 +204,7 @@ impl Gate {
             remarks.push(format!("{path}: {change}"));
         } else if standings.iter().any(|standing| standing.is_fixed) {
             remarks
-                .push(format!("{path} has entries that are no longer needed: accept again to remove them"));
+                .push(format!("{path} has entries that are no longer needed: `--accept`, or WAVETANK_ACCEPT=1 in a test, removes them"));
         }
         if !self.accepts && file.has_other_questions() && !seen.clean_questions.is_empty() {
             remarks.push(format!(
@@ -251,10 +251,8 @@ pub(crate) struct Conclusion {
 impl Conclusion {
     /// Returns one line for each known failure, and remarks about the file.
     pub(crate) fn lines(&self) -> Vec<Line> {
-        if self.standings.is_empty() && self.remarks.is_empty() {
-            return Vec::new();
-        }
-        let mut lines = vec![Line::strong("known failures:")];
+        let mut lines = Vec::new();
+        lines.extend((!self.standings.is_empty()).then(|| Line::strong("known failures:")));
         lines.extend(self.standings.iter().flat_map(|standing| report::fitting(&standing.line())));
         lines.extend(self.remarks.iter().flat_map(|remark| report::paragraph(remark)));
         lines

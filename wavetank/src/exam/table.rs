@@ -108,7 +108,7 @@ impl<'a> Table<'a> {
             }
             let rows = chapter.iter().map(|answer| self.question_row(answer));
             match (self.detail, unsupported(chapter)) {
-                (Detail::Chapters, _) => lines.push(self.chapter_row(chapter)),
+                (Detail::Chapters, _) => lines.extend(report::fitting(&self.chapter_row(chapter))),
                 (Detail::Questions, _) => lines.extend(rows.flat_map(|row| report::fitting(&row))),
                 (Detail::Verbose, Some(why)) => {
                     lines.extend([
@@ -145,8 +145,7 @@ impl<'a> Table<'a> {
         let counts = results.iter().map(|(_, result)| format!("{} {}", count(result), result.to_lowercase()));
         let (tone, result) = results[0];
         let name = chapter[0].question.chapter;
-        let row = row(tone, result, &format!("{name}: {}", counts.collect::<Vec<_>>().join(", ")));
-        report::in_one_row(row)
+        row(tone, result, &format!("{name}: {}", counts.collect::<Vec<_>>().join(", ")))
     }
 
     fn question_row(&self, answer: &Answer) -> Line {

@@ -78,7 +78,10 @@ fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
         if seen.shows_fix(&entry) {
             removed += 1;
             file.trailer.extend(entry.comments);
-            let reason = entry.reason.lines().map(|line| format!("// No longer needed: {line}"));
+            let reason = entry
+                .reason
+                .lines()
+                .map(|line| format!("// No longer needed ({}): {line}", entry.signature.check));
             file.trailer.extend(reason);
             continue;
         }

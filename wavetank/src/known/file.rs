@@ -48,7 +48,7 @@ const MAX_BYTES: u64 = 1 << 22;
 const TITLE: &str = "invalid file of known failures";
 
 const HEADER: [&str; 2] = [
-    "// Failures that wavetank does not report. Give each one a reason or a link.",
+    "// Known failures, which do not fail wavetank. Give each one a reason or a link.",
     "// Accepting new results updates this file, and keeps your reasons and comments.",
 ];
 

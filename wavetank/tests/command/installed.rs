@@ -120,7 +120,7 @@ fn the_build_explains_a_checkout_without_symbolic_links() {
     rustc.args(["--edition", "2024", concat!(env!("CARGO_MANIFEST_DIR"), "/build.rs"), "-o"]);
     assert!(rustc.arg(&build_script).status().expect("Rust is installed").success());
     // This is what Git writes instead of the link.
-    std::fs::create_dir(sandbox.0.join("embedded")).unwrap();
+    fs::create_dir(sandbox.0.join("embedded")).unwrap();
     sandbox.write("embedded/go", "../../adapters/go");
     let mut build = std::process::Command::new(build_script);
     let built = build.current_dir(&sandbox.0).env("CARGO_FEATURE_CLI", "1").output().unwrap();

@@ -48,7 +48,7 @@ fn an_accepted_bug_passes_until_another_one_appears_and_its_fix_is_noticed() {
     exam(&[IGNORES_LOG], &["--accept"]).exited(0).says("0 added, 1 removed");
     let file = sandbox.read("known.ron");
     assert!(!file.contains("vote-kept"), "{file}");
-    assert!(file.ends_with("// ask Monday\n// No longer needed: see \"bug 7\"\n"), "{file}");
+    assert!(file.ends_with("// ask Monday\n// No longer needed (Monotonic): see \"bug 7\"\n"), "{file}");
     exam(&[VOTES_TWICE, IGNORES_LOG], &[]).exited(1);
 }
 

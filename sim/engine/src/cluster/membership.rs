@@ -86,7 +86,7 @@ impl Cluster {
     }
 }
 
-/// Implementations that [never reuse ids](wavetank_process::Semantics::never_reuses_ids).
+/// Implementations that [never reuse ids](wavetank_process::Setup::never_reuses_ids).
 impl Cluster {
     /// Returns `true` if this server must not be added again.
     pub(crate) fn is_retired(&self, id: NodeId) -> bool {
@@ -106,7 +106,7 @@ impl Cluster {
     pub(super) fn retire_removed(&mut self, change: &ConfChange) {
         for step in &change.changes {
             if let MemberChange::Remove(id) = *step
-                && self.simulated.of(id).is_some_and(|server| server.declared.semantics.never_reuses_ids)
+                && self.simulated.of(id).is_some_and(|server| server.declared.setup.never_reuses_ids)
             {
                 self.simulated[id].is_retired = true;
             }

@@ -142,7 +142,7 @@ fn a_declared_commit_quorum_of_half_allows_two_of_four_but_not_two_of_five() {
     };
     let broken = Some("committed-on-majority".to_owned());
     assert_eq!(rule("", "voters: 4"), broken);
-    let declared = raft("commits-with-half", &[with_two], "commit_quorum: 'half'");
+    let declared = starting("commits-with-half", "", "  commit_quorum: 'half',", &[with_two]);
     assert_passes(&declared, "voters: 4", steps);
     assert_eq!(violation(&declared, "voters: 5", steps).and_then(|violation| violation.about.rule), broken);
 }
@@ -154,7 +154,7 @@ fn a_server_is_never_added_again_if_ids_are_not_reused() {
                       change(to: n1, add: [n3], even_if_refused: true), settle";
     let reuses = raft("reuses-ids", &[], "");
     assert_passes(&reuses, "", &format!("{adds_again}, expect(voters(n1, [n1, n2, n3]))"));
-    let declared = raft("never-reuses-ids", &[], "never_reuses_ids: true");
+    let declared = starting("never-reuses-ids", "", "  never_reuses_ids: true,", &[]);
     assert_passes(&declared, "", &format!("{adds_again}, expect(voters(n1, [n1, n2]))"));
 }
 

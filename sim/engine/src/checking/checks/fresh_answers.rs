@@ -120,8 +120,7 @@ fn is_majority(
     server: &ObservedServer,
     cluster: &[ObservedServer],
 ) -> bool {
-    let is_quorum =
-        |members: &Arc<Members>| members.is_commit_quorum(server.semantics.commit_quorum, has_heard);
+    let is_quorum = |members: &Arc<Members>| members.is_commit_quorum(server.commit_quorum, has_heard);
     // The members may have changed since the request. A server that has restarted begins with
     // older members, and the leader that confirms a read for another server may already have
     // later members.

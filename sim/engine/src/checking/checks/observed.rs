@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, convert::Infallible, fmt, hash::Hash, ops::Range, sync::Arc};
 
 use wavetank_process::{
-    Declaration, InForce, LocalTime, Observation, Semantics, StateHasher,
+    CommitQuorum, Declaration, InForce, LocalTime, Observation, Semantics, StateHasher,
     disk::FileName,
     raft_core::{Configuration, EntryId, LogIndex, NodeId, Term},
 };
@@ -38,6 +38,8 @@ pub struct ObservedServer {
     pub gives_up_as_etcd: bool,
     /// The ways in which the implementation's design differs from etcd's.
     pub semantics: Semantics,
+    /// How many voters it needs as a leader to commit an entry.
+    pub(crate) commit_quorum: CommitQuorum,
     /// The rules whose warnings fail a run.
     pub(crate) enforces: BTreeSet<String>,
     /// See [`Declaration::has_chosen_configuration`](wavetank_process::Declaration).
@@ -97,6 +99,7 @@ impl ObservedServer {
     /// Takes what the checks need of a declaration: at first, and after each change of the version.
     pub(crate) fn declare(&mut self, declared: &Declaration) {
         self.semantics = declared.semantics.clone();
+        self.commit_quorum = declared.setup.commit_quorum;
         self.gives_up_as_etcd = declared.semantics.steps_down_as_etcd;
         self.enforces = declared.enforces.clone();
         self.has_chosen_configuration = declared.has_chosen_configuration;
@@ -127,6 +130,7 @@ impl ObservedServer {
     pub(crate) fn copied_with(&self, copy: impl Fn(&SharedAuditor) -> SharedAuditor) -> Self {
         Self {
             semantics: self.semantics.clone(),
+            commit_quorum: self.commit_quorum,
             enforces: self.enforces.clone(),
             claimed: self.claimed.clone(),
             claimed_in_force: self.claimed_in_force.clone(),
@@ -148,6 +152,7 @@ impl ObservedServer {
             election_timeout: _,
             gives_up_as_etcd: _,
             semantics: _,
+            commit_quorum: _,
             enforces: _,
             has_chosen_configuration: _,
             is_program: _,
@@ -207,6 +212,7 @@ impl ObservedServer {
             election_timeout: Span::ZERO,
             gives_up_as_etcd: false,
             semantics: Semantics::default(),
+            commit_quorum: CommitQuorum::default(),
             enforces: BTreeSet::new(),
             has_chosen_configuration: false,
             is_program: false,
