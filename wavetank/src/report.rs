@@ -225,11 +225,6 @@ pub(crate) fn in_one_line(text: &str) -> String {
     cut(text, WIDTH)
 }
 
-/// The same for a line with a marked beginning.
-pub(crate) fn in_one_row(line: Line) -> Line {
-    Line { rest: cut(&line.rest, WIDTH - line.marked.chars().count()), ..line }
-}
-
 /// A line that goes on in further ones, if it is too long. These are indented.
 pub(crate) fn fitting(line: &Line) -> Vec<Line> {
     let mut text = line.to_string();
