@@ -23,6 +23,8 @@ fn walk(name: &str, arguments: &[&str], expected: &[&str]) {
     let browser = browser();
     let drawn = path(&format!("{name}-drawn.html"));
     let mut wavetank = Command::new(env!("CARGO_BIN_EXE_wavetank"));
+    // A failed question is saved in the current folder.
+    wavetank.current_dir(env!("CARGO_TARGET_TMPDIR"));
     let output = wavetank.args(arguments).arg("--html").arg(&drawn).output().expect("the command starts");
     assert_eq!(output.status.code(), Some(1), "{output:?}");
     let page = fs::read_to_string(drawn).expect("the page was written");

@@ -223,6 +223,8 @@ fn a_follower_that_ignores_heartbeats_is_watched() {
 
     let program = command("exam_warns", &[bug], "");
     let mut exam = Command::new(env!("CARGO_BIN_EXE_wavetank"));
+    // A failed question is saved in the current folder.
+    exam.current_dir(env!("CARGO_TARGET_TMPDIR"));
     let told = exam.args(["exam", &program, "--only", "election-timer-never-reset"]).output().unwrap();
     let text = String::from_utf8(told.stdout).unwrap();
     assert!(text.contains("warning: question election-timer-never-reset of node"), "{text}");
