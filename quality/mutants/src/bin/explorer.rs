@@ -153,7 +153,11 @@ fn shrink(
         recording: &recording,
         script: None,
     };
-    let found = minimize_as_usual(&run, enough);
+    let mut found = minimize_as_usual(&run, enough);
+    // A search that is stopped at its first short script may leave no scenario. A user's search continues.
+    if 0 < enough && found.as_ref().is_none_or(|found| found.scenario.is_none()) {
+        found = minimize_as_usual(&run, 0);
+    }
     let seconds = stopwatch.elapsed().as_secs_f64();
 
     mistakes::mend();
