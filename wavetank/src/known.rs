@@ -165,7 +165,8 @@ impl Gate {
     /// Like [`set_aside`](Self::set_aside), for a copy of a summary that is still growing.
     pub(crate) fn preview(&self, summary: &Summary) -> Summary {
         let Summary { first_seed, passed, known, events, .. } = *summary;
-        let (failed, inconclusive) = (summary.failed.clone(), summary.inconclusive.clone());
+        let failed = summary.failed.clone();
+        let inconclusive = summary.inconclusive.clone();
         let mut copy =
             Summary { first_seed, passed, known, events, failed, inconclusive, ..Summary::default() };
         retain_new(&mut copy, |violation, source| self.excuses(violation, source));
@@ -196,7 +197,8 @@ impl Gate {
         let mut remarks = Vec::new();
         let ended_early = standings.iter().map(|standing| standing.occurrences.seeds).sum::<u64>();
         if 0 < ended_early {
-            let (runs, percent) = (seen.runs, 100 * ended_early / seen.runs.max(ended_early));
+            let runs = seen.runs;
+            let percent = 100 * ended_early / runs.max(ended_early);
             remarks
                 .push(format!("known failures ended {ended_early} of {runs} random runs early ({percent}%)"));
         }
@@ -252,7 +254,9 @@ impl Conclusion {
     /// Returns one line for each known failure, and remarks about the file.
     pub(crate) fn lines(&self) -> Vec<Line> {
         let mut lines = Vec::new();
-        lines.extend((!self.standings.is_empty()).then(|| Line::strong("known failures:")));
+        if !self.standings.is_empty() {
+            lines.push(Line::strong("known failures:"));
+        }
         lines.extend(self.standings.iter().flat_map(|standing| report::fitting(&standing.line())));
         lines.extend(self.remarks.iter().flat_map(|remark| report::paragraph(remark)));
         lines
@@ -262,9 +266,7 @@ impl Conclusion {
 impl Standing {
     fn line(&self) -> Line {
         let Occurrences { questions, scenarios, seeds, first_seed, .. } = &self.occurrences;
-        let count = |number: u64, thing: &str| {
-            (0 < number).then(|| format!("{number} {thing}{}", if number == 1 { "" } else { "s" }))
-        };
+        let count = |number: u64, thing: &str| (0 < number).then(|| report::counted(number, thing));
         let seeds =
             count(*seeds, "seed").zip(*first_seed).map(|(seeds, first)| format!("{seeds} (first: {first})"));
         let places =

@@ -9,7 +9,7 @@ mod legend;
 mod run;
 
 pub(crate) use line::{Line, Tone};
-pub(crate) use run::describe;
+pub(crate) use run::{counted, describe};
 
 use std::mem;
 

@@ -131,7 +131,9 @@ fn with_effects<'t>(
     let mut gap = 0;
     for (position, step) in steps.into_iter().enumerate() {
         if is_whole || position == last || !step.consequences.is_empty() {
-            lines.extend((0 < gap).then(|| omission(mem::take(&mut gap), "step")));
+            if 0 < gap {
+                lines.push(omission(mem::take(&mut gap), "step"));
+            }
             lines.extend(step.into_lines());
         } else {
             gap += usize::from(step.words.is_some());

@@ -140,8 +140,8 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     let wants_runs = arguments.wants_runs(&answers, &hangs);
     let has_runs = wants_runs && !interrupt.has_come();
     let ran = if has_runs {
-        let (until, shown) = (arguments.until, arguments.runs_shown());
-        Some(for_exam::run(until, &programs[0], (&questions, gate), shown, &interrupt, output)?)
+        let shown = arguments.runs_shown();
+        Some(for_exam::run(arguments.until, &programs[0], (&questions, gate), shown, &interrupt, output)?)
     } else {
         wants_runs.then(|| Ran::in_a_row(Exit::Inconclusive, "random runs: interrupted before they started"))
     };
@@ -157,9 +157,15 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     // As JSON, the summary of the random runs is also that of the exam.
     let has_summary = *json && has_runs;
     let known = &if has_summary { Conclusion::default() } else { gate.finish().map_err(Mistake::Known)? };
-    let (blind_spots, runs) = (&questions.blind_spots, runs.as_ref());
-    let (table, under_test, warnings) = (&table, &under_test, &warnings);
-    let mut ending = Ending { table, under_test, warnings, blind_spots, runs, known, scenario_file: None };
+    let mut ending = Ending {
+        table: &table,
+        under_test: &under_test,
+        warnings: &warnings,
+        blind_spots: &questions.blind_spots,
+        runs: runs.as_ref(),
+        known,
+        scenario_file: None,
+    };
     // Programs that ask a single question read its line as the last one, and expect nothing else.
     if !json || only.is_empty() {
         // Saving and explaining both play the question again.

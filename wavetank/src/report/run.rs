@@ -18,7 +18,8 @@ pub(crate) fn describe(options: &RunOptions, report: &Report) -> [String; 2] {
     [cluster(&options.tank, &report.trace), faults(report)]
 }
 
-fn counted(number: u64, thing: &str) -> String {
+/// Returns a number and a noun, in the singular or the plural.
+pub(crate) fn counted(number: u64, thing: &str) -> String {
     format!("{number} {thing}{}", if number == 1 { "" } else { "s" })
 }
 
