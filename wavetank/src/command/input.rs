@@ -77,7 +77,7 @@ fn advice(name: &str) -> Option<String> {
 #[derive(Debug, Default, Args)]
 pub(super) struct Named {
     /// The Raft to test: a command, a lab folder, or a built-in name (same as --implementation)
-    #[arg(value_name = "NAME", value_parser = implementation_parser(), conflicts_with = "implementation")]
+    #[arg(value_name = "IMPLEMENTATION", value_parser = implementation_parser(), conflicts_with = "implementation")]
     name: Option<String>,
     /// Implementation to run [default: the one named in the input file, if any, or raft-core]
     #[arg(long, value_name = "NAME", value_parser = implementation_parser())]
