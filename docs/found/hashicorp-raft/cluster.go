@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"errors"
 	"io"
 	"slices"
 	"strconv"
@@ -24,6 +26,8 @@ type server struct {
 	*raft.Raft
 	transport *transport
 	disk      *disk
+	// While this is set, the server blocks after it has won an election.
+	holdsVictory atomic.Bool
 }
 
 func id(i int) raft.ServerID { return raft.ServerID(strconv.Itoa(i)) }
@@ -59,7 +63,11 @@ func newCluster(suffrages ...raft.ServerSuffrage) cluster {
 		config.LogOutput = io.Discard
 
 		_, inMemory := raft.NewInmemTransport(member.Address)
-		s := &server{transport: &transport{InmemTransport: inMemory}, disk: &disk{InmemStore: raft.NewInmemStore()}}
+		s := &server{transport: &transport{InmemTransport: inMemory, delayed: make(chan func(), 1)}}
+		s.disk = &disk{InmemStore: raft.NewInmemStore()}
+		notifications := make(chan bool)
+		config.NotifyCh = notifications
+		go s.consume(notifications)
 		snapshots := raft.NewInmemSnapshotStore()
 		must(raft.BootstrapCluster(config, s.disk, s.disk, snapshots, s.transport, members))
 		// This hides the method for pre-votes, so that all versions hold the same elections.
@@ -114,6 +122,47 @@ func (c cluster) deposeWithUncommitted(entries int) {
 	c.elect(1)
 }
 
+// delaySnapshot lets server 2 catch up by the second attempt to send it a snapshot. It returns a
+// function that delivers the first attempt, which has timed out.
+func (c cluster) delaySnapshot() (deliver func()) {
+	c.elect(0)
+	c.cut(0, 2)
+	c.write(5)
+	must(c[0].Snapshot().Error())
+	c[0].transport.delaysSnapshot.Store(true)
+	c.connect()
+	c.write(1)
+	c.waitForFollower()
+	return <-c[0].transport.delayed
+}
+
+// write commits entries on server 0.
+func (c cluster) write(entries int) {
+	for i := 0; i < entries; i++ {
+		must(c[0].Apply([]byte("committed"), 0).Error())
+	}
+}
+
+func (c cluster) waitForFollower() {
+	if !eventually(timeout, func() bool { return c[0].AppliedIndex() <= c[2].AppliedIndex() }) {
+		panic("server 2 has not caught up")
+	}
+	time.Sleep(moment)
+}
+
+// consume reads Config.NotifyCh, on which the library blocks.
+func (s *server) consume(notifications chan bool) {
+	for {
+		time.Sleep(time.Millisecond)
+		if !s.holdsVictory.Load() {
+			select {
+			case <-notifications:
+			default:
+			}
+		}
+	}
+}
+
 func (s *server) leads() bool { return s.State() == raft.Leader }
 
 // campaign delivers the TimeoutNow of a leadership transfer, which may arrive at any later time.
@@ -125,12 +174,15 @@ func (s *server) campaign() {
 	must(sender.TimeoutNow(raft.ServerID(address), s.transport.LocalAddr(), request, new(raft.TimeoutNowResponse)))
 }
 
-// A transport can delay the replies to AppendEntries.
+// A transport can delay the replies to AppendEntries, and one snapshot.
 type transport struct {
 	*raft.InmemTransport
 	holdReplies atomic.Bool
 	installed   atomic.Int64 // snapshots that a follower has acknowledged
 	heartbeat   func(raft.RPC)
+
+	delaysSnapshot atomic.Bool
+	delayed        chan func() // delivers the delayed snapshot
 }
 
 func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) { t.heartbeat = handle }
@@ -148,6 +200,14 @@ func (t *transport) AppendEntries(to raft.ServerID, address raft.ServerAddress,
 
 func (t *transport) InstallSnapshot(to raft.ServerID, address raft.ServerAddress,
 	request *raft.InstallSnapshotRequest, response *raft.InstallSnapshotResponse, data io.Reader) error {
+	if t.delaysSnapshot.Swap(false) {
+		content, err := io.ReadAll(data)
+		must(err)
+		t.delayed <- func() {
+			must(t.InmemTransport.InstallSnapshot(to, address, request, response, bytes.NewReader(content)))
+		}
+		return errors.New("timed out")
+	}
 	err := t.InmemTransport.InstallSnapshot(to, address, request, response, data)
 	if err == nil && response.Success {
 		t.installed.Add(1)

@@ -20,6 +20,11 @@ func main() {
 	fmt.Println("a heartbeat takes a term back:", aHeartbeatTakesATermBack())
 	fmt.Println("a snapshot is sent for ever:", aSnapshotIsSentForEver())
 	fmt.Println("a follower refuses what follows its own snapshot:", aFollowerRefusesWhatFollowsItsSnapshot())
+	fmt.Println("a deposed leader writes in its successor's term:", aDeposedLeaderWritesInALaterTerm())
+	fmt.Println("a late snapshot undoes a membership change:", aLateSnapshotUndoesAChange())
+	fmt.Println("a late snapshot crashes a follower, which ends this program:")
+	aLateSnapshotCrashesAFollower()
+	fmt.Println("not seen")
 }
 
 // VerifyLeader counts the replies of non-voters towards its quorum. So a leader that hears only
@@ -139,4 +144,69 @@ func aFollowerRefusesWhatFollowsItsSnapshot() string {
 	}
 	return fmt.Sprintf("SEEN: after %d election timeouts it has applied %d, and the leader %d",
 		timeouts, c[0].AppliedIndex(), c[1].AppliedIndex())
+}
+
+// A heartbeat can depose a leader while its main loop is between two steps. The main loop then
+// continues as leader, and uses the term of the heartbeat. Here it waits for Config.NotifyCh, but
+// any delay has this effect.
+func aDeposedLeaderWritesInALaterTerm() string {
+	c := newCluster(raft.Voter, raft.Voter, raft.Voter)
+	defer c.stop()
+	c.elect(0)
+	c[1].holdsVictory.Store(true)
+	c[1].campaign()
+	eventually(timeout/2, c[1].leads)
+	c.cut(0, 1)
+	c.cut(1, 2)
+	c.elect(2)
+	term, err := c[2].disk.GetUint64([]byte("CurrentTerm"))
+	must(err)
+	c[1].transport.heartbeat(raft.RPC{
+		Command:  &raft.AppendEntriesRequest{RPCHeader: header, Term: term, Leader: []byte(id(2))},
+		RespChan: make(chan raft.RPCResponse, 1),
+	})
+	c[1].holdsVictory.Store(false)
+	time.Sleep(moment)
+	var last raft.Log
+	must(c[1].disk.GetLog(c[1].LastIndex(), &last))
+	if last.Term != term {
+		return "not seen"
+	}
+	return fmt.Sprintf("SEEN: server 1 has created entry %d in term %d, which server 2 leads", last.Index, term)
+}
+
+// A follower installs a snapshot even if it is past it already. It takes the members from the
+// snapshot, but keeps the later entries, so it never processes their membership changes again.
+func aLateSnapshotUndoesAChange() string {
+	c := newCluster(raft.Voter, raft.Voter, raft.Voter)
+	defer c.stop()
+	deliver := c.delaySnapshot()
+	must(c[0].RemoveServer(id(1), 0, 0).Error())
+	c.waitForFollower()
+	deliver()
+	c.write(1)
+	c.waitForFollower()
+	voters := func(s *server) int {
+		future := s.GetConfiguration()
+		must(future.Error())
+		return len(future.Configuration().Servers)
+	}
+	if voters(c[0]) == voters(c[2]) {
+		return "not seen"
+	}
+	return fmt.Sprintf("SEEN: with the same log, the leader has %d voters and the follower %d", voters(c[0]), voters(c[2]))
+}
+
+// Such a snapshot also moves the follower's applied index back. If the follower has compacted its
+// log in the meantime, it cannot apply the entries again, and panics with "log not found".
+func aLateSnapshotCrashesAFollower() {
+	c := newCluster(raft.Voter, raft.Voter, raft.Voter)
+	defer c.stop()
+	deliver := c.delaySnapshot()
+	c.write(10)
+	c.waitForFollower()
+	must(c[2].Snapshot().Error())
+	deliver()
+	c.write(1)
+	time.Sleep(timeout)
 }
