@@ -70,6 +70,7 @@ type answer struct {
 	Send    []send            `json:"send,omitempty"`
 	Reads   []read            `json:"reads,omitempty"`
 	Refuse  string            `json:"refuse,omitempty"`
+	Pending bool              `json:"pending,omitempty"`
 	Refused []string          `json:"refused,omitempty"`
 	Reached []string          `json:"reached,omitempty"`
 	preempt.News

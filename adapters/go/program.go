@@ -106,6 +106,9 @@ type Program struct {
 	Reads bool `json:"-"`
 	// MembersChange declares that the Raft implements [Changer].
 	MembersChange bool `json:"members_change,omitempty"`
+	// AnyRole declares that Transfer and Change may be called on a server that is not the leader. Such
+	// a call must return within two election timeouts.
+	AnyRole bool `json:"-"`
 	// FoundingEntry makes wavetank start the founding members in term 1, with a no-op entry of term 1 at
 	// index 1. Do not bootstrap the library; give it this entry as its initial configuration instead.
 	FoundingEntry bool `json:"founding_entry,omitempty"`
@@ -271,6 +274,9 @@ func (p *Program) declare(a *answer, from *start) *declaration {
 	}
 	if p.Reads {
 		d.Supports = append(d.Supports, "read")
+	}
+	if p.AnyRole {
+		d.Supports = append(d.Supports, "any_role")
 	}
 	if p.ElectionTimeout != 0 {
 		d.ElectionTicks = fixedElectionTicks

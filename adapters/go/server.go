@@ -38,6 +38,9 @@ type Server struct {
 	calls    map[uint32]*Call // those that wait for a reply
 	lastCall uint32
 
+	role Role // in the last answer
+	openRequests int // the transfers and changes that were requested of a non-leader and have not returned
+
 	instant    instant
 	inputCount int    // how many inputs have come
 	out        answer // to the present input
@@ -170,6 +173,10 @@ func (s *Server) start() {
 // number tells whether the answer to it is still open.
 func (s *Server) request(in input, number int) {
 	<-s.started
+	if s.role != Leader && (in.Transfer != 0 || in.Change != nil) {
+		s.openRequests++
+		defer func() { s.openRequests-- }()
+	}
 	err := s.dispatch(&in)
 	switch {
 	case err == nil:
@@ -233,7 +240,9 @@ const idleTicks = 1000
 
 func (s *Server) finishAnswer() {
 	status := s.status()
+	s.role = status.Role
 	s.out.Role = status.Role
+	s.out.Pending = s.openRequests > 0 && !s.IsPreempted()
 	s.out.Leader = status.Leader
 	s.out.Commit = status.Commit
 	s.out.News = s.goroutines.TakeNews()

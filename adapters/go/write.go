@@ -37,6 +37,9 @@ func (w *writer) answer(a *answer) {
 	if a.Refuse != "" {
 		w.text(`,"refuse":`, a.Refuse)
 	}
+	if a.Pending {
+		w.raw(`,"pending":true`)
+	}
 	if len(a.Refused) > 0 {
 		w.value(`,"refused":`, a.Refused)
 	}

@@ -422,6 +422,9 @@ pub trait Adapter: Sized + 'static {
     /// Requests an index at which a linearizable read can be served. If this method is not
     /// implemented, reads go [through the log](Refusal::ThroughLog) like commands.
     ///
+    /// A client that repeats a read uses the same `id`. If your library takes a context for each
+    /// read, derive it from `id`, so that the library is tested with repeated contexts.
+    ///
     /// # Errors
     /// Returns an error if this server cannot determine such an index.
     fn read(&mut self, _id: RequestId) -> Result<(), Refusal> {
@@ -510,6 +513,12 @@ pub trait Adapter: Sized + 'static {
     /// Notifies the implementation that the state machine has applied all entries up to `index`.
     /// This is not called when the state is restored from a snapshot.
     fn applied(&mut self, _index: LogIndex) {}
+
+    /// Like [`APPLIES_LATER`](Self::APPLIES_LATER), for an adapter that only knows it after the start.
+    #[doc(hidden)] // Internal.
+    fn applies_later(&self) -> bool {
+        Self::APPLIES_LATER
+    }
 
     // Snapshots.
 

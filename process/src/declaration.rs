@@ -45,6 +45,9 @@ pub struct Declaration {
     pub is_program: bool,
     /// Whether the implementation's threads can be preempted between critical sections.
     pub is_preemptible: bool,
+    /// Whether transfers and membership changes only reach the implementation while it is the leader.
+    /// In other roles, the simulator refuses them on its behalf.
+    pub is_asked_only_as_leader: bool,
     /// The cluster settings of a scenario that are not passed to the implementation. They are
     /// omitted from reports.
     pub untold_settings: Vec<&'static str>,
@@ -65,6 +68,7 @@ impl Default for Declaration {
             vocabulary: Vocabulary::default(),
             is_program: false,
             is_preemptible: false,
+            is_asked_only_as_leader: false,
             untold_settings: Vec::new(),
             has_chosen_configuration: false,
         }
@@ -123,6 +127,7 @@ impl Declaration {
             vocabulary,
             is_program: _,
             is_preemptible: _,
+            is_asked_only_as_leader: _,
             untold_settings: _,
             has_chosen_configuration: _,
         } = self;

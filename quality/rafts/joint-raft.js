@@ -755,7 +755,7 @@ class Server {
 
 const declarations = {
   members_change: true,
-  supports: ['limits', 'incarnation', 'read', 'update', 'unreachable', 'forget_leader'],
+  supports: ['limits', 'incarnation', 'read', 'update', 'unreachable', 'forget_leader', 'repeated_read', 'any_role', 'apply_later'],
   semantics: { configuration: 'when_appended', confirms_answers: true, answers_every_request: true },
 };
 

@@ -33,6 +33,8 @@ pub(crate) struct ProgramAnswer<'a> {
     /// Answers to reads.
     pub(crate) reads: Vec<ReadAnswer>,
     pub(crate) refuse: Option<String>,
+    /// Whether an operator request is neither completed nor refused yet.
+    pub(crate) pending: bool,
     /// Commands that were proposed earlier, and will not be appended.
     pub(crate) refused: Vec<String>,
     /// Values of the program's own that are written with the rest of this answer. `None` removes one.
@@ -129,6 +131,7 @@ enum AnswerField {
     Install,
     Reads,
     Refuse,
+    Pending,
     Refused,
     Store,
     Reached,
@@ -143,7 +146,7 @@ enum AnswerField {
 /// The names of these fields, for the message about an unknown one.
 const FIELD_NAMES: &str = "`role`, `term`, `vote`, `leader`, `commit`, `log`, `send`, `install`, `reads`, \
                            `refuse`, `refused`, `store`, `reached`, `places`, `preempted`, `ticks`, \
-                           `members`, `fail`, `applied`";
+                           `pending`, `members`, `fail`, `applied`";
 
 // This is not derived: serde cannot both refuse unknown fields and leave some to another type.
 impl<'a> Deserialize<'a> for ProgramAnswer<'a> {
@@ -179,6 +182,7 @@ impl<'a> Visitor<'a> for AnswerVisitor {
                 AnswerField::Install => answer.install = fields.next_value()?,
                 AnswerField::Reads => answer.reads = fields.next_value()?,
                 AnswerField::Refuse => answer.refuse = fields.next_value()?,
+                AnswerField::Pending => answer.pending = fields.next_value()?,
                 AnswerField::Refused => answer.refused = fields.next_value()?,
                 AnswerField::Store => answer.store = fields.next_value()?,
                 AnswerField::Reached => answer.reached = fields.next_value()?,

@@ -24,6 +24,7 @@ impl Default for ProgramDeclaration {
         let mut common = Declaration::default();
         common.members_change = false;
         common.is_program = true;
+        common.is_asked_only_as_leader = true;
         let mut declaration =
             Self { common, supports: Vec::new(), own_snapshots: false, servers_per_process: None };
         declaration.common.untold_settings = declaration.untold_settings();
@@ -55,6 +56,12 @@ pub(crate) enum Extra {
     Limits,
     /// `StartInput::incarnation`.
     Incarnation,
+    /// A read that a client repeats has the same number as before.
+    RepeatedRead,
+    /// Operator requests arrive in every role.
+    AnyRole,
+    /// `ProgramInput::Applied`: applying may lag behind committing.
+    ApplyLater,
 }
 
 /// The field of `semantics` in which it matters whether the default was written out.
@@ -148,6 +155,7 @@ impl ProgramDeclaration {
         declaration.common.semantics.removed_leader_stays = true;
         declaration.common.untold_settings = declaration.untold_settings();
         declaration.common.is_preemptible = declaration.supports(Extra::Preempt);
+        declaration.common.is_asked_only_as_leader = !declaration.supports(Extra::AnyRole);
         reader.first_error.map_or(Ok(declaration), Err)
     }
 
@@ -160,7 +168,9 @@ impl ProgramDeclaration {
         if !(self.takes_snapshots() || self.own_snapshots && self.supports(Extra::Limits)) {
             untold.push("snapshots");
         }
-        untold.push("tuning");
+        if !self.supports(Extra::ApplyLater) {
+            untold.push("tuning");
+        }
         untold
     }
 

@@ -31,6 +31,8 @@ pub(crate) enum ProgramInput<'a> {
     /// The program's own state machine has to apply the entries up to this index, which are committed and
     /// durable.
     Apply(u64),
+    /// The simulator's state machine has applied the entries up to this index.
+    Applied(u64),
     /// An operator asks for an election.
     Campaign(bool),
     /// An operator asks the leader to hand its leadership to this server.

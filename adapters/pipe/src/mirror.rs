@@ -3,13 +3,13 @@
 use bytes::Bytes;
 use raft_core::{Configuration, EntryId, HardState, LogIndex, LogSlice, SnapshotMeta, Term};
 use wavetank_process::{
-    Committed, Observation, Outputs, Persist, SnapshotSend, Values, preemption::Preemption,
+    Committed, Observation, Outputs, Persist, Role, SnapshotSend, Values, branches, preemption::Preemption,
 };
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::{
     answer::{NewEntries, Outgoing, OwnState, ProgramAnswer},
-    declaration::ProgramDeclaration,
+    declaration::{Extra, ProgramDeclaration},
     input::ProgramInput,
     log::ProgramLog,
     message::ProgramMessage,
@@ -38,6 +38,10 @@ pub(crate) struct Mirror {
     pub(crate) snapshots: ServerSnapshots,
     pub(crate) writes: PendingWrites,
     pub(crate) reads: OpenReads,
+    /// If a server that is not the leader has an open operator request: for how many ticks.
+    operator_waits: Option<u64>,
+    /// The shortest election timeout, in ticks.
+    pub(crate) election_ticks: u64,
     store: StoreSizes,
     pub(crate) applied: AppliedSoFar,
     pub(crate) preemption: Preemption,
@@ -49,6 +53,8 @@ pub(crate) struct Mirror {
 pub(crate) struct AppliedSoFar {
     /// The last index that was handed out to be applied.
     handed_out: u64,
+    /// The last index that the simulator's state machine has applied.
+    pub(crate) index: u64,
     /// The last entry that the program's own state machine contains.
     pub(crate) own_index: u64,
     /// A digest of that state.
@@ -85,9 +91,16 @@ impl Mirror {
             reported_members: None,
             snapshots: ServerSnapshots::new(snapshot),
             writes: PendingWrites::none(log.last_index(), commit),
-            reads: OpenReads::default(),
+            reads: OpenReads::new(declaration.supports(Extra::RepeatedRead)),
+            operator_waits: None,
+            election_ticks: 0,
             store: StoreSizes::of(store),
-            applied: AppliedSoFar { handed_out: log.covered(), own_index: 0, own_digest: 0 },
+            applied: AppliedSoFar {
+                handed_out: log.covered(),
+                index: log.covered(),
+                own_index: 0,
+                own_digest: 0,
+            },
             preemption: Preemption::default(),
             undrained: Undrained::default(),
             log,
@@ -114,6 +127,7 @@ impl Mirror {
         self.ticks = answer.ticks.unwrap_or(1).max(1);
         let members = answer.members.take().map(Configuration::try_from).transpose();
         self.reported_members = members.map_err(|error| format!("invalid `members` in answer: {error}"))?;
+        self.watch_operator(input, &answer);
         self.write(&mut answer)?;
         for message in answer.send {
             self.send(message)?;
@@ -130,6 +144,28 @@ impl Mirror {
         self.preemption.new_places.extend(answer.places);
         self.preemption.preempted.extend(answer.preempted);
         Ok(answer.refuse)
+    }
+
+    /// Counts for how long a server that is not the leader keeps an operator waiting. The time of a
+    /// write does not count.
+    fn watch_operator(&mut self, input: &ProgramInput<'_>, answer: &ProgramAnswer<'_>) {
+        if !answer.pending || answer.role == Role::Leader {
+            self.operator_waits = None;
+            return;
+        }
+        let before = self.operator_waits.unwrap_or(0);
+        let waits = match input {
+            // A server that was paused gets many ticks at once, and needs time to act on them.
+            ProgramInput::Ticks(ticks) if self.operator_waits.is_some() && self.writes.is_empty() => {
+                before + self.election_ticks.min(*ticks)
+            }
+            _ => before,
+        };
+        let limit = 2 * self.election_ticks;
+        if before <= limit && limit < waits {
+            self.undrained.reached.push(branches::OPERATOR_WAITS);
+        }
+        self.operator_waits = Some(waits);
     }
 
     /// Takes the new state out of an answer, and begins a write if it needs one.
@@ -181,6 +217,7 @@ impl Mirror {
         self.members = Some(snapshot.configuration.clone());
         self.snapshots.latest = Some(snapshot.clone());
         self.applied.handed_out = snapshot.last.index.0;
+        self.applied.index = snapshot.last.index.0;
         Ok(())
     }
 
@@ -233,7 +270,9 @@ impl Mirror {
 
     /// Whether the log contains a change of members that is not in force yet.
     pub(crate) fn is_changing(&self) -> bool {
-        self.log.has_change(self.applied.handed_out, self.log.last_index())
+        let is_late = self.declaration.supports(Extra::ApplyLater);
+        let applied = if is_late { self.applied.index } else { self.applied.handed_out };
+        self.log.has_change(applied, self.log.last_index())
     }
 
     /// The oldest write has become durable. Returns whether the program is to be told.

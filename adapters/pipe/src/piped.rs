@@ -88,9 +88,14 @@ impl Piped {
         self.ask(question).map_or(Ok(()), |reason| Err(Refusal::Other(reason)))
     }
 
+    /// Refuses in the place of a server that is not the leader, unless its program does that itself.
     fn require_leadership(&mut self) -> Result<(), Refusal> {
         self.tell_ticks();
-        if self.mirror.state.role == Role::Leader { Ok(()) } else { Err(self.not_leader()) }
+        if self.mirror.state.role == Role::Leader || self.supports(Extra::AnyRole) {
+            Ok(())
+        } else {
+            Err(self.not_leader())
+        }
     }
 
     /// Refuses what an older program may not understand.
@@ -165,7 +170,8 @@ impl Adapter for Piped {
         let conversation =
             Conversation::new(Program::called(&boot.program, declaration.servers_per_process)?);
         let log = ProgramLog::new(covered, log.entries().to_vec());
-        let mirror = Mirror::new(declaration, hard_state, commit, snapshot, log, members, &store);
+        let mut mirror = Mirror::new(declaration, hard_state, commit, snapshot, log, members, &store);
+        mirror.election_ticks = boot.options.election_timeout_ticks;
         let mut started = Self { id: boot.id, conversation, mirror };
         started.ask(&ProgramInput::Start(start)).map_or(Ok(()), Err)?;
         // The program may begin with a lower commit index, and with a write.
@@ -279,7 +285,15 @@ impl Adapter for Piped {
         Some(&mut self.mirror.preemption)
     }
 
+    fn applies_later(&self) -> bool {
+        self.supports(Extra::ApplyLater)
+    }
+
     fn applied(&mut self, index: LogIndex) {
+        if self.applies_later() && self.mirror.applied.index < index.0 {
+            self.mirror.applied.index = index.0;
+            self.ask(&ProgramInput::Applied(index.0));
+        }
         if self.supports(Extra::Apply) && self.mirror.applied.own_index < index.0 {
             self.ask(&ProgramInput::Apply(index.0));
             let said = self.mirror.applied.own_index;

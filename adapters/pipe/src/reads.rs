@@ -2,7 +2,7 @@
 
 use litemap::LiteMap;
 use raft_core::LogIndex;
-use wavetank_process::{ReadOutcome, RequestId};
+use wavetank_process::{ClientId, ReadOutcome, RequestId};
 
 use crate::answer::ReadAnswer;
 
@@ -11,11 +11,24 @@ use crate::answer::ReadAnswer;
 pub(crate) struct OpenReads {
     requests: LiteMap<u64, RequestId>,
     last_number: u64,
+    /// Whether a number is made of the request's id, so that all attempts of a read share it. Such a
+    /// number may be answered any number of times.
+    repeats_numbers: bool,
 }
 
+/// The bits of a repeatable number that hold the client's sequence number.
+const SEQUENCE_BITS: u32 = 32;
+
 impl OpenReads {
-    /// Returns the number of the new read.
+    pub(crate) fn new(repeats_numbers: bool) -> Self {
+        Self { repeats_numbers, ..Self::default() }
+    }
+
+    /// Returns the number of the read.
     pub(crate) fn open(&mut self, request: RequestId) -> u64 {
+        if self.repeats_numbers {
+            return request.client.0 << SEQUENCE_BITS | request.sequence;
+        }
         self.last_number += 1;
         self.requests.insert(self.last_number, request);
         self.last_number
@@ -32,7 +45,12 @@ impl OpenReads {
     /// When the read is not open.
     pub(crate) fn close(&mut self, answer: ReadAnswer) -> Result<Option<(RequestId, ReadOutcome)>, String> {
         let ReadAnswer { read, index } = answer;
-        let request = self.requests.remove(&read);
+        let client = ClientId(read >> SEQUENCE_BITS);
+        let request = if self.repeats_numbers && client.0 != 0 {
+            Some(RequestId { client, sequence: read % (1 << SEQUENCE_BITS) })
+        } else {
+            self.requests.remove(&read)
+        };
         let request = request.ok_or_else(|| {
             format!("the program answered read {read}, which was never requested or was already answered")
         })?;
@@ -42,5 +60,27 @@ impl OpenReads {
             None if self.requests.values().any(|other| *other == request) => None,
             None => Some((request, ReadOutcome::Lost)),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_repeated_read_keeps_its_number_only_if_the_program_expects_that() {
+        let request = RequestId { client: ClientId(2), sequence: 7 };
+        let mut reads = OpenReads::new(false);
+        assert_ne!(reads.open(request), reads.open(request));
+
+        let mut reads = OpenReads::new(true);
+        let read = reads.open(request);
+        assert_ne!(reads.open(RequestId { sequence: 8, ..request }), read);
+        for _ in 0..2 {
+            assert_eq!(reads.open(request), read);
+            let closed = reads.close(ReadAnswer { read, index: Some(3) });
+            assert_eq!(closed, Ok(Some((request, ReadOutcome::At(LogIndex(3))))));
+        }
+        assert!(reads.close(ReadAnswer { read: 1, index: None }).is_err());
     }
 }

@@ -22,12 +22,14 @@ pub(super) struct Backlog {
     /// The length of a tick.
     tick: u64,
     busy_until: LocalTime,
+    /// Whether the entries have waited for the state machine.
+    has_waited: bool,
 }
 
 impl Backlog {
-    pub(super) fn new<A: Adapter>(boot: &Boot, tick: u64) -> Self {
-        let max_busy_ticks = boot.options.tuning.max_busy_ticks.filter(|_| A::APPLIES_LATER).unwrap_or(0);
-        Self { entries: VecDeque::new(), max_busy_ticks, tick, busy_until: LocalTime(0) }
+    pub(super) fn new(raft: &impl Adapter, boot: &Boot, tick: u64) -> Self {
+        let max_busy_ticks = boot.options.tuning.max_busy_ticks.filter(|_| raft.applies_later()).unwrap_or(0);
+        Self { entries: VecDeque::new(), max_busy_ticks, tick, busy_until: LocalTime(0), has_waited: false }
     }
 
     #[inline]
@@ -39,14 +41,21 @@ impl Backlog {
         self.entries.is_empty()
     }
 
+    /// Whether the state machine has been busy until now.
+    pub(super) fn has_waited(&self) -> bool {
+        self.has_waited
+    }
+
     /// Takes the next entry.
     pub(super) fn next(&mut self) -> Option<Committed> {
+        self.has_waited &= !self.entries.is_empty();
         self.entries.pop_front()
     }
 
     /// Discards all entries: a snapshot covers them.
     pub(super) fn clear(&mut self) {
         self.entries.clear();
+        self.has_waited = false;
     }
 
     /// Whether there are entries, and the state machine is free to apply them. After each busy period
@@ -66,6 +75,7 @@ impl Backlog {
             }
             if 0 < ticks {
                 self.busy_until = now.after(ticks * self.tick);
+                self.has_waited = true;
                 context.emit(Output::Reached { branch: branches::APPLIED_LATER });
             }
         }

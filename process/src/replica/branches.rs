@@ -5,7 +5,7 @@
 //! name. When you add a name, also add it to `wavetank/tests/seeds/random.rs`, which fails if no
 //! run reaches the branch.
 
-use crate::process::Control;
+use crate::{observation::Role, process::Control};
 
 /// A snapshot was recovered during a restart.
 pub const RECOVERED: &str = "snapshot_recovered";
@@ -68,6 +68,12 @@ pub const TAKEN_FOR_A_NEWCOMER: &str = "snapshot_taken_for_a_newcomer";
 
 /// The state machine was busy when there were entries to apply.
 pub const APPLIED_LATER: &str = "applied_later";
+/// A membership change was applied after it had waited for a busy state machine.
+pub const CHANGE_APPLIED_LATER: &str = "change_applied_later";
+
+/// A server that is not the leader has left an operator request open for two election timeouts. This
+/// breaks the rule `operator-answered`.
+pub const OPERATOR_WAITS: &str = "operator_waits";
 
 /// The on-disk state found during a restart was newer than the latest snapshot.
 pub const STATE_ON_DISK: &str = "state_on_disk";
@@ -89,6 +95,21 @@ pub const fn accepted(control: &Control) -> &'static str {
         Control::Snapshot => "snapshot_accepted",
         Control::Compact => "compaction_accepted",
     }
+}
+
+/// Returns the branch that the simulator counts when a server in this role gets the given request,
+/// whether it accepts or refuses. Only some requests to servers other than leaders are counted.
+pub const fn asked(control: &Control, role: Role) -> Option<&'static str> {
+    Some(match (control, role) {
+        (_, Role::Leader) => return None,
+        (Control::Transfer(_), Role::Follower) => "follower_asked_to_transfer",
+        (Control::Transfer(_), _) => "candidate_asked_to_transfer",
+        (Control::Change(_), Role::Follower) => "follower_asked_for_change",
+        (Control::Change(_), _) => "candidate_asked_for_change",
+        (Control::Snapshot, Role::Follower) => "follower_asked_for_snapshot",
+        (Control::Snapshot, _) => "candidate_asked_for_snapshot",
+        _ => return None,
+    })
 }
 
 /// All branches related to membership changes.

@@ -50,6 +50,9 @@ impl<A: Adapter, S: StateMachine> Running<A, S> {
         if !self.raft.apply_change(entry)? {
             return Ok(());
         }
+        if self.backlog.has_waited() {
+            context.emit(Output::Reached { branch: branches::CHANGE_APPLIED_LATER });
+        }
         self.machine.members_changed(&self.raft.change_context());
         let Some((before, after)) = before.zip(self.raft.configuration()) else { return Ok(()) };
         for branch in reached(&before, &after) {

@@ -371,6 +371,12 @@ impl Cluster {
         self.simulated.iter().all(|server| server.program.takes_requests())
     }
 
+    /// Whether servers take snapshots in this run. Otherwise an implementation may have none.
+    pub(crate) fn takes_snapshots(&self) -> bool {
+        let options = &self.options().raft.snapshots;
+        options.snapshot_every_entries.is_some() || options.snapshot_every_bytes.is_some()
+    }
+
     /// Returns the implementation version of a server, and the range of versions that it can switch
     /// to next.
     pub fn versions(&self, position: usize) -> (u64, RangeInclusive<u64>) {

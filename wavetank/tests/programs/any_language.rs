@@ -43,7 +43,7 @@ pub(crate) fn go(folder: &str) -> Command {
 }
 
 /// Builds the program on etcd's library.
-fn etcd_raft() -> String {
+pub(crate) fn etcd_raft() -> String {
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("etcd-raft");
     let built = go("examples/etcd-raft").args(["build", "-o"]).arg(&program).status();
     assert!(built.expect("there is Go").success(), "is golang-etcd-server-dev installed?");
@@ -270,6 +270,7 @@ const QUESTIONS: &[(&str, Proof)] = &[
     ("Change", Branch("change_accepted")),
     ("Read", Trace("reads at index")),
     ("Apply", Unused("etcd's library has no state machine: see the programs with one of their own")),
+    ("Applied", Unused("a program has to ask for it: see `mutants.rs`")),
     ("ForgetLeader", Unused("this version of etcd's library cannot do that")),
     ("Unreachable", Branch("peer_taken_for_unreachable")),
     ("Snapshot", Branch(branches::TAKEN)),

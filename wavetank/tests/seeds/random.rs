@@ -28,7 +28,7 @@ use crate::operations::{
 };
 
 /// How many histories of each implementation.
-const SEEDS: u64 = 56;
+const SEEDS: u64 = 60;
 
 /// The faults that are rates. Those that strike at moments are [`FaultKind::ALL`].
 const RATES: [&str; 14] = [
@@ -56,6 +56,12 @@ fn histories_of_raft_core_pass_and_are_rich() {
     operations::assert_used(ADAPTER, &adapter, &summary, core);
     let controls = operations::names("process/src/process.rs", "pub enum Control", "    ");
     operations::assert_used(CONTROLS, &controls, &summary, core);
+    for role in ["follower", "candidate"] {
+        for request in ["to_transfer", "for_change", "for_snapshot"] {
+            let branch = format!("{role}_asked_{request}");
+            assert!(summary.branches.contains_key(&*branch), "no run reached {branch}");
+        }
+    }
 }
 
 const FORMATS: Proof = Unused("only upgrades need it: see `formats.rs`");
@@ -87,6 +93,7 @@ const ADAPTER: &[(&str, Proof)] = &[
     ("drain", EachRun),
     ("persisted", EachRun),
     ("applied", EachRun),
+    ("applies_later", Branch(branches::APPLIED_LATER)),
     ("excuses_peer", Trace("rejects a message from")),
     ("has_lost_entries", Unused("only after a mistake of an operator: see `designs/noticing.rs`")),
     ("install_snapshot", Branch(branches::INSTALLED)),
@@ -269,10 +276,11 @@ fn assert_pass_and_rich(program: &str, lacks: &[&str]) -> Summary {
 /// change is refused for another reason than that one is pending: each happens in one of forty, or so. (The tests of the replica reach them.)
 fn assert_branches_reached(summary: &Summary, lacks: &[&str]) {
     let rare = [branches::FAILED, branches::UNWANTED, branches::SUPERSEDED, branches::CHANGE_REFUSED];
-    let all = branches::SNAPSHOTS
-        .into_iter()
-        .chain(branches::MEMBERS)
-        .chain([branches::MEMBER_UPDATED, branches::APPLIED_LATER]);
+    let all = branches::SNAPSHOTS.into_iter().chain(branches::MEMBERS).chain([
+        branches::MEMBER_UPDATED,
+        branches::APPLIED_LATER,
+        branches::CHANGE_APPLIED_LATER,
+    ]);
     for branch in all.filter(|branch| !rare.contains(branch) && !lacks.contains(branch)) {
         assert!(summary.branches.contains_key(branch), "no run reached {branch}: {:?}", summary.branches);
     }

@@ -44,7 +44,7 @@ const fn rule(name: &'static str, check: &'static str, text: &'static str) -> Ru
 }
 
 /// All rules.
-pub const RULES: [Rule; 23] = [
+pub const RULES: [Rule; 24] = [
     rule("vote-kept", names::MONOTONIC, "A server keeps its vote until the term ends."),
     rule(
         "committed-kept",
@@ -155,6 +155,12 @@ pub const RULES: [Rule; 23] = [
         names::LIVENESS,
         "In the absence of faults, a leader either answers or rejects every request.",
     ),
+    rule(
+        "operator-answered",
+        names::LIVENESS,
+        "A server that is not the leader completes or refuses an operator request within two election \
+         timeouts.",
+    ),
 ];
 
 /// Looks up a rule by name.
@@ -209,7 +215,10 @@ impl DemandingField {
 /// Whether breaking this rule is only a warning unless the rule itself is enforced. No field of
 /// [`Semantics`] promises what these rules demand, so a Raft that sets all of them may break these.
 fn needs_enforcing(rule: &str) -> bool {
-    matches!(rule, "pre-vote-log-compared" | "pre-vote-withheld" | "vote-request-ignored")
+    matches!(
+        rule,
+        "pre-vote-log-compared" | "pre-vote-withheld" | "vote-request-ignored" | "operator-answered"
+    )
 }
 
 /// Returns the name of the [`Semantics`] field that makes this rule mandatory, or `None` if no

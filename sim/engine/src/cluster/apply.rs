@@ -1,6 +1,6 @@
 //! Executes actions. All faults and operator requests go through this module.
 
-use wavetank_process::{Control, Input, branches, raft_core::NodeId};
+use wavetank_process::{Control, Input, Role, branches, raft_core::NodeId};
 
 use super::{Cluster, server::SimulatedServer, world::World};
 use crate::{
@@ -166,12 +166,22 @@ impl Cluster {
             Action::Skew { .. } => server.reschedule(world),
             Action::Order { control, .. } => {
                 let accepted = branches::accepted(&control);
+                let shown = world.observed[id].observation.filter(|shown| shown.role != Role::Leader);
+                if let Some(asked) = shown.and_then(|shown| branches::asked(&control, shown.role)) {
+                    *world.branches.entry(asked).or_default() += 1;
+                }
                 server.refusal = None;
                 server.handle(world, Input::Control(control.clone()));
                 if let Some(reason) = server.refusal.take() {
                     return Ok(Effect::Refused(reason));
                 }
                 *world.branches.entry(accepted).or_default() += 1;
+                if let (Control::Transfer(_), Some(shown)) = (&control, shown) {
+                    // The server may pass the request on to its leader.
+                    for other in world.observed.iter_mut() {
+                        other.told_to_transfer = other.told_to_transfer.max(Some(shown.term));
+                    }
+                }
                 if let Control::Change(change) = &control {
                     self.retire_removed(change);
                 }

@@ -305,6 +305,11 @@ impl Client {
         self.open.as_ref().map(|open| open.operation)
     }
 
+    /// The request with this id, if it is outstanding and the client may send it again.
+    pub(crate) fn repeatable(&self, id: RequestId) -> Option<&Bytes> {
+        self.open.as_ref().filter(|open| open.id == id && open.may_retry()).map(|open| &open.bytes)
+    }
+
     /// Returns the state of the most recent operation, or `None` if there has not been one.
     pub fn status(&self) -> Option<&Status> {
         self.status.as_ref()

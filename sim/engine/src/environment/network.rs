@@ -589,6 +589,14 @@ impl<P: Clone> Network<P> {
         self.slots.as_slice()[id.map_or(0, after)..].iter().map(|(_, slot)| &slot.message)
     }
 
+    /// The messages in flight that were sent in this event, without copies.
+    pub(crate) fn sent_in(&self, event: u64) -> impl Iterator<Item = &InFlight<P>> {
+        let slots = self.slots.as_slice();
+        let first = slots.partition_point(|(id, _)| id.copy == 0 && id.event < event);
+        let sent = slots[first..].iter().take_while(move |(id, _)| id.copy == 0 && id.event == event);
+        sent.map(|(_, slot)| &slot.message)
+    }
+
     /// Returns the in-flight messages from one endpoint to another, in the same order as
     /// [`in_flight`](Self::in_flight).
     pub fn on_link(&self, from: Endpoint, to: Endpoint) -> impl Iterator<Item = &InFlight<P>> {

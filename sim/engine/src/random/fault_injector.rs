@@ -18,8 +18,10 @@
 //! tests nothing.
 
 mod counters;
+mod phases;
 mod partition;
 mod held;
+mod late_replies;
 mod preemptions;
 mod returns;
 mod disks;
@@ -54,7 +56,9 @@ use crate::{
     },
 };
 use counters::Proof;
+use late_replies::Awaited;
 use losses::Predecessor;
+use phases::Phase;
 use preemptions::{PreemptionTurn, Preemptions};
 use quiet_period::QuietPeriod;
 use returns::Returning;
@@ -65,23 +69,6 @@ pub use counters::FaultCounters;
 
 #[doc(hidden)]
 pub use crate::compat::fault_injector::*;
-
-/// The moment for which a fault waits after its event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Phase {
-    /// No particular moment: the fault strikes any server at once.
-    Any,
-    /// A server has written something that is not synced. The fault strikes this server.
-    UnsyncedWrite,
-    /// A server has begun to write a file, as when it compacts its log. The fault strikes this
-    /// server. Further faults of this kind strike whenever the same server begins the same file
-    /// again: the remains of two failed attempts may look like a complete file.
-    UnsyncedStart,
-    /// A leader has just been elected and has begun to replicate. The fault strikes this leader.
-    FreshLeader,
-    /// A leader is in a joint configuration. The fault strikes this leader or another server.
-    Joint,
-}
 
 /// A fault that is planned for a run.
 #[derive(Clone, Copy, Debug)]
@@ -142,6 +129,8 @@ pub struct FaultInjector {
     has_seen_snapshot: bool,
     /// Whether an operator changes the members.
     members_change: bool,
+    /// Whether an operator transfers leaderships.
+    transfers_leadership: bool,
     /// Whether the operator switches off removed servers.
     switches_off_removed: bool,
     /// The removed servers that are switched off.
@@ -154,6 +143,8 @@ pub struct FaultInjector {
     changed_to: LogIndex,
     /// The leader that was deposed and is to lead again.
     returning: Option<Returning>,
+    /// What has to happen before replies that are held back arrive.
+    awaited: Option<Awaited>,
     /// The leader whose successor is to be lost.
     predecessor: Option<Predecessor>,
     /// The present quiet period, in which no fault strikes.
@@ -212,8 +203,11 @@ impl FaultInjector {
         for (kind, _, count) in budget.counts() {
             // Most implementations notice no mistake and keep no state on disk, and some hand over no
             // leadership or take no lock. These kinds of faults count as planned only when they take effect.
-            let is_optional = matches!(kind, FaultKind::Return | FaultKind::Preemption)
-                || matches!(kind, FaultKind::Mistake | FaultKind::Stop | FaultKind::ShortTerm) && count == 0;
+            let is_optional =
+                matches!(kind, FaultKind::Return | FaultKind::Preemption | FaultKind::StrayRequest)
+                    || late_replies::holds_replies(kind)
+                    || matches!(kind, FaultKind::Mistake | FaultKind::Stop | FaultKind::ShortTerm)
+                        && count == 0;
             if !is_optional {
                 counters.insert(kind.name(), FaultCounters { armed: count, ..FaultCounters::default() });
             }
@@ -227,11 +221,13 @@ impl FaultInjector {
                     (FaultKind::PowerLoss, 1 | 2) if !has_unsynced_start => Phase::UnsyncedStart,
                     (FaultKind::Crash | FaultKind::Partition | FaultKind::Pause, 3)
                     | (FaultKind::LostServer, 2 | 3) => Phase::FreshLeader,
+                    (FaultKind::StrayRequest, 2 | 3) => Phase::Candidate,
+                    _ if late_replies::holds_replies(kind) => Phase::Leader,
                     _ => Phase::Any,
                 };
                 let waits = 0 < changes && choices.chance(Site::of(labels::FAULT_CHANGE, kind as u64), 1, 4);
                 let is_fault = !matches!(kind, FaultKind::Change | FaultKind::Lull | FaultKind::RottenDisk);
-                let phase = if waits && is_fault { Phase::Joint } else { phase };
+                let phase = if waits && is_fault && phase != Phase::Leader { Phase::Joint } else { phase };
                 has_unsynced_start |= phase == Phase::UnsyncedStart;
                 let times = if phase == Phase::UnsyncedStart { left.min(IN_A_ROW) } else { 1 };
                 planned.extend((0..times).map(|_| Planned { kind, event, phase }));
@@ -253,12 +249,14 @@ impl FaultInjector {
             disk_requests: 0,
             has_seen_snapshot: false,
             members_change: 0 < changes,
+            transfers_leadership: 0 < budget.transfers,
             switches_off_removed: 0 < changes && cluster.switches_off_removed(),
             switched_off: BTreeSet::new(),
             joining: LiteMap::new(),
             has_replaced: false,
             changed_to: LogIndex(0),
             returning: None,
+            awaited: None,
             predecessor: None,
             quiet_period: None,
             terms,
@@ -292,6 +290,7 @@ impl FaultInjector {
         if self.is_over {
             return;
         }
+        self.transfers_leadership = 0 < budget.transfers;
         planned.retain(|fault| cluster.events() <= fault.event);
         self.planned = planned;
         self.terms = self.terms.take().or(terms);
@@ -359,6 +358,7 @@ impl FaultInjector {
         self.watch_elections(cluster);
         self.switch_removed(cluster);
         if self.quiet_period.is_none() && !self.strike_at_snapshot(cluster) {
+            self.watch_held_replies(cluster);
             self.preempt(cluster);
             self.strike_due(cluster);
         }
@@ -433,6 +433,11 @@ impl FaultInjector {
         self.counters.entry(kind.name()).or_default()
     }
 
+    /// Counts the effect of a fault that counts as planned only when it takes effect.
+    fn count_optional(&mut self, kind: FaultKind) {
+        self.counter(kind).add(FaultCounters { armed: 1, fired: 0, effective: 1 });
+    }
+
     /// Injects the first fault whose event and moment have come.
     fn strike_due(&mut self, cluster: &mut Cluster) {
         let due = self.planned.iter().take_while(|fault| fault.event <= cluster.events()).count();
@@ -469,61 +474,6 @@ impl FaultInjector {
         }
     }
 
-    /// Called when no server begins a file. The faults that have waited for such a server then wait
-    /// for any write, one after the other.
-    fn wait_no_longer(&mut self, now: u64) {
-        self.lost_beginning = None;
-        let waiting = self.planned.iter_mut().filter(|fault| fault.phase == Phase::UnsyncedStart);
-        for (fault, event) in waiting.zip((now..).step_by(PATIENCE as usize / 2)) {
-            (fault.phase, fault.event) = (Phase::UnsyncedWrite, event.max(fault.event));
-        }
-        self.planned = in_order(self.planned.drain(..).collect());
-    }
-
-    /// The server that a fault would strike at this moment.
-    fn victim(&mut self, phase: Phase, cluster: &Cluster) -> Option<usize> {
-        let servers = cluster.servers().len();
-        let site = Site::global(labels::FAULT_VICTIM);
-        // A leader is the most interesting victim, so at least half of the faults strike it.
-        let mut leader_or_any = |leader: Option<usize>| match leader {
-            Some(leader) if self.choices.chance(site, 1, 2) => leader,
-            _ => self.choices.choose(site, servers as u64) as usize,
-        };
-        match phase {
-            Phase::Any => Some(leader_or_any(cluster.leader())),
-            Phase::UnsyncedWrite => {
-                (0..servers).find(|&m| *cluster.status(m) == Status::Up && 0 < cluster.unsynced_bytes(m))
-            }
-            Phase::UnsyncedStart => self.file_with_unsynced_start(cluster),
-            Phase::FreshLeader if self.fresh_for == 0 => None,
-            Phase::FreshLeader => cluster.leader(),
-            Phase::Joint => {
-                let leader =
-                    cluster.leader().filter(|&leader| cluster.servers()[leader].members().is_joint())?;
-                Some(leader_or_any(Some(leader)))
-            }
-        }
-    }
-
-    /// A server that has begun to write a file. After the first time, only the same server and the
-    /// same file count.
-    fn file_with_unsynced_start(&mut self, cluster: &Cluster) -> Option<usize> {
-        let places = 0..cluster.servers().len();
-        let requests = places.clone().map(|place| cluster.disk_counters(place).requests).sum();
-        if std::mem::replace(&mut self.disk_requests, requests) == requests {
-            return None;
-        }
-        let up = places.filter(|&place| *cluster.status(place) == Status::Up);
-        let mut begun =
-            up.flat_map(|place| cluster.files_with_unsynced_start(place).map(move |file| (place, file)));
-        let (place, file) = match &self.lost_beginning {
-            Some((before, lost, _)) => begun.find(|(place, file)| place == before && *file == lost)?,
-            None => begun.next()?,
-        };
-        self.lost_beginning = Some((place, file.clone(), cluster.events()));
-        Some(place)
-    }
-
     /// What a fault of this kind does to that server; `None` if it cannot strike there.
     fn strike(&mut self, kind: FaultKind, victim: usize, cluster: &Cluster) -> Option<Fault> {
         let server = cluster.servers()[victim].id;
@@ -550,6 +500,9 @@ impl FaultInjector {
             FaultKind::RottenDisk => self.corrupt(victim, cluster),
             FaultKind::Mistake => mistakes::strike(victim, cluster, &mut self.choices),
             FaultKind::Return => self.depose(cluster),
+            FaultKind::StrayRequest => self.stray_request(victim, cluster),
+            FaultKind::RepeatedRead => self.lose_answer_to_read(server, cluster),
+            FaultKind::LateRejection => self.hold_rejection(victim, cluster),
             // A quiet period strikes no server. A permanent loss strikes at the beginning of the
             // recovery phase. Short terms and preemptions last for a whole run.
             FaultKind::Lull | FaultKind::LostServer | FaultKind::ShortTerm | FaultKind::Preemption => None,
@@ -600,6 +553,9 @@ impl FaultInjector {
         }
         if kind == FaultKind::Change {
             self.note_change(cluster);
+        }
+        if kind == FaultKind::StrayRequest {
+            self.count_optional(kind);
         }
         self.counter(kind).fired += 1;
         if within != 0 {
@@ -682,6 +638,7 @@ impl FaultInjector {
             // it takes effect.
             FaultKind::Return => self.counter(kind).armed += u64::from(comes_back),
             FaultKind::Change => self.see_to_members(cluster),
+            FaultKind::RepeatedRead | FaultKind::LateRejection => self.awaited = None,
             _ => (),
         }
         self.counter(kind).effective += u64::from(effective);

@@ -252,7 +252,7 @@ pub(crate) const READERS: u64 = 52;
 
 // Each line has a name in the `FaultModel`, the address at which the amount is chosen (the first
 // part of its site's subject), and the usual amount. Which run a seed gives depends on the
-// addresses, so an address is never used for something else. The next free address is 66. The run
+// addresses, so an address is never used for something else. The next free address is 69. The run
 // also depends on the order of the faults, so add a new fault at the end.
 table! {
     settings {
@@ -432,6 +432,18 @@ table! {
         /// send operations, while its other goroutines keep running. This only applies to Rafts
         /// written in Go.
         preemptions[65] = Sometimes(1..=6), Preemption "preemption";
+        /// An operator sends a request to a server in any role, preferably to a candidate. It asks
+        /// for a leadership transfer, a membership change or a snapshot only in runs that have
+        /// those anyway.
+        stray_requests[66] = Sometimes(1..=6), StrayRequest "stray_request";
+        /// The answer to a read is lost, and the remaining replies to the leader are held back.
+        /// They arrive just after another client's read and the repeated read. This is disabled if
+        /// `holds` is `NONE`.
+        repeated_reads[67] = Sometimes(1..=2), RepeatedRead "repeated_read";
+        /// A follower's rejection is held back while the leader takes a snapshot and compacts its
+        /// log, so that the rejection points below the snapshot. This is disabled if `holds` is
+        /// `NONE`.
+        late_rejections[68] = Sometimes(1..=2), LateRejection "late_rejection";
     }
 }
 
@@ -448,6 +460,6 @@ mod tests {
             assert!(addresses.insert(address), "address {address} is taken");
             0
         });
-        assert_eq!(addresses.last(), Some(&65), "a new address: say above which one is free next");
+        assert_eq!(addresses.last(), Some(&68), "a new address: say above which one is free next");
     }
 }

@@ -112,6 +112,12 @@ impl RunOptions {
         if [&model.transfers, &model.holds].iter().any(|amount| amount.bounds() == Some((0, 0))) {
             chosen.returns = 0;
         }
+        if model.holds.bounds() == Some((0, 0)) || semantics.links == Links::Ordered {
+            (chosen.repeated_reads, chosen.late_rejections) = (0, 0);
+        }
+        if !program.takes_requests() {
+            (chosen.stray_requests, chosen.late_rejections) = (0, 0);
+        }
         if !model.allows_short_terms() {
             chosen.short_terms = 0;
         }

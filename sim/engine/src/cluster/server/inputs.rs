@@ -4,7 +4,7 @@ use std::{collections::VecDeque, mem};
 
 use bytes::Bytes;
 use wavetank_process::{
-    Choose, Context, Control, Input, Label, LocalTime, MessageKind, Outcome, Output, Promise,
+    Choose, Context, Control, Input, Label, LocalTime, MessageKind, Outcome, Output, Promise, branches,
     disk::{Request, RequestId},
     handle, logging,
     raft_core::NodeId,
@@ -190,8 +190,24 @@ impl SimulatedServer {
             Output::Reached { branch } => {
                 *world.branches.entry(branch).or_default() += 1;
                 world.note(None, || What::Reached { server, branch });
+                if branch == branches::OPERATOR_WAITS {
+                    self.keeps_operator_waiting(world);
+                }
             }
             Output::Halt { reason } => self.halt(world, reason),
+        }
+    }
+
+    fn keeps_operator_waiting(&self, world: &mut World) {
+        const RULE: &str = "operator-answered";
+        if world.checks.breaks(RULE, &world.observed[self.id]) {
+            let message = format!(
+                "{} is not the leader, but has neither completed nor refused an operator request for two \
+                 election timeouts",
+                self.id
+            );
+            let about = About { rule: Some(RULE.to_owned()), ..About::default() };
+            world.violate(names::LIVENESS, message, about.servers([self.id]));
         }
     }
 

@@ -7,17 +7,21 @@
 //! | a disk is full | the server takes a snapshot and compacts its log |
 //!
 //! A server may refuse any of these requests. They are considered part of the fault and are not
-//! counted separately.
+//! counted separately. In addition, stray requests go to servers in any role.
 //!
 //! Random runs must exercise every operation that an implementation supports. When you add an
 //! operation, add a request for it here unless something else already triggers it. Then add a line
 //! to `wavetank/tests/seeds/random.rs` or `wavetank/tests/programs/any_language.rs` that verifies
 //! that the operation took effect.
 
-use wavetank_process::{Control, Role, raft_core::NodeId};
+use wavetank_process::{
+    Control, Role,
+    raft_core::{ConfChange, MemberChange, NodeId},
+};
 
-use super::{Fault, FaultKind};
+use super::{Fault, FaultInjector, FaultKind, Proof};
 use crate::{
+    checking::checks::ObservedServer,
     cluster::{Cluster, action::Action},
     environment::choices::{Choices, Site, labels},
 };
@@ -60,7 +64,7 @@ pub(super) fn choose(
             });
             cuts.collect()
         }
-        FaultKind::FullDisk if takes_snapshots(cluster) && choices.chance(site, 1, 2) => {
+        FaultKind::FullDisk if cluster.takes_snapshots() && choices.chance(site, 1, 2) => {
             vec![(server, Control::Snapshot), (server, Control::Compact)]
         }
         _ => Vec::new(),
@@ -68,8 +72,33 @@ pub(super) fn choose(
     requests.into_iter().map(order).collect()
 }
 
-/// Whether servers take snapshots in this run. Otherwise an implementation may have none.
-fn takes_snapshots(cluster: &Cluster) -> bool {
-    let options = &cluster.options().raft.snapshots;
-    options.snapshot_every_entries.is_some() || options.snapshot_every_bytes.is_some()
+impl FaultInjector {
+    /// A request to a server, whatever its role. A leader gets neither a transfer nor a change, since
+    /// other faults ask for those.
+    pub(super) fn stray_request(&mut self, victim: usize, cluster: &Cluster) -> Option<Fault> {
+        let ObservedServer { id: server, observation, .. } = cluster.servers()[victim];
+        let role = observation.filter(|_| cluster.takes_requests())?.role;
+        let site = Site::of(labels::FAULT_REQUEST, FaultKind::StrayRequest as u64);
+        let voters = cluster.latest_members().incoming.iter().copied().filter(|id| *id != server);
+        let voters = voters.collect::<Vec<_>>();
+        let other = if voters.is_empty() { return None } else { *self.choices.pick(site, &voters) };
+        let mut requests = vec![Control::Unreachable(other)];
+        if role != Role::Leader && self.transfers_leadership {
+            requests.extend([Control::Transfer(other), Control::Transfer(other)]);
+        }
+        if role != Role::Leader && self.members_change {
+            // This changes nothing if the server passes it on to its leader.
+            let changes = vec![MemberChange::AddVoter(other)];
+            requests.push(Control::Change(ConfChange { changes, ..ConfChange::default() }));
+        }
+        // A follower may only be told so if its leader has failed.
+        if role != Role::Follower {
+            requests.push(Control::ForgetLeader);
+        }
+        if cluster.takes_snapshots() {
+            requests.extend([Control::Snapshot, Control::Compact]);
+        }
+        let order = Action::Order { server, control: self.choices.pick(site, &requests).clone() };
+        Some(Fault { actions: vec![order], end: Vec::new(), within: 0, proof: Proof::AtOnce })
+    }
 }
