@@ -331,8 +331,10 @@ part_bugs() {
 }
 
 part_questions() {
-    need python3 nodejs:node
+    need python3 nodejs:node golang-go:go "$etcd_in_go"
     step "each question finds its bug" mutants "$quick_bugs $quick_others" --exam
+    WAVETANK_TIMER_SEEDS=$(amount 8 1) step "no question depends on lucky timers" \
+        tests_named timers:: cargo test --locked --test programs -- --include-ignored
     step "model checking finds rare bugs" mutants new-leader-stays-joint --scopes
 }
 

@@ -757,6 +757,10 @@ const declarations = {
   members_change: true,
   supports: ['limits', 'incarnation', 'read', 'update', 'unreachable', 'forget_leader', 'repeated_read', 'any_role', 'apply_later'],
   semantics: { configuration: 'when_appended', confirms_answers: true, answers_every_request: true },
+  enforces: [
+    'operator-answered', 'leader-undisturbed', 'campaign-justified', 'leader-replaced', 'former-leader-admitted', 'answer-prompt',
+    'catch-up-prompt', 'transfer-prompt', 'joint-left', 'traffic-normal', 'pipelining-resumed',
+  ],
 };
 
 const fs = require('fs');

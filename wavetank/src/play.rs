@@ -77,7 +77,10 @@ pub(crate) fn play_warned(scenario: &Scenario, subject: Subject<'_>) -> (Outcome
 /// meeting one of those, the verdict is an error.
 pub fn examine(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
     let is_expectation = |scripted: &Scripted| {
-        matches!(scripted.step, Step::Expect(_) | Step::RunUntil { .. } | Step::RunAmong { .. })
+        matches!(
+            scripted.step,
+            Step::Expect(_) | Step::ExpectRule(..) | Step::RunUntil { .. } | Step::RunAmong { .. }
+        )
     };
     if scenario.then.iter().any(is_expectation) || !scenario.preconditions.is_empty() {
         return ask(scenario, subject).outcome;
@@ -97,6 +100,9 @@ fn set_the_scene(player: &mut Player, scripted: &Scripted) -> Played {
     }
 }
 
+/// In the remark on a transfer, these words let the question go on after a refusal.
+pub(crate) const MAY_REFUSE: &str = "may refuse";
+
 /// Takes a step of a question, in any implementation.
 fn take_in_question(player: &mut Player, Scripted { step, remark, .. }: &Scripted) -> Played {
     player.stop_sooner();
@@ -106,6 +112,8 @@ fn take_in_question(player: &mut Player, Scripted { step, remark, .. }: &Scripte
             Err(Failure::Step(remark.trim_end_matches('.').to_owned()))
         }
         (Err(refused), Step::Campaign(server)) => player.wait_for_election(*server).ok_or(refused),
+        // The remark on a transfer says why a refusal is as good.
+        (Err(_), Step::Transfer { .. }) if player.was_refused() && remark.contains(MAY_REFUSE) => Ok(()),
         // Some implementations have sent nothing that could be lost.
         (Err(Failure::Step(_)), Step::Drop(_)) => Ok(()),
         (played, _) => played,

@@ -94,7 +94,9 @@ fn near_misses(expectation: &Condition) -> Vec<Condition> {
         C::Down(server) => vec![C::Halted(*server)],
         C::Halted(server) => vec![C::Down(*server)],
         C::LaterTerm(server, other) => vec![C::LaterTerm(*other, *server)],
-        C::NoLeader | C::Converged | C::HoldsLogOf(..) | C::CommitsLogOf(..) => vec![contrary()],
+        C::NoLeader | C::Converged | C::UsualTraffic | C::HoldsLogOf(..) | C::CommitsLogOf(..) => {
+            vec![contrary()]
+        }
         C::Not(expectation) => vec![(**expectation).clone()],
     }
 }
@@ -157,11 +159,10 @@ fn what_was_found_in_published_code_is_not_in_the_core() {
 }
 
 /// Questions about situations that the design of the core rules out.
-const NOT_REACHED: [&str; 7] = [
+const NOT_REACHED: [&str; 6] = [
     "candidate-outside-the-members-refused",
     "entries-after-a-snapshot-dropped",
     "late-snapshot-behind-the-commit-index",
-    "leader-adopts-term-of-reply",
     "read-confirmed-by-a-refusal",
     "removed-leader-confirms-its-own-read",
     "snapshot-of-a-deposed-leader-taken",

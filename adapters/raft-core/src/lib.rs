@@ -97,7 +97,21 @@ impl Adapter for RaftCore {
     }
 
     fn declare(_program: &str, declaration: &mut Declaration) {
-        let rules = ["pre-vote-log-compared", "pre-vote-withheld", "vote-request-ignored"];
+        let rules = [
+            "pre-vote-log-compared",
+            "pre-vote-withheld",
+            "vote-request-ignored",
+            "leader-undisturbed",
+            "campaign-justified",
+            "leader-replaced",
+            "former-leader-admitted",
+            "answer-prompt",
+            "catch-up-prompt",
+            "transfer-prompt",
+            "joint-left",
+            "traffic-normal",
+            "pipelining-resumed",
+        ];
         declaration.enforces.extend(rules.map(str::to_owned));
     }
 

@@ -69,6 +69,9 @@ pub(super) struct Arguments {
     /// unless --verbose or --json is given]
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]
     until: Option<Duration>,
+    /// Seed for the timers and the goroutine order in questions
+    #[arg(long, value_name = "SEED", default_value_t = 0)]
+    timer_seed: u64,
     /// List every question and explain every warning and kind of failure
     #[arg(long, short, conflicts_with = "json")]
     verbose: bool,
@@ -84,6 +87,23 @@ pub(super) struct Arguments {
 }
 
 impl Arguments {
+    fn questions(&self) -> Vec<Question> {
+        let mut questions = catalogue::questions(&self.only);
+        for question in &mut questions {
+            question.scenario.cluster_mut().timer_seed = self.timer_seed;
+        }
+        questions
+    }
+
+    /// The command that asks questions in the same way, with these options.
+    fn command(&self, implementation: &str, options: &str) -> String {
+        let seed = match self.timer_seed {
+            0 => String::new(),
+            seed => format!(" --timer-seed {seed}"),
+        };
+        format!("{} exam {}{seed} {options}", implementations::command(), quoted(implementation))
+    }
+
     fn detail(&self) -> Detail {
         match self {
             Self { verbose: true, .. } => Detail::Verbose,
@@ -125,11 +145,9 @@ pub(super) fn exam(arguments: &Arguments, output: &mut Output) -> Result<Exit, M
     let interrupt = if known.is_program { Interrupt::watch()? } else { Interrupt::default() };
     let hangs = Hangs::default();
     let under_test = UnderTest { subject: &|| known.subject(&programs), model: &known.model, gate };
-    let (answers, mut warnings, blind_spots) =
-        ask(&under_test, &catalogue::questions(only), &interrupt, &hangs);
+    let (answers, mut warnings, blind_spots) = ask(&under_test, &arguments.questions(), &interrupt, &hangs);
 
-    let ask_again =
-        |options: &str| format!("{} exam {} {options}", implementations::command(), quoted(&implementation));
+    let ask_again = |options: &str| arguments.command(&implementation, options);
     let table = Table::of(&answers, &*programs[0], arguments.detail(), &ask_again);
     print_answers(arguments, &answers, &table, &warnings, output);
     let drawn = html.as_ref().map(|path| files::write_text(path, &table.page()));

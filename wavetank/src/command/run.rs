@@ -60,6 +60,9 @@ pub(super) struct Arguments {
     /// Implementation to run [default: the one named in the file, or raft-core]
     #[arg(long, value_name = "NAME", value_parser = implementation_parser())]
     implementation: Option<String>,
+    /// Seed for the timers and the goroutine order in scenarios [default: the one in the file, or 0]
+    #[arg(long, value_name = "SEED")]
+    timer_seed: Option<u64>,
     /// Print the trace of each run
     #[arg(long)]
     trace: bool,
@@ -105,7 +108,7 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
     let files = scenario_files(paths)?;
     files::assert_kept(&files, &[&arguments.html])?;
     for path in files {
-        let mut played = PlayedFile::of(&path, implementation);
+        let mut played = PlayedFile::of(&path, implementation, arguments.timer_seed);
         played.pass_through(&gate);
         played_by.extend(played.target.as_ref().map(Target::implementation));
         exit = exit.max(counts.add(&played));
@@ -235,7 +238,7 @@ struct PlayedFile {
 
 impl PlayedFile {
     /// Plays the run in a file.
-    fn of(path: &Path, implementation: Option<&str>) -> Self {
+    fn of(path: &Path, implementation: Option<&str>, timer_seed: Option<u64>) -> Self {
         let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
         let file = path.display().to_string();
         let source = match io::read(path, io::MAX_RUN_BYTES) {
@@ -247,7 +250,10 @@ impl PlayedFile {
             }
         };
         let target = Target::in_text(&file, &source, implementation, FileKind::Scenario);
-        let played = target.and_then(|target| {
+        let played = target.and_then(|mut target| {
+            if let Some(seed) = timer_seed {
+                target.seed_timers(seed);
+            }
             let (outcome, broken) = match target.scenario() {
                 Some(scenario) => play::play_warned(scenario, target.subject()),
                 None => {

@@ -148,6 +148,13 @@ impl Target {
         Ok(Self { name: path.to_owned(), options, programs, source, known })
     }
 
+    /// Replaces the timer seed of a scenario. A saved run has its own choices.
+    pub(super) fn seed_timers(&mut self, seed: u64) {
+        if let Source::Scenario(scenario) = &mut self.source {
+            scenario.cluster_mut().timer_seed = seed;
+        }
+    }
+
     pub(super) fn play(&self, keep: Keep) -> Result<Report, Mistake> {
         let subject = self.subject();
         Ok(match &self.source {

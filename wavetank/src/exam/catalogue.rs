@@ -11,18 +11,21 @@
 //!   reached".
 //! - `then` contains the decisive steps. Only a failure in these steps is blamed on the rule. A
 //!   condition there must hold for every correct Raft, unless a comment above it names the designs
-//!   that are exempt.
+//!   that are exempt. What is a choice of design is checked with `expect_rule`, which only warns
+//!   unless the rule is enforced. A transfer whose comment says "may refuse" may be refused.
 //! - `preconditions` lists the [states and events](crate::precondition::Precondition) that make up
 //!   the situation. Include the decisive event itself, such as the arrival of a stale message,
 //!   unless the steps guarantee it. A run that lacks one of them is "not reached" instead of
 //!   "passed".
+//! - Its result does not depend on the timer seed. A server's timer may fire at any time from one
+//!   to two election timeouts after it was reset.
 
 use wavetank_process::StateHasher;
 use wavetank_sim::script::{Script, Step};
 
 use crate::{
     files::scenario::{self, Scenario},
-    known,
+    known, play,
 };
 
 /// A question, and the chapter that it belongs to.
@@ -53,6 +56,12 @@ impl Question {
             let is_request = matches!(step, Step::Put(_) | Step::Get(_) | Step::Cas(_) | Step::Append(_));
             is_request || matches!(step, Step::Change(_) | Step::Snapshot(_) | Step::Recover)
         })
+    }
+
+    /// Whether it is about a transfer that is requested of a server that is not the leader.
+    pub(crate) fn asks_a_non_leader(&self) -> bool {
+        let mut steps = self.scenario.then.iter();
+        steps.any(|it| matches!(it.step, Step::Transfer { .. }) && it.remark.contains(play::MAY_REFUSE))
     }
 
     /// What a correct Raft does.
@@ -220,6 +229,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "commit-waits-for-learners"
         "votes-of-learners-counted"
         "learner-campaigns"
+        "learner-campaigns-during-a-change"
         "learners-keep-a-leader-in-office"
         "demoted-voter-counted"
         "removed-server-counted"
@@ -233,7 +243,8 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "lone-voter-commits-while-others-join"
         "new-leader-stays-joint"
         "restart-forgets-uncommitted-members"
-        "removed-server-raises-the-term";
+        "removed-server-raises-the-term"
+        "successor-counts-old-members";
     "joint consensus":
         "joint-commit-without-the-old-voters"
         "joint-election-without-the-old-voters"
@@ -276,7 +287,8 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "late-entries-below-a-snapshot-taken"
         "covered-entries-refused"
         "installed-snapshot-not-passed-on"
-        "delivered-snapshot-counts-as-held";
+        "delivered-snapshot-counts-as-held"
+        "late-rejection-below-a-snapshot";
     "snapshots and members":
         "new-server-gets-no-snapshot"
         "members-survive-a-snapshot"
@@ -300,11 +312,27 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "read-confirmed-by-learner"
         "read-confirmed-by-a-refusal"
         "read-confirmed-by-old-reply"
+        "repeated-read-confirmed-by-old-reply"
         "read-joins-round-under-way"
         "read-joins-round-after-transfer"
         "read-confirmed-in-an-earlier-term"
         "removed-leader-confirms-its-own-read"
         "read-confirmed-by-half-a-joint-configuration";
+    "availability":
+        "deaf-follower-deposes-the-leader"
+        "heartbeats-back-off-too-long"
+        "entries-back-off-too-long"
+        "leader-replaced-slowly"
+        "timer-reset-by-a-granted-pre-vote"
+        "own-leader-refused-a-pre-vote"
+        "term-of-a-non-voter-ignored"
+        "new-leader-drops-a-read"
+        "write-spoils-a-transfer"
+        "transfer-to-a-demoted-server-goes-on"
+        "failed-transfer-leaves-the-cluster-joint"
+        "request-to-a-candidate-hangs"
+        "traffic-stays-high"
+        "follower-probed-for-ever";
 };
 
 /// The names of all questions.

@@ -427,6 +427,8 @@ fn left_out(question: &Question, model: &FaultModel, program: &dyn Implementatio
     {
         // Only a question about the protection from removed servers needs CheckQuorum.
         "it requires removed servers to be shut down"
+    } else if declared.is_asked_only_as_leader && question.asks_a_non_leader() {
+        "its program does not list \"any_role\" in `supports`"
     } else if 0 < learners && declared.setup.lacks_learners {
         "it does not support learners"
     } else if declared.setup.lacks_persistence && asks(|step| matches!(step, Step::Restart(_))) {

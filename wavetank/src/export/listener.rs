@@ -184,7 +184,8 @@ impl Listener {
                 | Step::SettleAmong(..)
                 | Step::Elect { .. }
                 | Step::RunAmong { .. }
-                | Step::Expect(..) => (),
+                | Step::Expect(..)
+                | Step::ExpectRule(..) => (),
             }
         }
     }

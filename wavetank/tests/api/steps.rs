@@ -46,7 +46,13 @@ const BY_HAND: [Case; 3] = [
     ),
 ];
 
-const MESSAGES: [Case; 12] = [
+const MESSAGES: [Case; 13] = [
+    // A leader sends heartbeats, and no server sends anything without one.
+    (
+        PLAIN,
+        r#"run_for("50ms"), campaign(n1), settle, run_for("200ms"), expect(not(usual_traffic)), crash(n1),
+           run_for("10ms"), expect_rule("traffic-normal", usual_traffic)"#,
+    ),
     (PLAIN, "campaign(n1), deliver(nth_last: 1), expect(no_vote(n2)), expect(vote(n3, n1))"),
     (
         PLAIN,

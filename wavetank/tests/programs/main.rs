@@ -11,4 +11,6 @@ mod operations;
 
 mod any_language;
 mod libraries;
+mod mutants;
+mod timers;
 mod verdicts;

@@ -44,7 +44,7 @@ const fn rule(name: &'static str, check: &'static str, text: &'static str) -> Ru
 }
 
 /// All rules.
-pub const RULES: [Rule; 24] = [
+pub const RULES: [Rule; 34] = [
     rule("vote-kept", names::MONOTONIC, "A server keeps its vote until the term ends."),
     rule(
         "committed-kept",
@@ -161,6 +161,58 @@ pub const RULES: [Rule; 24] = [
         "A server that is not the leader completes or refuses an operator request within two election \
          timeouts.",
     ),
+    // The remaining rules need a cluster without other faults, so only scenarios check them.
+    rule(
+        "leader-undisturbed",
+        names::LIVENESS,
+        "A leader that can reach a majority stays in office while another server fails or returns.",
+    ),
+    rule(
+        "campaign-justified",
+        names::LIVENESS,
+        "A server only campaigns if it has a vote and a working leader cannot reach it.",
+    ),
+    rule(
+        "leader-replaced",
+        names::LIVENESS,
+        "A majority that can communicate has a leader within five election timeouts.",
+    ),
+    rule(
+        "former-leader-admitted",
+        names::LIVENESS,
+        "A follower does not refuse a pre-vote to its own leader after an election timeout of silence.",
+    ),
+    rule(
+        "answer-prompt",
+        names::LIVENESS,
+        "A leader that can reach a majority answers or rejects a request within two election timeouts.",
+    ),
+    rule(
+        "catch-up-prompt",
+        names::LIVENESS,
+        "A member that can be reached again catches up within three election timeouts.",
+    ),
+    rule(
+        "transfer-prompt",
+        names::LIVENESS,
+        "A leadership transfer completes within two election timeouts, or ends as soon as its target \
+         loses its vote.",
+    ),
+    rule(
+        "joint-left",
+        names::LIVENESS,
+        "A joint configuration that ends automatically does so without further client requests.",
+    ),
+    rule(
+        "traffic-normal",
+        names::LIVENESS,
+        "After a fault, an idle cluster sends at most twice as many messages as before.",
+    ),
+    rule(
+        "pipelining-resumed",
+        names::LIVENESS,
+        "A leader that pipelines entries does so again once a follower has recovered.",
+    ),
 ];
 
 /// Looks up a rule by name.
@@ -215,10 +267,8 @@ impl DemandingField {
 /// Whether breaking this rule is only a warning unless the rule itself is enforced. No field of
 /// [`Semantics`] promises what these rules demand, so a Raft that sets all of them may break these.
 fn needs_enforcing(rule: &str) -> bool {
-    matches!(
-        rule,
-        "pre-vote-log-compared" | "pre-vote-withheld" | "vote-request-ignored" | "operator-answered"
-    )
+    matches!(rule, "pre-vote-log-compared" | "pre-vote-withheld" | "vote-request-ignored")
+        || RULES.iter().any(|known| known.name == rule && known.check == names::LIVENESS)
 }
 
 /// Returns the name of the [`Semantics`] field that makes this rule mandatory, or `None` if no
@@ -269,21 +319,23 @@ impl<'a> Consequence<'a> {
 /// The rules broken during a run that the implementation has neither opted into nor opted out of.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Warnings {
-    /// Whether each of the [`RULES`] was broken.
-    is_broken: [bool; RULES.len()],
+    /// A bit for each of the [`RULES`], which is set if the rule was broken.
+    broken: u64,
 }
+
+const _: () = assert!(RULES.len() <= u64::BITS as usize);
 
 impl Warnings {
     pub(crate) fn insert(&mut self, name: &str) {
         if let Some(place) = RULES.iter().position(|rule| rule.name == name) {
-            self.is_broken[place] = true;
+            self.broken |= 1 << place;
         }
     }
 
     /// Returns the names of the broken rules.
     pub fn rules(self) -> impl Iterator<Item = &'static str> {
-        let broken = RULES.into_iter().zip(self.is_broken).filter(|(_, is_broken)| *is_broken);
-        broken.map(|(rule, _)| rule.name)
+        let broken = RULES.into_iter().enumerate().filter(move |(place, _)| self.broken >> place & 1 == 1);
+        broken.map(|(_, rule)| rule.name)
     }
 }
 

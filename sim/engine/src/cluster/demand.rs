@@ -130,6 +130,11 @@ impl Cluster {
         }
     }
 
+    /// The cluster as a whole has broken a rule. Returns whether the run fails.
+    pub(crate) fn breaks(&mut self, rule: &str) -> bool {
+        self.world.checks.breaks(rule, self.world.observed.at(0))
+    }
+
     /// The violation for an expectation about these servers and this client. One that names neither is
     /// about the agreement of all.
     pub(crate) fn unexpected(

@@ -187,12 +187,14 @@ pub struct Choices {
     source: Box<dyn Source + Send>,
     /// The choices made [within](Site::is_within) servers, if they are recorded.
     noted: Option<Vec<u64>>,
+    /// In a scenario with a timer seed: the source of the timeouts and seeds that its steps leave at 0.
+    timers: Option<Box<Random>>,
 }
 
 impl Choices {
     /// Creates an instance that takes its choices from the given source.
     pub fn new(source: impl Source + Send + 'static) -> Self {
-        Self { source: Box::new(source), noted: None }
+        Self { source: Box::new(source), noted: None, timers: None }
     }
 
     /// Creates an instance that always makes the mildest choice, 0.
@@ -203,6 +205,11 @@ impl Choices {
     /// Replaces the source from now on.
     pub(crate) fn set_source(&mut self, source: impl Source + Send + 'static) {
         self.source = Box::new(source);
+    }
+
+    /// Lets this seed choose the timeouts and the seeds of servers, unless it is 0.
+    pub(crate) fn seed_timers(&mut self, seed: u64) {
+        self.timers = (seed != 0).then(|| Box::new(Random::new(seed)));
     }
 
     /// Records from now on which choices are made within servers.
@@ -224,7 +231,13 @@ impl Choices {
         if bound == 1 {
             return 0;
         }
-        let choice = self.source.decide(site, bound);
+        let mut choice = self.source.decide(site, bound);
+        if let Some(timers) = &mut self.timers
+            && choice == 0
+            && matches!(site.label, Label::ELECTION_TIMEOUT | Label::SEED)
+        {
+            choice = timers.decide(site, bound);
+        }
         assert!(choice < bound, "choice {choice} at {site} is not less than its bound, {bound}");
         if let Some(noted) = self.noted.as_mut().filter(|_| site.is_within()) {
             noted.push(choice);
@@ -295,7 +308,7 @@ fn exponential(mean: Span, choice: u64) -> Span {
 
 impl fmt::Debug for Choices {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { source: _, noted } = self;
+        let Self { noted, .. } = self;
         f.debug_struct("Choices").field("noted", noted).finish_non_exhaustive()
     }
 }

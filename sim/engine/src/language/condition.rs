@@ -65,6 +65,9 @@ pub enum Condition {
     /// There is a leader, every member is up and has applied the leader's whole log, and no joint
     /// configuration is about to end automatically: `converged`.
     Converged,
+    /// The last `run_for` step had at most twice as many messages per second as the first one:
+    /// `usual_traffic`.
+    UsualTraffic,
     /// The server is down: `down(n1)`.
     Down(Server),
     /// The server has halted: `halted(n1)`.
@@ -121,7 +124,7 @@ impl Condition {
             | Self::Unknown(client)
             | Self::Refused(client) => vec![EndpointName::Client(*client)],
             Self::Not(condition) => condition.endpoints(),
-            Self::NoLeader | Self::Converged => Vec::new(),
+            Self::NoLeader | Self::Converged | Self::UsualTraffic => Vec::new(),
         }
     }
 }

@@ -319,6 +319,10 @@ pub enum Step {
 
     /// Fails the scenario unless a condition holds now: `expect(leader(n1))`.
     Expect(Condition),
+    /// Counts a [rule](crate::invariants::RULES) as broken unless a condition holds now:
+    /// `expect_rule("catch-up-prompt", converged)`. Depending on the rule and on what the
+    /// implementation declares, this is a failure, a warning or allowed.
+    ExpectRule(String, Condition),
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -477,7 +481,8 @@ impl Step {
             | Self::Elect { .. }
             | Self::RunAmong { .. }
             | Self::Recover
-            | Self::Expect(..) => None,
+            | Self::Expect(..)
+            | Self::ExpectRule(..) => None,
         }
     }
 
@@ -495,7 +500,9 @@ impl Step {
     /// What the step expects, or waits for.
     pub(crate) fn condition(&self) -> Option<&Condition> {
         match self {
-            Self::RunUntil { condition, .. } | Self::Expect(condition) => Some(condition),
+            Self::RunUntil { condition, .. } | Self::Expect(condition) | Self::ExpectRule(_, condition) => {
+                Some(condition)
+            }
             Self::RunAmong { until, .. } => until.as_ref(),
             _ => None,
         }
@@ -604,7 +611,8 @@ impl Step {
             | Self::RunUntil { .. }
             | Self::Settle
             | Self::Recover
-            | Self::Expect(_) => (),
+            | Self::Expect(_)
+            | Self::ExpectRule(..) => (),
         }
     }
 }

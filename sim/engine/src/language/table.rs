@@ -146,6 +146,7 @@ table! {
     RunAmong      "run_among"      Routine Other      Longer Automatic "run_among(servers: [n1, n2], until: holds_log_of(n2, n1))";
     Recover       "recover"        Order   Other      Longer Any       "recover";
     Expect        "expect"         Routine Other      Longer Any       "expect(leader(n1))";
+    ExpectRule    "expect_rule"    Routine Other      Longer Any       r#"expect_rule("catch-up-prompt", converged)"#;
 }
 
 impl Step {

@@ -33,6 +33,7 @@ impl Condition {
             Self::HoldsLogOf(server, other) => scene.holds_log_of(*server, *other),
             Self::CommitsLogOf(server, other) => scene.commits_log_of(*server, *other),
             Self::Converged => scene.has_converged(),
+            Self::UsualTraffic => scene.has_usual_traffic(),
             Self::Down(server) => scene.has_status(*server, |status| *status == Status::Down),
             Self::Halted(server) => {
                 scene.has_status(*server, |status| matches!(status, Status::Halted { .. }))

@@ -7,9 +7,11 @@ use std::{collections::BTreeMap, mem};
 
 use wavetank_process::{ClientId, Role, disk::FileName, raft_core::NodeId};
 
-use super::{Condition, EndpointName, Instead, Messages, ScenarioCluster, Scene, Server, Step};
+use super::{
+    Condition, EndpointName, Instead, Messages, ScenarioCluster, Scene, Server, Step, scene::Traffic,
+};
 use crate::{
-    checking::checks::Violation,
+    checking::{checks::Violation, rules},
     cluster::{
         Among, Cluster, ClusterOptions, Entry, Keep, Subject,
         action::{Action, Applied, Effect, Impossible},
@@ -110,6 +112,10 @@ pub struct Player {
     choices: Vec<u64>,
     /// The seed of the recovery phase, if the last step has ended the faults.
     recovery: Option<u64>,
+    /// The seed of the recovery phase, unless a step `choose` gives one.
+    timer_seed: u64,
+    /// The traffic of each `run_for` step so far.
+    traffic: Vec<Traffic>,
     /// The numbers of the steps that were skipped, because the cluster had already reached their goal.
     pub skipped: Vec<usize>,
 }
@@ -125,9 +131,11 @@ impl Player {
         let options = cluster.cluster_options();
         // `redeliver` needs the messages that are gone.
         let keep = Keep { messages: true, ..keep };
-        let choices = Choices::new(Given::new(cluster.by_hand.as_deref().unwrap_or_default()));
+        let mut choices = Choices::new(Given::new(cluster.by_hand.as_deref().unwrap_or_default()));
+        choices.seed_timers(cluster.timer_seed);
         let started = Cluster::of(recorder, options, files, programs, checks, choices, keep);
         let mut player = Self::of(started, cluster.by_hand.is_some());
+        player.timer_seed = cluster.timer_seed;
         if player.is_manual {
             player.cluster.stop_time();
         }
@@ -158,6 +166,8 @@ impl Player {
             together: false,
             choices: Vec::new(),
             recovery: None,
+            timer_seed: 0,
+            traffic: Vec::new(),
             skipped: Vec::new(),
         }
     }
@@ -251,6 +261,9 @@ impl Player {
         }
         let mut violation = self.cluster.unexpected(&servers, client, message);
         violation.about.kind = Some(step.to_string().into());
+        if let Step::ExpectRule(rule, _) = step {
+            violation.about.rule = Some(rule.clone());
+        }
         violation
     }
 
@@ -313,7 +326,8 @@ impl Player {
     }
 
     fn scene(&self) -> Scene<'_> {
-        Scene { cluster: &self.cluster, last_crashed: self.last_crashed, refusal: self.refusal.as_ref() }
+        let Self { cluster, last_crashed, refusal, traffic, .. } = self;
+        Scene { cluster, last_crashed: *last_crashed, refusal: refusal.as_ref(), traffic }
     }
 
     /// Takes a step, which is an action, several actions, or time that passes.
@@ -359,8 +373,11 @@ impl Player {
             }
             Step::RunFor(span) => {
                 let until = self.cluster.now() + *span;
+                let sent = self.cluster.network().counters().sent;
                 self.pass(until, |_| false)?;
                 self.cluster.run_to(until);
+                let messages = self.cluster.network().counters().sent - sent;
+                self.traffic.push(Traffic { messages, within: *span });
                 Ok(())
             }
             Step::RunUntil { condition, within } => {
@@ -375,12 +392,24 @@ impl Player {
             Step::Recover => {
                 // The recovery phase drops messages in flight silently. Here they get a line in the trace.
                 self.cluster.drop_all_messages();
-                self.recovery = Some(self.choices.first().copied().unwrap_or_default());
+                self.recovery = Some(self.choices.first().copied().unwrap_or(self.timer_seed));
                 Ok(())
             }
             Step::Expect(condition) => condition.evaluate(&self.scene()).map_err(Failure::Expectation),
+            Step::ExpectRule(rule, condition) => self.expect_rule(rule, condition),
             step => self.single_action(step),
         }
+    }
+
+    fn expect_rule(&mut self, rule: &str, condition: &Condition) -> Played {
+        rules::find(rule).map_err(Failure::Step)?;
+        let Err(instead) = condition.evaluate(&self.scene()) else { return Ok(()) };
+        if self.cluster.breaks(rule) {
+            return Err(Failure::Expectation(instead));
+        }
+        let words = format!("This breaks the rule {rule}: {}.", instead.into_words());
+        self.heading(What::Remark { words });
+        Ok(())
     }
 
     fn elect(&mut self, server: Server, by: &[Server], may_lose: bool) -> Played {
@@ -397,7 +426,12 @@ impl Player {
         let timeout = self.cluster.election_timeout();
         let within = if until.is_some() { timeout * TIMEOUTS_AMONG } else { timeout * 3 / 4 };
         let holds = |cluster: &Cluster| {
-            let scene = Scene { cluster, last_crashed: self.last_crashed, refusal: self.refusal.as_ref() };
+            let scene = Scene {
+                cluster,
+                last_crashed: self.last_crashed,
+                refusal: self.refusal.as_ref(),
+                traffic: &self.traffic,
+            };
             until.is_some_and(|condition| condition.evaluate(&scene).is_ok())
         };
         let ran = self.cluster.run_among(Among { servers, after: None, within }, holds);
@@ -532,7 +566,12 @@ impl Player {
     fn pass(&mut self, until: Time, goal: impl Fn(&Scene<'_>) -> bool) -> Played {
         let most = self.most_events;
         let is_over = |cluster: &Cluster| {
-            let scene = Scene { cluster, last_crashed: self.last_crashed, refusal: self.refusal.as_ref() };
+            let scene = Scene {
+                cluster,
+                last_crashed: self.last_crashed,
+                refusal: self.refusal.as_ref(),
+                traffic: &self.traffic,
+            };
             most < cluster.events() || goal(&scene)
         };
         self.cluster.run_until(until, is_over);

@@ -10,7 +10,10 @@ use crate::{
         members::{Members, Servers, listed},
     },
     cluster::{Cluster, Status, action::Demand},
-    environment::client::{Recorder, Status as Operation},
+    environment::{
+        client::{Recorder, Status as Operation},
+        time::Span,
+    },
 };
 
 /// The state that a condition can depend on: the cluster and the steps taken so far.
@@ -20,6 +23,15 @@ pub struct Scene<'a> {
     pub(super) last_crashed: Option<usize>,
     /// The position of the server that refused the last request for a change, and its reason.
     pub(super) refusal: Option<&'a (usize, String)>,
+    /// The traffic of each `run_for` step so far.
+    pub(super) traffic: &'a [Traffic],
+}
+
+/// How many messages were sent in some time.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Traffic {
+    pub(super) messages: u64,
+    pub(super) within: Span,
 }
 
 /// The reason why a condition does not hold.
@@ -53,7 +65,7 @@ impl<'a> Scene<'a> {
     /// Creates the scene for a cluster on which no step has been taken.
     #[doc(hidden)] // Internal.
     pub fn of(cluster: &'a Cluster) -> Self {
-        Self { cluster, last_crashed: None, refusal: None }
+        Self { cluster, last_crashed: None, refusal: None, traffic: &[] }
     }
 
     /// The position of a server in the cluster, or why there is no such server.
@@ -159,6 +171,19 @@ impl Scene<'_> {
         let expected = expected.collect::<Result<Servers, _>>()?;
         equal(part(members), &expected, |_| {
             format!("for {id} the members are {members}, not {}", listed(&expected))
+        })
+    }
+
+    pub(super) fn has_usual_traffic(&self) -> Evaluation {
+        let [first, .., last] = self.traffic else {
+            return Err(Instead::Unjudged("this needs two `run_for` steps to compare".to_owned()));
+        };
+        let scaled = |of: &Traffic, by: &Traffic| u128::from(of.messages) * u128::from(by.within.0);
+        equal(scaled(last, first).div_ceil(2) <= scaled(first, last), true, |_| {
+            format!(
+                "{} messages were sent in {}, compared with {} in {} at first",
+                last.messages, last.within, first.messages, first.within
+            )
         })
     }
 

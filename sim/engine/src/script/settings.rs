@@ -56,6 +56,9 @@ pub struct ScenarioCluster {
     /// steps `complete`, `wake`, `settle` and `settle_among`. This allows any run to be written as
     /// a script. The numbers are the initial random [choices](super::Step::Choose).
     pub by_hand: Option<Vec<u64>>,
+    /// The seed for election timeouts, for the random numbers of a Raft, and so for the order of its
+    /// goroutines. With 0, they depend only on each server's id.
+    pub timer_seed: u64,
     /// The length of a tick.
     pub tick: Span,
     /// How long a message takes to arrive, in steps that let time pass.
@@ -93,6 +96,7 @@ impl ScenarioCluster {
             strict_disks: cluster.disk.strict,
             lasting_fault: cluster.lasting_fault,
             by_hand: None,
+            timer_seed: 0,
             tick: cluster.tick,
             latency: NetworkOptions::default().latency_mean,
             client_timeout: Span::from_secs(2),

@@ -24,6 +24,9 @@ pub(super) fn validate(scenario: &Scenario) -> Result<(), Mistake> {
             scenario.validate_group(step, *place)?;
             scenario.validate_span(step, *place)?;
             scenario.validate_messages(step, *place)?;
+            if let Step::ExpectRule(rule, _) = step {
+                invariants::find(rule).map_err(|why| scenario.mistake(*place, "unknown rule", why))?;
+            }
         }
     }
     scenario.require(
@@ -253,6 +256,7 @@ impl Scenario {
             matches!(
                 step,
                 &Step::Expect(_)
+                    | &Step::ExpectRule(..)
                     | &Step::RunUntil { .. }
                     | &Step::RunAmong { until: Some(_), .. }
                     | &Step::Recover

@@ -134,7 +134,10 @@ impl Scene<'_> {
             | Step::Elect { .. }
             | Step::RunAmong { .. }
             | Step::Recover
-            | Step::Expect(_) => unreachable!("{step:?} is not a single action: `Player::step` takes it"),
+            | Step::Expect(_)
+            | Step::ExpectRule(..) => {
+                unreachable!("{step:?} is not a single action: `Player::step` takes it")
+            }
         })
     }
 
