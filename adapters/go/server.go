@@ -38,8 +38,8 @@ type Server struct {
 	calls    map[uint32]*Call // those that wait for a reply
 	lastCall uint32
 
-	role Role // in the last answer
-	openRequests int // the transfers and changes that were requested of a non-leader and have not returned
+	role         Role // in the last answer
+	openRequests int  // transfers and changes that a non-leader was asked for, and that have not returned
 
 	instant    instant
 	inputCount int    // how many inputs have come
