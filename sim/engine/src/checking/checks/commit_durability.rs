@@ -142,7 +142,12 @@ impl CommitDurability {
         }
         let latest = server.latest_configurations().take(2);
         match server.semantics.configuration {
-            InForce::WhenApplied => latest.cloned().collect(),
+            InForce::WhenApplied => {
+                // With a busy state machine, the server itself may be several changes behind.
+                let in_log = server.configurations_in_log(now).into_iter();
+                let unapplied = in_log.filter(|(index, _)| now.applied < *index && *index <= now.commit);
+                latest.cloned().chain(unapplied.map(|(_, members)| members)).collect()
+            }
             InForce::WhenAppended => {
                 latest.chain(cluster.iter().map(|server| server.appended.latest())).cloned().collect()
             }
@@ -292,6 +297,21 @@ mod tests {
         let violated = [(EntryId::new(2, 2), false), (EntryId::new(3, 2), true), (EntryId::new(1, 1), true)];
         for (base, is_whole) in violated {
             assert!(matches!(finding(base, is_whole), Finding::Violated(_)), "{base} {is_whole}");
+        }
+    }
+
+    #[test]
+    fn a_restarted_server_may_have_counted_by_members_that_it_has_not_applied_again() {
+        let mut cluster = cluster(3);
+        durable(&mut cluster[0], 2, None, &[2, 2, 2]);
+        let remove = |id| change(&[MemberChange::Remove(node(id))]);
+        reconfigured(&mut cluster[0], &[(2, remove(3)), (3, remove(2))], 0);
+        // Only the second change makes n1 a majority on its own.
+        for (commit, holds) in [(3, true), (2, false)] {
+            let now = Observation { last: EntryId::new(2, 3), ..committed(commit) };
+            let recovered = Fact::Recovered { now: &now, log: None };
+            let finding = CommitDurability::default().check(&recovered, 0, &cluster);
+            assert_eq!(finding == Finding::Holds, holds, "commit index {commit}: {finding:?}");
         }
     }
 
