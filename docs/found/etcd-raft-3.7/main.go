@@ -19,6 +19,7 @@ func main() {
 	raft.SetLogger(&raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)})
 	fmt.Println("a lone voter answers a stale read:", aLoneVoterAnswersAStaleRead())
 	fmt.Println("an idle cluster stays joint:", anIdleClusterStaysJoint())
+	fmt.Println("a size limit of zero panics:", aSizeLimitOfZeroPanics())
 }
 
 // A new commit index need not be synced, so a power loss can take it back. The only voter then
@@ -67,6 +68,20 @@ func anIdleClusterStaysJoint() string {
 	return fmt.Sprintf("SEEN: the leader's configuration is still joint after %d election timeouts", timeouts)
 }
 
+// A MaxSizePerMsg of 0 is documented as one entry per message. It is also the default for
+// MaxCommittedSizePerReady, where it leaves no room for any entry.
+func aSizeLimitOfZeroPanics() (verdict string) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			verdict = fmt.Sprint("SEEN: ", reason)
+		}
+	}()
+	c := cluster{start(1, newStorage(1), func(c *raft.Config) { c.MaxSizePerMsg = 0 })}
+	must(c[0].Campaign())
+	c.settle()
+	return "not seen"
+}
+
 type member struct {
 	*raft.RawNode
 	storage *raft.MemoryStorage
@@ -79,10 +94,14 @@ func newStorage(voters ...uint64) *raft.MemoryStorage {
 	return storage
 }
 
-func start(id uint64, storage *raft.MemoryStorage) *member {
-	node, err := raft.NewRawNode(&raft.Config{
+func start(id uint64, storage *raft.MemoryStorage, options ...func(*raft.Config)) *member {
+	config := &raft.Config{
 		ID: id, Storage: storage, ElectionTick: electionTicks, HeartbeatTick: 1, MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 64,
-	})
+	}
+	for _, set := range options {
+		set(config)
+	}
+	node, err := raft.NewRawNode(config)
 	must(err)
 	return &member{node, storage}
 }

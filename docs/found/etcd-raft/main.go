@@ -1,9 +1,9 @@
-// Shows four faults of etcd's raft 3.4.23 with the library alone:
+// Shows six faults of etcd's raft 3.4.23 with the library alone:
 //
 //	cd docs/found/etcd-raft; GO111MODULE=off GOPATH=/usr/share/gocode go run main.go
 //
 // On Debian the library is in golang-etcd-server-dev. The etcd server changes one member at a time, so it has no joint configurations
-// and does not meet the first two faults. "The adapter" below is examples/etcd-raft.
+// and does not meet the first two faults.
 package main
 
 import (
@@ -61,8 +61,7 @@ func exchange(members [2]*member) {
 }
 
 // After a change of several members, the leader proposes to leave the joint configuration, and does so again at every Advance until that
-// entry is applied. Each server that applies the second entry panics, and panics again at every restart. The adapter avoids this with joint
-// configurations that end on request.
+// entry is applied. Each server that applies the second entry panics, and panics again at every restart.
 func aJointConfigurationIsLeftTwice() string {
 	founding := pb.ConfState{Voters: []uint64{1, 2}}
 	members := [2]*member{start(1, founding), start(2, founding)}
@@ -90,8 +89,7 @@ func aVoterThatBecomesALearnerRefusesTheSnapshot() string {
 }
 
 // Before an election, a server looks through the entries that it has not applied. While it writes a snapshot there are none, and it panics.
-// It is enough that the leader's heartbeats stay away meanwhile. TiKV's raft has the same fault. Both adapters stop the clock while a
-// snapshot is written.
+// It is enough that the leader's heartbeats stay away meanwhile. TiKV's raft has the same fault.
 func anElectionTimeoutWhileASnapshotIsWritten() string {
 	members := pb.ConfState{Voters: []uint64{1, 2, 3}}
 	server := start(3, members)
@@ -105,7 +103,7 @@ func anElectionTimeoutWhileASnapshotIsWritten() string {
 }
 
 // A leader that has removed itself goes on leading. If one voter is left, it takes itself for that voter, and confirms reads without
-// asking. Meanwhile the voter can elect itself and commit. The adapter refuses reads once its server is removed.
+// asking. Meanwhile the voter can elect itself and commit.
 func aRemovedLeaderAnswersAStaleRead() string {
 	founding := pb.ConfState{Voters: []uint64{1, 2}}
 	members := [2]*member{start(1, founding), start(2, founding)}
@@ -125,6 +123,38 @@ func aRemovedLeaderAnswersAStaleRead() string {
 	return map[bool]string{true: "yes", false: "no"}[len(reads) == 1 && reads[0].Index < members[1].Status().Commit]
 }
 
+// The only voter commits an entry in the Ready that asks to write it. The documentation allows applying it in parallel with the write, so a
+// client can be told of an entry that a power loss then removes.
+func aLoneVoterCommitsAnUnwrittenEntry() string {
+	server := start(1, pb.ConfState{Voters: []uint64{1}})
+	server.Campaign()
+	ready := server.Ready()
+	written, _ := server.LastIndex()
+	return map[bool]string{true: "yes", false: "no"}[len(ready.CommittedEntries) == 1 && written < ready.CommittedEntries[0].Index]
+}
+
+// Heartbeats carry the context of a read. If that read is repeated, a late reply from its first round confirms it, and with it all reads that
+// are queued before it. These may have begun after the reply was sent, and after another leader was elected.
+func anOldReplyConfirmsARead() string {
+	founding := pb.ConfState{Voters: []uint64{1, 2}}
+	members := [2]*member{start(1, founding), start(2, founding)}
+	members[0].Campaign()
+	for round := 0; round < 5; round++ {
+		exchange(members)
+	}
+	members[0].ReadIndex([]byte("first"))
+	members[1].Step(members[0].handleReady()[0])
+	reply := members[1].handleReady()[0]
+	members[0].Step(reply)
+	members[0].handleReady()
+	// From here on, only a duplicate of that reply arrives.
+	members[0].ReadIndex([]byte("second"))
+	members[0].ReadIndex([]byte("first"))
+	members[0].Step(reply)
+	reads := members[0].Ready().ReadStates
+	return map[bool]string{true: "yes", false: "no"}[len(reads) != 0 && string(reads[0].RequestCtx) == "second"]
+}
+
 func show(fault string, provoke func() string) {
 	defer func() {
 		if reason := recover(); reason != nil {
@@ -140,4 +170,6 @@ func main() {
 	show("a voter that becomes a learner refuses the snapshot", aVoterThatBecomesALearnerRefusesTheSnapshot)
 	show("an election timeout while a snapshot is written", anElectionTimeoutWhileASnapshotIsWritten)
 	show("a removed leader answers a stale read", aRemovedLeaderAnswersAStaleRead)
+	show("a lone voter commits an unwritten entry", aLoneVoterCommitsAnUnwrittenEntry)
+	show("an old reply confirms a read", anOldReplyConfirmsARead)
 }

@@ -50,6 +50,11 @@ pub(crate) fn etcd_raft() -> String {
     program.display().to_string()
 }
 
+fn with_etcds_known_failures(program: &str) -> Harness {
+    let harness = Harness::implementation(implementation::piped(program));
+    harness.known_failures(workspace("examples/etcd-raft/known.ron"))
+}
+
 /// Puts this Python into a file, and says how it is run.
 fn python(name: &str, source: &str) -> String {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("any_language");
@@ -210,13 +215,12 @@ fn a_program_is_upgraded_to_another() {
     assert!(reports.iter().any(|report| 0 < report.faults["upgrade"].effective));
 }
 
-/// This bug of etcd's Raft heals when the joint configuration ends.
+/// The adapter does not work around this bug. About one run in ten shows it.
 #[test]
 #[ignore = "needs go, and etcd's library"]
-fn a_voter_of_etcds_raft_that_becomes_a_learner_never_catches_up() {
+fn a_leader_of_etcds_raft_leaves_a_joint_configuration_twice() {
     let program = etcd_raft();
-    let verdict = verdict(&program, 9);
-    assert!(verdict.starts_with("Liveness") && verdict.contains("then learners n1 n2"), "{verdict}");
+    assert!((0..100).any(|seed| verdict(&program, seed).contains("can't leave a non-joint config")));
 }
 
 #[test]
@@ -224,9 +228,8 @@ fn a_voter_of_etcds_raft_that_becomes_a_learner_never_catches_up() {
 fn etcds_own_raft_passes_with_members_that_change_and_snapshots() {
     let program = etcd_raft();
     // A couple of dozen runs do not show everything.
-    let harness = Harness::implementation(implementation::piped(&program)).seeds(10..34);
-    let summary =
-        ["PreVoteQuorum", "transfer", "full_queue"].into_iter().fold(harness, Harness::allow_idle).run();
+    let harness = with_etcds_known_failures(&program).seeds(10..34);
+    let summary = ["transfer", "full_queue"].into_iter().fold(harness, Harness::allow_idle).run();
     let reached = [
         "joint_entered",
         "joint_left_on_request",
@@ -250,10 +253,11 @@ fn snapshots_need_no_changes_of_members() {
     let answers = r#"s/"members_change":true/"members_change":false/; s/"supports":\[/&"snapshots",/"#;
     fs::write(&script, format!("{program} | sed -u '{answers}'")).expect("there is room");
     let program = format!("sh {}", script.display());
-    let reports = (0..12).map(|seed| run_seed(&program, seed, Keep::default()).expect("it is a program"));
-    let reports = reports.collect::<Vec<_>>();
-    assert!(reports.iter().all(|report| report.verdict == Verdict::Pass && report.tally.changes == 0));
-    assert!(reports.iter().any(|report| report.branches.contains_key("snapshot_installed")));
+    let harness = with_etcds_known_failures(&program).seeds(0..12);
+    let idle = ["ConfigurationSafety", "transfer", "full_queue"];
+    let summary = idle.into_iter().fold(harness, Harness::allow_idle).run();
+    assert_eq!(summary.changes, 0);
+    assert!(summary.branches.contains_key("snapshot_installed"), "{:?}", summary.branches);
 }
 
 const IN_GO: Proof = Unused("only the module for Go supports it: see `.ci/test_go`");
@@ -270,7 +274,7 @@ const QUESTIONS: &[(&str, Proof)] = &[
     ("Change", Branch("change_accepted")),
     ("Read", Trace("reads at index")),
     ("Apply", Unused("etcd's library has no state machine: see the programs with one of their own")),
-    ("Applied", Unused("a program has to ask for it: see `mutants.rs`")),
+    ("Applied", Branch(branches::APPLIED_LATER)),
     ("ForgetLeader", Unused("this version of etcd's library cannot do that")),
     ("Unreachable", Branch("peer_taken_for_unreachable")),
     ("Snapshot", Branch(branches::TAKEN)),

@@ -1,0 +1,69 @@
+//go:build v3.6
+
+package main
+
+import (
+	cryptorand "crypto/rand"
+	"math/rand"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+type (
+	rawNode       = raft.RawNode
+	config        = raft.Config
+	ready         = raft.Ready
+	memoryStorage = raft.MemoryStorage
+	message       = pb.Message
+	entry         = pb.Entry
+	snapshot      = pb.Snapshot
+	hardState     = pb.HardState
+	confState     = pb.ConfState
+	confChange    = pb.ConfChangeV2
+)
+
+const (
+	readOnlyLeaseBased = raft.ReadOnlyLeaseBased
+	snapshotFinish     = raft.SnapshotFinish
+	snapshotFailure    = raft.SnapshotFailure
+)
+
+var (
+	newRawNode          = raft.NewRawNode
+	newMemoryStorage    = raft.NewMemoryStorage
+	isEmptySnap         = raft.IsEmptySnap
+	isEmptyHardState    = raft.IsEmptyHardState
+	errProposalDropped  = raft.ErrProposalDropped
+	errStepPeerNotFound = raft.ErrStepPeerNotFound
+)
+
+// hasNewerFeatures tells whether there are asynchronous storage writes and ForgetLeader.
+const hasNewerFeatures = true
+
+func responses(m message) []message    { return m.Responses }
+func forgetLeader(node *rawNode) error { return node.ForgetLeader() }
+
+func setNewerOptions(c *config, o options) {
+	c.AsyncStorageWrites = o.asyncWrites
+	c.MaxInflightBytes = o.inflightBytes
+	// The documentation announces that this will become unconditional.
+	c.StepDownOnRemoval = true
+}
+
+// drawTimeoutsFrom replaces the source of the library's random election timeouts.
+func drawTimeoutsFrom(random *rand.Rand) { cryptorand.Reader = random }
+
+// get returns the value of a field of a protocol buffer.
+func get[T any](field T) T { return field }
+
+func encode[T any](value T) []byte {
+	data, err := any(&value).(interface{ Marshal() ([]byte, error) }).Marshal()
+	must(err)
+	return data
+}
+
+func decode[T any](data []byte) (value T) {
+	must(any(&value).(interface{ Unmarshal([]byte) error }).Unmarshal(data))
+	return value
+}
