@@ -4,7 +4,8 @@
 //	wavetank exam ./examples/hashicorp-raft/hashicorp-raft
 //
 // This file starts the library and forwards requests to it. The other files implement its
-// interfaces: stores.go and snapshots.go provide storage, and transport.go provides the network.
+// interfaces: stores.go and snapshots.go provide storage, machine.go provides the state machine, and
+// transport.go provides the network.
 package main
 
 import (
@@ -48,6 +49,7 @@ func main() {
 		Start:         start,
 		Reads:         *reads,
 		MembersChange: *members,
+		AnyRole:       true,
 		FoundingEntry: true,
 		Moments:       []string{momentPipeline, momentSnapshotTaken, momentSnapshotReceived},
 		Semantics: wavetank.Semantics{
@@ -69,14 +71,30 @@ type node struct {
 	transport *transport
 	// campaigning tells a candidate from a pre-candidate, which have one state in the library.
 	campaigning bool
+	// waiting counts the goroutines that wait for the disk or for the state machine.
+	waiting int
 }
+
+// contract returns the check for something that the library promises to its stores or callers.
+func contract(promise string) wavetank.Check {
+	return wavetank.Check{Name: "Contract", Invariant: promise}
+}
+
+// maxCachedEntries is small, so that entries are often evicted from the library's LogCache.
+const maxCachedEntries = 8
 
 func start(s *wavetank.Server) (wavetank.Raft, error) {
 	n := &node{Server: s}
 	n.stores = openStores(n)
 	n.transport = &transport{node: n, requests: make(chan raft.RPC), installed: map[installation]int{}}
+	var logs raft.LogStore = n.stores
 	var err error
-	n.raft, err = raft.NewRaft(configure(s), &machine{server: s}, n.stores, n.stores, n.stores, n.transport)
+	if rand.N(2) == 0 {
+		if logs, err = raft.NewLogCache(1+rand.N(maxCachedEntries), logs); err != nil {
+			return nil, err
+		}
+	}
+	n.raft, err = raft.NewRaft(configure(s), newMachine(n), logs, n.stores, n.stores, n.transport)
 	return n, err
 }
 
@@ -88,7 +106,7 @@ func configure(s *wavetank.Server) *raft.Config {
 	c.LeaderLeaseTimeout = s.ElectionTimeout
 	c.CommitTimeout = s.HeartbeatInterval
 	c.MaxAppendEntries = min(max(s.Limits.MessageEntries, 1), 1024)
-	setPreVote(c, s.Limits.PreVote)
+	setNewerOptions(c, s.Limits)
 	// A removed server may be added again.
 	c.ShutdownOnRemove = false
 
@@ -130,12 +148,41 @@ func (n *node) Status() wavetank.Status {
 	return status
 }
 
+// idleChecksOfHang is how often a server must be found idle before an open request counts as a hang.
+const idleChecksOfHang = 2
+
+// await returns the outcome of a request. A leader may wait for its followers for any time, but an idle
+// server in another role has no reason to wait.
+func (n *node) await(method string, future raft.Future) error {
+	outcome := make(chan error, 1)
+	go func() { outcome <- future.Error() }()
+	checks := time.NewTicker(n.ElectionTimeout)
+	defer checks.Stop()
+	for idleChecks := 0; idleChecks < idleChecksOfHang; {
+		select {
+		case err := <-outcome:
+			return err
+		case <-checks.C:
+			if n.raft.State() != raft.Leader && n.waiting == 0 && !n.IsPreempted() {
+				idleChecks++
+			}
+		}
+	}
+	n.Failf(contract("every future is answered"),
+		"%s is never answered on a server that is not the leader", method)
+	return nil
+}
+
+// wait calls a function that blocks on the disk or on the state machine.
+func (n *node) wait(block func()) {
+	n.waiting++
+	block()
+	n.waiting--
+}
+
 // Propose implements [wavetank.Raft].
 func (n *node) Propose(command string) error {
-	if n.raft.State() != raft.Leader {
-		return raft.ErrNotLeader
-	}
-	err := n.raft.Apply([]byte(command), 0).Error()
+	err := n.await("Apply", n.raft.Apply([]byte(command), 0))
 	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 		return err
 	}
@@ -145,14 +192,16 @@ func (n *node) Propose(command string) error {
 
 // Read implements [wavetank.Reader] as §6.4 of the dissertation says, and as Consul does.
 func (n *node) Read() (uint64, error) {
-	if n.raft.State() != raft.Leader {
-		return 0, raft.ErrNotLeader
-	}
+	term := n.Term()
 	commit := commitIndex(n.raft)
-	if commit == 0 || n.Log()[commit-1].Term != n.Term() {
-		return 0, errors.New("no entry from the current term is committed yet")
+	isCurrent := n.raft.State() == raft.Leader && commit != 0 && n.Log()[commit-1].Term == term
+	if err := n.await("VerifyLeader", n.raft.VerifyLeader()); err != nil {
+		return 0, err
 	}
-	return commit, n.raft.VerifyLeader().Error()
+	if !isCurrent || n.Term() != term {
+		return 0, errors.New("no entry from the current term was committed when the read began")
+	}
+	return commit, nil
 }
 
 // Transfer implements [wavetank.Transferer].
@@ -160,7 +209,7 @@ func (n *node) Transfer(to wavetank.ID) error {
 	if !*transfers {
 		return errors.New("leadership transfers are disabled")
 	}
-	return n.raft.LeadershipTransferToServer(serverID(to), serverAddress(to)).Error()
+	return n.await("LeadershipTransfer", n.raft.LeadershipTransferToServer(serverID(to), serverAddress(to)))
 }
 
 // TakeSnapshot implements [wavetank.SnapshotTaker].
@@ -168,5 +217,5 @@ func (n *node) TakeSnapshot() error {
 	if !*snapshots {
 		return errors.New("snapshots are disabled")
 	}
-	return n.raft.Snapshot().Error()
+	return n.await("Snapshot", n.raft.Snapshot())
 }

@@ -46,13 +46,13 @@ func (n *node) Change(change wavetank.Change) error {
 	address := serverAddress(step.Server)
 	switch {
 	case step.Kind == wavetank.AddVoter:
-		return n.raft.AddVoter(id, address, 0, n.ElectionTimeout).Error()
+		return n.await("AddVoter", n.raft.AddVoter(id, address, 0, n.ElectionTimeout))
 	case step.Kind == wavetank.Remove:
-		return n.raft.RemoveServer(id, 0, n.ElectionTimeout).Error()
+		return n.await("RemoveServer", n.raft.RemoveServer(id, 0, n.ElectionTimeout))
 	case slices.Contains(n.membersAfter(n.Log()), member(step.Server, raft.Voter)):
-		return n.raft.DemoteVoter(id, 0, n.ElectionTimeout).Error()
+		return n.await("DemoteVoter", n.raft.DemoteVoter(id, 0, n.ElectionTimeout))
 	default:
-		return n.raft.AddNonvoter(id, address, 0, n.ElectionTimeout).Error()
+		return n.await("AddNonvoter", n.raft.AddNonvoter(id, address, 0, n.ElectionTimeout))
 	}
 }
 

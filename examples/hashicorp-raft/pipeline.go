@@ -9,9 +9,6 @@ import (
 	"wavetank"
 )
 
-// maxInFlight is the limit of the library's TCP transport in version 1.1.2.
-const maxInFlight = 128
-
 // A pipeline implements [raft.AppendPipeline]. As over a connection, the library gets the
 // responses in the order of the requests, and none after one that has failed.
 type pipeline struct {
@@ -23,7 +20,9 @@ type pipeline struct {
 }
 
 func (t *transport) AppendEntriesPipeline(to raft.ServerID, _ raft.ServerAddress) (raft.AppendPipeline, error) {
-	if !*pipelines {
+	// The limit stands for MaxRPCsInFlight of the TCP transport, for which 1 turns pipelining off.
+	maxInFlight := t.node.Limits.InflightMessages
+	if !*pipelines || maxInFlight == 1 {
 		return nil, raft.ErrPipelineReplicationNotSupported
 	}
 	t.node.Reached(momentPipeline)
@@ -47,7 +46,7 @@ func (p *pipeline) Close() error {
 
 func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest,
 	response *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	if len(p.sent) == maxInFlight {
+	if len(p.sent) == cap(p.sent) {
 		return nil, errors.New("the pipeline is full")
 	}
 	future := &appendFuture{

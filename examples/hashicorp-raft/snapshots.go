@@ -20,6 +20,10 @@ type snapshot struct {
 // Create implements [raft.SnapshotStore].
 func (s *stores) Create(version raft.SnapshotVersion, index, term uint64,
 	members raft.Configuration, membersIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+	if index < membersIndex || len(members.Servers) == 0 {
+		s.node.Failf(contract("a snapshot has the members as of its last entry"),
+			"Create got invalid members from entry %d for a snapshot up to %d", membersIndex, index)
+	}
 	meta := raft.SnapshotMeta{
 		Version:            version,
 		ID:                 fmt.Sprintf("%d-%d", term, index),
@@ -61,6 +65,10 @@ func (k *sink) ID() string    { return k.Meta.ID }
 func (k *sink) Cancel() error { return nil }
 
 func (k *sink) Write(data []byte) (int, error) {
+	if k.closed {
+		k.stores.node.Failf(contract("a closed sink is not written"),
+			"a snapshot was written after it was closed")
+	}
 	k.Data = append(k.Data, data...)
 	k.Meta.Size = int64(len(k.Data))
 	return len(data), nil
@@ -81,60 +89,10 @@ func (k *sink) Close() error {
 			s.node.Reached(momentSnapshotReceived)
 		}
 	}
-	s.node.Sync()
+	s.node.wait(s.node.Sync)
 	s.snapshots = append(s.snapshots, &k.snapshot)
 	slices.SortStableFunc(s.snapshots, func(a, b *snapshot) int {
 		return cmp.Compare(b.Meta.Index, a.Meta.Index)
 	})
 	return nil
-}
-
-// A machine implements [raft.FSM]. wavetank's own state machine answers the clients. This one
-// checks that the library passes it exactly the commands of the log, in order.
-type machine struct {
-	server  *wavetank.Server
-	applied uint64
-}
-
-func (m *machine) Apply(entry *raft.Log) any {
-	log := m.server.Log()
-	if entry.Index <= m.applied {
-		m.server.Fatalf("the library applied entry %d after entry %d", entry.Index, m.applied)
-	}
-	if uint64(len(log)) < entry.Index || log[entry.Index-1].Command != string(entry.Data) {
-		m.server.Fatalf("applied entry %d (term %d) is not in the log", entry.Index, entry.Term)
-	}
-	for index := m.applied + 1; index < entry.Index; index++ {
-		if log[index-1].Command != "" {
-			m.server.Fatalf("the library applied entry %d but skipped entry %d", entry.Index, index)
-		}
-	}
-	m.applied = entry.Index
-	return nil
-}
-
-func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
-	m.server.Reached(momentSnapshotTaken)
-	return state(wavetank.Encode(m.applied)), nil
-}
-
-func (m *machine) Restore(from io.ReadCloser) error {
-	data, err := io.ReadAll(from)
-	if err != nil {
-		return err
-	}
-	m.applied = number(data)
-	return nil
-}
-
-// A state implements [raft.FSMSnapshot].
-type state []byte
-
-func (state) Release() {}
-
-func (s state) Persist(to raft.SnapshotSink) error {
-	if _, err := to.Write(s); err != nil {
-		return err
-	}
-	return to.Close()
 }

@@ -120,13 +120,17 @@ func (s *stores) StoreLog(entry *raft.Log) error {
 
 // StoreLogs implements [raft.LogStore].
 func (s *stores) StoreLogs(entries []*raft.Log) error {
-	for _, entry := range entries {
+	for i, entry := range entries {
+		if entry.Index == 0 || entry.Index != entries[0].Index+uint64(i) {
+			s.node.Failf(contract("a batch has consecutive entries"),
+				"StoreLogs got entry %d at position %d of its batch", entry.Index, i)
+		}
 		s.node.Put(entryKey(entry.Index), wavetank.Encode(entry))
 		if s.covered < entry.Index {
 			s.node.ReplaceLog(entry.Index-1, s.shown(entry))
 		}
 	}
-	s.node.Sync()
+	s.node.wait(s.node.Sync)
 	for _, entry := range entries {
 		copied := *entry
 		s.entries[entry.Index] = &copied
@@ -152,13 +156,21 @@ func (s *stores) shown(entry *raft.Log) wavetank.Entry {
 // DeleteRange implements [raft.LogStore]. It removes either the end of the log, or entries that
 // a snapshot covers. For wavetank, those stay in the log.
 func (s *stores) DeleteRange(first, last uint64) error {
+	if last < first {
+		s.node.Failf(contract("a range does not end before it begins"),
+			"DeleteRange got the reversed range from %d to %d", first, last)
+	}
+	if end, _ := s.LastIndex(); s.covered < last && last < end {
+		s.node.Failf(contract("only a suffix or a compacted prefix is deleted"),
+			"DeleteRange leaves a gap, since no snapshot covers entry %d", last)
+	}
 	for index := first; index <= last; index++ {
 		s.node.Put(entryKey(index), nil)
 	}
 	if kept := max(first-1, s.covered); kept < last && kept < uint64(len(s.node.Log())) {
 		s.node.ReplaceLog(kept)
 	}
-	s.node.Sync()
+	s.node.wait(s.node.Sync)
 	for index := first; index <= last; index++ {
 		delete(s.entries, index)
 	}
@@ -216,7 +228,7 @@ func (s *stores) SetUint64(key []byte, value uint64) error {
 
 func (s *stores) write(key string, value []byte) {
 	s.node.Put(key, value)
-	s.node.Sync()
+	s.node.wait(s.node.Sync)
 	s.values[key] = value
 }
 
@@ -228,6 +240,6 @@ func (s *stores) showTornVote(term uint64, candidate wavetank.ID) {
 	isWritten := number(n.Get(keyVoteTerm)) == term && parseID(string(n.Get(keyCandidate))) == candidate
 	if isWritten && n.Term() == term && n.Vote() == 0 {
 		n.SetTerm(term, candidate)
-		n.Sync()
+		n.wait(n.Sync)
 	}
 }

@@ -10,11 +10,11 @@ import (
 	"wavetank"
 )
 
-// Version 1.1.2 has no pre-votes.
+// Version 1.1.2 has neither pre-votes nor BatchApplyCh.
 
-func setPreVote(*raft.Config, bool)          {}
-func newPreVoteRequest() any                 { return nil }
-func describePreVote(any, *wavetank.Message) {}
+func setNewerOptions(*raft.Config, wavetank.Limits) {}
+func newPreVoteRequest() any                        { return nil }
+func describePreVote(any, *wavetank.Message)        {}
 
 // It shows its commit index only in Stats, which may block.
 var commitField, _ = reflect.TypeFor[raft.Raft]().FieldByName("commitIndex")

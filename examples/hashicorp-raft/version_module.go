@@ -3,6 +3,8 @@
 package main
 
 import (
+	"math/rand/v2"
+
 	"github.com/hashicorp/raft"
 
 	"wavetank"
@@ -10,9 +12,13 @@ import (
 
 // This file needs version 1.7 or later.
 
-func setPreVote(c *raft.Config, on bool) { c.PreVoteDisabled = !on }
-func newPreVoteRequest() any             { return new(raft.RequestPreVoteRequest) }
-func commitIndex(r *raft.Raft) uint64    { return r.CommitIndex() }
+func setNewerOptions(c *raft.Config, limits wavetank.Limits) {
+	c.PreVoteDisabled = !limits.PreVote
+	c.BatchApplyCh = rand.N(2) == 0
+}
+
+func newPreVoteRequest() any          { return new(raft.RequestPreVoteRequest) }
+func commitIndex(r *raft.Raft) uint64 { return r.CommitIndex() }
 
 // RequestPreVote implements [raft.WithPreVote].
 func (t *transport) RequestPreVote(to raft.ServerID, _ raft.ServerAddress,
