@@ -12,7 +12,7 @@
 #include <raft.h>
 #include <string.h>
 
-enum { MAX_SERVERS = 1 << 20, MAX_WRITES = 1 << 10 };
+enum { MAX_SERVERS = 1 << 20, MAX_WRITES = 1 << 10, MAX_SENDS = 1 << 10 };
 
 struct server {
     struct raft raft;
@@ -139,21 +139,37 @@ static int apply(struct raft_fsm *state_machine, const struct raft_buffer *comma
 
 /* ---- Messages ---- */
 
-/* The library keeps what a message points to until `done` is called. This program is short-lived, so it never is. */
+/* The library keeps what a message points to until `done` is called, which must not happen inside `send`. */
+static struct sending { struct raft_io_send *request; raft_io_send_cb done; } sends[MAX_SENDS];
+static size_t n_sends;
+
+static void finish_sends(void)
+{
+    for (size_t i = 0; i < n_sends; i++)
+        if (sends[i].done != NULL) sends[i].done(sends[i].request, 0);
+    n_sends = 0;
+}
+
 static int send(struct raft_io *io, struct raft_io_send *request, const struct raft_message *message,
                 raft_io_send_cb done)
 {
     json_t *fields = NULL, *entries;
-    (void)request, (void)done;
+    if (n_sends == MAX_SENDS) return RAFT_NOCONNECTION;
+    sends[n_sends++] = (struct sending){request, done};
     if (message->type == RAFT_IO_REQUEST_VOTE) {
         const struct raft_request_vote *vote = &message->request_vote;
-        fields = json_pack("{s:s s:I s:I s:I s:I s:b}", "type", "RequestVote", "term", shown(vote->term), "votes_for",
-                           vote->candidate_id, "last_index", vote->last_log_index, "last_term", vote->last_log_term,
-                           "disrupt", vote->disrupt_leader);
+        fields = json_pack("{s:s s:I s:o s:I s:I s:b}", "type", vote->pre_vote ? "RequestPreVote" : "RequestVote", "term",
+                           shown(vote->term), "votes_for", id_or_null(vote->pre_vote ? 0 : vote->candidate_id),
+                           "last_index", vote->last_log_index, "last_term", vote->last_log_term, "disrupt",
+                           vote->disrupt_leader);
     } else if (message->type == RAFT_IO_REQUEST_VOTE_RESULT) {
         const struct raft_request_vote_result *result = &message->request_vote_result;
-        fields = json_pack("{s:s s:I s:o}", "type", "RequestVoteReply", "term", shown(result->term), "votes_for",
-                           id_or_null(result->vote_granted ? message->server_id : 0));
+        if (result->pre_vote == raft_tribool_true)
+            fields = json_pack("{s:s s:I}", "type", result->vote_granted ? "RequestPreVoteReply" : "PreVoteRefusedReply",
+                               "term", shown(result->term));
+        else
+            fields = json_pack("{s:s s:I s:o}", "type", "RequestVoteReply", "term", shown(result->term), "votes_for",
+                               id_or_null(result->vote_granted ? message->server_id : 0));
     } else if (message->type == RAFT_IO_APPEND_ENTRIES) {
         const struct raft_append_entries *append = &message->append_entries;
         entries = json_array();
@@ -186,15 +202,20 @@ static void receive(struct server *server, raft_id from, json_t *fields)
     raft_index last_index = (raft_index)number(fields, "last_index");
     json_t *entries = json_object_get(fields, "entries"), *each;
     size_t i;
-    if (strcmp(type, "RequestVote") == 0) {
+    bool asks_pre_vote = strcmp(type, "RequestPreVote") == 0, grants_pre_vote = strcmp(type, "RequestPreVoteReply") == 0;
+    if (strcmp(type, "RequestVote") == 0 || asks_pre_vote) {
         message.type = RAFT_IO_REQUEST_VOTE;
         message.request_vote = (struct raft_request_vote){.term = term, .candidate_id = from,
-            .last_log_index = last_index, .last_log_term = last_term,
+            .last_log_index = last_index, .last_log_term = last_term, .pre_vote = asks_pre_vote,
             .disrupt_leader = json_is_true(json_object_get(fields, "disrupt"))};
     } else if (strcmp(type, "RequestVoteReply") == 0) {
         message.type = RAFT_IO_REQUEST_VOTE_RESULT;
         message.request_vote_result = (struct raft_request_vote_result){.term = term,
             .vote_granted = json_is_integer(json_object_get(fields, "votes_for")), .pre_vote = raft_tribool_false};
+    } else if (strcmp(type, "PreVoteRefusedReply") == 0 || grants_pre_vote) {
+        message.type = RAFT_IO_REQUEST_VOTE_RESULT;
+        message.request_vote_result = (struct raft_request_vote_result){.term = term, .vote_granted = grants_pre_vote,
+            .pre_vote = raft_tribool_true};
     } else if (strcmp(type, "AppendEntries") == 0) {
         message.type = RAFT_IO_APPEND_ENTRIES;
         message.append_entries = (struct raft_append_entries){.term = term,
@@ -235,6 +256,7 @@ static struct server *create(json_t *start)
     server->raft.election_timeout = (unsigned)number(start, "election_ticks");
     server->raft.heartbeat_timeout = (unsigned)number(start, "heartbeat_ticks");
     raft_set_snapshot_threshold(&server->raft, UINT_MAX);
+    raft_set_pre_vote(&server->raft, json_is_true(json_object_get(json_object_get(start, "limits"), "pre_vote")));
     return server;
 }
 
@@ -301,7 +323,9 @@ static void answer(struct server *server, int refusal)
     raft_id leader;
     const char *address;
     raft_leader(raft, &leader, &address);
-    json_t *answer = json_pack("{s:s s:I s:o s:o s:I s:o}", "role", ROLES[raft_state(raft)], "term",
+    bool is_pre_candidate = raft_state(raft) == RAFT_CANDIDATE && raft->candidate_state.in_pre_vote;
+    json_t *answer = json_pack("{s:[s] s:s s:I s:o s:o s:I s:o}", "supports", "limits", "role",
+        is_pre_candidate ? "pre-candidate" : ROLES[raft_state(raft)], "term",
         shown(raft->current_term), "vote", id_or_null(raft->voted_for), "leader", id_or_null(leader), "commit",
         raft->commit_index == 0 ? 0 : raft->commit_index - 1, "send", server->sent);
     if (refusal != 0) json_object_set_new(answer, "refuse", json_string(raft_strerror(refusal)));
@@ -337,6 +361,7 @@ int main(void)
         (*server)->sent = json_array();
         if (settings != NULL) raft_start(&(*server)->raft);
         else refusal = handle(*server, event);
+        finish_sends();
         answer(*server, refusal);
         json_decref(event);
     }

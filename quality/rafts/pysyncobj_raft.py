@@ -24,6 +24,7 @@ TYPES = {
 }
 COMMAND, NO_OP = b"\0", b"\1"
 SEMANTICS = {"links": "ordered", "writes": "before_next_input"}
+MIN_BATCH_BYTES = 256  # The library splits an entry that exceeds a batch, which this adapter cannot show.
 library.PIPE_NOTIFIER_ENABLED = False  # It wakes threads, and here are none.
 Entry = tuple[bytes, int, int]  # what the library stores: command, index, term
 
@@ -66,7 +67,7 @@ class Server(Transport):
             appendEntriesPeriod=start["heartbeat_ticks"],
             leaderFallbackTimeout=self.election_ticks,
             appendEntriesUseBatch=False,
-            appendEntriesBatchSizeBytes=512,
+            appendEntriesBatchSizeBytes=max(MIN_BATCH_BYTES, start.get("limits", {}).get("message_bytes", 0)),
             commandsWaitLeader=False,
             logCompactionMinEntries=sys.maxsize,
             logCompactionMinTime=sys.maxsize,
@@ -148,6 +149,7 @@ class Server(Transport):
             "send": self.sent,
             "refuse": refusal,
             "semantics": SEMANTICS,
+            "supports": ["limits"],
         }
         log = self.journal[1:]
         if log != self.known:

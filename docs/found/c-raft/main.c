@@ -1,5 +1,5 @@
 /*
- * Shows three bugs of Canonical's C library `raft` 0.15 with the library alone. On Debian 12 it is in libraft-dev:
+ * Shows four bugs of Canonical's C library `raft` 0.15 with the library alone. On Debian 12 it is in libraft-dev:
  *
  *     gcc -std=c11 main.c -lraft && ./a.out
  *
@@ -291,9 +291,42 @@ static void two_entries_have_one_index_and_term(void)
     show("a lone voter gives two entries one index and term", 1, 2);
 }
 
+/*
+ * A server that refuses a pre-vote replies with the term of the request instead of its own. So a server with the better
+ * log never learns of a later term. The other server refuses it for its term, and is refused for its log.
+ * Raft: a reply carries the current term, for the candidate to update itself (paper, Figure 2).
+ */
+static void two_servers_refuse_each_others_pre_votes(void)
+{
+    enum { ROUNDS = 100 };
+    start_voters(3);
+    elect(1, 2);
+    propose(1, 'A');
+    finish_writes(1); /* Only server 1 has A. */
+    wait(2, 2000);
+    wait(2, 2000); /* Server 2 is two terms ahead. */
+    lose_messages();
+    for (raft_id id = 1; id <= 2; id++) { /* Both restart, and server 3 stays down. */
+        start(id);
+        raft_set_pre_vote(&servers[id].raft, true);
+    }
+    bool has_leader = false;
+    for (int round = 0; round < ROUNDS; round++) {
+        raft_id candidate = 1 + round % 2, voter = 3 - candidate;
+        wait(candidate, 2000);
+        for (int phase = 0; phase < 2; phase++) {
+            deliver(candidate, voter);
+            deliver(voter, candidate);
+        }
+        has_leader |= raft_state(&servers[candidate].raft) == RAFT_LEADER;
+    }
+    printf("two servers refuse each other's pre-votes: %s in %d rounds\n", has_leader ? "a leader" : "no leader", ROUNDS);
+}
+
 int main(void)
 {
     an_entry_counts_where_another_one_is();
     an_entry_of_an_earlier_term_is_committed();
     two_entries_have_one_index_and_term();
+    two_servers_refuse_each_others_pre_votes();
 }

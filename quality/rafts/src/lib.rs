@@ -13,6 +13,9 @@ pub trait Server {
         json!({"writes": "before_next_input"})
     }
 
+    /// Whether `start` passes [`Start::limits`] to the library.
+    const HAS_LIMITS: bool = false;
+
     fn start(start: Start) -> Self;
     fn pass_time(&mut self, ticks: u64);
     fn receive(&mut self, from: u64, message: &Value);
@@ -38,6 +41,16 @@ pub struct Start {
     pub vote: Option<u64>,
     pub commit: u64,
     pub log: Vec<Entry>,
+    /// Missing in the start from which wavetank reads the declarations.
+    #[serde(default)]
+    pub limits: Limits,
+}
+
+/// The limits that wavetank has chosen for this run.
+#[derive(Debug, Default, Deserialize)]
+pub struct Limits {
+    /// For the commands in one message. A single entry may exceed this.
+    pub message_bytes: usize,
 }
 
 impl Start {
@@ -118,6 +131,9 @@ impl<S: Server> Running<S> {
             "role": role, "term": term, "vote": vote, "leader": leader, "commit": commit,
             "send": send.collect::<Value>(), "semantics": S::semantics(),
         });
+        if S::HAS_LIMITS {
+            answer["supports"] = json!(["limits"]);
+        }
         if !is_done {
             answer["refuse"] = "the library cannot do this".into();
         }

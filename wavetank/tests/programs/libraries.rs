@@ -15,11 +15,15 @@ fn what_was_found_in_etcds_raft_needs_no_simulator() {
     let output = go.args(["run", "main.go"]).output().expect("there is Go");
     let shown = String::from_utf8_lossy(&output.stdout);
     let lines = shown.lines().collect::<Vec<_>>();
-    let [left_twice, refuses_snapshot, panics, stale_read] = lines[..] else { panic!("{output:?}") };
+    let [left_twice, refuses_snapshot, panics, stale_read, unwritten, old_reply] = lines[..] else {
+        panic!("{output:?}")
+    };
     assert!(left_twice.ends_with("panic: can't leave a non-joint config"), "{left_twice}");
     assert!(refuses_snapshot.ends_with("refuses the snapshot: yes"), "{refuses_snapshot}");
     assert!(panics.contains("panic: unexpected error getting unapplied entries"), "{panics}");
     assert!(stale_read.ends_with("a stale read: yes"), "{stale_read}");
+    assert!(unwritten.ends_with("an unwritten entry: yes"), "{unwritten}");
+    assert!(old_reply.ends_with("confirms a read: yes"), "{old_reply}");
 }
 
 /// Servers that should agree have applied different commands.
@@ -37,6 +41,7 @@ fn what_was_found_in_canonicals_raft_needs_no_simulator() {
             "server 3 has applied B, and server 1 AC",
             "server 1 has applied A, and server 3 BC",
             "server 1 has applied ACD, and server 2 ABD",
+            "no leader in 100 rounds",
         ],
     );
 }

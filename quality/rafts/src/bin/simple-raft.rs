@@ -93,6 +93,8 @@ impl SimpleRaft {
 }
 
 impl Server for SimpleRaft {
+    const HAS_LIMITS: bool = true;
+
     fn start(start: Start) -> Self {
         let mut log = RaftLogMemory::new_unbounded();
         for Entry { term, command } in &start.log {
@@ -102,7 +104,7 @@ impl Server for SimpleRaft {
         let config = RaftConfig {
             election_timeout_ticks: start.election_ticks as u32,
             heartbeat_interval_ticks: start.heartbeat_ticks as u32,
-            replication_chunk_size: 512,
+            replication_chunk_size: start.limits.message_bytes,
         };
         let random = ChaCha8Rng::seed_from_u64(start.seed);
         let mut node = RaftNode::new(start.id, start.voters.iter().copied().collect(), log, random, config);
