@@ -28,6 +28,7 @@ func TestWriterAgreesWithJSON(t *testing.T) {
 		},
 		Reads:   []read{{Read: 1}},
 		Refuse:  "<\"no\">\n…",
+		Pending: true,
 		Refused: []string{"aa"},
 		Reached: []string{"here"},
 		News:    preempt.News{Places: []string{"f#1"}, Preempted: []preempt.Preempted{{Place: "f#1", Before: "it"}}},

@@ -41,6 +41,11 @@ func (p puppet) Propose(command string) error {
 	return nil
 }
 
+func (p puppet) Transfer(ID) error {
+	time.Sleep(time.Second)
+	return nil
+}
+
 // answersOf returns the answers of one server to its start and to further inputs.
 func answersOf(t *testing.T, p Program, start string, inputs []string) []string {
 	t.Helper()
@@ -79,6 +84,19 @@ func TestAnswers(t *testing.T) {
 				t.Errorf("%s: answer %d is %s", test.name, i, line)
 			}
 		}
+	}
+}
+
+func TestARequestThatHasReturnedIsNotPending(t *testing.T) {
+	p := Program{Start: func(s *Server) (Raft, error) { return puppet{s}, nil }, AnyRole: true}
+	answers := answersOf(t, p, `"start":{"id":1}`, []string{`"transfer":2`, `"ticks":9`, `"ticks":1`})
+	for i, want := range []bool{false, true, true, false} {
+		if strings.Contains(answers[i], `"pending"`) != want {
+			t.Errorf("answer %d is %s", i, answers[i])
+		}
+	}
+	if !strings.Contains(answers[0], `"any_role"`) {
+		t.Errorf("the declaration is %s", answers[0])
 	}
 }
 
