@@ -205,7 +205,7 @@ impl Mirror {
 
     /// Replaces the log by a snapshot.
     fn install(&mut self, snapshot: &SnapshotMeta) -> Result<(), String> {
-        if self.snapshots.offered.take() != Some(snapshot.last) {
+        if !self.snapshots.accept_offer(snapshot.last) {
             return Err(format!(
                 "the program installed a snapshot up to {} that it never received",
                 snapshot.last
@@ -286,7 +286,7 @@ impl Mirror {
     /// program may have to wait for the write before it can install the snapshot.
     pub(crate) fn withdraw_offer(&mut self) {
         if self.writes.is_empty() {
-            self.snapshots.offered = None;
+            self.snapshots.offered.clear();
         }
     }
 

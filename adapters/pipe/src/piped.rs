@@ -195,14 +195,14 @@ impl Adapter for Piped {
 
     fn install_snapshot(&mut self, from: NodeId, last: EntryId, message: &[u8]) -> Result<(), String> {
         self.tell_ticks();
-        self.mirror.snapshots.offered = Some(last);
+        self.mirror.snapshots.offered.push(last);
         let taken = self.step(from, message);
         self.mirror.withdraw_offer();
         taken
     }
 
     fn may_install_snapshot(&self) -> bool {
-        self.mirror.snapshots.offered.is_some()
+        !self.mirror.snapshots.offered.is_empty()
     }
 
     fn propose(&mut self, command: Bytes) -> Result<(), Refusal> {

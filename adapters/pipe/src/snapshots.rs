@@ -8,8 +8,9 @@ use raft_core::{Configuration, EntryId, NodeId, SnapshotMeta};
 #[derive(Debug)]
 pub(crate) struct ServerSnapshots {
     pub(crate) latest: Option<SnapshotMeta>,
-    /// The snapshot that has arrived, and that the program may install.
-    pub(crate) offered: Option<EntryId>,
+    /// The snapshots that have arrived, and that the program may install. While one waits for a write,
+    /// a late duplicate of an older one can arrive.
+    pub(crate) offered: Vec<EntryId>,
     /// The peers to which the latest snapshot was not sent: they [need a newer
     /// one](Self::needs_newer), or the program has named another snapshot.
     waiting: Vec<NodeId>,
@@ -17,7 +18,14 @@ pub(crate) struct ServerSnapshots {
 
 impl ServerSnapshots {
     pub(crate) fn new(latest: Option<SnapshotMeta>) -> Self {
-        Self { latest, offered: None, waiting: Vec::new() }
+        Self { latest, offered: Vec::new(), waiting: Vec::new() }
+    }
+
+    /// Ends the offers that installing this snapshot makes obsolete. Returns `false` if it was not offered.
+    pub(crate) fn accept_offer(&mut self, last: EntryId) -> bool {
+        let was_offered = self.offered.contains(&last);
+        self.offered.retain(|other| last.index < other.index);
+        was_offered
     }
 
     /// The last entry of the snapshot with this index, if a peer can be sent it. Otherwise the peer waits.
@@ -62,5 +70,20 @@ impl ServerSnapshots {
         let is_member = members.is_some_and(|members| members.contains(peer));
         let is_listed = self.latest.as_ref().is_some_and(|latest| latest.configuration.contains(peer));
         is_member && !is_listed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_late_duplicate_does_not_replace_the_offer_of_a_newer_snapshot() {
+        let [older, newer, unknown] = [6, 9, 7].map(|index| EntryId::new(1, index));
+        let mut snapshots = ServerSnapshots::new(None);
+        snapshots.offered.extend([newer, older]);
+        assert!(!snapshots.accept_offer(unknown));
+        assert!(snapshots.accept_offer(newer));
+        assert!(!snapshots.accept_offer(newer), "an offer is used once");
     }
 }
