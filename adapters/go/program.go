@@ -140,6 +140,9 @@ type Program struct {
 type Vocabulary struct {
 	// LastServerIsZero declares that n1 is the library's server 1 and the last server is its server 0.
 	LastServerIsZero bool `json:"last_server_is_zero,omitempty"`
+	// FirstIndexIsZero declares that the library's log begins at index 0. The adapter still counts
+	// from 1, and reports give both numbers.
+	FirstIndexIsZero bool `json:"first_index_is_zero,omitempty"`
 	// Words maps words used in reports to their meaning in the library's code.
 	Words map[string]string `json:"words,omitempty"`
 	// Declarations selects the advice in warnings. Set it to "none" if the library's authors

@@ -83,6 +83,9 @@ pub struct Vocabulary {
     /// Whether the implementation numbers its servers from 0. If so, n1 is its server 1 and the
     /// last server is its server 0.
     pub last_server_is_zero: bool,
+    /// Whether the first entry of the implementation's log has index 0. Its adapter still counts
+    /// from 1, and reports give both numbers.
+    pub first_index_is_zero: bool,
     /// Terms that appear in reports, each mapped to its meaning in the implementation's code. A
     /// report explains the terms that it uses.
     pub words: BTreeMap<String, String>,

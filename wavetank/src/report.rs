@@ -214,6 +214,12 @@ fn legend(outline: &Outline<'_>, violation: &Violation, trace: &[Event]) -> Vec<
     ours.into_iter().chain(theirs).flat_map(|legend| paragraph(&legend)).collect()
 }
 
+/// Translates a violation into the implementation's own words and numbers, for output that has no steps.
+#[cfg(feature = "cli")]
+pub(crate) fn in_their_code(violation: &Violation, trace: &[Event]) -> Option<String> {
+    legend::in_their_code(std::iter::empty(), trace, violation)
+}
+
 /// An entry of the trace on a single line, cut to a readable length. Log messages may have several
 /// lines.
 pub(crate) fn shortened(line: &str) -> String {

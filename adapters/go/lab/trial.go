@@ -67,7 +67,7 @@ election timeout: about %v`, s.term.name, s.vote.name, cmp.Or(s.log.name, missin
 		text += "\nYour terms begin at " + fmt.Sprint(s.firstTerm) + ". In reports, " + s.describeTerms() + "."
 	}
 	if s.indexOffset() != 0 {
-		text += "\nYour log begins at index 0. In reports, " + describeIndexes + "."
+		text += "\nYour log begins at index 0. Reports count from 1, as Start does, and add your own indexes."
 	}
 	if s.replyRule != "" {
 		text += "\n" + s.replyRule

@@ -30,19 +30,21 @@ func TestLeaveRoomForHeartbeats(t *testing.T) {
 
 func TestReportsExplainNumbersThatTheyCannotShow(t *testing.T) {
 	tests := []struct {
-		shape shape
-		want  string
+		shape            shape
+		terms            string
+		firstIndexIsZero bool
 	}{
-		{shape{}, ""},
-		{shape{firstTerm: 1}, ""},
-		{shape{commitOffset: 1}, ""},
-		{shape{firstTerm: -1}, "t2 is your term 1"},
-		{shape{commitOffset: -1}, "index 1 is your index 0"},
-		{shape{firstTerm: 5, commitOffset: -1}, "index 1 is your index 0, and t2 is your term 6"},
+		{shape{}, "", false},
+		{shape{firstTerm: 1}, "", false},
+		{shape{commitOffset: 1}, "", false},
+		{shape{firstTerm: -1}, "t2 is your term 1", false},
+		{shape{commitOffset: -1}, "", true},
+		{shape{firstTerm: 5, commitOffset: -1}, "t2 is your term 6", true},
 	}
-	for _, test := range tests {
-		if got := test.shape.vocabulary().Words["log"]; got != test.want {
-			t.Errorf("got %q, want %q", got, test.want)
+	for i, test := range tests {
+		got := test.shape.vocabulary()
+		if got.Words["log"] != test.terms || got.FirstIndexIsZero != test.firstIndexIsZero {
+			t.Errorf("case %d: got %q and %v", i, got.Words["log"], got.FirstIndexIsZero)
 		}
 	}
 }

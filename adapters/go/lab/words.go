@@ -50,6 +50,7 @@ func (s *shape) vocabulary() *wavetank.Vocabulary {
 	vocabulary := &wavetank.Vocabulary{
 		Declarations:     "none",
 		LastServerIsZero: true,
+		FirstIndexIsZero: s.indexOffset() != 0,
 		Words: map[string]string{
 			"durable":   saved,
 			"disk":      "the persister",
@@ -69,9 +70,9 @@ func (s *shape) vocabulary() *wavetank.Vocabulary {
 		vocabulary.Words["durable"] = "what it has in memory, since it saves nothing yet"
 		delete(vocabulary.Words, "disk")
 	}
-	if s.termOffset() != 0 || s.indexOffset() != 0 {
+	if s.termOffset() != 0 {
 		// The state of a server always has this word.
-		vocabulary.Words["log"] = s.describeNumbers()
+		vocabulary.Words["log"] = s.describeTerms()
 	}
 	if s.commit.name == "" {
 		delete(vocabulary.Words, "commit")
@@ -79,9 +80,6 @@ func (s *shape) vocabulary() *wavetank.Vocabulary {
 	}
 	return vocabulary
 }
-
-// describeIndexes is for a solution whose first entry has index 0, which wavetank cannot show.
-const describeIndexes = "index 1 is your index 0"
 
 // ownIndex names a position by the solution's index. If that differs, it adds the number that the
 // rest of the report has.
@@ -99,18 +97,6 @@ func (s *shape) ownTerm(term uint64) int64 { return int64(term) + s.termOffset()
 func (s *shape) describeTerms() string {
 	const example = maxFirstTerm + 1
 	return fmt.Sprintf("t%d is your term %d", example, example+s.termOffset())
-}
-
-// describeNumbers says how the numbers in reports differ from the solution's.
-func (s *shape) describeNumbers() string {
-	var differences []string
-	if s.indexOffset() != 0 {
-		differences = append(differences, describeIndexes)
-	}
-	if s.termOffset() != 0 {
-		differences = append(differences, s.describeTerms())
-	}
-	return strings.Join(differences, ", and ")
 }
 
 // A stack is the calls that have led to one of the persister.

@@ -290,6 +290,7 @@ impl Cluster {
         }
         let checks = CheckSet::new(checks);
         let mut world = World::new(options, observed, founding, recorder, checks, choices, keep);
+        world.first_index_is_zero = programs[0].declaration().vocabulary.first_index_is_zero;
         let election_timeout = world.options.tick * world.options.raft.election_timeout_ticks;
         world.note(None, || {
             let vocabulary = programs[0].declaration().vocabulary.clone();

@@ -107,6 +107,7 @@ pub(super) fn in_their_code<'l, 't: 'l>(
 
     // The words of the violation come first, and so have room.
     let mut meanings = Vec::from_iter(backdrop.server_numbers());
+    meanings.extend(backdrop.index_numbers(&violation.about.indexes));
     for (word, meaning) in words.filter_map(|word| backdrop.vocabulary.words.get_key_value(word)) {
         let meaning = format!("{word}: {meaning}");
         let length = meanings.iter().map(String::len).sum::<usize>() + meaning.len();

@@ -65,6 +65,23 @@ fn a_report_has_no_setting_and_no_order_that_the_program_ignores() {
 
 #[test]
 #[ignore = "needs python3"]
+fn a_log_that_begins_at_zero_is_reported_with_its_own_indexes() {
+    let sandbox = Sandbox::with_python("own-indexes");
+    let declares = answering("answer['vocabulary'] = {'first_index_is_zero': True}");
+    let program = sandbox.raft("raft.py", &[(ANSWERS, &declares)]);
+    let steps = r#"elect(server: n1), put(to: n1, key: "x", value: "1"), settle, expect(no_leader)"#;
+    sandbox.write("leads.ron", &format!("Scenario(story: \"There is a leader.\", script: [{steps}])"));
+    let run = sandbox.wavetank(&["run", "leads.ron", "--implementation", &program]).exited(1);
+    run.says("\nin your code: index 1 is your index 0\n");
+
+    let program = sandbox.raft("raft.py", &[(ANSWERS, &declares), (" and up_to_date:", ":")]);
+    let exam = sandbox.wavetank(&["exam", &program, "--only", "longer-log-of-an-older-term-wins"]).exited(1);
+    exam.says("without entry 2@3").says("\nin your code: index 3 is your index 2\n");
+    exam.says("log 1@1..6 3@7, commit 2; durable to 1@6 (in your code: last index 6, commit");
+}
+
+#[test]
+#[ignore = "needs python3"]
 fn a_check_of_the_program_is_reported_in_its_own_words() {
     let sandbox = Sandbox::with_python("own-check");
     let declares = "answer['vocabulary'] = {'last_server_is_zero': True, 'words': {'tide': 'self.commit', 'ebb': 'unused'}}";

@@ -1,7 +1,12 @@
 //! Information about a cluster that reports need but that events do not contain. It is stored in
 //! the first event of a trace, so that a report can be generated from the trace alone.
 
-use wavetank_process::{ClientId, Observation, Vocabulary, raft_core::NodeId};
+use std::collections::BTreeSet;
+
+use wavetank_process::{
+    ClientId, Observation, Vocabulary,
+    raft_core::{LogIndex, NodeId},
+};
 
 use crate::{
     checking::{audit::DurableState, members::Members},
@@ -59,4 +64,19 @@ impl Backdrop {
         let all = (1..=self.servers).map(numbered).collect::<Vec<_>>();
         self.vocabulary.last_server_is_zero.then(|| all.join(", "))
     }
+
+    /// Gives the implementation's own numbers for these log indexes, if it counts from 0. Without
+    /// any index, it describes the first one.
+    pub fn index_numbers(&self, indexes: &BTreeSet<LogIndex>) -> Option<String> {
+        let indexes = if indexes.is_empty() { &BTreeSet::from([LogIndex(1)]) } else { indexes };
+        let numbered =
+            |index: &LogIndex| format!("index {index} is your index {}", counted_from_zero(*index));
+        let all = indexes.iter().map(numbered).collect::<Vec<_>>();
+        self.vocabulary.first_index_is_zero.then(|| all.join(", "))
+    }
+}
+
+/// The number of an index in a log that begins at 0. It is -1 before the first entry.
+pub(super) fn counted_from_zero(index: LogIndex) -> i128 {
+    i128::from(index.0) - 1
 }

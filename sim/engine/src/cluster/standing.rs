@@ -5,6 +5,7 @@ use wavetank_process::{
     raft_core::{EntryId, LogIndex, NodeId},
 };
 
+use super::backdrop::counted_from_zero;
 use crate::checking::{
     audit::DurableState,
     checks::ObservedServer,
@@ -15,8 +16,8 @@ use crate::checking::{
 const SHOWN_TERMS: usize = 3;
 
 /// The states of these servers. Those in the same state share a line. Members are shown unless they are
-/// the `founding` voters.
-pub(super) fn of(servers: &[&ObservedServer], founding: &Members) -> Vec<String> {
+/// the `founding` voters. An implementation whose `first_index_is_zero` also sees its own indexes.
+pub(super) fn of(servers: &[&ObservedServer], founding: &Members, first_index_is_zero: bool) -> Vec<String> {
     let mut groups = Vec::<(Vec<NodeId>, String)>::new();
     for server in servers {
         let mut state = match server.observation {
@@ -27,12 +28,30 @@ pub(super) fn of(servers: &[&ObservedServer], founding: &Members) -> Vec<String>
             state += &format!("; members {}", server.members());
         }
         state.extend(pending_changes(server));
+        if first_index_is_zero {
+            state.extend(own_indexes(server));
+        }
         match groups.iter_mut().find(|(_, other)| *other == state) {
             Some((ids, _)) => ids.push(server.id),
             None => groups.push((vec![server.id], state)),
         }
     }
     groups.iter().map(|(ids, state)| format!("{}: {state}", listed(ids))).collect()
+}
+
+/// The main indexes of a server whose log begins at 0, as its code sees them.
+fn own_indexes(server: &ObservedServer) -> Option<String> {
+    let own = match server.observation {
+        Some(now) => {
+            format!(
+                "last index {}, commit {}",
+                counted_from_zero(now.last.index),
+                counted_from_zero(now.commit)
+            )
+        }
+        None => format!("last index {}", counted_from_zero(server.durable()?.last().index)),
+    };
+    Some(format!(" (in your code: {own})"))
 }
 
 /// The log that was handed to the disk, unless it is ahead of the log in memory or behind it.

@@ -64,6 +64,8 @@ pub(super) struct World {
     pub(super) observed: PerServer<ObservedServer>,
     /// The members when the cluster began.
     pub(super) founding: Arc<Members>,
+    /// Whether the implementation counts its log from 0, so that reports add its own indexes.
+    pub(super) first_index_is_zero: bool,
     pub(super) checks: CheckSet,
     pub(super) answers: Answers,
     /// Mistakes of operators that are not corrected. The server itself keeps the disk and founding
@@ -136,6 +138,7 @@ impl World {
             messages: keep.messages.then(Vec::new),
             recorder: recorder.into(),
             founding,
+            first_index_is_zero: false,
             checks,
             answers: Answers::of(observed.len()),
             observed,
@@ -224,7 +227,7 @@ impl World {
             let uncounted = others.into_iter().filter(|server| counts(server.id)).collect::<Vec<_>>();
             shown.extend(uncounted);
         }
-        standing::of(&shown, &self.founding)
+        standing::of(&shown, &self.founding, self.first_index_is_zero)
     }
 
     /// Checks the answers that clients have got since the last call. An answer that is not
