@@ -32,10 +32,11 @@ type Goroutines struct {
 	// locks of others guard caches and loggers, which all servers of a process share, so whether they
 	// are taken differs.
 	concurrent map[string]bool
-	// places has the names of the sites that were reached. They are numbered within their function
-	// and series, in the order in which that happened.
-	places   map[*site]string
+	// ordinals has a second name for each blocking site that was reached, such as Start#2, which saved
+	// scenarios may use. These sites are numbered within their function, in the order of arrival.
+	ordinals map[*site]string
 	numbered map[string]int
+	reported map[string]bool // the places that wavetank knows
 
 	wanted  map[string]bool // the places at which the next one is held
 	held    int
@@ -47,8 +48,9 @@ type Goroutines struct {
 func Watch() *Goroutines {
 	g := &Goroutines{
 		concurrent: map[string]bool{},
-		places:     map[*site]string{},
+		ordinals:   map[*site]string{},
 		numbered:   map[string]int{},
+		reported:   map[string]bool{},
 		wanted:     map[string]bool{},
 		resumed:    make(chan struct{}),
 	}
@@ -89,7 +91,11 @@ func (g *Goroutines) arrive(uintptr) {
 	if !g.concurrent[at.folder] {
 		return
 	}
-	place := g.placeOf(at)
+	g.note(at)
+	place := at.place
+	if ordinal, ok := g.ordinals[at]; ok && g.wanted[ordinal] {
+		place = ordinal
+	}
 	if !g.wanted[place] {
 		return
 	}
@@ -105,16 +111,17 @@ func (g *Goroutines) arrive(uintptr) {
 	}
 }
 
-func (g *Goroutines) placeOf(at *site) string {
-	place, ok := g.places[at]
-	if !ok {
-		series := at.function + "#" + at.series
-		g.numbered[series]++
-		place = series + strconv.Itoa(g.numbered[series])
-		g.places[at] = place
-		g.news.Places = append(g.news.Places, place)
+// note records that a site was reached.
+func (g *Goroutines) note(at *site) {
+	if _, ok := g.ordinals[at]; at.isBlocking && !ok {
+		g.numbered[at.function]++
+		g.ordinals[at] = at.function + "#" + strconv.Itoa(g.numbered[at.function])
 	}
-	return place
+	// Two operations on one line share their place.
+	if !g.reported[at.place] {
+		g.reported[at.place] = true
+		g.news.Places = append(g.news.Places, at.place)
+	}
 }
 
 // holders has the first argument of each running call of [Around], by its goroutine.

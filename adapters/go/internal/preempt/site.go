@@ -3,6 +3,7 @@ package preempt
 import (
 	"fmt"
 	"path"
+	"reflect"
 	"regexp"
 	"runtime"
 	"slices"
@@ -14,16 +15,19 @@ import (
 // A site is a lock or a send in the library's source, together with the call that has led there.
 // Many libraries take all their locks in one small function.
 type site struct {
-	folder   string // that of its package
-	function string // such as Start, or ticker/GetState
-	series   string // see [operation]
-	words    string // such as "the lock at raft.go:213"
-	isLock   bool
+	folder string // that of its package
+	// place names the site by its function and the line within it, such as Start+3 or
+	// ticker+5/GetState+1. It is the same in every run, and after edits to other functions.
+	place      string
+	function   string // such as Start, or ticker/GetState
+	words      string // such as "the lock at raft.go:213"
+	isLock     bool
+	isBlocking bool
 }
 
 // showsConcurrency is false for a TryLock and a Once. They count only in a package that also waits
 // for a lock or sends, since by themselves they usually guard a cache or a background job.
-func (s *site) showsConcurrency() bool { return !s.isLock || s.series == "" }
+func (s *site) showsConcurrency() bool { return !s.isLock || s.isBlocking }
 
 // A stack has the innermost calls: those of the operation, and two of the library.
 type stack [10]uintptr
@@ -57,37 +61,36 @@ func callerSite() *site {
 // An operation is something before which a goroutine can be held.
 type operation struct {
 	name string
-	// series goes before the number in the name of a place, as in Start#try1. Each series is numbered
-	// by itself, so that Start#2 in a saved scenario stays the second blocking lock or send.
-	series string
+	// isBlocking is true for a lock or send that may have to wait.
+	isBlocking bool
 }
 
 // operations are the functions that may stand between a library and the call of [Goroutines.arrive].
 // The other ones of sync and reflect, such as those of Pool, lock only in some processes.
 var operations = map[string]operation{
-	"runtime.chansend1":        {"send", ""},
-	"runtime.selectgo":         {"select", ""},
-	"runtime.selectnbsend":     {"select", "try"},
-	"runtime.closechan":        {"close", "close"},
-	"sync.(*Mutex).Lock":       {"lock", ""},
-	"sync.(*RWMutex).Lock":     {"lock", ""},
-	"sync.(*RWMutex).RLock":    {"lock", ""},
-	"sync.(*rlocker).Lock":     {"lock", ""},
-	"sync.(*Mutex).TryLock":    {"lock", "try"},
-	"sync.(*RWMutex).TryLock":  {"lock", "try"},
-	"sync.(*RWMutex).TryRLock": {"lock", "try"},
-	"sync.(*Cond).Wait":        {"end of the wait", ""},
-	"sync.(*Once).Do":          {"call of Once.Do", "once"},
-	"reflect.chansend0":        {"send", ""},
-	"reflect.chansend":         {"send", ""},
-	"reflect.Value.send":       {"send", ""},
-	"reflect.Value.Send":       {"send", ""},
-	"reflect.Value.TrySend":    {"send", "try"},
-	"reflect.rselect":          {"select", ""},
-	"reflect.select0":          {"select", ""},
-	"reflect.Select":           {"select", ""},
-	"reflect.chanclose":        {"close", "close"},
-	"reflect.Value.Close":      {"close", "close"},
+	"runtime.chansend1":        {"send", true},
+	"runtime.selectgo":         {"select", true},
+	"runtime.selectnbsend":     {"select", false},
+	"runtime.closechan":        {"close", false},
+	"sync.(*Mutex).Lock":       {"lock", true},
+	"sync.(*RWMutex).Lock":     {"lock", true},
+	"sync.(*RWMutex).RLock":    {"lock", true},
+	"sync.(*rlocker).Lock":     {"lock", true},
+	"sync.(*Mutex).TryLock":    {"lock", false},
+	"sync.(*RWMutex).TryLock":  {"lock", false},
+	"sync.(*RWMutex).TryRLock": {"lock", false},
+	"sync.(*Cond).Wait":        {"end of the wait", true},
+	"sync.(*Once).Do":          {"call of Once.Do", false},
+	"reflect.chansend0":        {"send", true},
+	"reflect.chansend":         {"send", true},
+	"reflect.Value.send":       {"send", true},
+	"reflect.Value.Send":       {"send", true},
+	"reflect.Value.TrySend":    {"send", false},
+	"reflect.rselect":          {"select", true},
+	"reflect.select0":          {"select", true},
+	"reflect.Select":           {"select", true},
+	"reflect.chanclose":        {"close", false},
+	"reflect.Value.Close":      {"close", false},
 }
 
 // lockMethods are the methods by which a type that wraps a mutex takes it.
@@ -115,12 +118,21 @@ func siteOf(calls []uintptr) (site, bool) {
 		return site{}, false
 	}
 	inPackage, function := split(frame.Function)
+	place := placeIn(function, frame)
 	words := fmt.Sprintf("the %s at %s", op.name, lineOf(frame))
 	if callerPackage, callerFunction := split(caller.Function); callerPackage == inPackage {
 		function = callerFunction + "/" + function
+		place = placeIn(callerFunction, caller) + "/" + place
 		words += ", called at " + lineOf(caller)
 	}
-	return site{folderOf(frame), function, op.series, words, isLock}, true
+	return site{folderOf(frame), place, function, words, isLock, op.isBlocking}, true
+}
+
+// placeIn names the line of a frame by its distance from the first line of its function.
+func placeIn(function string, frame runtime.Frame) string {
+	// The runtime does not export this line, and an inlined function has no entry point to look up.
+	first := reflect.ValueOf(frame).FieldByName("startLine").Int()
+	return fmt.Sprintf("%s+%d", function, int64(frame.Line)-first)
 }
 
 // wrapsMutex reports whether a frame is the Lock of a mutex type that its caller has from another

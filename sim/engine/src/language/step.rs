@@ -182,7 +182,7 @@ pub enum Step {
     /// Pauses a process: `pause(n1)`.
     Pause(Server),
     /// For a Raft in Go, holds the next goroutine that reaches a preemption point until `resume`:
-    /// `preempt(n1, "Start#2")`. The server's other goroutines keep running.
+    /// `preempt(n1, "Start+7")`. The server's other goroutines keep running.
     Preempt(Server, String),
     /// Resumes a paused process, and ends its preemptions: `resume(n1)`.
     Resume(Server),

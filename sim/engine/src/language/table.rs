@@ -118,7 +118,7 @@ table! {
     Mistake       "mistake"        Fault   Destroys   Moment Any       "mistake(n2, empty_disk)";
     Correct       "correct"        Order   Other      Moment Any       "correct(n2)";
     Pause         "pause"          Fault   Other      Moment Any       "pause(n1)";
-    Preempt       "preempt"        Fault   Other      Moment Any       r#"preempt(n1, "Start#2")"#;
+    Preempt       "preempt"        Fault   Other      Moment Any       r#"preempt(n1, "Start+7")"#;
     Resume        "resume"         Order   Other      Moment Any       "resume(n1)";
     Wake          "wake"           Routine Time       Moment Any       "wake(n1)";
     Stall         "stall"          Fault   Other      Moment Automatic "stall(n3, 1)";

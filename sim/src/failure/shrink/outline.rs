@@ -31,8 +31,6 @@ pub(super) struct Outline {
     /// The requests that make the log of a leader longer.
     pub(super) writes: Vec<Step>,
     pub(super) clients: u64,
-    /// All places at which the run has waited for threads.
-    places: BTreeSet<String>,
 }
 
 pub(super) struct Moment {
@@ -169,21 +167,12 @@ impl Outline {
             end: State::of(cluster),
             writes: Vec::new(),
             clients: script.cluster.clients,
-            places: BTreeSet::new(),
         }
     }
 
     /// Whether a server has ever won a pre-vote.
     pub(super) fn has_pre_votes(&self) -> bool {
         self.moments.iter().any(|moment| matches!(moment.happening, Happening::NewTerm(_)))
-    }
-
-    /// The places in the same function as this one. A process numbers them in the order in which it comes to
-    /// them, so in another script each of these names may stand for this place.
-    pub(super) fn places_like(&self, place: &str) -> Vec<&str> {
-        let function = |place| str::rsplit_once(place, '#').map(|(function, _)| function);
-        let all = self.places.iter().map(String::as_str);
-        all.filter(|other| function(other) == function(place)).collect()
     }
 
     /// The places of the threads that were held last.
@@ -249,8 +238,7 @@ impl Outline {
             Step::Drop(_) | Step::Duplicate(_) | Step::Hold(_) | Step::Release(_) => {
                 self.add(Happening::Step(step.clone()), false);
             }
-            Step::Preempt(_, place) => _ = self.places.insert(place.clone()),
-            Step::Retry { .. } | Step::Recover => (),
+            Step::Preempt(..) | Step::Retry { .. } | Step::Recover => (),
             _ => match (step.shrinking(), step.endpoints().first()) {
                 // A request counts when it arrives.
                 (Shrinking::Request, Some(EndpointName::Client(ClientName(client)))) => {
@@ -408,12 +396,5 @@ mod tests {
         let state = State::of(played(&script, Subject::new(&core), Keep::default()).cluster());
         assert!(state.running.is_empty(), "no disk has answered yet");
         assert_eq!(state.down, Vec::from_iter(NodeId::new(2)));
-    }
-
-    #[test]
-    fn a_place_is_like_those_of_its_function() {
-        let mut outline = empty_outline();
-        outline.places = ["Start#1", "Start#2", "ticker/Start#1"].map(str::to_owned).into();
-        assert_eq!(outline.places_like("Start#2"), ["Start#1", "Start#2"]);
     }
 }

@@ -56,9 +56,6 @@ const MOST_STEPS_AFTER_RETELLING: usize = 8;
 /// A sketch holds a thread after at most this many steps.
 const MOST_STEPS_BEFORE_PREEMPTION: usize = 12;
 
-/// One preemption in this many takes any place in the same function.
-const OTHER_NAME_ONE_IN: usize = 3;
-
 /// How many election timeouts pass in the end, for the checks that find that something does not happen.
 const LAST_WAIT: u64 = 11;
 
@@ -180,13 +177,11 @@ impl<'m> Model<'m> {
         let mut attempt = oracle.attempt_steps(&cluster, &mut |now| {
             taken += 1;
             if let Some((_, server, place)) = preemption.filter(|(turn, ..)| *turn == taken) {
-                return Some(sketch.preemption(server, place));
+                return Some(Step::Preempt(server, place.to_owned()));
             }
             while let Some(step) = retelling.as_mut().and_then(|it| it.next_step(now, &mut sketch.rng)) {
-                match step {
-                    Step::Preempt(server, place) => return Some(sketch.preemption(server, &place)),
-                    step if is_sensible(&step, now) => return Some(step),
-                    _ => (),
+                if is_sensible(&step, now) {
+                    return Some(step);
                 }
             }
             while planned.as_slice().is_empty() && 0 < steps_left {
@@ -308,13 +303,6 @@ impl Sketch<'_> {
             _ => self.settling(now),
         };
         Some(if self.rng.one_in(3) { vec![step] } else { vec![step, sequel] })
-    }
-
-    /// The step that holds a thread at this place of the model, whose name may be another one here.
-    fn preemption(&mut self, server: Server, place: &str) -> Step {
-        let names = self.model.outline.map(|outline| outline.places_like(place)).unwrap_or_default();
-        let other_name = self.rng.pick(&names).filter(|_| self.rng.one_in(OTHER_NAME_ONE_IN));
-        Step::Preempt(server, other_name.unwrap_or(place).to_owned())
     }
 
     /// A server that does not lead is elected, by all or by a bare majority.
