@@ -156,6 +156,7 @@ fn search(
         }
     }
     let mut written = None;
+    let mut original = Ok(None);
     let mut ended_early = false;
     if let Ending::Violation { violation, recording } = &searched.ending {
         let path = shrink::usual_path(folder.unwrap_or(Path::new(FOLDER)), &violation.check, &target);
@@ -172,6 +173,7 @@ fn search(
                 shrink::print(&shrunk_failure, &longer, output);
             }
             written = Some(shrink::write(&path, &shrunk_failure.found));
+            original = shrink::save_original(&path, &shrunk_failure, &target, &whole);
             ended_early = shrunk_failure.found.ended_early;
         } else {
             // There is no time for a scenario, but the way to the violation must not be lost.
@@ -182,6 +184,7 @@ fn search(
         }
     }
     let scenario = written.as_ref().and_then(|written| written.as_ref().ok());
+    let original_file = original.as_ref().ok().and_then(Option::as_ref);
     if arguments.json {
         let line = Object::default()
             .with("file", name)
@@ -193,14 +196,19 @@ fn search(
             .with("kinds", searched.kinds.into_iter().collect::<BTreeMap<_, _>>())
             .with("checks", searched.checks)
             .with("scenario", scenario)
+            .with_any("original", original_file)
             .with("shrinking_ended_early", ended_early)
             .with("wall_seconds", render::seconds(wall));
         output.json(&line);
     } else if let Some(path) = scenario {
         output.line("");
+        if let Some(file) = original_file {
+            output.line(format_args!("the original run is saved as {file}"));
+        }
         output.line(format_args!("to reproduce: {}", implementations::to_play("run", path, &implementation)));
     }
-    Ok(output.written(Exit::of(&verdict), written.map(|written| written.map(drop)).into_iter().chain([kept])))
+    let files = [written.transpose().map(drop), original.map(drop), kept];
+    Ok(output.written(Exit::of(&verdict), files))
 }
 
 /// What a search has found, how long it took, and whether it could be written to its folder.
