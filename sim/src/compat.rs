@@ -85,7 +85,7 @@ pub(crate) mod shrink {
         let budget = &mut Budget::new(Work::Runs(most_runs), go_on);
         let Reduced { script, shrunk, .. } = search(recording, None, &oracle, budget)?.reduced;
         // If there is no script, the search has already removed the unnecessary inputs.
-        Some(if script.is_some() { without_needless_inputs(shrunk, None, &oracle, budget) } else { shrunk })
+        Some(if script.is_some() { without_needless_inputs(shrunk, &oracle, budget) } else { shrunk })
     }
 
     /// Returns the first candidate that fails and is smaller than `present`, along with its

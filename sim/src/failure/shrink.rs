@@ -5,12 +5,8 @@
 //! stand for many inputs. Scripts are easier to read, so the search operates on them:
 //!
 //! 1. The recording is converted to a script that reproduces the run exactly.
-//! 2. Random edits are applied (`edits.rs`), which remove part of the script or replace low-level
-//!    steps with simpler ones. An edit is kept if it makes the script simpler and the *oracle*
-//!    (`oracle.rs`) confirms that the script still fails with the same [`Signature`].
-//! 3. When no edit helps, the search tries to escape the local minimum (`walk.rs`).
-//! 4. As long as the script is long, the search also tries short scripts that have the same kinds
-//!    of steps (`sketch.rs`), or the same elections and logs (`outline.rs`).
+//! 2. The search (`walk.rs`) proposes simpler scripts. One is kept if the *oracle* (`oracle.rs`)
+//!    confirms that it still fails with the same [`Signature`].
 //!
 //! If no script reproduces the failure, the recording itself is reduced instead (`delta.rs`).
 //!
@@ -40,7 +36,7 @@ mod walk;
 mod recovery;
 mod renumber;
 
-use std::ops::ControlFlow;
+use std::{ops::ControlFlow, time::Duration};
 
 pub(crate) use budget::{BATCH, Budget};
 pub use budget::{Progress, Work, first};
@@ -53,7 +49,7 @@ use sketch::Model;
 use wavetank_engine::{
     checking::{checks::Violation, names},
     cluster::{Entry, MAX_EVENT, Subject},
-    limits::cutoff,
+    limits::cutoff::{self, Cutoff},
     random::{run, swarm::RunOptions},
     script::{ScenarioCluster, Script, Step},
 };
@@ -64,6 +60,10 @@ use crate::signature::Signature;
 
 /// The most sketches for a run whose own script does not fail.
 const SKETCHES_TO_BEGIN: u64 = 1_000;
+
+/// How long after the cutoff a script may still be renumbered. A scenario cannot name high numbers, so
+/// without this, a search that is interrupted could lose its result.
+const TIME_TO_RENUMBER: Duration = Duration::from_millis(300);
 
 /// The result of [`reduce`].
 #[derive(Clone, Debug)]
@@ -208,7 +208,7 @@ pub(crate) fn search(
         (Some(_), None) => Shrunk::of(oracle.options, recording.to_vec()),
         // An input takes the time of its server with it. With a clock that lags, a correct lease fails too.
         (None, Some(failing)) if has_leases => failing,
-        (None, Some(failing)) => without_needless_inputs(failing, None, oracle, budget),
+        (None, Some(failing)) => without_needless_inputs(failing, oracle, budget),
         // The failure does not happen again: the implementation is not deterministic, or the time is over.
         (None, None) => return None,
     };
@@ -292,7 +292,8 @@ fn with_low_numbers(script: Script, oracle: &Oracle<'_, '_>) -> Script {
     let with_clients = renumber::clients(script.clone());
     let with_both = renumber::servers(with_clients.clone());
     // A failure may depend on the order of servers.
-    let renumbered = [with_both, with_clients].into_iter().find(|script| oracle.fails_as_written(script));
+    let renumber = || [with_both, with_clients].into_iter().find(|script| oracle.fails_as_written(script));
+    let renumbered = Cutoff::current().delayed(TIME_TO_RENUMBER).enter(renumber);
     renumbered.unwrap_or(script)
 }
 

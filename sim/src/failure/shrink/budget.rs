@@ -224,7 +224,8 @@ impl<'b> Budget<'b> {
         })?;
         let tried = found.as_ref().map_or(noted.len(), |(position, _)| position + 1);
         for (other, events) in noted.into_iter().take(tried).filter_map(|(_, note)| note.into_inner()) {
-            self.events += events;
+            // A script for an impossible cluster has no events, but the search must still end.
+            self.events += events.max(1);
             if let Some(other) = other {
                 self.note_other(other);
             }

@@ -3,18 +3,16 @@
 
 use std::ops::ControlFlow;
 
-use wavetank_engine::{limits::cutoff, script::Script};
+use wavetank_engine::limits::cutoff;
 
 use super::{
     budget::{BATCH, Budget, Progress},
     oracle::{Oracle, Shrunk},
 };
 
-/// A failing recording without the inputs that its failure does not need. The progress shows
-/// `best_script`, if there is one.
+/// A failing recording without the inputs that its failure does not need.
 pub(crate) fn without_needless_inputs(
     mut recording: Shrunk,
-    best_script: Option<&Script>,
     oracle: &Oracle<'_, '_>,
     budget: &mut Budget<'_>,
 ) -> Shrunk {
@@ -41,7 +39,7 @@ pub(crate) fn without_needless_inputs(
             // A recording that ends the faults comes back with its recovery phase, and so may be longer.
             (failing.done.len() < inputs.len()).then_some(failing)
         };
-        let best = best_script.map_or_else(|| Progress::of_recording(&recording), Progress::of_script);
+        let best = Progress::of_recording(&recording);
         let runs_before = budget.runs();
         let found = budget.try_batch(best, &starts, fails_without_chunk);
         budget.count_events((budget.runs() - runs_before) * inputs.len() as u64);

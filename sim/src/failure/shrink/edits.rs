@@ -20,7 +20,7 @@ use wavetank_engine::{
 use wavetank_process::MessageKind;
 
 use super::{
-    part::{Part, destroys, is_input, rounded},
+    part::{Part, is_input, rounded},
     rng::Rng,
     settings,
 };
@@ -28,41 +28,28 @@ use super::{
 /// Returns the edited script, or `None` if the edit does not apply to this part.
 pub(super) type Edit = fn(&mut Part<'_>) -> Option<Script>;
 
-/// How often an edit is tried, compared with the others, in each phase of the [search](super::walk).
-struct Weighted {
-    edit: Edit,
-    descending: usize,
-    wandering: usize,
-}
-
-const EDITS: [Weighted; 17] = [
-    Weighted { edit: left_out, descending: 2, wandering: 2 },
-    Weighted { edit: thinned, descending: 4, wandering: 1 },
-    Weighted { edit: settled, descending: 2, wandering: 1 },
-    Weighted { edit: with_one_election, descending: 1, wandering: 0 },
-    Weighted { edit: with_elect, descending: 2, wandering: 0 },
-    Weighted { edit: as_one_step, descending: 2, wandering: 2 },
-    Weighted { edit: with_another_step, descending: 1, wandering: 4 },
-    Weighted { edit: with_a_simpler_step, descending: 1, wandering: 1 },
-    Weighted { edit: with_a_long_value, descending: 1, wandering: 0 },
-    Weighted { edit: with_early_snapshots, descending: 1, wandering: 0 },
-    Weighted { edit: with_a_wait, descending: 1, wandering: 0 },
-    Weighted { edit: moved, descending: 0, wandering: 2 },
-    Weighted { edit: with_swapped_servers, descending: 0, wandering: 2 },
-    Weighted { edit: asked_once, descending: 1, wandering: 1 },
-    Weighted { edit: with_automatic_scheduling, descending: 1, wandering: 1 },
-    Weighted { edit: without_a_server, descending: 1, wandering: 1 },
-    Weighted { edit: in_a_plainer_cluster, descending: 1, wandering: 1 },
+/// Each edit with its weight.
+const EDITS: [(Edit, usize); 15] = [
+    (left_out, 2),
+    (thinned, 4),
+    (settled, 2),
+    (with_one_election, 1),
+    (with_elect, 2),
+    (as_one_step, 2),
+    (with_another_step, 1),
+    (with_a_simpler_step, 1),
+    (with_a_long_value, 1),
+    (with_early_snapshots, 1),
+    (with_a_wait, 1),
+    (asked_once, 1),
+    (with_automatic_scheduling, 1),
+    (without_a_server, 1),
+    (in_a_plainer_cluster, 1),
 ];
 
-/// A random edit, of those that tend to make a script simpler.
-pub(super) fn for_descending(rng: &mut Rng) -> Edit {
-    rng.weighted(&EDITS.map(|weighted| (weighted.edit, weighted.descending)))
-}
-
-/// A random edit, of those that tend to make a script different.
-pub(super) fn for_wandering(rng: &mut Rng) -> Edit {
-    rng.weighted(&EDITS.map(|weighted| (weighted.edit, weighted.wandering)))
+/// A random edit.
+pub(super) fn random(rng: &mut Rng) -> Edit {
+    rng.weighted(&EDITS)
 }
 
 /// A value of this many bytes is long.
@@ -73,9 +60,6 @@ const MOST_DOUBLINGS: usize = 6;
 
 /// A wait that is longer than any timeout of a usual cluster.
 const LONG_WAIT: Span = Span::from_secs(5);
-
-/// A place is near if it is at most this many steps away.
-const NEAR: usize = 3;
 
 /// The most requests that a disk completes before it stalls.
 const MOST_REQUESTS: usize = 12;
@@ -283,37 +267,6 @@ fn with_a_wait(part: &mut Part<'_>) -> Option<Script> {
     let wait = if part.rng.coin() { part.random_time() } else { LONG_WAIT };
     steps.push(Step::RunFor(wait));
     Some(automatic(part.replaced(steps)))
-}
-
-/// The part is taken at another place, often a near one.
-fn moved(part: &mut Part<'_>) -> Option<Script> {
-    let mut script = part.replaced([]);
-    let end = script.steps.len();
-    let near = (part.range.start + part.rng.below(2 * NEAR + 1)).saturating_sub(NEAR);
-    let place = if part.rng.coin() { near.min(end) } else { part.rng.below(end + 1) };
-    script.steps.splice(place..place, part.steps().iter().cloned());
-    Some(script)
-}
-
-/// Two servers change their places in the part.
-fn with_swapped_servers(part: &mut Part<'_>) -> Option<Script> {
-    let one = part.random_server();
-    let other = part.random_server();
-    // Then one more server might lose its data.
-    if part.steps().iter().any(destroys) {
-        return None;
-    }
-    let mut steps = part.steps().to_vec();
-    for step in &mut steps {
-        step.for_each_server(&mut |server| {
-            if *server == one {
-                *server = other;
-            } else if *server == other {
-                *server = one;
-            }
-        });
-    }
-    Some(part.replaced(steps))
 }
 
 /// A client sends its request to the right server at once, instead of to another one first.

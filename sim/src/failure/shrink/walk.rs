@@ -1,23 +1,24 @@
 //! A local search for the [simplest](super::simplicity) failing script.
 //!
-//! The search *descends* as long as a random [edit](super::edits) produces a simpler script that
-//! still fails. To escape a local minimum, it tries three strategies in order:
+//! There are four ways to find a simpler script. The first two make up a *descent*, which reduces
+//! the current script:
 //!
-//! 1. It *takes the script apart* into individual inputs, and removes some of them.
-//! 2. It *wanders*, performing a random walk among scripts of the same length or one step longer.
-//! 3. If the script is still hard to read, it restarts from the full run with different random
-//!    edits.
+//! 1. A *sweep* removes halves of the script, then quarters, and so on down to single steps.
+//! 2. Random [edits](super::edits) remove steps or replace them with simpler ones, until many edits
+//!    in a row have failed.
 //!
-//! These strategies require many runs of long scripts. Until a readable script is found, at least
-//! half of the event budget is therefore spent on [sketches](super::sketch), and on descending from
-//! the sketches that fail.
+//! A descent from a long script is slow, because the exact steps of a random run depend on each
+//! other. The other two ways build a new, short script instead:
 //!
-//! Scripts are compared with `is_simpler`, which first compares their `length`: the number of
-//! steps, plus a small penalty for manual scheduling. A script is *readable* if it has at most 15
-//! steps, and *long* if it has more than 25.
+//! 3. A [retelling](super::retelling) recreates the last elections and logs of the run.
+//! 4. A [sketch](super::sketch) combines the run's kinds of faults and requests at random.
+//!
+//! The search descends from the whole run. Until it has a *readable* script, of at most 15 steps,
+//! it spends at least half of its events on new scripts, and descends from each one that fails.
+//! If the first descent ends without a readable script, the remaining budget goes to new scripts.
 //!
 //! Methods return [`ControlFlow::Break`] when the budget is exhausted, so `?` can end the search
-//! from anywhere. The constants in this module were tuned with `mutants --shrink`.
+//! from anywhere. `benches/README.md` shows what each way contributes.
 
 use std::{mem, ops::ControlFlow};
 
@@ -26,14 +27,13 @@ use wavetank_engine::{random::run::STEPS_UNTIL_SERVICE, script::Script};
 use super::{
     best::Best,
     budget::{BATCH, Budget, Progress},
-    delta::without_needless_inputs,
     edits::{self, Edit},
     oracle::{Failing, Oracle},
     outline::Outline,
     part::Part,
     rng::Rng,
     settings::Means,
-    simplicity::{READABLE_STEPS, is_readable, is_simpler, length},
+    simplicity::{READABLE_STEPS, is_simpler},
     sketch::Model,
 };
 
@@ -48,9 +48,6 @@ const EVENTS_OF_LIKELY_SKETCHES: u64 = 240_000;
 
 /// One batch of sketches in this many has all steps of the recovery phase.
 const WHOLE_RECOVERY_ONE_IN: u64 = 4;
-
-/// The most starts from the whole run.
-const STARTS: usize = 8;
 
 /// A script with more steps is long. Then only an edit that removes steps counts as progress.
 const MANY_STEPS: usize = 25;
@@ -74,21 +71,6 @@ const RECENT_MOVES: usize = 16;
 /// For its smallest edits, a descent divides the script into this many parts.
 const MOST_PARTS: usize = 128;
 
-/// The search wanders for this many runs for each step.
-const RUNS_FOR_EACH_STEP: usize = 100;
-
-/// As long as even the best script is unreadable, much more is worth trying: it counts as this many steps.
-const STEPS_IF_UNREADABLE: usize = 90;
-
-/// While it wanders, the scripts of one batch in this many may be a step longer.
-const LONGER_ONE_IN: usize = 4;
-
-/// After an edit, one more follows once in this many times.
-const ANOTHER_EDIT_ONE_IN: usize = 3;
-
-/// The most steps of the parts that are edited then.
-const SMALL_PARTS: [usize; 3] = [1, 2, 4];
-
 /// The simplest script that is found from this one, also if the search ends early.
 pub(super) fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
     let mut walk = Walk {
@@ -100,7 +82,7 @@ pub(super) fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Bu
         budget,
         rng: Rng::new(),
     };
-    _ = walk.search(whole);
+    _ = walk.search();
     walk.prove();
     walk.best.proven().clone()
 }
@@ -130,6 +112,7 @@ struct Sketches {
     batches: u64,
     /// Their events, with those of the descents from them.
     events: u64,
+    /// Whether the search is descending from a sketch. It tries no others meanwhile.
     are_under_way: bool,
 }
 
@@ -153,19 +136,10 @@ struct Descent {
 }
 
 impl Walk<'_, '_, '_> {
-    fn search(&mut self, whole: &Failing) -> ControlFlow<()> {
-        for _ in 0..STARTS {
-            self.here = whole.clone();
-            self.descend()?;
-            loop {
-                let has_helped = self.take_apart()? || self.wander()?;
-                if !has_helped {
-                    break;
-                }
-            }
-            if self.best.is_readable() {
-                break;
-            }
+    fn search(&mut self) -> ControlFlow<()> {
+        self.descend()?;
+        while !self.best.is_readable() {
+            self.try_batch_of_sketches()?;
         }
         ControlFlow::Continue(())
     }
@@ -180,9 +154,7 @@ impl Walk<'_, '_, '_> {
             let is_long = MANY_STEPS < steps_before;
             let tried_before = descent.tried.len();
             let moves = self.draw_simpler_scripts(&mut descent);
-            if let Some(position) =
-                self.go_to_first_failing(&descent.tried[tried_before..], self.recovery_steps())?
-            {
+            if let Some(position) = self.go_to_first_failing(&descent.tried[tried_before..])? {
                 let removed_steps = steps_before.saturating_sub(self.here.script.steps.len());
                 // More than a hundredth of the script is many steps.
                 if steps_before / 100 < removed_steps {
@@ -218,7 +190,7 @@ impl Walk<'_, '_, '_> {
                 let shorter = starts.map(|start| without_steps(&self.here.script, start, size));
                 let shorter = shorter.collect::<Vec<_>>();
                 let steps_before = self.here.script.steps.len();
-                let position = self.go_to_first_failing(&shorter, self.recovery_steps())?;
+                let position = self.go_to_first_failing(&shorter)?;
                 // After a proof that has failed, the search is back at a longer script.
                 if steps_before < self.here.script.steps.len() {
                     return ControlFlow::Continue(());
@@ -265,79 +237,11 @@ impl Walk<'_, '_, '_> {
         // Also if it is not used: every result of the search depends on the order of draws.
         let most_halvings = steps.clamp(1, MOST_PARTS).ilog2() as usize;
         let halvings = self.rng.below(most_halvings + 1);
-        let edit = edits::for_descending(&mut self.rng);
+        let edit = edits::random(&mut self.rng);
         match recent {
             Some(recent) if repeats => recent,
             Some(_) | None => SizedEdit { edit, halvings },
         }
-    }
-
-    /// Turns an unreadable script into a recording, reduces that, and descends from its script. A recording
-    /// names inputs by their causes, so it has other local minima. Returns whether that has helped.
-    fn take_apart(&mut self) -> ControlFlow<(), bool> {
-        let Some(script) = self.through_a_recording() else { return ControlFlow::Continue(false) };
-        let before = mem::replace(&mut self.here, script);
-        self.descend()?;
-        let has_helped = length(&self.here.script) < length(&before.script);
-        if !has_helped {
-            self.here = before;
-        }
-        ControlFlow::Continue(has_helped)
-    }
-
-    /// The script of the inputs that the present one needs; `None` if the present one is readable.
-    fn through_a_recording(&mut self) -> Option<Failing> {
-        let oracle = self.best.quick_oracle(usize::MAX);
-        // Without one of its inputs, a recording may have a clock that lags.
-        if is_readable(&self.here.script)
-            || oracle.needs_equal_clocks(&self.here.script.cluster.cluster_options())
-        {
-            return None;
-        }
-        let recording = oracle.recording_of(&self.here.script)?;
-        // The progress goes on showing the best script.
-        let needed =
-            without_needless_inputs(recording, Some(&self.best.proven().script), &oracle, self.budget);
-        let failing = oracle.attempt(&oracle.script_of(&needed.options, &needed.done)?).failing?;
-        Some(Failing { is_rebuilt: self.here.is_rebuilt, ..failing })
-    }
-
-    /// Goes from one failing script to a similar one, even if that is no simpler. Once a script is shorter
-    /// than the first, descends from there and returns `true`.
-    fn wander(&mut self) -> ControlFlow<(), bool> {
-        let steps = if self.best.is_readable() { self.here.script.steps.len() } else { STEPS_IF_UNREADABLE };
-        let last_run = self.budget.runs() + (RUNS_FOR_EACH_STEP * steps) as u64;
-        let first_length = length(&self.here.script);
-        while self.budget.runs() < last_run && first_length <= length(&self.here.script) {
-            self.try_sketches()?;
-            let may_grow = self.rng.one_in(LONGER_ONE_IN);
-            let longest = if may_grow { first_length + 1 } else { length(&self.here.script) };
-            let neighbours = (0..BATCH).map(|_| self.draw_neighbour(longest)).collect::<Vec<_>>();
-            // A later step of the recovery phase may do what the script does now.
-            let recovery_steps = if self.best.is_readable() { usize::MAX } else { self.recovery_steps() };
-            self.go_to_first_failing(&neighbours, recovery_steps)?;
-        }
-        let has_helped = length(&self.here.script) < first_length;
-        if has_helped {
-            self.descend()?;
-        }
-        ControlFlow::Continue(has_helped)
-    }
-
-    /// A script of at most this length, which differs from the present one by a few small edits.
-    fn draw_neighbour(&mut self, longest: usize) -> Script {
-        let mut neighbour = self.here.script.clone();
-        while neighbour == self.here.script || self.rng.one_in(ANOTHER_EDIT_ONE_IN) {
-            let edit = edits::for_wandering(&mut self.rng);
-            let most_steps = SMALL_PARTS[self.rng.below(SMALL_PARTS.len())];
-            let edited = edit(&mut Part::random(&neighbour, most_steps, self.means, &mut self.rng));
-            if let Some(edited) = edited.map(|edited| self.playable(edited))
-                && length(&edited) <= longest
-            {
-                neighbour = edited;
-            }
-        }
-        neighbour
     }
 
     /// An edited script, with steps that the implementation takes.
@@ -347,19 +251,21 @@ impl Walk<'_, '_, '_> {
 
     /// Tries sketches until they have had their share of the events.
     fn try_sketches(&mut self) -> ControlFlow<()> {
-        if self.sketches.are_under_way {
-            return ControlFlow::Continue(());
+        while !self.sketches.are_under_way && !self.best.is_readable() && self.is_turn_of_sketches() {
+            self.try_batch_of_sketches()?;
         }
-        self.sketches.are_under_way = true;
-        while !self.best.is_readable() && self.is_turn_of_sketches() {
-            let events_before = self.budget.events();
-            if let Some(sketch) = self.failing_sketch()? {
-                self.descend_from(sketch)?;
-            }
-            // A sketch in an impossible cluster has no events.
-            self.sketches.events += (self.budget.events() - events_before).max(1);
+        ControlFlow::Continue(())
+    }
+
+    /// Tries a batch of sketches, and descends from the first one that fails.
+    fn try_batch_of_sketches(&mut self) -> ControlFlow<()> {
+        let events_before = self.budget.events();
+        if let Some(sketch) = self.failing_sketch()? {
+            self.sketches.are_under_way = true;
+            self.descend_from(sketch)?;
+            self.sketches.are_under_way = false;
         }
-        self.sketches.are_under_way = false;
+        self.sketches.events += self.budget.events() - events_before;
         ControlFlow::Continue(())
     }
 
@@ -406,12 +312,8 @@ impl Walk<'_, '_, '_> {
     }
 
     /// Goes on to the first of these scripts that fails, and returns its position.
-    fn go_to_first_failing(
-        &mut self,
-        scripts: &[Script],
-        recovery_steps: usize,
-    ) -> ControlFlow<(), Option<usize>> {
-        let oracle = self.best.quick_oracle(recovery_steps);
+    fn go_to_first_failing(&mut self, scripts: &[Script]) -> ControlFlow<(), Option<usize>> {
+        let oracle = self.best.quick_oracle(self.recovery_steps());
         let best = Progress::of_script(&self.best.proven().script);
         let found = self.budget.try_scripts(best, scripts, |script| oracle.attempt(script))?;
         let position = found.map(|(position, failing)| {

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::*;
+use super::{super::part::destroys, *};
 
 const DRAWS: usize = 2_000;
 
@@ -161,21 +161,6 @@ fn a_wait_replaces_the_end() {
     assert_among(&results, &script(&["campaign(n1)", r#"run_for("5s")"#]));
     assert_among(&results, &script(&["campaign(n1)", "drop()", r#"run_for("5s")"#]));
     assert_among(&results, &script(&["campaign(n1)", "partition([[n3]])", r#"run_for("5s")"#]));
-}
-
-#[test]
-fn a_part_is_moved() {
-    let before = script(&["crash(n1)", "restart(n1)", "settle"]);
-    let after = [before.clone(), script(&["settle", "crash(n1)", "restart(n1)"])];
-    assert_exactly(&results(moved, &before, 0..2), &after);
-}
-
-#[test]
-fn two_servers_change_their_places_unless_data_is_destroyed() {
-    let before = script(&["cut(from: n1, to: n2)", "crash(n1)", "rot(n1, bit(4))"]);
-    let after = script(&["cut(from: n2, to: n1)", "crash(n1)", "rot(n1, bit(4))"]);
-    assert_among(&results(with_swapped_servers, &before, 0..1), &after);
-    assert_exactly(&results(with_swapped_servers, &before, 0..3), &[]);
 }
 
 #[test]
