@@ -79,11 +79,11 @@ mod tests {
 
     #[test]
     fn a_late_duplicate_does_not_replace_the_offer_of_a_newer_snapshot() {
-        let [older, newer, unknown] = [6, 9, 7].map(|index| EntryId::new(1, index));
+        let [older, newer] = [6, 9].map(|index| EntryId::new(1, index));
         let mut snapshots = ServerSnapshots::new(None);
         snapshots.offered.extend([newer, older]);
-        assert!(!snapshots.accept_offer(unknown));
         assert!(snapshots.accept_offer(newer));
         assert!(!snapshots.accept_offer(newer), "an offer is used once");
+        assert!(!snapshots.accept_offer(older), "the newer snapshot has replaced it");
     }
 }
