@@ -120,6 +120,11 @@ impl Gate {
         self.accepts || file.entries.iter().any(|entry| file.matches(entry, &signature, source))
     }
 
+    /// Returns `true` if this question is known to fail, in whichever way.
+    pub(crate) fn lists_question(&self, name: &str) -> bool {
+        self.file.iter().flat_map(|file| &file.entries).any(|entry| entry.questions.contains(name))
+    }
+
     /// Like [`excuses`](Self::excuses), and counts the violation for the summary if it is known.
     pub(crate) fn admits(&self, violation: &Violation, source: Source<'_>) -> bool {
         if !self.excuses(violation, source) {

@@ -4,6 +4,9 @@
 //! that stops many questions comes first, because it hides their results. Next come violations of
 //! safety, and then the rest. Among equals, the question whose own rule is broken comes first, and a
 //! simple question comes before one that builds on it.
+//!
+//! A question that is known to fail, and now fails in another way, comes after all others. Its old bug
+//! may still be the cause.
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
@@ -90,7 +93,7 @@ pub(super) fn failures(answers: &[Answer]) -> Vec<Failure<'_>> {
         let steps = answer.question.steps().count();
         let check = &*violation.check;
         let importance = (Reverse(stopped_by(violation)), !is_about_safety(check));
-        (is_unfinished, importance, Directness::of(check), !is_own, is_explained, steps)
+        (answer.is_listed, is_unfinished, importance, Directness::of(check), !is_own, is_explained, steps)
     });
     failures
 }

@@ -75,6 +75,8 @@ pub(crate) struct Answer {
     pub(super) was_decisive: bool,
     /// Whether the question was asked twice, and the two runs differed.
     pub(crate) is_unrepeatable: bool,
+    /// Whether the file of known failures lists the question, with any signature.
+    pub(super) is_listed: bool,
     has_hung: bool,
     warnings: Warnings,
 }
@@ -90,6 +92,7 @@ impl Answer {
             hash: Fingerprint::default(),
             was_decisive: false,
             is_unrepeatable: false,
+            is_listed: false,
             has_hung: false,
             warnings: Warnings::default(),
         }
@@ -137,6 +140,7 @@ impl Answer {
     /// Reports the result to the gate, and marks a failure that the gate knows.
     fn pass_through(&mut self, gate: &Gate) {
         let source = Source::Question(self.question.name());
+        self.is_listed = gate.lists_question(self.question.name());
         // A gate that accepted these could not test anything else.
         let is_acceptable = !self.is_unrepeatable && !self.ends_exam();
         match &self.grade {
@@ -297,10 +301,15 @@ impl UnderTest<'_, '_> {
             &script,
             question.scenario.script.len(),
         )?;
-        let verdict = Cutoff::current().apply(|| play::play(&scenario, subject).verdict)?;
-        let is_same =
-            matches!(verdict, Ok(Verdict::Fail(again)) if super::blame::is_same_failure(&again, violation));
-        is_same.then_some(scenario)
+        let fails_alike = |scenario: &Scenario| {
+            let verdict = Cutoff::current().apply(|| play::play(scenario, (self.subject)()).verdict);
+            matches!(verdict, Some(Ok(Verdict::Fail(again))) if super::blame::is_same_failure(&again, violation))
+        };
+        if fails_alike(&scenario) {
+            return Some(scenario);
+        }
+        // The exam skips a `drop` that finds no message, and `run` only does so under `then`.
+        Cutoff::current().apply(|| scenario.possible_for(subject)).filter(fails_alike)
     }
 
     /// Answers a question, and once more if it fails or `is_repeated`. `None` if the exam has ended.
@@ -362,6 +371,7 @@ impl UnderTest<'_, '_> {
             hash,
             was_decisive,
             is_unrepeatable: false,
+            is_listed: false,
             has_hung: false,
             warnings,
         }

@@ -54,6 +54,20 @@ fn an_accepted_bug_passes_until_another_one_appears_and_its_fix_is_noticed() {
 
 #[test]
 #[ignore = "needs python3"]
+fn a_question_that_used_to_pass_is_explained_before_one_that_fails_in_another_way() {
+    let sandbox = Sandbox::with_python("known-cause");
+    let program = sandbox.raft("raft.py", &[VOTES_TWICE, IGNORES_LOG]);
+    let [first, second] = [QUESTIONS[1], QUESTIONS[3]];
+    for (listed, explained) in [(first, second), (second, first)] {
+        let entry = format!(r#"(signature: (check: "Panic"), questions: ["{listed}"])"#);
+        sandbox.write("known.ron", &format!("KnownFailures(version: 1, failures: [{entry}])"));
+        let exam = with_known(&sandbox, &[&["exam", &program], &QUESTIONS]).exited(1);
+        exam.says(&format!("saved as a scenario: found/{explained}.ron"));
+    }
+}
+
+#[test]
+#[ignore = "needs python3"]
 fn a_question_must_be_listed_unless_the_questions_have_changed() {
     let sandbox = Sandbox::with_python("known-questions");
     let program = sandbox.raft("raft.py", &[VOTES_TWICE]);
