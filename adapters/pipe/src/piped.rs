@@ -260,6 +260,10 @@ impl Adapter for Piped {
 
     fn forget_leader(&mut self) -> Result<(), Refusal> {
         self.require_support(Extra::ForgetLeader)?;
+        // A program may rely on this request meaning that another server has failed.
+        if self.mirror.state.role == Role::Leader && !self.supports(Extra::AnyRole) {
+            return Err(Refusal::Other("it is the leader itself".into()));
+        }
         self.do_or_refuse(&ProgramInput::ForgetLeader(true))
     }
 

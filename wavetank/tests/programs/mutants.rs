@@ -35,7 +35,9 @@ fn mutant(name: &str, undeclared: Option<&str>) -> String {
     if let Some(declaration) = undeclared {
         source = edited(&source, &[(&format!("'{declaration}'"), "...[]")]);
     }
-    let file = format!("{name}-{}.js", undeclared.unwrap_or("whole"));
+    // Tests run in parallel, and one must not rewrite a file that another is starting.
+    let test = std::thread::current().name().unwrap_or_default().replace("::", "-");
+    let file = format!("{test}-{name}-{}.js", undeclared.unwrap_or("whole"));
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(file);
     fs::write(&file, source).expect("there is room");
     format!("node {}", file.display())

@@ -434,15 +434,16 @@ table! {
         preemptions[65] = Sometimes(1..=6), Preemption "preemption";
         /// An operator sends a request to a server in any role, preferably to a candidate. It asks
         /// for a leadership transfer, a membership change or a snapshot only in runs that have
-        /// those anyway.
+        /// those anyway. The implementation must
+        /// take all operator requests, as adapters and programs do.
         stray_requests[66] = Sometimes(1..=6), StrayRequest "stray_request";
         /// The answer to a read is lost, and the remaining replies to the leader are held back.
         /// They arrive just after another client's read and the repeated read. This is disabled if
-        /// `holds` is `NONE`.
+        /// `holds` is `NONE` or links are ordered.
         repeated_reads[67] = Sometimes(1..=2), RepeatedRead "repeated_read";
         /// A follower's rejection is held back while the leader takes a snapshot and compacts its
         /// log, so that the rejection points below the snapshot. This is disabled if `holds` is
-        /// `NONE`.
+        /// `NONE` or links are ordered. The implementation must take all operator requests.
         late_rejections[68] = Sometimes(1..=2), LateRejection "late_rejection";
     }
 }

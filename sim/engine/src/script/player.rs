@@ -404,6 +404,10 @@ impl Player {
     fn expect_rule(&mut self, rule: &str, condition: &Condition) -> Played {
         rules::find(rule).map_err(Failure::Step)?;
         let Err(instead) = condition.evaluate(&self.scene()) else { return Ok(()) };
+        // A condition that cannot be decided says nothing about the rule.
+        if let Instead::Unjudged(why) = instead {
+            return Err(Failure::Step(why));
+        }
         if self.cluster.breaks(rule) {
             return Err(Failure::Expectation(instead));
         }

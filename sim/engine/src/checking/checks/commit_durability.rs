@@ -144,8 +144,9 @@ impl CommitDurability {
         match server.semantics.configuration {
             InForce::WhenApplied => {
                 // With a busy state machine, the server itself may be several changes behind.
+                // A change counts only for the entries after it.
                 let in_log = server.configurations_in_log(now).into_iter();
-                let unapplied = in_log.filter(|(index, _)| now.applied < *index && *index <= now.commit);
+                let unapplied = in_log.filter(|(index, _)| now.applied < *index && *index < now.commit);
                 latest.cloned().chain(unapplied.map(|(_, members)| members)).collect()
             }
             InForce::WhenAppended => {
@@ -303,12 +304,12 @@ mod tests {
     #[test]
     fn a_restarted_server_may_have_counted_by_members_that_it_has_not_applied_again() {
         let mut cluster = cluster(3);
-        durable(&mut cluster[0], 2, None, &[2, 2, 2]);
+        durable(&mut cluster[0], 2, None, &[2, 2, 2, 2]);
         let remove = |id| change(&[MemberChange::Remove(node(id))]);
         reconfigured(&mut cluster[0], &[(2, remove(3)), (3, remove(2))], 0);
         // Only the second change makes n1 a majority on its own.
-        for (commit, holds) in [(3, true), (2, false)] {
-            let now = Observation { last: EntryId::new(2, 3), ..committed(commit) };
+        for (commit, holds) in [(4, true), (3, false)] {
+            let now = Observation { last: EntryId::new(2, 4), ..committed(commit) };
             let recovered = Fact::Recovered { now: &now, log: None };
             let finding = CommitDurability::default().check(&recovered, 0, &cluster);
             assert_eq!(finding == Finding::Holds, holds, "commit index {commit}: {finding:?}");

@@ -267,7 +267,7 @@ impl StepDown {
             ago(server, Span(timeout.0 - timeout.0 / MARGIN))
         } else {
             // Some leaders step down as soon as they transfer, or because of new members.
-            let is_transferring = server.told_to_transfer == Some(now.term);
+            let is_transferring = Some(now.term) <= server.told_to_transfer;
             let has_new_members = ago(server, timeout * 2) < leader.since;
             if hears_late(server) || server.is_writing() || is_transferring || has_new_members {
                 return Finding::Unconcerned;

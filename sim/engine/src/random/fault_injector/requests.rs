@@ -87,7 +87,7 @@ impl FaultInjector {
             requests.extend([Control::Transfer(other), Control::Transfer(other)]);
         }
         if role != Role::Leader && self.members_change {
-            // This changes nothing if the server passes it on to its leader.
+            // If the server passes it on to its leader, this changes nothing unless `other` has left by then.
             let changes = vec![MemberChange::AddVoter(other)];
             requests.push(Control::Change(ConfChange { changes, ..ConfChange::default() }));
         }
