@@ -84,7 +84,9 @@ fn a_raft_that_sends_entries_with_its_next_heartbeat_reaches_the_same_questions(
     };
     let eager = results(sandbox.raft("eager.py", &[]));
     let lost = results(sandbox.raft("lazy.py", &[lazy])).into_iter().filter(|result| !eager.contains(result));
-    assert_eq!(lost.collect::<Vec<_>>(), [""; 0]);
+    // These two are about messages that a request causes immediately, which this design never sends.
+    let not_applicable = ["repeated-read-confirmed-by-old-reply", "follower-probed-for-ever"];
+    assert_eq!(lost.collect::<Vec<_>>(), not_applicable.map(|name| format!(r#""{name}" "not reached""#)));
 }
 
 #[track_caller]
@@ -155,10 +157,10 @@ fn a_failed_question_comes_after_random_runs_that_pass() {
 #[ignore = "needs python3"]
 fn a_failure_of_random_runs_comes_last_if_no_question_fails() {
     let sandbox = Sandbox::with_python("only-runs");
-    // Only random runs vary the timeouts. A run that fails before an election would not be shrunk.
+    // Only random runs use other timeouts. A run that fails before an election would not be shrunk.
     let crashes = format!(
         "{READS}    it = 'propose' in event and servers[event['server']]\n    \
-         assert not it or it.role != 'leader' or it.election_ticks == 10\n"
+         assert not it or it.role != 'leader' or it.election_ticks in (10, 50)\n"
     );
     let told = sandbox.wavetank(&["exam", &sandbox.raft("raft.py", &[(READS, &crashes)])]).exited(1);
     assert_narrow(&told);
