@@ -39,7 +39,7 @@ func (s *server) checkReady(rd ready, hasNewVote bool) {
 		s.handedOut = index
 	}
 	if exceeds(rd.CommittedEntries, s.options.applyingBytes) {
-		s.failf("several entries do not exceed MaxCommittedSizePerReady", "too many entries are to be applied at once")
+		s.failf("several entries do not exceed MaxCommittedSizePerReady", "a Ready has too many committed entries")
 	}
 }
 

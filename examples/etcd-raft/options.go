@@ -46,7 +46,9 @@ func chooseOptions(from start) options {
 	o.uncommittedBytes = pick[uint64](&digits, 0, 0, fewEntriesBytes, 10*fewEntriesBytes)
 	// The default is MessageBytes. If that is 0, versions since 3.6 panic at the first commit.
 	o.applyingBytes = pick[uint64](&digits, manyEntriesBytes, manyEntriesBytes, 1, fewEntriesBytes)
-	o.asyncWrites = pick(&digits, false, hasNewerFeatures)
+	// The two modes share little code, so a scenario has servers of both kinds.
+	isEven := from.ID%2 == 0
+	o.asyncWrites = pick(&digits, isEven, !isEven) && hasNewerFeatures
 	o.forwards = pick(&digits, false, true)
 	return o
 }
