@@ -80,6 +80,10 @@ func (s *server) answer(in input) answer {
 
 	s.out.Role = s.state.role
 	s.out.Leader = s.state.leader
+	if s.state.role == "follower" && s.node.BasicStatus().Lead == 0 {
+		// The library may have started an election, whose Ready has to wait for Advance.
+		s.out.Leader = 0
+	}
 	s.out.Term = s.state.term
 	s.out.Vote = s.state.vote
 	s.out.Commit = s.state.commit
