@@ -14,13 +14,11 @@ use wavetank_store::Kv;
 use crate::{
     application::Application,
     network,
+    operator::Reply,
     wire::{Arrival, Wire},
 };
 #[cfg(feature = "tonic")]
 use crate::{grpc::Grpc, message::Protocol};
-
-/// Where the reason goes, if an order is refused.
-pub(crate) type Refusal = Arc<OnceLock<String>>;
 
 /// What a running server consists of. Until the application has started, nothing answers.
 pub(crate) struct Parts<A: Application> {
@@ -32,7 +30,7 @@ pub(crate) struct Parts<A: Application> {
 }
 
 impl<A: Application> Parts<A> {
-    pub(crate) async fn hear(self: Arc<Self>, input: Input, refusal: Option<Refusal>) {
+    pub(crate) async fn hear(self: Arc<Self>, input: Input, reply: Option<Reply>) {
         match input {
             Input::Message { from, bytes } => match message::decode(&bytes) {
                 Ok(message) => {
@@ -44,12 +42,13 @@ impl<A: Application> Parts<A> {
             },
             Input::Request { id, bytes } => self.serve(id, &bytes).await,
             Input::Control(control) => {
-                if let Err(reason) = self.obey(control).await {
+                let result = self.obey(control).await;
+                if let Err(reason) = &result {
                     // Only this line tells of a refusal that comes late.
                     logging::write(Level::Info, A::NAME, format_args!("operator request failed: {reason}"));
-                    if let Some(refusal) = refusal {
-                        _ = refusal.set(reason);
-                    }
+                }
+                if let Some(reply) = reply {
+                    _ = reply.set(result);
                 }
             }
             Input::Start | Input::Disk { .. } | Input::Timer => (),

@@ -39,6 +39,7 @@ mod saved;
 mod view;
 mod store;
 mod application;
+mod operator;
 mod inputs;
 mod restoring;
 mod server;

@@ -3,7 +3,7 @@
 use std::{
     cell::RefCell,
     collections::BTreeSet,
-    io,
+    io, mem,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -11,7 +11,7 @@ use std::{
 use tokio::runtime::{Builder, Runtime};
 use wavetank_process::{
     Boot, Context, Declaration, Description, Input, Label, LastingFault, LocalTime, Observation, Output,
-    Process, Semantics, Server, Setup, message,
+    Process, Role, Semantics, Server, Setup, branches, message,
     raft_core::{Configuration, Entry, EntryId, LogIndex, LogSlice, SnapshotMeta, Term},
 };
 
@@ -22,9 +22,10 @@ use crate::{
     application::{Application, Settings},
     fatal::{self, Fatal},
     host::{self, Flavor, Host},
-    inputs::{Parts, Refusal},
+    inputs::Parts,
     message::Message,
     network::Network,
+    operator::{OpenRequests, Reply},
     restoring::Stored,
     system,
     view::LogView,
@@ -43,6 +44,7 @@ pub struct Tokio<A: Application> {
     phase: Phase<A>,
     /// `None` before the server runs, and once it has restored this.
     unrestored: Option<Stored>,
+    open_requests: OpenRequests,
 }
 
 enum Phase<A: Application> {
@@ -143,6 +145,17 @@ impl<A: Application> Tokio<A> {
         self.show(|storage| show(A::view(storage)?))
     }
 
+    /// Reports an operator request that stays open. The server has run for `awake` more nanoseconds.
+    fn notice_overdue_request(&mut self, awake: u64, context: &mut Context<'_>) {
+        let election_timeout = self.boot.options.election_timeout_ticks * self.tick;
+        let mut requests = mem::take(&mut self.open_requests);
+        let is_leader = || self.observe().is_some_and(|shown| shown.role == Role::Leader);
+        if requests.is_overdue_after(awake, election_timeout, is_leader) {
+            context.emit(Output::Reached { branch: branches::OPERATOR_WAITS });
+        }
+        self.open_requests = requests;
+    }
+
     /// From the moment when the server has restored its state, the checks see what it shows.
     fn notice_restoration(&mut self) {
         let Some((stored, server)) = self.unrestored.zip(self.server()) else { return };
@@ -155,6 +168,8 @@ impl<A: Application> Tokio<A> {
 
 impl<A: Application> Process for Tokio<A> {
     fn handle(&mut self, input: Input, context: &mut Context<'_>) {
+        // A server runs in every tick unless it is paused or waits for its disk, which does not count.
+        let awake = context.now().0.saturating_sub(self.now.0).min(self.tick);
         self.now = context.now();
         if input == Input::Start {
             match open_for_checks::<A>(&self.boot, self.now.0) {
@@ -173,9 +188,12 @@ impl<A: Application> Process for Tokio<A> {
             self.start(context);
         }
         let Phase::Running(parts, host) = &self.phase else { return };
-        let refusal = matches!(input, Input::Control(_)).then(Refusal::default);
+        let reply = matches!(input, Input::Control(_)).then(Reply::default);
+        if let (Input::Control(control), Some(reply)) = (&input, &reply) {
+            self.open_requests.watch(control, reply);
+        }
         let hearing = Arc::clone(parts);
-        let told = refusal.clone();
+        let told = reply.clone();
         self.now = host.run(self.now, move || {
             hearing.wire.pass_time();
             if input != Input::Timer {
@@ -184,7 +202,7 @@ impl<A: Application> Process for Tokio<A> {
         });
 
         // The simulator takes an order for accepted unless it is refused at once, before any file operation.
-        if let Some(reason) = refusal.as_deref().and_then(OnceLock::get) {
+        if let Some(Err(reason)) = reply.as_deref().and_then(OnceLock::get) {
             context.emit_after(0, Output::ControlRefused { reason: reason.clone() });
         }
         for (operations, output) in parts.wire.take_outputs() {
@@ -198,6 +216,7 @@ impl<A: Application> Process for Tokio<A> {
             context.emit_after(operations, output);
         }
         self.notice_restoration();
+        self.notice_overdue_request(awake, context);
     }
 
     /// tokio does not say when its next timer fires. So the process looks at least once in a tick.
@@ -282,7 +301,14 @@ impl<A: Application> Server for Tokio<A> {
     }
 
     fn boot(boot: Boot, tick: u64) -> Self {
-        Self { boot, tick, now: LocalTime(0), phase: Phase::Off, unrestored: None }
+        Self {
+            boot,
+            tick,
+            now: LocalTime(0),
+            phase: Phase::Off,
+            unrestored: None,
+            open_requests: OpenRequests::default(),
+        }
     }
 
     fn describe(bytes: &[u8]) -> Option<Description> {

@@ -9,6 +9,9 @@ use std::{env, panic, sync::RwLock};
 use raft::{Design, Server};
 use wavetank::{
     harness::{Failure, Harness},
+    implementation,
+    run::{Subject, Verdict},
+    scenario,
     swarm::{Amount, FaultModel},
 };
 use wavetank_tokio::{
@@ -115,6 +118,33 @@ fn a_panic_is_reported_although_the_raft_sets_a_hook() {
     let _alone = HOOK.write();
     let told = violation::<SetsHook>();
     assert!(told.contains("correct_raft.rs:") && told.contains("no proposals today"), "{told}");
+}
+
+#[test]
+fn a_request_that_hangs_on_a_candidate_breaks_a_rule() {
+    struct Refuses;
+    impl Design for Refuses {}
+    struct Hangs;
+    impl Design for Hangs {
+        const TRANSFER_HANGS: bool = true;
+    }
+    fn broken_rule<D: Design>(question: &str) -> Option<String> {
+        let raft = implementation::server::<Tokio<Server<D>>>();
+        let raft = implementation::enforcing(raft, "operator-answered").unwrap();
+        let question = scenario::parse("question.ron", question).unwrap();
+        match scenario::examine(&question, Subject::new(&[raft])).verdict.unwrap() {
+            Verdict::Pass => None,
+            Verdict::Fail(violation) => Some(violation.about.rule.expect("only a rule is broken")),
+            inconclusive => panic!("{inconclusive}"),
+        }
+    }
+
+    let _shared = HOOK.read();
+    let question = include_str!("../../../wavetank/exam/request-to-a-candidate-hangs.ron");
+    assert_eq!(broken_rule::<Hangs>(question).as_deref(), Some("operator-answered"));
+    assert_eq!(broken_rule::<Refuses>(question), None);
+    let to_the_leader = question.replace("transfer(from: n3,", "transfer(from: n1,");
+    assert_eq!(broken_rule::<Hangs>(&to_the_leader), None);
 }
 
 #[test]

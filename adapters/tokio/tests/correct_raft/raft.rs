@@ -28,6 +28,8 @@ pub(crate) trait Design: Send + Sync + 'static {
     const HAS_WRITER: bool = false;
     /// Whether a response has the term that the server had before the call.
     const ANSWERS_WITH_EARLIER_TERM: bool = false;
+    /// Whether a request for a leadership transfer hangs, instead of being refused.
+    const TRANSFER_HANGS: bool = false;
 
     /// Whether the server with this id waits until its writer has written this.
     fn waits_for(_write: &Persist, _id: NodeId) -> bool {
@@ -270,6 +272,13 @@ impl<D: Design> Application for Server<D> {
         D::on_proposal();
         self.inputs.send(Input::Propose(command, reply)).ok()?;
         replied.await.ok()
+    }
+
+    async fn transfer(&self, _to: u64) -> Result<(), String> {
+        if D::TRANSFER_HANGS {
+            std::future::pending::<()>().await;
+        }
+        Err(format!("{} cannot hand its leadership over", Self::NAME))
     }
 
     fn observe(storage: &Self::Storage, _server: Option<&Self>) -> Observation {
