@@ -53,6 +53,9 @@ pub(crate) struct Warning {
     /// The seed or the file that names the run, if a command has played several.
     #[serde(skip)]
     run: Option<String>,
+    /// Whether that question has failed, which it did for another reason.
+    #[serde(skip)]
+    has_failed: bool,
     /// What happened in that run. The text of the rule, if the run was not repeated.
     message: String,
     /// The steps that lead to it, if the run was shrunk to a scenario.
@@ -113,6 +116,7 @@ impl Warning {
             seed: None,
             question: None,
             run: None,
+            has_failed: false,
             message: text.to_owned(),
             steps: Vec::new(),
             to_fail,
@@ -135,6 +139,11 @@ impl Warning {
             question: questions.first().map(|first| (*first).to_owned()),
             ..self
         }
+    }
+
+    /// Notes whether the question that the warning names has failed.
+    pub(crate) fn with_failure(self, has_failed: bool) -> Self {
+        Self { has_failed, ..self }
     }
 
     /// The same warning about the run of this name.
@@ -188,20 +197,24 @@ impl Warning {
     /// What happened, what to do next, and an empty line.
     pub(crate) fn lines(&self) -> Vec<Line> {
         let headline = Line::new(Tone::Open, "warning", format!(": {}", self.headline()));
+        let verdict = match self.has_failed {
+            true => "The question failed by another check. This rule alone would not fail it",
+            false => "Breaking this rule does not fail a run",
+        };
         if !self.can_declare {
-            let advice = Line::plain("This is not a failure, because some correct Rafts break this rule.");
-            return [&[headline], &self.report[..], &[advice, Line::EMPTY]].concat();
+            let advice = report::paragraph(&format!("{verdict}, because some correct Rafts break it."));
+            return [&[headline], &self.report[..], &advice, &[Line::EMPTY]].concat();
         }
         let reason = match self.declaration {
             Some(field) => format!("the semantics do not declare `{field}`"),
             None => "the rule is not enforced".to_owned(),
         };
+        let verdict = report::paragraph(&format!("{verdict}, because {reason}."));
         let advice = [
-            format!("This is not treated as a failure, because {reason}."),
             format!("to make it a failure: {}", self.to_fail),
             format!("to allow it:          {}", self.to_allow),
         ];
-        [&[headline], &self.report[..], &advice.map(Line::plain), &[Line::EMPTY]].concat()
+        [&[headline], &self.report[..], &verdict, &advice.map(Line::plain), &[Line::EMPTY]].concat()
     }
 }
 

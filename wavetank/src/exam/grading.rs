@@ -407,8 +407,10 @@ impl UnderTest<'_, '_> {
         let rules = answers.iter().flat_map(|answer| answer.warnings.rules());
         let with_questions = |warning: Warning| {
             let broken = answers.iter().filter(|answer| answer.breaks(warning.rule()));
+            let has_failed =
+                broken.clone().next().is_some_and(|first| matches!(first.verdict(), Verdict::Fail(_)));
             let questions = broken.map(|answer| answer.question.name()).collect::<Vec<_>>();
-            warning.in_questions(&questions)
+            warning.in_questions(&questions).with_failure(has_failed)
         };
         let warnings = Warning::of_run(rules, self.subject, &ClusterOptions::default());
         warnings.into_iter().map(with_questions).collect()

@@ -228,6 +228,7 @@ fn a_follower_that_ignores_heartbeats_is_watched() {
     let told = exam.args(["exam", &program, "--only", "election-timer-never-reset"]).output().unwrap();
     let text = String::from_utf8(told.stdout).unwrap();
     assert!(text.contains("warning: question election-timer-never-reset of node"), "{text}");
+    assert!(text.contains("FAILED") && text.contains("The question failed by another check."), "{text}");
 }
 
 #[test]
