@@ -85,7 +85,7 @@ fn near_misses(expectation: &Condition) -> Vec<Condition> {
         C::Outgoing(server, voters) => vec![C::Outgoing(*server, others(voters))],
         C::Learners(server, learners) => vec![C::Learners(*server, others(learners))],
         C::ToLearn(server, learners) => vec![C::ToLearn(*server, others(learners))],
-        C::Joint(server) => vec![C::Outgoing(*server, Vec::new()), contrary()],
+        C::Joint(server) | C::AutoLeave(server) => vec![C::Outgoing(*server, Vec::new()), contrary()],
         C::Refuses(server, reason) => vec![C::Refuses(*server, format!("{reason}!"))],
         C::Leader(server) => vec![C::Leader(other(*server)), C::NoLeader],
         C::Answer(client, words) => vec![C::Answer(*client, format!("{words}!")), C::Waiting(*client)],

@@ -46,7 +46,14 @@ const BY_HAND: [Case; 3] = [
     ),
 ];
 
-const MESSAGES: [Case; 13] = [
+const MESSAGES: [Case; 14] = [
+    // The last steps commit the change, but not yet the entry that leaves it.
+    (
+        PLAIN,
+        "campaign(n1), settle, change(to: n1, remove: [n2], transition: explicit), settle, expect(joint(n1)), \
+         expect(not(auto_leave(n1))), leave(n1), settle, change(to: n1, add: [n2], transition: implicit), \
+         deliver(to: n3), deliver(from: n3), expect(auto_leave(n1))",
+    ),
     // A leader sends heartbeats, and no server sends anything without one.
     (
         PLAIN,

@@ -35,6 +35,8 @@ pub enum Condition {
     ToLearn(Server, Vec<Server>),
     /// The server's applied configuration is joint: `joint(n1)`.
     Joint(Server),
+    /// The server's applied configuration is joint, and ends without a request: `auto_leave(n1)`.
+    AutoLeave(Server),
     /// The server refused its last request for a change, for this reason:
     /// `refuses(n1, "another change of members may be under way")`.
     Refuses(Server, String),
@@ -100,6 +102,7 @@ impl Condition {
             | Self::Term(server, _)
             | Self::NoVote(server)
             | Self::Joint(server)
+            | Self::AutoLeave(server)
             | Self::Refuses(server, _)
             | Self::Commit(server, _)
             | Self::CommitAtLeast(server, _)

@@ -24,6 +24,7 @@ impl Condition {
             Self::Learners(server, learners) => scene.has_members(*server, |of| &of.learners, learners),
             Self::ToLearn(server, learners) => scene.has_members(*server, |of| &of.learners_next, learners),
             Self::Joint(server) => scene.is_joint(*server),
+            Self::AutoLeave(server) => scene.leaves_by_itself(*server),
             Self::Refuses(server, reason) => scene.has_refused(*server, reason),
             Self::Commit(server, index) => scene.has_committed(*server, |commit| commit == *index),
             Self::CommitAtLeast(server, index) => scene.has_committed(*server, |commit| *index <= commit),

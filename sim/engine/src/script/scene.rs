@@ -192,6 +192,13 @@ impl Scene<'_> {
         equal(members.is_joint(), true, |_| format!("for {id} the members are {members}"))
     }
 
+    pub(super) fn leaves_by_itself(&self, server: Server) -> Evaluation {
+        let (id, members) = self.members(server)?;
+        equal(members.is_joint() && members.leaves_by_itself, true, |_| {
+            format!("for {id} the members are {members}")
+        })
+    }
+
     /// Whether a server refused the last request for a change, for this reason.
     pub(super) fn has_refused(&self, server: Server, expected: &str) -> Evaluation {
         let id = self.server(server)?.id;
