@@ -85,7 +85,7 @@ pub fn examine(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
     if scenario.then.iter().any(is_expectation) || !scenario.preconditions.is_empty() {
         return ask(scenario, subject).outcome;
     }
-    let take = |player: &mut Player, _, scripted: &Scripted| set_the_scene(player, scripted);
+    let take = |player: &mut Player, _, scripted: &Scripted| set_the_scene(scenario, player, scripted);
     let (mut outcome, watched) = play_with(scenario, subject, &take);
     outcome.verdict = outcome.verdict.map(|verdict| watched.unless_blind(scenario, verdict));
     outcome
@@ -93,18 +93,19 @@ pub fn examine(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
 
 /// Takes a step that leads to the decisive moment of a question. An expectation that does not hold is no
 /// failure of the implementation then.
-fn set_the_scene(player: &mut Player, scripted: &Scripted) -> Played {
-    match take_in_question(player, scripted) {
+fn set_the_scene(question: &Scenario, player: &mut Player, scripted: &Scripted) -> Played {
+    match take_in_question(question, player, scripted) {
         Err(Failure::Expectation(instead)) => Err(instead.into()),
         played => played,
     }
 }
 
-/// In the remark on a transfer, these words let the question go on after a refusal.
-pub(crate) const MAY_REFUSE: &str = "may refuse";
-
 /// Takes a step of a question, in any implementation.
-fn take_in_question(player: &mut Player, Scripted { step, remark, .. }: &Scripted) -> Played {
+fn take_in_question(
+    question: &Scenario,
+    player: &mut Player,
+    Scripted { step, remark, .. }: &Scripted,
+) -> Played {
     player.stop_sooner();
     match (player.take(step), step) {
         // The remark on an expectation says which implementations do not meet it.
@@ -112,8 +113,7 @@ fn take_in_question(player: &mut Player, Scripted { step, remark, .. }: &Scripte
             Err(Failure::Step(remark.trim_end_matches('.').to_owned()))
         }
         (Err(refused), Step::Campaign(server)) => player.wait_for_election(*server).ok_or(refused),
-        // The remark on a transfer says why a refusal is as good.
-        (Err(_), Step::Transfer { .. }) if player.was_refused() && remark.contains(MAY_REFUSE) => Ok(()),
+        (Err(_), Step::Transfer { .. }) if player.was_refused() && question.may_refuse.is_some() => Ok(()),
         // Some implementations have sent nothing that could be lost.
         (Err(Failure::Step(_)), Step::Drop(_)) => Ok(()),
         (played, _) => played,
@@ -144,13 +144,13 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
     };
     let take = |player: &mut Player, position, scripted: &Scripted| {
         if position < question.script.len() {
-            return set_the_scene(player, scripted);
+            return set_the_scene(question, player, scripted);
         }
         if position == question.script.len() {
             script_end.set(Some(player.cluster().events()));
             check_state(Moment::Start, player);
         }
-        let played = match (take_in_question(player, scripted), &scripted.step) {
+        let played = match (take_in_question(question, player, scripted), &scripted.step) {
             // Time has passed, and all those messages have not led to the condition.
             (Err(Failure::Endless(why)), Step::RunUntil { .. }) if scripted.remark.is_empty() => {
                 Err(Failure::Expectation(Instead::Otherwise(why)))

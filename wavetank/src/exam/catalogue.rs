@@ -12,7 +12,9 @@
 //! - `then` contains the decisive steps. Only a failure in these steps is blamed on the rule. A
 //!   condition there must hold for every correct Raft, unless a comment above it names the designs
 //!   that are exempt. What is a choice of design is checked with `expect_rule`, which only warns
-//!   unless the rule is enforced. A transfer whose comment says "may refuse" may be refused.
+//!   unless the rule is enforced.
+//! - A refused transfer makes the question "not supported", unless `may_refuse` gives the role of the
+//!   server that is asked.
 //! - `preconditions` lists the [states and events](crate::precondition::Precondition) that make up
 //!   the situation. Include the decisive event itself, such as the arrival of a stale message,
 //!   unless the steps guarantee it. A run that lacks one of them is "not reached" instead of
@@ -24,8 +26,8 @@ use wavetank_process::StateHasher;
 use wavetank_sim::script::{Script, Step};
 
 use crate::{
-    files::scenario::{self, Scenario},
-    known, play,
+    files::scenario::{self, Refuser, Scenario},
+    known,
 };
 
 /// A question, and the chapter that it belongs to.
@@ -60,8 +62,7 @@ impl Question {
 
     /// Whether it is about a transfer that is requested of a server that is not the leader.
     pub(crate) fn asks_a_non_leader(&self) -> bool {
-        let mut steps = self.scenario.then.iter();
-        steps.any(|it| matches!(it.step, Step::Transfer { .. }) && it.remark.contains(play::MAY_REFUSE))
+        self.scenario.may_refuse == Some(Refuser::NonLeader)
     }
 
     /// What a correct Raft does.

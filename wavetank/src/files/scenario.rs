@@ -46,6 +46,8 @@ pub struct Scenario {
     pub(crate) then: Vec<Scripted>,
     /// The states and events without which an exam question is not reached.
     pub(crate) preconditions: Vec<(Precondition, Place)>,
+    /// In an exam question: the server that may refuse a transfer without ending the question.
+    pub(crate) may_refuse: Option<Refuser>,
     /// What can happen after the script, in an exhaustive search.
     may: Option<(May, Place)>,
     /// Whether `recover` changes the members.
@@ -54,6 +56,14 @@ pub struct Scenario {
     recovers_with_transfers: bool,
     /// If it was found by shrinking: the settings that do not reach the implementation that failed.
     pub(crate) untold_settings: Vec<&'static str>,
+}
+
+/// The role of a server that an exam question asks for a leadership transfer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Refuser {
+    Leader,
+    NonLeader,
 }
 
 /// A step, and its place in the file.
@@ -87,6 +97,8 @@ struct ScenarioFile<'a> {
     then: Vec<&'a RawValue>,
     #[serde(default, borrow)]
     preconditions: Vec<&'a RawValue>,
+    #[serde(default)]
+    may_refuse: Option<Refuser>,
     #[serde(default, borrow)]
     may: Option<&'a RawValue>,
 }
@@ -324,6 +336,7 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
         script: script?,
         then: then?,
         preconditions,
+        may_refuse: file.may_refuse,
         may,
         recovers_with_changes: true,
         recovers_with_transfers: true,
