@@ -155,7 +155,7 @@ impl Mirror {
         }
         let before = self.operator_waits.unwrap_or(0);
         let waits = match input {
-            // A server that was paused gets many ticks at once, and needs time to act on them.
+            // A server that was paused gets many ticks in one input, and needs time to act on them.
             ProgramInput::Ticks(ticks) if self.operator_waits.is_some() && self.writes.is_empty() => {
                 before + self.election_ticks.min(*ticks)
             }

@@ -93,6 +93,11 @@ impl Cluster {
         self.simulated.of(id).is_some_and(|server| server.is_retired)
     }
 
+    /// Returns `true` if this server can be added again once it is removed.
+    pub(crate) fn may_rejoin(&self, id: NodeId) -> bool {
+        self.simulated.of(id).is_none_or(|server| !server.declared.setup.never_reuses_ids)
+    }
+
     /// Returns a retired server that this change would add, if any.
     pub(super) fn retired_server_added_by(&self, change: &ConfChange) -> Option<NodeId> {
         change.changes.iter().find_map(|step| match *step {
@@ -106,7 +111,7 @@ impl Cluster {
     pub(super) fn retire_removed(&mut self, change: &ConfChange) {
         for step in &change.changes {
             if let MemberChange::Remove(id) = *step
-                && self.simulated.of(id).is_some_and(|server| server.declared.setup.never_reuses_ids)
+                && !self.may_rejoin(id)
             {
                 self.simulated[id].is_retired = true;
             }

@@ -86,8 +86,8 @@ struct Fault {
     actions: Vec<Action>,
     /// The actions that end the fault.
     end: Vec<Action>,
-    /// How long the fault lasts at most, as a multiple of the longest election timeout. 0 if it is
-    /// over at once.
+    /// How long the fault lasts at most, as a multiple of the longest election timeout. 0 if it
+    /// has no duration.
     within: u64,
     /// What proves that the fault took effect.
     proof: Proof,
@@ -117,7 +117,7 @@ pub struct FaultInjector {
     elections: u64,
     /// For how many more events the leader counts as fresh.
     fresh_for: u64,
-    /// The server to which a leader was told to hand over, unless it refused at once.
+    /// The server to which a leader was told to hand over, unless it refused immediately.
     transferee: Option<NodeId>,
     /// For [`Phase::UnsyncedStart`]: the server, the file, and the event at which such a fault last
     /// struck there.
@@ -320,7 +320,7 @@ impl FaultInjector {
         self.terms.is_some()
     }
 
-    /// Whether the run goes on with a recovery phase. Most runs of short terms have none.
+    /// Whether the run continues with a recovery phase. Most runs of short terms have none.
     pub(crate) fn recovers(&self) -> bool {
         self.terms.as_ref().is_none_or(|terms| terms.recovers)
     }
@@ -546,6 +546,9 @@ impl FaultInjector {
                 _ => (),
             }
             struck = true;
+            if kind == FaultKind::StrayRequest && effect == Effect::Done {
+                self.count_optional(kind);
+            }
             self.count_effect(kind, &effect, ends_role);
         }
         if !struck {
@@ -553,9 +556,6 @@ impl FaultInjector {
         }
         if kind == FaultKind::Change {
             self.note_change(cluster);
-        }
-        if kind == FaultKind::StrayRequest {
-            self.count_optional(kind);
         }
         self.counter(kind).fired += 1;
         if within != 0 {

@@ -1,10 +1,12 @@
 //! What a program can declare or ask for in addition, and that others notice nothing of it.
 
-use std::sync::Arc;
+use std::{slice, sync::Arc};
 
 use wavetank::{
+    choices::{Choices, Random},
     implementation::Implementation,
-    run::{Keep, Verdict, run_seed_of},
+    run::{Keep, Subject, Verdict, run, run_seed_of},
+    swarm::{Amount, FaultModel, RunOptions},
 };
 
 use super::program::{Edit, assert_passes, raft, violation};
@@ -156,6 +158,35 @@ fn a_server_is_never_added_again_if_ids_are_not_reused() {
     assert_passes(&reuses, "", &format!("{adds_again}, expect(voters(n1, [n1, n2, n3]))"));
     let declared = starting("never-reuses-ids", "", "  never_reuses_ids: true,", &[]);
     assert_passes(&declared, "", &format!("{adds_again}, expect(voters(n1, [n1, n2]))"));
+}
+
+/// It could forward the request, which might reach the leader after that server was removed.
+#[test]
+#[ignore = "needs node"]
+fn a_follower_is_not_asked_to_add_a_voter_if_ids_are_not_reused() {
+    let objects = [
+        ("supports: ['read',", "supports: ['any_role', 'read',"),
+        (
+            "if ('change' in line)",
+            "if (line.change && this.role !== 'leader') throw new Error('stray change');\n    if ('change' in line)",
+        ),
+    ];
+    let model = FaultModel {
+        voters: Amount::exactly(3),
+        changes: Amount::exactly(1),
+        stray_requests: Amount::exactly(20),
+        short_terms: Amount::NONE,
+        ..FaultModel::default()
+    };
+    let is_asked = |raft: Arc<dyn Implementation>| {
+        (0..3).any(|seed| {
+            let options = RunOptions::choose_from(&model, &*raft, &mut Choices::new(Random::new(seed)));
+            let report = run(&options, Subject::new(slice::from_ref(&raft)), seed, Keep::default());
+            report.verdict.to_string().contains("stray change")
+        })
+    };
+    assert!(is_asked(starting("stray-change", "", "", &objects)));
+    assert!(!is_asked(starting("no-stray-change", "", "  never_reuses_ids: true,", &objects)));
 }
 
 #[test]

@@ -11,7 +11,7 @@ use crate::{
 /// The moment for which a fault waits after its event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// No particular moment: the fault strikes any server at once.
+    /// No particular moment: the fault strikes any server immediately.
     Any,
     /// A server has written something that is not synced. The fault strikes this server.
     UnsyncedWrite,

@@ -42,7 +42,7 @@ pub(super) fn choose(
     let server = cluster.servers()[victim].id;
     let others = || servers().filter(move |id| *id != server);
     // Only followers are asked to campaign. An implementation may skip the pre-vote after such a
-    // request. If a pre-vote were already under way, this would look like a violation.
+    // request. If a pre-vote were already in progress, this would look like a violation.
     let follows = |id: &NodeId| {
         let shown =
             cluster.servers().iter().find(|server| server.id == *id).and_then(|server| server.observation);
@@ -86,8 +86,8 @@ impl FaultInjector {
         if role != Role::Leader && self.transfers_leadership {
             requests.extend([Control::Transfer(other), Control::Transfer(other)]);
         }
-        if role != Role::Leader && self.members_change {
-            // If the server passes it on to its leader, this changes nothing unless `other` has left by then.
+        // A forwarded change may reach the leader after `other` was removed, and then adds it again.
+        if role != Role::Leader && self.members_change && cluster.may_rejoin(other) {
             let changes = vec![MemberChange::AddVoter(other)];
             requests.push(Control::Change(ConfChange { changes, ..ConfChange::default() }));
         }
