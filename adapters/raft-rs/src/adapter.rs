@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use raft::{ProgressState, RawNode, StateRole, eraftpb::MessageType};
+use raft::{INVALID_ID, ProgressState, RawNode, StateRole, eraftpb::MessageType};
 use raft_core::{
     ConfChange, Configuration, EntryId, LogIndex, LogSlice, NodeId, SnapshotMeta, SnapshotOutcome,
 };
@@ -17,9 +17,6 @@ use crate::{
     writes::Writes,
 };
 
-/// Why a server cannot campaign now: the crate would panic.
-const INSTALLING: &str = "a snapshot is being installed";
-
 /// A replica of TiKV's `raft` crate. See the [crate documentation](crate) for details.
 #[expect(missing_debug_implementations, reason = "the crate's own state has none")]
 pub struct RaftRs {
@@ -31,7 +28,10 @@ pub struct RaftRs {
     writes: Writes,
     /// Reads that wait for a round of heartbeats, by the context with which the crate knows them.
     reads: BTreeMap<Vec<u8>, RequestId>,
-    last_read: u64,
+    /// Whether a leader that loses its vote is made to step down.
+    steps_down: bool,
+    /// Whether a membership change is validated before the crate sees it.
+    validates_changes: bool,
 }
 
 impl RaftRs {
@@ -42,8 +42,15 @@ impl RaftRs {
     }
 }
 
+/// The context of a read. A client that repeats a read uses the same one.
+fn read_context(id: RequestId) -> Vec<u8> {
+    const SEQUENCE_BITS: u32 = 40;
+    (id.client.0 << SEQUENCE_BITS | id.sequence).to_be_bytes().to_vec()
+}
+
 impl Adapter for RaftRs {
     const NAME: &'static str = "raft-rs";
+    const DRAWS: bool = true;
     const APPLIES_LATER: bool = true;
     // `semantics` says this too. Adapters of earlier releases that wrap this one read it here.
     const REMOVED_LEADER_STAYS: bool = true;
@@ -72,16 +79,12 @@ impl Adapter for RaftRs {
             timed: None,
             writes: Writes::default(),
             reads: BTreeMap::new(),
-            last_read: 0,
+            steps_down: !boot.options.tuning.removed_leader_stays,
+            validates_changes: !boot.options.tuning.replace_unfit_changes,
         })
     }
 
     fn advance(&mut self, ticks: u64) {
-        // The crate panics if an election times out while a snapshot is being installed. TiKV also
-        // stops the clock then.
-        if self.writes.installs_snapshot() {
-            return;
-        }
         // After a pause, the crate would send every missed heartbeat and hold every missed
         // election. So it gets the ticks up to the next timeout, and the others are dropped. That
         // is safe because the crate uses no leases here: it confirms reads by a quorum.
@@ -119,14 +122,8 @@ impl Adapter for RaftRs {
 
     fn step(&mut self, from: NodeId, bytes: &[u8]) -> Result<(), String> {
         let message = message::decode_for(&self.node.raft, from, bytes)?;
-        match message.msg_type {
-            MessageType::MsgSnapshot => {
-                return Err("received a snapshot message without the snapshot data".to_owned());
-            }
-            MessageType::MsgTimeoutNow if self.writes.installs_snapshot() => {
-                return Err(INSTALLING.to_owned());
-            }
-            _ => (),
+        if message.msg_type == MessageType::MsgSnapshot {
+            return Err("received a snapshot message without the snapshot data".to_owned());
         }
         self.node.step(message).map_err(|error| error.to_string())
     }
@@ -149,51 +146,53 @@ impl Adapter for RaftRs {
 
     fn read(&mut self, id: RequestId) -> Result<(), Refusal> {
         self.require_leadership()?;
-        if !self.node.raft.commit_to_current_term() {
+        let context = read_context(id);
+        self.node.read_index(context.clone());
+        let raft = &self.node.raft;
+        let is_answered = raft.read_states.iter().any(|state| state.request_ctx == context);
+        if !is_answered && !raft.read_only.pending_read_index.contains_key(&context) {
             return Err(Refusal::Other("nothing of this term is committed yet".to_owned()));
         }
-        self.last_read += 1;
-        let context = self.last_read.to_be_bytes().to_vec();
-        self.reads.insert(context.clone(), id);
-        self.node.read_index(context);
+        self.reads.insert(context, id);
         Ok(())
     }
 
     fn campaign(&mut self) -> Result<(), Refusal> {
-        match self.require_leadership() {
-            Ok(()) => Err(Refusal::Other("it leads already".to_owned())),
-            Err(_) if self.writes.installs_snapshot() => Err(Refusal::Other(INSTALLING.to_owned())),
-            Err(_) if !self.node.raft.promotable() => Err(Refusal::Other("it has no vote".to_owned())),
-            Err(_) => self.node.campaign().map_err(|error| Refusal::Other(error.to_string())),
-        }
+        let was_leader = self.node.raft.state == StateRole::Leader;
+        self.node.campaign().map_err(|error| Refusal::Other(error.to_string()))?;
+        if was_leader { Err(Refusal::Other("it leads already".to_owned())) } else { Ok(()) }
     }
 
     fn transfer(&mut self, to: NodeId) -> Result<(), Refusal> {
         self.require_leadership()?;
-        if to.number() == self.node.raft.id || !self.node.raft.prs().conf().voters().contains(to.number()) {
-            return Err(Refusal::Other(format!("{to} is no other voter")));
-        }
         self.node.transfer_leader(to.number());
-        Ok(())
+        let has_begun = self.node.raft.lead_transferee == Some(to.number());
+        if has_begun { Ok(()) } else { Err(Refusal::Other(format!("{to} is no other voter"))) }
     }
 
     fn report_unreachable(&mut self, peer: NodeId) -> Result<(), Refusal> {
-        self.require_leadership()?;
         let progress = self.node.raft.prs().get(peer.number());
-        if progress.is_none_or(|progress| progress.state != ProgressState::Replicate) {
-            return Err(Refusal::Other(format!("nothing is sent ahead to {peer}")));
-        }
+        let is_pipelined = progress.is_some_and(|progress| progress.state == ProgressState::Replicate);
         self.node.report_unreachable(peer.number());
-        Ok(())
+        self.require_leadership()?;
+        if is_pipelined { Ok(()) } else { Err(Refusal::Other(format!("nothing is sent ahead to {peer}"))) }
     }
 
     fn propose_change(&mut self, change: ConfChange) -> Result<(), Refusal> {
         self.require_leadership()?;
+        if self.validates_changes {
+            changes::validate(&self.node, &change)?;
+        }
         changes::propose(&mut self.node, &change)
     }
 
     fn apply_change(&mut self, id: EntryId) -> Result<bool, String> {
-        changes::apply(&mut self.node, id)
+        let is_applied = changes::apply(&mut self.node, id)?;
+        let raft = &mut self.node.raft;
+        if self.steps_down && raft.state == StateRole::Leader && !raft.promotable() {
+            raft.become_follower(raft.term, INVALID_ID);
+        }
+        Ok(is_applied)
     }
 
     fn drain(&mut self, outputs: &mut Outputs) {
@@ -205,8 +204,9 @@ impl Adapter for RaftRs {
             outputs.sends.extend(message::encode(messages));
             outputs.committed.extend(ready.take_committed_entries().iter().map(log::committed));
             for state in ready.take_read_states() {
-                let id = self.reads.remove(&state.request_ctx).expect("a read is answered once");
-                outputs.reads.push((id, ReadOutcome::At(LogIndex(state.index))));
+                // Each attempt of a repeated read may get its own answer.
+                let id = self.reads.remove(&state.request_ctx);
+                outputs.reads.extend(id.map(|id| (id, ReadOutcome::At(LogIndex(state.index)))));
             }
             self.writes.submit(&mut self.node, ready, outputs);
         }

@@ -1,31 +1,35 @@
 //! Proposes membership changes to raft-rs and applies them.
 
-use raft::{GetEntriesContext, INVALID_ID, RawNode, StateRole};
+use raft::{GetEntriesContext, RawNode, StateRole};
 use raft_core::{ConfChange, EntryId};
 use wavetank_process::Refusal;
 
 use crate::{log, members, storage::MemoryStorage};
 
-/// Lets a leader append a change. The crate checks little of the change, and replaces a change that
-/// it does not accept by an empty entry. So the change is checked here.
+/// Checks a change that a leader is asked for. The crate replaces a change that it does not accept by
+/// an empty entry, or rejects it when it is applied.
 ///
 /// # Errors
-/// When another change may be under way, or this one does not fit.
-pub(crate) fn propose(node: &mut RawNode<MemoryStorage>, change: &ConfChange) -> Result<(), Refusal> {
-    let other = |reason: String| Refusal::Other(reason);
-    let translated =
-        members::change_of_crate(change).ok_or_else(|| other("the crate knows no such change".to_owned()))?;
+/// When another change may be in progress, or this one does not fit.
+pub(crate) fn validate(node: &RawNode<MemoryStorage>, change: &ConfChange) -> Result<(), Refusal> {
     if node.raft.has_pending_conf() {
         return Err(Refusal::ChangePending);
     }
-    change.apply_to(&members::in_force(node)).map_err(|rejection| other(rejection.to_string()))?;
-    node.propose_conf_change(Vec::new(), translated).map_err(|error| other(error.to_string()))
+    let fits = change.apply_to(&members::in_force(node));
+    fits.map(drop).map_err(|rejection| Refusal::Other(rejection.to_string()))
+}
+
+/// Lets a leader append a change.
+///
+/// # Errors
+/// When the crate has no such change, or drops the proposal.
+pub(crate) fn propose(node: &mut RawNode<MemoryStorage>, change: &ConfChange) -> Result<(), Refusal> {
+    let translated = members::change_of_crate(change);
+    let translated = translated.ok_or_else(|| Refusal::Other("the crate knows no such change".to_owned()))?;
+    node.propose_conf_change(Vec::new(), translated).map_err(|error| Refusal::Other(error.to_string()))
 }
 
 /// Puts the change in the entry `id` into force. Returns whether there is one that fits.
-///
-/// If a leader loses its vote by the change, the crate lets it keep leading without taking
-/// commands, and expects the application to end it. Here, the leader steps down.
 ///
 /// # Errors
 /// When the entry cannot be found or read. The error says why.
@@ -37,15 +41,10 @@ pub(crate) fn apply(node: &mut RawNode<MemoryStorage>, id: EntryId) -> Result<bo
     let translated =
         members::change_of_crate(&change?).ok_or("raft-rs does not support this membership change")?;
     match node.apply_conf_change(&translated) {
-        Ok(_) => (),
-        Err(raft::Error::ConfChangeError(_)) => return Ok(false),
-        Err(error) => return Err(error.to_string()),
+        Ok(_) => Ok(true),
+        Err(raft::Error::ConfChangeError(_)) => Ok(false),
+        Err(error) => Err(error.to_string()),
     }
-    if node.raft.state == StateRole::Leader && !node.raft.promotable() {
-        let term = node.raft.term;
-        node.raft.become_follower(term, INVALID_ID);
-    }
-    Ok(true)
 }
 
 /// Whether a follower needs a snapshot that contains it as a member, and the latest one does not.

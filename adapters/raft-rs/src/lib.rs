@@ -6,6 +6,10 @@
 //! adapter holds back messages until the write they depend on is durable. A leader's messages are
 //! sent immediately, as raft-rs allows (§10.2.1).
 //!
+//! The adapter does not work around the bugs of raft-rs, so some runs fail. `known.ron` in this
+//! package lists these failures. Each start of a server takes `batch_append` and `skip_bcast_commit`
+//! from its seed.
+//!
 //! Several behaviours of raft-rs complicate simulation. The adapter handles them as follows:
 //!
 //! - **Election timeouts come from `thread_rng`.** They are generated inside `reset`, and the
@@ -16,13 +20,11 @@
 //!   fire. The adapter computes this from the tick counters.
 //! - **Broadcasts follow hash map iteration order.** The map is not randomly seeded, but its order
 //!   is unspecified, so the adapter sorts messages by receiver.
-//! - **Requests are rejected silently.** raft-rs forwards a read, or drops it if no entry from the
-//!   current term is committed. It also ignores an impossible leadership transfer. The adapter
-//!   checks for these cases first, and never forwards requests.
-//! - **Pending reads are silently dropped** when leadership is lost. raft-rs identifies a read by a
-//!   context that must never be reused, because a late heartbeat reply for an earlier read would
-//!   confirm a later read with the same context. Retries keep their request id, so the adapter uses
-//!   a read counter as the context instead.
+//! - **Requests are rejected silently.** raft-rs drops a read if no entry from the current term is
+//!   committed, and ignores an impossible leadership transfer. The adapter reports these as refusals.
+//!   It refuses requests on followers, so forwarding is not tested.
+//! - **Pending reads are silently dropped** when leadership is lost. The adapter reports them as
+//!   lost.
 //! - **Leases are not used.** With leases, a partitioned leader serves reads for up to two election
 //!   timeouts, while the other servers may elect a new leader after just one.
 //! - **An entry without data is a no-op**, so an empty command would be indistinguishable from one.
@@ -31,17 +33,14 @@
 //!   message, and does not check its term. The adapter rejects such messages, as well as message
 //!   types that a peer should never send. It also rejects membership changes in the older raft-rs
 //!   format.
-//! - **An invalid membership change becomes an empty entry**, or fails when it is applied. The
-//!   adapter validates changes before proposing them.
-//! - **A removed leader remains the leader** and drops every command, because raft-rs expects the
-//!   application to destroy it. The adapter makes the leader step down instead.
-//! - **A non-voter campaigns if it is told to.** The adapter never asks a non-voter to campaign.
+//! - **An invalid membership change becomes an empty entry**, or fails when it is applied. Unless a
+//!   run sets `replace_unfit_changes`, the adapter validates changes before proposing them.
+//! - **A removed leader remains the leader** and drops every command, because raft-rs leaves this
+//!   case to the application. Unless a run sets `removed_leader_stays`, the adapter makes the leader
+//!   step down.
 //! - **The storage must produce snapshots on demand**, from inside `send`. The adapter's storage
 //!   returns the metadata of the replica's latest snapshot. The resulting message is sent together
 //!   with the snapshot data.
-//! - **A late pre-vote reply is counted in the next pre-vote.** A server may therefore campaign
-//!   even though no majority would vote for it. This only disrupts the current leader, but the
-//!   pre-vote check detects it. The adapter rejects such replies.
 //! - **A reply from a higher term looks like an acknowledgement** of index 0, and the adapter
 //!   describes it as one.
 //! - **Invalid messages may cause a panic.** A heartbeat with a commit index past the end of the

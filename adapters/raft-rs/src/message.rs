@@ -5,7 +5,7 @@ use std::rc::Rc;
 use bytes::Bytes;
 use protobuf::Message as _;
 use raft::{
-    CAMPAIGN_TRANSFER, Raft, StateRole,
+    CAMPAIGN_TRANSFER, Raft,
     eraftpb::{self, Message, MessageType},
 };
 use raft_core::{EntryId, LogIndex, NodeId, Term};
@@ -51,10 +51,6 @@ pub(crate) fn decode_for(raft: &Raft<MemoryStorage>, from: NodeId, bytes: &[u8])
             "{kind} has the wrong sender or receiver (from n{} to n{})",
             message.from, message.to
         ));
-    }
-    let answers = message.msg_type == MessageType::MsgRequestPreVoteResponse && !message.reject;
-    if raft.state == StateRole::PreCandidate && answers && message.term <= raft.term {
-        return Err(format!("{from} replied to an earlier pre-vote"));
     }
     if message.from == raft.id {
         return Err(format!("the message claims to come from {from}, which is this server"));

@@ -10,6 +10,10 @@ use wavetank_process::{Boot, RaftOptions, Recovered, logging::SlogDrain};
 
 use crate::{log, members, snapshot, storage::MemoryStorage};
 
+/// The bits of a server's seed that turn on options of the crate. The lower eight are its id.
+const BATCHES: u64 = 1 << 8;
+const SKIPS_COMMIT_BROADCAST: u64 = 1 << 9;
+
 /// The crate's settings. The crate checks most of them itself. But it doubles the election timeout,
 /// and reserves memory for all messages that may be in flight to each peer. So these two have a
 /// limit here.
@@ -35,6 +39,8 @@ fn config(boot: &Boot, applied: LogIndex) -> Result<Config, String> {
             .max_uncommitted_bytes
             .map_or(usual.max_uncommitted_size, |bytes| bytes.max(boot.options.max_message_bytes)),
         max_committed_size_per_ready: tuning.max_applying_bytes.unwrap_or(usual.max_committed_size_per_ready),
+        batch_append: boot.seed & BATCHES != 0,
+        skip_bcast_commit: boot.seed & SKIPS_COMMIT_BROADCAST != 0,
         applied: applied.0,
         ..usual
     })

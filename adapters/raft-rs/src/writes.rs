@@ -75,11 +75,6 @@ impl Writes {
         }
     }
 
-    /// Whether a snapshot is being installed and is not durable yet.
-    pub(crate) fn installs_snapshot(&self) -> bool {
-        self.pending.iter().any(|write| write.installs.is_some())
-    }
-
     /// Takes the messages whose writes have become durable.
     pub(crate) fn release(&mut self, outputs: &mut Outputs) {
         outputs.sends.append(&mut self.released);

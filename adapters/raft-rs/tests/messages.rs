@@ -5,7 +5,7 @@ mod found;
 use protobuf::Message as _;
 use raft::eraftpb::{ConfState, Entry, EntryType, Message, MessageType, Snapshot, SnapshotMetadata};
 use wavetank_process::{
-    Adapter, Boot, Description, Outputs, Promise, RaftOptions, Recovered, Refusal, Role,
+    Adapter, Boot, Description, Outputs, Promise, RaftOptions, Recovered,
     raft_core::{EntryId, HardState, LogIndex, LogSlice, NodeId, Term},
 };
 use wavetank_raft_rs::RaftRs;
@@ -195,9 +195,10 @@ fn the_crate_believes_nonsense() {
     assert!(std::panic::catch_unwind(step).is_err(), "nothing to commit");
 }
 
-/// The crate panics if it campaigns between the write of a snapshot and its being applied.
+/// The adapter does not prevent this bug. `found` shows it without the adapter.
 #[test]
-fn nobody_campaigns_while_a_snapshot_is_being_installed() {
+#[should_panic(expected = "unexpected error getting unapplied entries")]
+fn time_passes_while_a_snapshot_is_being_installed() {
     let mut replica = replica();
     let metadata = SnapshotMetadata {
         index: 5,
@@ -208,19 +209,6 @@ fn nobody_campaigns_while_a_snapshot_is_being_installed() {
     let snapshot = Snapshot { metadata: Some(metadata).into(), ..Snapshot::default() };
     let install = Message { snapshot: Some(snapshot).into(), ..message(MessageType::MsgSnapshot) };
     replica.install_snapshot(id(2), EntryId::new(2, 5), &bytes(&install)).unwrap();
-    let mut outputs = Outputs::default();
-    replica.drain(&mut outputs);
-    let [write] = &*outputs.writes else { panic!("{outputs:?}") };
-    assert!(write.snapshot.is_some());
-
+    replica.drain(&mut Outputs::default());
     replica.advance(100);
-    assert_eq!(replica.observe().role, Role::Follower);
-    let timeout_now = replica.step(id(2), &bytes(&message(MessageType::MsgTimeoutNow)));
-    assert_eq!(timeout_now, Err("a snapshot is being installed".to_owned()));
-    let refusal = replica.campaign();
-    assert_eq!(refusal, Err(Refusal::Other("a snapshot is being installed".to_owned())));
-
-    replica.persisted();
-    replica.campaign().unwrap();
-    assert_eq!(replica.observe().role, Role::PreCandidate);
 }

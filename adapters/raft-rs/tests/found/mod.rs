@@ -1,7 +1,17 @@
-//! A fault of TiKV's `raft` 0.7.0 that no scenario shows, because the adapter uses no leases. The test
-//! passes as long as the fault is there.
+//! Bugs of TiKV's `raft` 0.7.0, without the simulator and the adapter. Each test passes as long as its
+//! bug is there.
 
-use raft::{Config, RawNode, ReadOnlyOption, StateRole, eraftpb::Message, storage::MemStorage};
+use raft::{
+    Config, RawNode, ReadOnlyOption, StateRole,
+    eraftpb::{ConfChange, ConfChangeType, ConfState, EntryType, Message, MessageType, Snapshot},
+    storage::MemStorage,
+};
+
+/// Starts one of three voters.
+fn start(config: &Config) -> RawNode<MemStorage> {
+    let storage = MemStorage::new_with_conf_state((vec![1, 2, 3], vec![]));
+    RawNode::new(config, storage, &slog::Logger::root(slog::Discard, slog::o!())).unwrap()
+}
 
 /// Gives a server those of the messages that are for it, does what the documentation asks for, and returns what it sends.
 fn step(node: &mut RawNode<MemStorage>, messages: &[Message]) -> Vec<Message> {
@@ -45,10 +55,7 @@ fn a_leader_answers_reads_after_its_lease() {
         servers.iter_mut().for_each(|server| _ = server.tick());
         *sent = servers.iter_mut().flat_map(|server| step(server, sent)).collect();
     }
-    let mut servers = [1, 2, 3].map(|id| {
-        let storage = MemStorage::new_with_conf_state((vec![1, 2, 3], vec![]));
-        RawNode::new(&config(id), storage, &slog::Logger::root(slog::Discard, slog::o!())).unwrap()
-    });
+    let mut servers = [1, 2, 3].map(|id| start(&config(id)));
     let mut sent = Vec::new();
     servers[2].campaign().unwrap();
     // Server 3 leads, and has heard from the others since its last check.
@@ -68,4 +75,104 @@ fn a_leader_answers_reads_after_its_lease() {
     servers[2].read_index(b"read".to_vec());
     let answered = servers[2].ready().take_read_states();
     assert_eq!(answered.iter().map(|state| state.index).collect::<Vec<_>>(), [committed]);
+}
+
+/// Exchanges messages among these servers until none are left.
+fn settle(servers: &mut [RawNode<MemStorage>]) {
+    let mut sent = Vec::new();
+    loop {
+        sent = servers.iter_mut().flat_map(|server| step(server, &sent)).collect();
+        if sent.is_empty() {
+            return;
+        }
+    }
+}
+
+/// A leader identifies a round of heartbeats by the context of the read that started it. If a client
+/// repeats the read, a late reply from the first round confirms the second one, and all reads before it.
+#[test]
+fn a_late_reply_confirms_a_read_that_began_after_it() {
+    let mut servers = [1, 2, 3].map(|id| start(&Config::new(id)));
+    servers[0].campaign().unwrap();
+    settle(&mut servers);
+    servers[0].read_index(b"repeated".to_vec());
+    let heartbeats = step(&mut servers[0], &[]);
+    let [timely, late] = [1, 2].map(|follower| step(&mut servers[follower], &heartbeats));
+    step(&mut servers[0], &timely);
+
+    // The other two elect a leader, which commits an entry.
+    servers[1].campaign().unwrap();
+    settle(&mut servers[1..]);
+    let committed = servers[1].raft.raft_log.committed;
+
+    servers[0].read_index(b"new".to_vec());
+    servers[0].read_index(b"repeated".to_vec());
+    late.into_iter().for_each(|reply| servers[0].step(reply).unwrap());
+    let answered = servers[0].ready().take_read_states();
+    assert_eq!((&*answered[0].request_ctx, answered[0].index), (&b"new"[..], committed - 1));
+}
+
+/// After `advance_append_async`, the storage begins after the snapshot, but the applied index stays
+/// before it until the write is durable. A campaign then asks for entries that are gone.
+#[test]
+#[should_panic(expected = "unexpected error getting unapplied entries")]
+fn the_election_timer_fires_while_a_snapshot_is_being_written() {
+    let mut server = start(&Config::new(1));
+    let mut snapshot = Snapshot::default();
+    let metadata = snapshot.mut_metadata();
+    (metadata.index, metadata.term) = (5, 1);
+    metadata.set_conf_state(ConfState::from((vec![1, 2, 3], vec![])));
+    let mut message =
+        Message { msg_type: MessageType::MsgSnapshot, from: 2, to: 1, term: 1, ..Message::default() };
+    message.set_snapshot(snapshot);
+    server.step(message).unwrap();
+
+    let ready = server.ready();
+    server.store().wl().apply_snapshot(ready.snapshot().clone()).unwrap();
+    server.advance_append_async(ready);
+    for _ in 0..Config::default().max_election_tick() {
+        server.tick();
+    }
+}
+
+/// A leader that has applied its own removal stays the leader, but no longer tracks its own progress.
+#[test]
+#[should_panic(expected = "called `Option::unwrap()` on a `None` value")]
+fn a_removed_leader_finishes_a_write() {
+    let mut servers = [1, 2, 3].map(|id| start(&Config::new(id)));
+    servers[0].campaign().unwrap();
+    settle(&mut servers);
+    let removal = ConfChange { change_type: ConfChangeType::RemoveNode, node_id: 1, ..ConfChange::default() };
+    servers[0].propose_conf_change(Vec::new(), removal.clone()).unwrap();
+    let appends = step(&mut servers[0], &[]);
+    let replies = step(&mut servers[1], &appends);
+
+    // One `Ready` has both the committed removal and a new entry.
+    let leader = &mut servers[0];
+    replies.into_iter().for_each(|reply| leader.step(reply).unwrap());
+    leader.propose(Vec::new(), b"command".to_vec()).unwrap();
+    let ready = leader.ready();
+    assert_eq!(ready.committed_entries()[0].entry_type, EntryType::EntryConfChange);
+    leader.apply_conf_change(&removal).unwrap();
+    leader.store().wl().append(ready.entries()).unwrap();
+    leader.advance(ready);
+}
+
+/// Only a configuration that is not joint counts as a single voter. Otherwise a read waits for a reply
+/// to a heartbeat, although the leader alone is a quorum.
+#[test]
+fn the_only_voter_of_a_joint_configuration_answers_no_read() {
+    let members = ConfState { voters: vec![1], voters_outgoing: vec![1], ..ConfState::default() };
+    let logger = slog::Logger::root(slog::Discard, slog::o!());
+    let mut server =
+        RawNode::new(&Config::new(1), MemStorage::new_with_conf_state(members), &logger).unwrap();
+    server.campaign().unwrap();
+    step(&mut server, &[]);
+    assert!(server.raft.commit_to_current_term());
+
+    server.read_index(b"read".to_vec());
+    for _ in 0..100 {
+        server.tick();
+    }
+    assert_eq!((server.raft.state, server.ready().take_read_states()), (StateRole::Leader, Vec::new()));
 }
