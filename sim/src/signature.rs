@@ -18,24 +18,34 @@ const MESSAGE_WORDS: usize = 12;
 
 /// Identifies a violation independently of the servers, terms and indexes involved.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Signature(StableSignature);
+pub struct Signature {
+    base: StableSignature,
+    detail: Option<Box<str>>,
+}
 
 impl Signature {
     /// Returns the signature of a violation.
     pub fn of(violation: &Violation) -> Self {
         let stable = StableSignature::of(violation);
         // Within one build, the line identifies a crash better than its message does.
-        Self(match &violation.about.panic {
+        let base = match &violation.about.panic {
             Some(panic) => StableSignature { at: Some(panic.place.clone()), message: None, ..stable },
             // The kind of a failed expectation is its step, which shrinking rewrites.
             None if violation.check == names::EXPECTATION => StableSignature { kind: None, ..stable },
             None => stable,
-        })
+        };
+        Self { base, detail: None }
+    }
+
+    /// Returns a signature that also includes the violation's detail. The shrinker uses it, because it
+    /// must not turn one bug into another. Reports do not, because they would list one bug several times.
+    pub(crate) fn detailed(violation: &Violation) -> Self {
+        Self { detail: violation.about.detail.clone(), ..Self::of(violation) }
     }
 
     /// Returns the name of the check that found the violation.
     pub fn check(&self) -> &str {
-        &self.0.check
+        &self.base.check
     }
 }
 
@@ -146,6 +156,14 @@ mod tests {
         assert_eq!(of(json!({"kind": "a", "clause": "one"})), of(json!({"kind": "a", "clause": "two"})));
         assert_ne!(of(json!({"kind": "no-leader"})), of(json!({"kind": "member-lacks-entries"})));
         assert_ne!(of(json!({"rule": "a"})), of(json!({})));
+    }
+
+    #[test]
+    fn a_detail_only_counts_for_shrinking() {
+        let stuck = |detail| violation(names::LIVENESS, "", json!({"kind": "no-leader", "detail": detail}));
+        let (one, other) = (stuck("no-campaign"), stuck("majority-voted"));
+        assert_eq!(Signature::of(&one), Signature::of(&other));
+        assert_ne!(Signature::detailed(&one), Signature::detailed(&other));
     }
 
     #[test]

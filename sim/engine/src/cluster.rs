@@ -37,6 +37,7 @@ mod answers;
 mod contents;
 mod exchange;
 mod standing;
+mod campaigns;
 mod world;
 mod server;
 mod membership;

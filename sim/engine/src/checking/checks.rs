@@ -319,6 +319,10 @@ pub struct About {
     /// because files of known failures store them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kind: Option<Box<str>>,
+    /// A finer distinction within `kind`, such as the stage at which elections fail. Shrinking preserves
+    /// it. It may differ between two failures caused by the same bug, and between versions of wavetank.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub detail: Option<Box<str>>,
     /// The implementation's own explanation, if it exited, halted or rejected a message as impossible.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<Box<str>>,

@@ -119,10 +119,12 @@ impl Cluster {
                 none if none.is_empty() => "all faults were healed long ago".to_owned(),
                 excuses => format!("only {excuses}, and the remaining servers form a quorum"),
             };
+            let kind = self.stuck_kind(demand);
             let about = About {
                 rule: rule.map(str::to_owned),
                 clause: Some(clause(demand).into()),
-                kind: Some(self.stuck_kind(demand).into()),
+                kind: Some(kind.into()),
+                detail: self.stuck_detail(kind).map(Box::from),
                 ..self.concerned_by(demand)
             };
             let message = format!("{missing}, although {excuse}{}", self.halts());

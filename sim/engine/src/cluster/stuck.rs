@@ -1,17 +1,26 @@
-//! Classifies how a cluster is stuck, from its final state alone.
+//! Classifies how a cluster is stuck, from its final state.
 //!
 //! Two bugs that both violate `Liveness` must not count as the same failure, or shrinking could swap
 //! one for the other, and a known failure could hide a new one. The demand that the cluster missed
 //! does not tell them apart, since a stuck cluster misses whichever demand comes first. The first
 //! broken link in the chain from election to reply does, and needs no trace.
 //!
-//! The names returned here are stored in users' files as [`About::kind`](crate::checks::About::kind),
+//! The names of the kinds are stored in users' files as [`About::kind`](crate::checks::About::kind),
 //! so they must not change.
 
 use wavetank_process::Observation;
 
 use super::{Cluster, action::Demand};
-use crate::checking::checks::{self, ObservedServer};
+use crate::{
+    checking::checks::{self, ObservedServer},
+    environment::time::Time,
+};
+
+const NO_LEADER: &str = "no-leader";
+
+/// An election is recent for this many of the longest election timeouts. That is less than the shortest
+/// recovery phase that the shrinker uses, so the elections of the fault phase do not count.
+const RECENT_TIMEOUTS: u64 = 3;
 
 impl Cluster {
     /// Returns the reason why the cluster does not meet `demand`.
@@ -28,11 +37,22 @@ impl Cluster {
         self.broken_link().unwrap_or(otherwise)
     }
 
+    /// Returns the [`detail`](crate::checks::About::detail) for a cluster that is stuck in this way.
+    pub(super) fn stuck_detail(&self, kind: &str) -> Option<&'static str> {
+        // A lone voter needs no message to be elected or to commit, so it runs different code.
+        if self.ids().any(|id| self.latest_members().is_only_voter(id)) {
+            return Some("lone-voter");
+        }
+        let recent = self.options().longest_election_timeout() * RECENT_TIMEOUTS;
+        let since = Time(self.now().0.saturating_sub(recent.as_nanos()));
+        (kind == NO_LEADER).then(|| self.world.campaigns.furthest_stage(since, self.servers()))
+    }
+
     /// Returns the first thing that keeps the members from applying the leader's whole log.
     fn broken_link(&self) -> Option<&'static str> {
         let Some((leader, led)) = checks::leader(self.servers()).and_then(|it| Some((it, it.observation?)))
         else {
-            return Some("no-leader");
+            return Some(NO_LEADER);
         };
         let lagging = self.lagging(true).map(|member| lag(leader, &led, member));
         let members = leader.members();

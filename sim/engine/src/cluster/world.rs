@@ -19,6 +19,7 @@ use wavetank_process::{
 use super::{
     ClusterOptions, Keep, Packet, Parcel, Tally,
     answers::Answers,
+    campaigns::Campaigns,
     contents::Contents,
     entry::{Entry, FIRST_ADDED},
     exchange::Arrivals,
@@ -74,6 +75,7 @@ pub(super) struct World {
     /// Earlier states of the state machines, so that the trace can say how two servers differ.
     pub(super) contents: Contents,
     pub(super) arrivals: Arrivals,
+    pub(super) campaigns: Campaigns,
     pub(super) violation: Option<Violation>,
     pub(super) events: u64,
     /// The number of the last event, as traces show it. Events that shrinking has
@@ -145,6 +147,7 @@ impl World {
             mistakes: LiteMap::new(),
             contents: Contents::default(),
             arrivals: Arrivals::default(),
+            campaigns: Campaigns::default(),
             violation: None,
             events: 0,
             shown_events: 0,

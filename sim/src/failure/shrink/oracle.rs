@@ -136,7 +136,7 @@ impl<'s, 'a> Oracle<'s, 'a> {
     }
 
     fn is_wanted(&self, violation: &Violation) -> bool {
-        let is_same = |wanted: &Signature| *wanted == Signature::of(violation);
+        let is_same = |wanted: &Signature| *wanted == Signature::detailed(violation);
         violation.check == self.check && self.signature.is_none_or(is_same)
     }
 
@@ -258,7 +258,7 @@ impl Oracle<'_, '_> {
             let again = self.attempt(&taken);
             return Attempt { events: events + again.events, ..again };
         }
-        let signature = Signature::of(&violation);
+        let signature = Signature::detailed(&violation);
         let is_certain = !depends_on_time(&violation.check) && violation.check != names::UNSUPPORTED;
         let failing =
             Some(Failing { script: taken, violation, signature, recovery_steps: steps, is_rebuilt: false });

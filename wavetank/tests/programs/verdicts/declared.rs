@@ -203,3 +203,18 @@ fn a_stuck_cluster_says_how_it_is_stuck() {
     let keeps_commit = ("entries, commit: this.commit }", "entries, commit: 0 }");
     assert_eq!(kind("keeps-commit", keeps_commit, "recover"), "member-lacks-commit");
 }
+
+#[test]
+#[ignore = "needs node"]
+fn a_cluster_without_a_leader_says_how_far_its_elections_get() {
+    let detail = |name, edit, cluster| {
+        let violation = violation(&raft(name, &[edit], ""), cluster, "recover").expect("it is stuck");
+        violation.about.detail.expect("there is no leader").into_string()
+    };
+    let never_wins = ("if (!this.majority((id) => this.votes.has(id))) return;", "return;");
+    assert_eq!(detail("ignores-majority", never_wins, ""), "majority-voted");
+    assert_eq!(detail("ignores-own-vote", never_wins, "voters: 1"), "lone-voter");
+    let never_asks =
+        ("const request = { type: 'RequestVote',", "return; const request = { type: 'RequestVote',");
+    assert_eq!(detail("never-asks", never_asks, ""), "votes-requested");
+}

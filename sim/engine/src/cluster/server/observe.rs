@@ -95,6 +95,11 @@ impl SimulatedServer {
             let [a, b] = halves(now.machine_digest);
             world.fingerprint.absorb([self.id.number() - 1, a, b, now.commit.0, now.applied.0]);
         }
+        if before.is_some_and(|before| (before.term, before.vote) != (now.term, now.vote)) {
+            let mut campaigns = world.campaigns;
+            campaigns.note(&now, &world.observed, world.latest_members(), world.now);
+            world.campaigns = campaigns;
+        }
         let led = before.is_some_and(|before| before.role == Role::Leader && before.term == now.term);
         if now.role == Role::Leader && !led {
             world.tally.elections += 1;
