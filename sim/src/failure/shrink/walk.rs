@@ -15,7 +15,8 @@
 //!
 //! The search descends from the whole run. Until it has a *readable* script, of at most 15 steps,
 //! it spends at least half of its events on new scripts, and descends from each one that fails.
-//! If the first descent ends without a readable script, the remaining budget goes to new scripts.
+//! A descent that ends without a readable script is continued, and then also accepts edits that keep
+//! the length of the script.
 //!
 //! Methods return [`ControlFlow::Break`] when the budget is exhausted, so `?` can end the search
 //! from anywhere. `benches/README.md` shows what each way contributes.
@@ -33,7 +34,7 @@ use super::{
     part::Part,
     rng::Rng,
     settings::Means,
-    simplicity::{READABLE_STEPS, is_simpler},
+    simplicity::{READABLE_STEPS, is_simpler, length},
     sketch::Model,
 };
 
@@ -79,6 +80,7 @@ pub(super) fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Bu
         means: oracle.means(&whole.script),
         outline: Outline::of(&whole.script, oracle),
         sketches: Sketches::default(),
+        is_stuck: false,
         budget,
         rng: Rng::new(),
     };
@@ -102,6 +104,8 @@ struct Walk<'w, 'a, 'b> {
     /// What has happened in the whole run.
     outline: Option<Outline>,
     sketches: Sketches,
+    /// Whether the first descent has ended, so that edits have stopped simplifying the script.
+    is_stuck: bool,
     budget: &'w mut Budget<'b>,
     rng: Rng,
 }
@@ -113,7 +117,7 @@ struct Sketches {
     /// Their events, with those of the descents from them.
     events: u64,
     /// Whether the search is descending from a sketch. It tries no others meanwhile.
-    are_under_way: bool,
+    is_descending: bool,
 }
 
 /// An edit, and the size of the part that it changes.
@@ -138,8 +142,9 @@ struct Descent {
 impl Walk<'_, '_, '_> {
     fn search(&mut self) -> ControlFlow<()> {
         self.descend()?;
+        self.is_stuck = true;
         while !self.best.is_readable() {
-            self.try_batch_of_sketches()?;
+            self.descend()?;
         }
         ControlFlow::Continue(())
     }
@@ -160,7 +165,8 @@ impl Walk<'_, '_, '_> {
                 if steps_before / 100 < removed_steps {
                     descent.helpful.push(moves[position]);
                 }
-                if 0 < removed_steps || !is_long {
+                let is_progress = 0 < removed_steps || !(is_long || self.accepts_equal_length());
+                if is_progress {
                     descent.edits_in_vain = 0;
                 }
                 descent.tried.clear();
@@ -217,7 +223,7 @@ impl Walk<'_, '_, '_> {
             let mut part = Part::random(&self.here.script, most_steps, self.means, &mut self.rng);
             if let Some(edited) = (drawn.edit)(&mut part).map(|edited| self.playable(edited))
                 && !descent.tried.contains(&edited)
-                && is_simpler(&edited, &self.here.script)
+                && self.is_worth_trying(&edited)
             {
                 descent.tried.push(edited);
                 moves.push(drawn);
@@ -227,6 +233,18 @@ impl Walk<'_, '_, '_> {
             }
         }
         moves
+    }
+
+    fn is_worth_trying(&self, edited: &Script) -> bool {
+        let here = &self.here.script;
+        let is_detour = self.accepts_equal_length() && length(edited) == length(here) && edited != here;
+        is_detour || is_simpler(edited, here)
+    }
+
+    /// Whether an edit need not simplify the script. A different script of the same length may have a
+    /// step that can be removed.
+    fn accepts_equal_length(&self) -> bool {
+        self.is_stuck && !self.best.is_readable()
     }
 
     /// A random move. A long script repeats itself, so half of its moves are ones that have helped lately.
@@ -249,23 +267,17 @@ impl Walk<'_, '_, '_> {
         if self.means.takes_campaign { edited } else { edits::without_campaigns(edited) }
     }
 
-    /// Tries sketches until they have had their share of the events.
+    /// Tries sketches until they have had their share of the events, and descends from each one that fails.
     fn try_sketches(&mut self) -> ControlFlow<()> {
-        while !self.sketches.are_under_way && !self.best.is_readable() && self.is_turn_of_sketches() {
-            self.try_batch_of_sketches()?;
+        while !self.sketches.is_descending && !self.best.is_readable() && self.is_turn_of_sketches() {
+            let events_before = self.budget.events();
+            if let Some(sketch) = self.failing_sketch()? {
+                self.sketches.is_descending = true;
+                self.descend_from(sketch)?;
+                self.sketches.is_descending = false;
+            }
+            self.sketches.events += self.budget.events() - events_before;
         }
-        ControlFlow::Continue(())
-    }
-
-    /// Tries a batch of sketches, and descends from the first one that fails.
-    fn try_batch_of_sketches(&mut self) -> ControlFlow<()> {
-        let events_before = self.budget.events();
-        if let Some(sketch) = self.failing_sketch()? {
-            self.sketches.are_under_way = true;
-            self.descend_from(sketch)?;
-            self.sketches.are_under_way = false;
-        }
-        self.sketches.events += self.budget.events() - events_before;
         ControlFlow::Continue(())
     }
 
