@@ -353,6 +353,11 @@ part_shrink() {
     step "failures get short" mutants "$quick_bugs" --shrink --quick
 }
 
+part_shrink_pairs() {
+    need nodejs:node
+    shard=$(amount 1/1 1/21) step "failures keep their bug" mutants "" --pairs --seeds 30
+}
+
 part_shrink_tokio() {
     step "failures get short" mutants "$quick_bugs" --shrink --quick --tokio --seeds 16
 }

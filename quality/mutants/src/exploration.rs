@@ -68,6 +68,21 @@ pub(crate) struct Shrunk {
     pub(crate) accusation: Option<String>,
 }
 
+/// The result of shrinking a run of a program with two bugs.
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct ShrunkPair {
+    /// The seed of the run.
+    pub(crate) seed: u64,
+    /// The check that it violates.
+    pub(crate) check: String,
+    /// Which of the two bugs makes it fail: 0 or 1.
+    pub(crate) cause: usize,
+    /// The number of steps that are left.
+    pub(crate) steps: Option<u64>,
+    /// Whether the result fails with that bug alone.
+    pub(crate) is_kept: bool,
+}
+
 /// Builds the explorer and the commands from the copy.
 ///
 /// # Errors
@@ -121,6 +136,20 @@ pub(crate) fn shrink(
         Broken::Program { mutant, correct } => explorer.args(["shrink-program", mutant, correct]),
     };
     read(explorer.current_dir(&scratch.programs).args([seeds.to_string(), enough.to_string()]))
+}
+
+/// Shrinks the first run that fails because of only one of two bugs. `programs` are the command lines
+/// with both bugs, with the first and with the second. `None` if there is no such run among these seeds.
+///
+/// # Errors
+/// When the explorer ends without a result.
+pub(crate) fn shrink_pair(
+    scratch: &Scratch,
+    programs: &[String; 3],
+    seeds: u64,
+) -> Result<Option<ShrunkPair>, String> {
+    let mut explorer = scratch.program("explorer");
+    read(explorer.current_dir(&scratch.programs).arg("shrink-pair").args(programs).arg(seeds.to_string()))
 }
 
 fn does_not_run(reason: impl Display) -> String {

@@ -22,6 +22,7 @@ mod others;
 mod measure;
 mod report;
 mod shrinking;
+mod pairs;
 mod exam;
 
 use std::{fs, process::ExitCode, time::Instant};
@@ -54,6 +55,7 @@ Examples:
   cargo run --release -p mutants -- --shrink                       measure shrunk size and shrinking time
   cargo run --release -p mutants -- --shrink --tokio --seeds 40    shrink with the core on tokio
   cargo run --release -p mutants -- --shrink --others --seeds 40   shrink the JavaScript and Python mutants
+  cargo run --release -p mutants -- --pairs --seeds 30             check that shrinking keeps one of two bugs
   cargo run --release -p mutants -- --exam                         check that each question detects its bug
   cargo run --release -p mutants -- --others                       run the exam on mutants of other Rafts
   cargo run --release -p mutants -- --automatic                    run the exam on generated Python mutants
@@ -123,6 +125,10 @@ struct Arguments {
     /// statement in the Python Raft
     #[arg(long, conflicts_with_all = ["lay_out", "scopes", "shrink", "exam", "others"])]
     automatic: bool,
+    /// Give a JavaScript Raft each pair of bugs in quality/mutants/pairs.txt, and check that a shrunk
+    /// scenario fails because of the same bug as its seed
+    #[arg(long, conflicts_with_all = ["lay_out", "scopes", "shrink", "exam", "others", "automatic", "only", "write"])]
+    pairs: bool,
     /// Write the table to the corresponding Markdown file in quality/mutants
     #[arg(long, conflicts_with_all = ["lay_out", "only"])]
     write: bool,
@@ -171,7 +177,7 @@ fn examine(arguments: &Arguments) -> Result<bool, String> {
     let sources = sources(&workspace())?;
     let chosen = others::chosen(&sources)?;
     let switched = bugs.iter().chain(chosen.iter().filter_map(Mutant::switched)).cloned().collect::<Vec<_>>();
-    let mutants = if arguments.automatic { others::automatic()? } else { chosen };
+    let mutants = if arguments.automatic { others::automatic()? } else { chosen.clone() };
     let measures = arguments.others || arguments.automatic;
     let is_selected = |name: &String| arguments.only.is_empty() || arguments.only.contains(name);
     let mutants = mutants.iter().filter(|mutant| is_selected(&mutant.name)).collect::<Vec<_>>();
@@ -186,6 +192,9 @@ fn examine(arguments: &Arguments) -> Result<bool, String> {
         return Ok(true);
     }
     exploration::build(&scratch)?;
+    if arguments.pairs {
+        return pairs::shrink(&arguments.shard.of(pairs::listed(&chosen)?), &scratch, arguments.seeds);
+    }
     if arguments.shrink {
         let broken =
             if arguments.others { programs(&mutants, &scratch)? } else { cores(&selected, arguments) };

@@ -42,6 +42,8 @@ pub(crate) struct Mutant {
     /// The question that states the rule which it breaks, if there is one that finds it.
     pub(crate) question: Option<String>,
     change: Change,
+    /// The change as a unified diff. It is empty for an automatic mutant.
+    diff: String,
 }
 
 #[derive(Clone, Debug)]
@@ -67,7 +69,23 @@ impl Mutant {
             TINY => Change::Switched(Bug::of_other_raft(&name, &patch)),
             _ => Change::Program(patch::edited(&String::from_utf8_lossy(&sources[file]), &edits)?),
         };
-        Ok(Self { name, file, origin, question: patch.field("Question:").map(str::to_owned), change })
+        let question = patch.field("Question:").map(str::to_owned);
+        Ok(Self { name, file, origin, question, change, diff: patch.diff.clone() })
+    }
+
+    /// The program with this bug and another one.
+    ///
+    /// # Errors
+    /// When the two are not bugs of the same program, or change the same lines.
+    pub(crate) fn and(&self, other: &Self) -> Result<Self, String> {
+        let Change::Program(source) = &self.change else {
+            return Err(format!("{} is no program", self.name));
+        };
+        let sources = Sources::from([(self.file.to_owned(), source.clone().into_bytes())]);
+        let edits = patch::edits(&other.diff, &sources)
+            .map_err(|error| format!("with {}, {} {error}", self.name, other.name))?;
+        let change = Change::Program(patch::edited(source, &edits)?);
+        Ok(Self { name: format!("{}+{}", self.name, other.name), change, ..self.clone() })
     }
 
     /// What has to be compiled for it, if anything.
@@ -92,16 +110,26 @@ impl Mutant {
     /// # Errors
     /// When they cannot be written.
     pub(crate) fn with_correct(&self, scratch: &Scratch) -> Result<Option<Broken>, String> {
+        let Some(mutant) = self.command(scratch)? else { return Ok(None) };
+        let correct = fs::read_to_string(scratch.copy.join(self.file)).map_err(at(Path::new(self.file)))?;
+        Ok(Some(Broken::Program { mutant, correct: self.write_program("correct", &correct, scratch)? }))
+    }
+
+    /// Writes its program to a file of its own, and returns the command line. `None` if it is no program.
+    ///
+    /// # Errors
+    /// When the file cannot be written.
+    pub(crate) fn command(&self, scratch: &Scratch) -> Result<Option<String>, String> {
         let Change::Program(source) = &self.change else { return Ok(None) };
-        let ending = Path::new(self.file).extension().unwrap_or_default().display();
-        let mutant = format!("./{}.{ending}", self.name);
-        let path = scratch.programs.join(&mutant);
+        self.write_program(&self.name, source, scratch).map(Some)
+    }
+
+    fn write_program(&self, name: &str, source: &str, scratch: &Scratch) -> Result<String, String> {
+        let extension = Path::new(self.file).extension().unwrap_or_default().display();
+        let file = format!("./{name}.{extension}");
+        let path = scratch.programs.join(&file);
         fs::write(&path, source).map_err(at(&path))?;
-        let correct = format!("./correct.{ending}");
-        let path = scratch.programs.join(&correct);
-        fs::copy(scratch.copy.join(self.file), &path).map_err(at(&path))?;
-        let command = |file: &str| format!("{} {file}", self.interpreter());
-        Ok(Some(Broken::Program { mutant: command(&mutant), correct: command(&correct) }))
+        Ok(format!("{} {file}", self.interpreter()))
     }
 
     fn interpreter(&self) -> &'static str {
@@ -148,7 +176,8 @@ pub(crate) fn automatic() -> Result<Vec<Mutant>, String> {
         let Automatic { name, source } =
             line.map_err(|error| format!("automatic.py printed invalid JSON: {error}"))?;
         let origin = Origin::Automatic { harmless: reasons.remove(&name) };
-        mutants.push(Mutant { name, file: PYTHON, origin, question: None, change: Change::Program(source) });
+        let change = Change::Program(source);
+        mutants.push(Mutant { name, file: PYTHON, origin, question: None, change, diff: String::new() });
     }
     match reasons.into_keys().next() {
         Some(name) => Err(format!("{} lists an unknown mutation: {name}", path.display())),

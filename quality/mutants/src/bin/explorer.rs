@@ -11,6 +11,8 @@
 //!   task.
 //! - `explorer shrink-program MUTANT CORRECT SEEDS ENOUGH` does the same for an external
 //!   implementation, given the command lines of the mutant and the correct version.
+//! - `explorer shrink-pair BOTH FIRST SECOND SEEDS` shrinks a run of an external implementation with
+//!   two bugs, and replays the result with only the bug that caused the run to fail.
 
 #[path = "../database.rs"]
 mod database;
@@ -23,12 +25,14 @@ use std::{env, ops::ControlFlow, process::ExitCode, slice, sync::Arc};
 use database::SavedKv;
 use serde_json::{Value, json};
 use wavetank::{
+    checks::Violation,
     choices::{Choices, Random},
     explore::{Outcome, Summary, explore_implementation},
     implementation::{self, Implementation},
     run::{Keep, Subject, Verdict, run_seed_of},
     scenario::{Found, minimize_as_usual},
     shrink::{self, FailingRun},
+    sim::{cluster::Entry, signature::Signature},
     stopwatch::Stopwatch,
     swarm::RunOptions,
 };
@@ -63,6 +67,9 @@ fn main() -> ExitCode {
         }
         ["shrink-program", mutant, correct, seeds, enough] => {
             shrink(&implementation::piped(mutant), &implementation::piped(correct), seeds, enough)
+        }
+        ["shrink-pair", both, first, second, seeds] => {
+            shrink_pair(&implementation::piped(both), &[first, second].map(implementation::piped), seeds)
         }
         [bug, seeds, first, finds] => explore(bug, seeds, first, finds),
         _ => Err("usage: see the header of quality/mutants/src/bin/explorer.rs".to_owned()),
@@ -123,6 +130,33 @@ fn found(first: &Outcome) -> Option<Value> {
     }))
 }
 
+/// A random run that fails.
+struct Failure {
+    seed: u64,
+    violation: Violation,
+    recording: Vec<Entry>,
+}
+
+impl Failure {
+    fn of(mutant: &Arc<dyn Implementation>, seed: u64) -> Option<Self> {
+        let report = run_seed_of(mutant, seed, Keep { recording: true, ..Keep::default() });
+        let Verdict::Fail(violation) = report.verdict else { return None };
+        Some(Self { seed, violation, recording: report.recording })
+    }
+
+    /// Shrinks the run with the default budget, or until `enough` steps are left.
+    fn shrunk(&self, mutant: &Arc<dyn Implementation>, enough: usize) -> Option<Found> {
+        let run = FailingRun {
+            options: &RunOptions::choose(&**mutant, &mut Choices::new(Random::new(self.seed))),
+            subject: &|| Subject::new(slice::from_ref(mutant)),
+            violation: &self.violation,
+            recording: &self.recording,
+            script: None,
+        };
+        minimize_as_usual(&run, enough)
+    }
+}
+
 /// Shrinks the first run that fails; `null` if none does. A run without a scenario counts its actions as
 /// steps. `correct` is the same implementation without the bug, once the switches are off.
 fn shrink(
@@ -133,45 +167,54 @@ fn shrink(
 ) -> Result<Value, String> {
     let seeds = (0..number(seeds)?).collect::<Vec<_>>();
     let enough = number(enough)? as usize;
-    let failure = |seed: &u64| {
-        let report = run_seed_of(mutant, *seed, Keep { recording: true, ..Keep::default() });
-        let Verdict::Fail(violation) = report.verdict else { return None };
-        Some((violation, report.recording))
-    };
-    let Some((place, (violation, recording))) = shrink::first(&seeds, failure) else {
+    let Some((_, failure)) = shrink::first(&seeds, |seed| Failure::of(mutant, *seed)) else {
         return Ok(Value::Null);
     };
-    let seed = seeds[place];
-    let options = RunOptions::choose(&**mutant, &mut Choices::new(Random::new(seed)));
-
     let stopwatch = Stopwatch::start();
-    let subject = || Subject::new(slice::from_ref(mutant));
-    let run = FailingRun {
-        options: &options,
-        subject: &subject,
-        violation: &violation,
-        recording: &recording,
-        script: None,
-    };
-    let mut found = minimize_as_usual(&run, enough);
-    // A search that is stopped at its first short script may leave no scenario. A user's search continues.
-    if 0 < enough && found.as_ref().is_none_or(|found| found.scenario.is_none()) {
-        found = minimize_as_usual(&run, 0);
-    }
+    let found = failure.shrunk(mutant, enough);
     let seconds = stopwatch.elapsed().as_secs_f64();
 
     mistakes::mend();
     let without_bug = || Subject::new(slice::from_ref(correct));
     let accusation = found.as_ref().and_then(|found| violation_of(found, without_bug));
     Ok(json!({
-        "seed": seed,
-        "check": violation.check,
+        "seed": failure.seed,
+        "check": failure.violation.check,
         "accusation": accusation,
-        "actions": recording.len(),
+        "actions": failure.recording.len(),
         "steps": found.as_ref().map(Found::steps),
         "runs": found.as_ref().map_or(1, |found| found.runs),
         "seconds": seconds,
         "scenario": found.as_ref().and_then(|found| found.scenario.as_ref()).map(|scenario| scenario.source()),
+    }))
+}
+
+/// Shrinks the first run of `both` that fails because of only one of its two bugs; `null` if none does.
+/// Such a seed fails in the same way with that bug `alone`, and passes with the other.
+fn shrink_pair(
+    both: &Arc<dyn Implementation>,
+    alone: &[Arc<dyn Implementation>; 2],
+    seeds: &str,
+) -> Result<Value, String> {
+    let seeds = (0..number(seeds)?).collect::<Vec<_>>();
+    let with_one_cause = |seed: &u64| {
+        let failure = Failure::of(both, *seed)?;
+        let (cause, same) = match alone.each_ref().map(|mutant| Failure::of(mutant, *seed)) {
+            [Some(same), None] => (0, same),
+            [None, Some(same)] => (1, same),
+            _ => return None,
+        };
+        (Signature::of(&same.violation) == Signature::of(&failure.violation)).then_some((cause, failure))
+    };
+    let Some((_, (cause, failure))) = shrink::first(&seeds, with_one_cause) else { return Ok(Value::Null) };
+    let found = failure.shrunk(both, 0);
+    let with_cause = || Subject::new(slice::from_ref(&alone[cause]));
+    Ok(json!({
+        "seed": failure.seed,
+        "check": failure.violation.check,
+        "cause": cause,
+        "steps": found.as_ref().map(Found::steps),
+        "is_kept": found.is_some_and(|found| violation_of(&found, with_cause).is_some()),
     }))
 }
 
