@@ -300,7 +300,9 @@ fn with_update(change: &ConfChange, members: &Members, choices: &mut Choices) ->
         }
         MemberChange::Update(_) => false,
     });
-    if !is_named && choices.chance(site, 1, 2) {
+    // The step `update` has no transition, so a run that failed after such a change would have no scenario.
+    let is_explicit = change.transition == Transition::JointExplicit;
+    if !is_named && choices.chance(site, 1, 2) && !is_explicit {
         let changes = change.changes.iter().copied().chain([update]).collect();
         return Some(ConfChange { changes, ..change.clone() });
     }
