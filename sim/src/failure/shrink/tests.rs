@@ -161,6 +161,17 @@ fn an_election_that_is_lost_stays_in_a_script() {
 }
 
 #[test]
+fn the_result_of_an_interrupted_search_is_still_renumbered() {
+    let programs = [core()];
+    let subject = || Subject { checks: vec![Box::new(NoCrash)], ..Subject::new(&programs) };
+    let result = script(&["crash(n3)"]);
+    let options = options_of(&result);
+    let oracle = Oracle::new(&options, &subject, "NoCrash", run::RECOVERY_LIMIT);
+    let renumbered = Cutoff::when(|| true).enter(|| with_low_numbers(result.clone(), &oracle));
+    assert_eq!(renumbered.steps, script(&["crash(n1)"]).steps);
+}
+
+#[test]
 fn a_setting_or_a_message_shows_that_a_raft_takes_snapshots() {
     let mut told = script(&["deliver(kind: AppendEntries)"]);
     assert!(!settings::has_snapshots(&told));

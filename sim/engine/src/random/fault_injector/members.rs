@@ -325,3 +325,24 @@ fn choose_step(candidates: &Candidates, choices: &mut Choices) -> Option<MemberC
     };
     if ids.is_empty() { None } else { Some(step(*choices.pick(site, ids))) }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::environment::choices::Random;
+
+    #[test]
+    fn an_update_is_never_part_of_an_explicit_change() {
+        let [member, stranger] = [1, 2].map(|number| NodeId::new(number).unwrap());
+        let members = Members::founding([member], []);
+        let is_ever_combined = |transition| {
+            let changes = vec![MemberChange::AddVoter(stranger)];
+            let change = ConfChange { changes, transition, ..ConfChange::default() };
+            let mut choices = Choices::new(Random::new(0));
+            let mut updates = (0..200).filter_map(|_| with_update(&change, &members, &mut choices));
+            updates.any(|update| 1 < update.changes.len())
+        };
+        assert!(is_ever_combined(Transition::JointImplicit));
+        assert!(!is_ever_combined(Transition::JointExplicit), "no step could express it");
+    }
+}
