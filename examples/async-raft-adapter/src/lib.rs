@@ -28,6 +28,9 @@ use wavetank_tokio::{
     },
 };
 
+/// About the size of a command. The run limits the bytes in a message, and async-raft its entries.
+const ENTRY_BYTES: u64 = 32;
+
 /// An RPC sent from one server to another.
 #[derive(Serialize, Deserialize)]
 pub enum Call {
@@ -102,10 +105,13 @@ impl Application for AsyncRaft {
     async fn start(settings: Settings, storage: Storage, network: Network<Call>) -> Result<Self, String> {
         let snapshots = &settings.boot.options.snapshots;
         let shortest = settings.election_timeout.as_millis() as u64;
+        let entries = (settings.boot.options.max_message_bytes / ENTRY_BYTES).max(1);
         let config = Config::build("simulated".to_owned())
             .heartbeat_interval(settings.heartbeat.as_millis() as u64)
             .election_timeout_min(shortest)
             .election_timeout_max(2 * shortest)
+            .max_payload_entries(entries)
+            .replication_lag_threshold(entries * settings.boot.options.max_inflight_messages as u64)
             .snapshot_policy(SnapshotPolicy::LogsSinceLast(
                 snapshots.snapshot_every_entries.unwrap_or(u64::MAX),
             ))

@@ -139,8 +139,8 @@ impl RaftStorage<Command, Reply> for Storage {
         Ok(pointer.into_iter().chain(self.store.entries(start..stop)).collect())
     }
 
-    /// async-raft always deletes through to the end of the log.
-    async fn delete_logs_from(&self, start: u64, _stop: Option<u64>) -> Result<()> {
+    async fn delete_logs_from(&self, start: u64, stop: Option<u64>) -> Result<()> {
+        assert_eq!(stop, None, "async-raft always deletes through to the end of the log");
         self.store.append(start, Vec::new());
         Ok(())
     }
@@ -151,6 +151,7 @@ impl RaftStorage<Command, Reply> for Storage {
 
     /// Each entry replaces the existing entry at the same index. Later entries are kept.
     async fn replicate_to_log(&self, entries: &[Entry<Command>]) -> Result<()> {
+        assert!(entries.is_sorted_by(|a, b| a.index + 1 == b.index), "the entries are not in order");
         let covered = self.store.base().index.0;
         let mut new = entries.iter().filter(|entry| covered < entry.index).cloned().collect::<Vec<_>>();
         if let Some(first) = new.first().map(|entry| entry.index) {

@@ -18,6 +18,9 @@ use crate::{
     words::{change_to, changed_to, config, id, members, node, position, server},
 };
 
+/// About the size of a command.
+const ENTRY_BYTES: u64 = 32;
+
 /// A `noraft` server. See the [crate documentation](crate) for details.
 #[derive(Clone, Debug)]
 pub struct Noraft {
@@ -35,6 +38,8 @@ pub struct Noraft {
     /// The last leader that this server has heard from, with its term.
     leader: Option<(u64, NodeId)>,
     heartbeat_ticks: u64,
+    /// The maximum number of entries in a message.
+    message_entries: usize,
     /// Ticks since the timer was reset.
     elapsed: u64,
     /// After how many ticks a server campaigns that does not lead. `None` after a reset.
@@ -81,7 +86,10 @@ impl Noraft {
             Call::RequestVoteCall { last_position, .. } => Body::RequestVote { last: id(*last_position) },
             Call::RequestVoteReply { vote_granted, .. } => Body::RequestVoteReply { granted: *vote_granted },
             Call::AppendEntriesCall { commit_index, entries, .. } => {
-                Body::AppendEntries { entries: self.with_payloads(entries), commit: commit_index.get() }
+                // `noraft` leaves the size of a message to its caller.
+                let mut entries = entries.clone();
+                entries.truncate(self.message_entries);
+                Body::AppendEntries { entries: self.with_payloads(&entries), commit: commit_index.get() }
             }
             Call::AppendEntriesReply { last_position, .. } => {
                 Body::AppendEntriesReply { last: id(*last_position) }
@@ -194,6 +202,7 @@ impl Adapter for Noraft {
             receivers: BTreeSet::new(),
             leader: None,
             heartbeat_ticks: boot.options.heartbeat_ticks,
+            message_entries: (boot.options.max_message_bytes / ENTRY_BYTES).max(1) as usize,
             elapsed: 0,
             timeout: None,
             handed_out: covered,

@@ -31,11 +31,10 @@ pub enum Action {
 
 impl Server {
     /// Starts a server from the files in `folder`.
-    pub fn open(id: u64, voters: Vec<u64>, folder: &Path) -> io::Result<Self> {
-        let config = Config { id, election_tick: 10, heartbeat_tick: 2, ..Config::default() };
+    pub fn open(config: &Config, voters: Vec<u64>, folder: &Path) -> io::Result<Self> {
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let storage = DiskStorage::open(folder, voters)?;
-        let node = RawNode::new(&config, storage.memory.clone(), &logger).map_err(io::Error::other)?;
+        let node = RawNode::new(config, storage.memory.clone(), &logger).map_err(io::Error::other)?;
         Ok(Self { node, storage })
     }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use bytes::Bytes;
 use protobuf::Message as _;
 use raft::{
-    GetEntriesContext, StateRole, Storage,
+    Config, GetEntriesContext, StateRole, Storage,
     eraftpb::{Entry, Message, MessageType},
 };
 use raft_rs_app::{Action, Server};
@@ -40,8 +40,17 @@ impl Adapter for App {
 
     fn start(boot: &Boot, _: Recovered) -> Result<Self, String> {
         let voters = boot.voters.iter().map(|voter| voter.number()).collect();
-        let server = Server::open(boot.id.number(), voters, Path::new("raft")).map_err(|e| e.to_string())?;
-        Ok(Self { server, timeout: 10, timed: None })
+        let config = Config {
+            id: boot.id.number(),
+            election_tick: boot.options.election_timeout_ticks as usize,
+            heartbeat_tick: boot.options.heartbeat_ticks as usize,
+            check_quorum: boot.options.check_quorum,
+            max_size_per_msg: boot.options.max_message_bytes,
+            max_inflight_msgs: boot.options.max_inflight_messages,
+            ..Config::default()
+        };
+        let server = Server::open(&config, voters, Path::new("raft")).map_err(|e| e.to_string())?;
+        Ok(Self { server, timeout: config.election_tick, timed: None })
     }
 
     fn advance(&mut self, ticks: u64) {
@@ -56,8 +65,7 @@ impl Adapter for App {
     }
 
     fn set_election_timeout(&mut self, ticks: u64) {
-        // From 10 to 19 ticks, as the server is configured.
-        self.timeout = 10 + ticks as usize % 10;
+        self.timeout = ticks as usize;
         self.timed = Some((self.server.node.raft.term, self.server.node.raft.state));
     }
 
