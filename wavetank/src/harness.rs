@@ -28,7 +28,7 @@
 //! | a non-blocking log store | a [`LogStore`](wavetank_process::LogStore) | [`Harness::implementation`] with [`implementation::custom_replica`] |
 //! | a complete server | a [`Process`](wavetank_process::Process) and a [`Server`] | [`Harness::server`] |
 //! | an async Raft on tokio | a `wavetank_tokio::Application` | [`Harness::server`] with `wavetank_tokio::Tokio` |
-//! | an application on openraft | a `wavetank_openraft::Application` | [`Harness::server`] with `wavetank_openraft::Openraft` |
+//! | an application on openraft, or on another Raft on tokio | its [`Commands`](crate::Commands), and a few lines for its state machine | [`Harness::application`] |
 //!
 //! The durability checks need to read the contents of each disk. If the simulator does not support
 //! the on-disk format, it opens a copy of the disk with the log store under test, and `explore`
@@ -178,6 +178,7 @@ mod cluster;
 mod exhaustive;
 mod subcommands;
 mod exam;
+mod application;
 
 use std::{
     collections::BTreeSet,
@@ -595,6 +596,9 @@ impl Harness {
             "{}: {passed} seeds passed, {events} events, {changes} membership changes",
             self.program.name()
         );
+        if let Some(first) = summary.inconclusive.first() {
+            println!("{} more were allowed to end as {}", summary.inconclusive.len(), first.verdict);
+        }
         for (rule, reason) in self.program.declared().semantics.deviations {
             let times = allowed.get(&rule).copied().unwrap_or(0);
             println!("rule {rule} was broken {times} times, which is allowed: {reason}");

@@ -35,6 +35,7 @@
 //! | a Raft library | [`Adapter`] | [`Harness::adapter`], and [`process`] for the types in its methods |
 //! | a log store | [`Storage`] | [`Harness::storage`] |
 //! | a state machine | [`StateMachine`] or [`Database`], and a [`Workload`] | [`Harness::state_machine`], [`client`], [`kv`], [`linearizability`] |
+//! | an application on openraft, or on another Raft on tokio | its [`Commands`] | [`Harness::application`] |
 //! | an invariant of your own | [`Check`] | [`Harness::check`], [`checks`] |
 //! | a whole server, an upgrade, or a Raft in another language | | [`implementation`] |
 //!
@@ -64,11 +65,14 @@ pub mod scenario;
 #[cfg(feature = "cli")]
 #[doc(hidden)] // Released.
 pub mod command;
+pub mod commands;
 pub mod harness;
 #[cfg(feature = "proptest")]
 pub mod strategies;
 mod compat;
 
+#[doc(inline)]
+pub use commands::Commands;
 #[doc(inline)]
 pub use harness::{Failure, Harness, TestCluster};
 pub use wavetank_process::{Adapter, Database, StateMachine, Storage};

@@ -108,6 +108,7 @@ pub(crate) fn minimize(
     let has_hung = hangs_before < wavetank_pipe::hangs();
     let end = if has_hung { end.or(&Cutoff::after(TIME_FOR_HANGS)) } else { end.clone() };
     account.needs = end.enter(|| found.needed_faults(&account, subject, || ControlFlow::Continue(())));
+    account.needs.extend(end.enter(|| found.needed_retry(violation, run.recording, subject())));
 
     if let Some(scenario) = &found.scenario
         && let Some(for_any_raft) =

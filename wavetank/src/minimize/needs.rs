@@ -6,7 +6,9 @@
 use std::ops::ControlFlow;
 
 use wavetank_sim::{
-    cluster::{Subject, action::Action, event::What},
+    checking::{checks::Violation, names},
+    cluster::{Entry, Subject, action::Action, event::What},
+    environment::client::Retries,
     failure::shrink,
     limits::cutoff::Cutoff,
     script::{Messages, Script, Step},
@@ -52,6 +54,39 @@ impl Found {
             Cutoff::current().apply(violates).unwrap_or(true)
         };
         needed(faults.collect(), fails_without, |place| told[place].clone(), go_on)
+    }
+
+    /// Returns a description of the clients' retries, if the application may apply them twice and the
+    /// violation requires one. `recording` is that of the run that was shrunk.
+    pub(super) fn needed_retry(
+        &self,
+        violation: &Violation,
+        recording: &[Entry],
+        subject: Subject<'_>,
+    ) -> Option<String> {
+        // The message of `Linearizability` names the retry itself.
+        if subject.recorder.retries() != Retries::MayApplyTwice || violation.check == names::LINEARIZABILITY {
+            return None;
+        }
+        let Script { cluster, mut steps } = self.scenario.as_ref()?.whole_script();
+        let all = steps.len();
+        let mut asked = Vec::new();
+        steps.retain(|step| {
+            // Shrinking may turn a retry into a second request with the same command.
+            let Step::Ask { command, .. } = step else { return !matches!(step, Step::Retry { .. }) };
+            let Ok(bytes) = subject.recorder.parse(command) else { return true };
+            let is_same =
+                |entry: &&Entry| matches!(&entry.action, Action::Ask { command, .. } if *command == bytes);
+            let is_unique = recording.iter().filter(is_same).count() == 1;
+            let is_repeated = is_unique && asked.contains(&bytes);
+            asked.push(bytes);
+            !is_repeated
+        });
+        let has_retry = steps.len() < all;
+        let is_gone =
+            || shrink::signature_of(&Script { cluster, steps }, subject) != Some(Signature::of(violation));
+        (has_retry && Cutoff::current().apply(is_gone)?)
+            .then(|| "a client retries a request (see `Commands::without_retries`)".to_owned())
     }
 }
 

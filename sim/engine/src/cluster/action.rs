@@ -493,6 +493,8 @@ pub enum Impossible {
     SavesNothing,
     #[error("the server is still starting or, unlike a Raft written in Go, has no preemptible threads")]
     NotPreemptible,
+    #[error("the request was not refused, and the clients of this workload never retry after a timeout")]
+    NoRetries,
 }
 
 /// The result of an action, or the reason why it could not be performed.

@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::{Cluster, Parcel, queue::Scheduled, world::World};
 use crate::{
     cluster::{
-        action::{Action, Applied, Effect, Impossible},
+        action::{Action, Applied, Effect, Impossible, possible},
         event::What,
     },
     environment::{
@@ -76,7 +76,10 @@ impl Cluster {
     /// Makes a client send its open request once more.
     pub(super) fn retry(&mut self, client: ClientId, to: NodeId) -> Applied {
         let (place, _) = (self.find_client(client)?, self.server(to)?);
-        let request = self.clients[place].client.resend(to).ok_or(Impossible::NothingOpen)?;
+        let client = &mut self.clients[place].client;
+        possible(client.may_resend(&*self.world.recorder), Impossible::NoRetries)?;
+        client.note_resending(&mut *self.world.recorder);
+        let request = client.resend(to).ok_or(Impossible::NothingOpen)?;
         self.send_request(false, request);
         self.reschedule_client(place);
         Ok(Effect::Done)

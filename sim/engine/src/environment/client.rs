@@ -31,6 +31,9 @@
 //!
 //! Replies to an abandoned request are ignored, because the history already records its outcome as
 //! unknown.
+//!
+//! If the workload [never retries](Retries::Never), a client abandons an operation instead of sending
+//! an unanswered request again.
 
 mod options;
 mod workload;
@@ -49,7 +52,7 @@ use crate::environment::{
 
 pub use options::ClientOptions;
 pub use recorder::{MakeRecorder, Recorder, recorder};
-pub use workload::{KvWorkload, Turn, Workload};
+pub use workload::{KvWorkload, Retries, Turn, Workload};
 
 /// Returns `true` if the recorder's clients use the key-value workload, and can therefore be
 /// restricted to reads.
@@ -168,6 +171,10 @@ const ELSEWHERE_ODDS: u64 = 4;
 /// already.
 const AGAIN_ODDS: u64 = 4;
 
+/// The least time that a client waits for a response if it cannot retry. With a shorter one, most
+/// outcomes on a slow network would be unknown, and the history would prove little.
+const PATIENCE: Span = Span::from_millis(300);
+
 impl Client {
     /// Creates a client for the given servers.
     ///
@@ -205,6 +212,14 @@ impl Client {
             self.time_out(recorder);
             self.rest(now, choices);
         }
+        let is_due = self.open.as_ref().and_then(|open| open.resend_at).is_some_and(|at| at <= now);
+        if is_due && !self.may_resend(recorder) {
+            self.time_out(recorder);
+            // A new operation takes the place of the retry, so the cluster has not failed this client yet.
+            self.counts.abandoned -= 1;
+            self.begun -= 1;
+            self.rest(now, choices);
+        }
         let request = if let Some(open) = &self.open {
             if open.resend_at.is_none_or(|at| now < at) {
                 return None;
@@ -213,6 +228,7 @@ impl Client {
                 true => self.next_in_round(choices)?,
                 false => self.next_target(open.target, choices),
             };
+            self.note_resending(recorder);
             self.resend(to)
         } else {
             if self.rested_at.is_none() {
@@ -229,7 +245,8 @@ impl Client {
         };
         // Perhaps no answer arrives.
         if let Some(open) = &mut self.open {
-            open.resend_at = open.may_retry().then(|| now + self.options.retry_after);
+            let least = if recorder.retries() == Retries::Never { PATIENCE } else { Span::ZERO };
+            open.resend_at = open.may_retry().then(|| now + self.options.retry_after.max(least));
         }
         request
     }
@@ -350,6 +367,18 @@ impl Client {
         let open = self.open.as_mut()?;
         self.status = Some(Status::Open);
         Some(open.send(to))
+    }
+
+    /// Whether the workload allows sending the outstanding request again.
+    pub(crate) fn may_resend(&self, recorder: &dyn Recorder) -> bool {
+        recorder.retries() != Retries::Never || self.open.as_ref().is_none_or(OpenOperation::is_refused)
+    }
+
+    /// The outstanding request is about to be sent again.
+    pub(crate) fn note_resending(&self, recorder: &mut dyn Recorder) {
+        if let Some(open) = self.open.as_ref().filter(|open| !open.is_refused()) {
+            recorder.resend(open.operation);
+        }
     }
 
     fn wants_more(&self) -> bool {

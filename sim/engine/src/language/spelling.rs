@@ -30,7 +30,10 @@ impl FromStr for Step {
 impl fmt::Display for Step {
     #[inline]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let on_one_line = PrettyConfig::new().compact_structs(true).compact_arrays(true);
+        // A command often has quotes of its own, which a raw string leaves as they are.
+        let is_raw = matches!(self, Self::Ask { command, .. } if !command.contains(char::is_control));
+        let on_one_line =
+            PrettyConfig::new().compact_structs(true).compact_arrays(true).escape_strings(!is_raw);
         f.write_str(&language().to_string_pretty(self, on_one_line).map_err(|_| fmt::Error)?)
     }
 }

@@ -79,13 +79,12 @@ impl SimulatedServer {
     fn note_change(&mut self, world: &mut World, before: Option<Observation>, now: Observation) {
         world.observed[self.id].claimed_in_force = self.shown(|process| process.configuration_in_force());
         let mut new_members = None;
-        let has_applied = |before: Observation| {
-            let is_restored = |shown: Observation| shown.machine_digest != Observation::NOT_RESTORED;
-            before.applied != now.applied || is_restored(before) != is_restored(now)
-        };
+        let is_restored = |shown: Observation| shown.machine_digest != Observation::NOT_RESTORED;
+        let has_applied =
+            |before: Observation| before.applied != now.applied || is_restored(before) != is_restored(now);
         if before.is_none_or(has_applied) {
             new_members = self.look_at_members(world, before.is_none(), now.applied);
-            if world.keeps_trace() && world.contents.has_room() {
+            if world.keeps_trace() && world.contents.has_room() && is_restored(now) {
                 // A process may panic when it shows its state machine.
                 let contents = self.shown(|process| panics::catch(|| process.contents()).ok());
                 world.contents.note(self.id, now.applied, contents.unwrap_or_default());

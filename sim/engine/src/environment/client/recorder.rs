@@ -9,12 +9,11 @@ use litemap::LiteMap;
 
 use bytes::Bytes;
 use linearizability::{
-    Budget, Ending, EventKind, History, Online, OperationId, OutcomeCounts, Progress, RecordError, Verdict,
-    Violation,
+    Ending, EventKind, History, Online, OperationId, OutcomeCounts, Progress, RecordError, Verdict, Violation,
 };
 use wavetank_process::{ClientId, StateHasher};
 
-use super::{Turn, Workload};
+use super::{Retries, Turn, Workload};
 use crate::environment::{kv::Command, shared::Fork, time::Time};
 
 /// Generates client requests, records the responses, and checks the resulting history.
@@ -31,6 +30,14 @@ pub trait Recorder {
     /// Records the response to an operation. A response that cannot be decoded is recorded as
     /// unreadable, which is always a violation.
     fn complete(&mut self, operation: OperationId, answer: &[u8], now: Time);
+
+    /// Returns what clients do when a request times out.
+    fn retries(&self) -> Retries {
+        Retries::Deduplicated
+    }
+
+    /// Records that a request was sent again although an earlier attempt may have taken effect.
+    fn resend(&mut self, _operation: OperationId) {}
 
     /// Records that an operation had no effect, and never will.
     fn fail(&mut self, operation: OperationId);
@@ -127,18 +134,43 @@ pub(super) struct Recorded<W: Workload> {
     online: Online<W::Specification>,
     /// See [`Recorder::be_brief`].
     is_brief: bool,
+    /// The requests that may have been applied twice.
+    resent: Vec<Resent>,
+}
+
+/// A request that was sent again although an earlier attempt may have taken effect.
+#[derive(Clone, Copy)]
+struct Resent {
+    operation: OperationId,
+    /// How many events the history had at that time.
+    after: usize,
+}
+
+/// Something that the history does not show, and that may explain a violation.
+#[derive(Clone, Copy)]
+enum Suspicion {
+    /// This operation was refused, but has taken effect.
+    WronglyRefused(OperationId),
+    AppliedTwice(Resent),
 }
 
 /// How many of the latest refusals are tried as the reason for a violation.
 const TRIED_REFUSALS: usize = 8;
 
+/// The same for retries. Impatient clients retry most of their requests.
+const TRIED_RETRIES: usize = 64;
+
+/// The client to which the second effect of a retried request is attributed. No other has this id.
+const RETRYING_CLIENT: linearizability::ClientId = linearizability::ClientId(u64::MAX);
+
 impl<W: Workload> Recorded<W> {
     pub(super) fn new(workload: W) -> Self {
         Self {
-            online: Online::new(workload.specification(), Budget::default()),
+            online: Online::new(workload.specification(), workload.budget()),
             history: History::default(),
             clients: LiteMap::new(),
             is_brief: false,
+            resent: Vec::new(),
             workload,
         }
     }
@@ -147,33 +179,49 @@ impl<W: Workload> Recorded<W> {
         self.clients.entry(client).or_insert_with(|| self.workload.clone())
     }
 
-    /// The refused operation that explains a violation by having taken effect. No proof names it, since the
-    /// checker takes a refused operation for one that never happened.
-    fn wrongly_refused(&self, violation: &Violation) -> Option<OperationId> {
+    /// What explains a violation. No proof names it, since the checker assumes that a refused operation never
+    /// happened, and that any other happened at most once.
+    fn suspicion(&self, violation: &Violation) -> Option<Suspicion> {
         let events =
             self.history.events().get(..violation.first_bad.0 as usize).filter(|_| !self.is_brief)?;
         let refused = events.iter().rev().filter(|event| event.kind == EventKind::Fail);
-        let explains = |suspect: &OperationId| {
-            let mut history = History::default();
-            for event in events {
-                let id = event.operation;
-                let operation = self.history.operation(id).expect("its event is there");
-                match (event.kind, &operation.ending) {
-                    (EventKind::Invoke, _) => {
-                        _ = recorded(history.invoke(operation.client, operation.input.clone(), 0));
-                    }
-                    (_, Ending::Completed { output, .. }) => {
-                        recorded(history.complete(id, output.clone(), 0));
-                    }
-                    (EventKind::Fail, _) if id != *suspect => recorded(history.fail(id)),
-                    _ => recorded(history.abandon(id)),
-                }
+        let refused = refused.map(|event| Suspicion::WronglyRefused(event.operation)).take(TRIED_REFUSALS);
+        let resent = self.resent.iter().rev().filter(|resent| resent.after < events.len());
+        let resent = resent.copied().map(Suspicion::AppliedTwice).take(TRIED_RETRIES);
+        refused.chain(resent).find(|suspicion| self.explains(*suspicion, events.len()))
+    }
+
+    /// Whether the first events of the history are linearizable if a suspicion is right.
+    fn explains(&self, suspicion: Suspicion, events: usize) -> bool {
+        let operation = |id| self.history.operation(id).expect("its event is there");
+        let mut history = History::default();
+        // An added operation shifts the ids of all later ones.
+        let mut ids = Vec::new();
+        for (place, event) in self.history.events()[..events].iter().enumerate() {
+            if let Suspicion::AppliedTwice(resent) = suspicion
+                && resent.after == place
+            {
+                let input = operation(resent.operation).input.clone();
+                let again = recorded(history.invoke(RETRYING_CLIENT, input, 0));
+                recorded(history.abandon(again));
             }
-            let mut online = Online::new(self.workload.specification(), Budget::default());
-            online.be_brief();
-            matches!(online.advance(&history), Progress::Explained)
-        };
-        refused.map(|event| event.operation).take(TRIED_REFUSALS).find(explains)
+            let linearizability::Operation { client, input, ending, .. } = operation(event.operation);
+            if event.kind == EventKind::Invoke {
+                ids.push(recorded(history.invoke(*client, input.clone(), 0)));
+                continue;
+            }
+            let id = ids[event.operation.0 as usize - 1];
+            let is_suspect =
+                matches!(suspicion, Suspicion::WronglyRefused(other) if other == event.operation);
+            recorded(match ending {
+                Ending::Completed { output, .. } => history.complete(id, output.clone(), 0),
+                Ending::Failed { .. } if !is_suspect => history.fail(id),
+                _ => history.abandon(id),
+            });
+        }
+        let mut online = Online::new(self.workload.specification(), self.workload.budget());
+        online.be_brief();
+        matches!(online.advance(&history), Progress::Explained)
     }
 }
 
@@ -196,6 +244,16 @@ impl<W: Workload> Recorder for Recorded<W> {
             workload.learn(&asked.input, &output);
         }
         recorded(self.history.complete(operation, output, now.0));
+    }
+
+    fn retries(&self) -> Retries {
+        self.workload.retries()
+    }
+
+    fn resend(&mut self, operation: OperationId) {
+        if self.retries() == Retries::MayApplyTwice {
+            self.resent.push(Resent { operation, after: self.history.events().len() });
+        }
     }
 
     fn fail(&mut self, operation: OperationId) {
@@ -242,6 +300,7 @@ impl<W: Workload> Recorder for Recorded<W> {
             history,
             online,
             is_brief: self.is_brief,
+            resent: self.resent.clone(),
         }))
     }
 
@@ -263,7 +322,7 @@ impl<W: Workload> Recorder for Recorded<W> {
     }
 
     fn explain(&self, violation: &Violation) -> String {
-        explain(&self.history, violation, self.wrongly_refused(violation))
+        explain(&self.history, violation, self.suspicion(violation))
     }
 
     fn write(&self) -> Option<String> {
@@ -271,7 +330,8 @@ impl<W: Workload> Recorder for Recorded<W> {
     }
 
     fn request(&self, request: &[u8]) -> Result<String, String> {
-        W::decode_input(request).map(|input| input.to_string())
+        let input = W::decode_input(request)?;
+        self.workload.validate(&input).map(|()| input.to_string())
     }
 
     fn command(&self, request: &[u8]) -> Option<Command> {
@@ -297,7 +357,7 @@ fn recorded<T>(result: Result<T, RecordError>) -> T {
 fn explain<I: fmt::Display, O: fmt::Display>(
     history: &History<I, O>,
     violation: &Violation,
-    wrongly_refused: Option<OperationId>,
+    suspicion: Option<Suspicion>,
 ) -> String {
     let told = |operation: &linearizability::Operation<I, O>| {
         let linearizability::Operation { id, client, input, ending, .. } = operation;
@@ -323,8 +383,18 @@ fn explain<I: fmt::Display, O: fmt::Display>(
         "\nthese operations prove the violation, regardless of what the others did:"
     };
     let keys = violation.keys.join(", ");
-    let refusal = wrongly_refused.and_then(|id| history.operation(id)).map(told);
-    let refusal =
-        refusal.map(|refused| format!("\n{refused}, but it seems to have taken effect")).unwrap_or_default();
-    format!("{last}, which no order of the operations on {keys} can explain{these}{proof}{refusal}")
+    let suspect = |id| history.operation(id).map(told).unwrap_or_default();
+    let cause = match suspicion {
+        None => String::new(),
+        Some(Suspicion::WronglyRefused(id)) => {
+            format!("\n{}, but it seems to have taken effect", suspect(id))
+        }
+        Some(Suspicion::AppliedTwice(Resent { operation, .. })) => format!(
+            "\n{}. It was retried after a timeout, and seems to have taken effect twice\n\
+             hint: deduplicate requests with client sessions. If your clients never resend a request that \
+             has timed out, use `Commands::without_retries`",
+            suspect(operation)
+        ),
+    };
+    format!("{last}, which no order of the operations on {keys} can explain{these}{proof}{cause}")
 }

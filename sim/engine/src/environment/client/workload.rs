@@ -10,7 +10,7 @@ use std::{fmt, hash::Hash};
 use litemap::LiteMap;
 
 use bytes::Bytes;
-use linearizability::{History, Specification, formats::json_lines};
+use linearizability::{Budget, History, Specification, formats::json_lines};
 use wavetank_process::{ClientId, Label};
 
 use super::options::ClientOptions;
@@ -45,6 +45,19 @@ impl Turn<'_> {
     }
 }
 
+/// What a client does when a request times out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Retries {
+    /// The client sends the request again, and the state machine recognizes it by its id (§6.3).
+    Deduplicated,
+    /// The client sends the request again, although the state machine may have no client sessions. If
+    /// that explains a failure, the report says so.
+    MayApplyTwice,
+    /// The client abandons the operation and starts a new one. It only resends refused requests.
+    Never,
+}
+
 /// Defines a state machine's operations and how clients use them. Each client has its own copy of
 /// the workload.
 pub trait Workload: Clone + fmt::Debug + Send + Sync + 'static {
@@ -59,12 +72,31 @@ pub trait Workload: Clone + fmt::Debug + Send + Sync + 'static {
     /// Returns the specification that the combined history of all clients is checked against.
     fn specification(&self) -> Self::Specification;
 
+    /// Returns the limits of the search that checks each response. A run that exceeds them is inconclusive.
+    fn budget(&self) -> Budget {
+        Budget::default()
+    }
+
     /// Generates the client's next request.
     fn next(&mut self, turn: &mut Turn<'_>) -> Self::Input;
 
     /// Observes a response, so that later requests can depend on it.
     fn learn(&mut self, input: &Self::Input, output: &Self::Output) {
         let _ = (input, output);
+    }
+
+    /// Returns what clients do when a request times out.
+    fn retries(&self) -> Retries {
+        Retries::Deduplicated
+    }
+
+    /// Validates a decoded request, for a workload whose `Input` type also has invalid values.
+    ///
+    /// # Errors
+    /// Returns an error if the state machine does not accept this request.
+    fn validate(&self, input: &Self::Input) -> Result<(), String> {
+        let _ = input;
+        Ok(())
     }
 
     /// Encodes a request as the state machine expects it.

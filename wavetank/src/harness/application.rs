@@ -1,0 +1,46 @@
+//! Tests whose clients send the application's own commands.
+
+use std::sync::Arc;
+
+use wavetank_process::Server;
+use wavetank_sim::{
+    checking::names,
+    environment::client::{Workload, recorder},
+};
+
+use super::Harness;
+use crate::commands::Commands;
+
+/// Part of the reason for a run whose history exceeds the checker's budget.
+const SEARCH_TOO_LONG: &str = "states ran out";
+
+impl Harness {
+    /// Creates a test for your own state machine and its commands. `S` is the Raft that replicates it:
+    /// `wavetank_openraft_tokio::Openraft<YourApp>`, or `wavetank_tokio::Tokio<YourRaft>` for any other Raft
+    /// on tokio. See the guide in `docs/application.md`.
+    ///
+    /// Replicas must have equal states at equal indexes. Replies are only checked if the commands have a
+    /// [specification](Commands::specification).
+    pub fn application<S: Server>(commands: Commands) -> Self {
+        Self::server::<S>().commands(commands)
+    }
+
+    /// This is not generic, so the checker is compiled with this crate instead of with each test.
+    #[inline(never)]
+    fn commands(self, commands: Commands) -> Self {
+        let harness = if commands.has_specification() {
+            self.allow_inconclusive(SEARCH_TOO_LONG)
+        } else {
+            self.allow_idle(names::LINEARIZABILITY)
+        };
+        // A Raft that waits for the response to each RPC seldom fills a link, which says nothing about the
+        // application.
+        harness.allow_idle("full_queue").workload(commands)
+    }
+
+    /// Replaces the clients' workload. The implementation must accept its operations.
+    pub fn workload(self, workload: impl Workload) -> Self {
+        // The built-in implementations only accept the operations of the key-value store.
+        Self { others: Vec::new(), recorder: Arc::new(move || recorder(workload.clone())), ..self }
+    }
+}
