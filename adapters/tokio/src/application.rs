@@ -3,7 +3,10 @@
 use std::{collections::BTreeSet, future::Future, io, time::Duration};
 
 use bytes::Bytes;
-use serde::{Serialize, de::DeserializeOwned};
+use serde::{
+    Serialize,
+    de::{DeserializeOwned, IgnoredAny},
+};
 use wavetank_process::{
     Boot, Declaration, LastingFault, Observation, Outcome, Semantics, Setup, StateMachine as _,
     raft_core::ConfChange, unframe_command,
@@ -206,12 +209,22 @@ pub trait Application: Send + Sync + Sized + 'static {
         panic!("{} does not expose its log: implement `Application::view`", Self::NAME)
     }
 
+    /// Renders a call for traces, without its kind and term. By default, all its fields are shown.
+    fn render_call(_call: &Self::Call) -> Option<String> {
+        None
+    }
+
     /// Renders a command from the log as text. For unrecognized bytes, such as a command that the
     /// Raft has wrapped, only the length is shown.
     fn render_command(command: &[u8]) -> String {
         match unframe_command(command) {
             Some((id, command)) if id.client.0.max(id.sequence) < MOST_REQUESTS => {
-                format!("{} #{} {}", id.client, id.sequence, Kv::render(command))
+                // The commands of a `Machine` are JSON, and those of the key-value store never are.
+                let words = match serde_json::from_slice::<IgnoredAny>(command) {
+                    Ok(_) => String::from_utf8_lossy(command).into_owned(),
+                    Err(_) => Kv::render(command),
+                };
+                format!("{} #{} {words}", id.client, id.sequence)
             }
             _ => format!("({} bytes)", command.len()),
         }

@@ -11,6 +11,8 @@
 //!   [disk](DISK) (see `c_library.rs`).
 //! - Tasks that send messages run before tasks that write files (see `order.rs`).
 //! - Calls, one-way messages and streams are sent over the simulated network (see [`Network`]).
+//!
+//! The Raft replicates wavetank's key-value store, or [a state machine of your own](Machine).
 
 #![cfg_attr(
     not(all(target_os = "linux", target_env = "gnu", feature = "tonic")),
@@ -36,6 +38,8 @@ mod network;
 #[cfg(feature = "tonic")]
 pub mod grpc;
 mod saved;
+mod state;
+mod machine;
 mod view;
 mod store;
 mod application;
@@ -45,10 +49,12 @@ mod restoring;
 mod server;
 
 pub use application::{Application, Settings};
+pub use machine::Machine;
 pub use message::Tag;
 pub use network::{Answer, Network, Receiver, Sender};
 pub use saved::Saved;
 pub use server::Tokio;
+pub use state::State;
 pub use store::{Content, Snapshot, Store, apply};
 pub use streams::Broken;
 pub use system::DISK;

@@ -68,6 +68,11 @@ impl Tag {
         if promises { Self { term: self.term.max(call.term), ..self } } else { self }
     }
 
+    /// The kind and the term.
+    pub(crate) fn heading(&self) -> String {
+        format!("{} {}", self.kind, Term(self.term))
+    }
+
     pub(crate) fn describe(&self) -> Description {
         let vote = self.vote.and_then(NodeId::new).map(|candidate| Promise::Vote { candidate });
         let holds = self.holds.map(|index| Promise::Holds { index: LogIndex(index) });
@@ -81,7 +86,7 @@ impl Tag {
 
 impl fmt::Display for Tag {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.kind, Term(self.term))?;
+        f.write_str(&self.heading())?;
         match self.describe().promise {
             Promise::Vote { candidate } => write!(f, " votes {candidate}"),
             Promise::Holds { index } => write!(f, " holds {index}"),
@@ -161,6 +166,16 @@ impl Message {
             | MessageType::GrpcCancel
             | MessageType::GrpcAlive => false,
         }
+    }
+
+    /// The body, if it is one of the application's calls.
+    pub(crate) fn call<C: DeserializeOwned>(&self) -> Option<C> {
+        let is_call = match self.way {
+            MessageType::Call | MessageType::Single => true,
+            MessageType::Stream(protocol, part) => protocol == Protocol::Calls && part.signal == Signal::Item,
+            _ => false,
+        };
+        is_call.then(|| message::decode(&self.body).ok()).flatten()
     }
 
     /// Renders the message as one line. `C` is the type of all calls.

@@ -2,7 +2,7 @@
 
 use std::{
     cell::RefCell,
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     io, mem,
     sync::{Arc, OnceLock},
     time::Duration,
@@ -242,6 +242,10 @@ impl<A: Application> Process for Tokio<A> {
         })
     }
 
+    fn contents(&self) -> BTreeMap<String, String> {
+        self.view(|view| Some(view.contents())).unwrap_or_default()
+    }
+
     fn log(&self) -> Option<LogSlice> {
         if let Some(log) = self.view(|view| Some(view.log())) {
             return Some(log);
@@ -319,7 +323,11 @@ impl<A: Application> Server for Tokio<A> {
         match message::decode::<Message>(bytes) {
             #[cfg(feature = "tonic")]
             Ok(message) if message.is_grpc() => grpc::render(&message, &A::rpcs(), &A::render_command),
-            Ok(message) => message.render::<A::Call>(&A::render_command),
+            Ok(message) => {
+                let rendered = message.call().and_then(|call| A::render_call(&call));
+                let rendered = rendered.map(|call| format!("{} {call}", message.tag.heading()));
+                rendered.unwrap_or_else(|| message.render::<A::Call>(&A::render_command))
+            }
             Err(reason) => reason,
         }
     }

@@ -1,10 +1,11 @@
 //! Ready-made storage for a Raft that accesses its storage through a trait. It keeps the term,
-//! vote, log and snapshot on the simulated disk, and the simulator's key-value store in memory.
+//! vote, log and snapshot on the simulated disk, and a state machine in memory.
 
 mod state;
 mod journal;
 
 use std::{
+    collections::BTreeMap,
     fmt,
     io::{self, ErrorKind, Write},
     ops::{Bound, RangeBounds},
@@ -17,23 +18,25 @@ use serde::{Serialize, de::DeserializeOwned};
 pub use state::{Content, Snapshot};
 use state::{Record, State};
 use wavetank_process::{
-    Boot, Observation, StateMachine as _, fs,
+    Boot, Observation, fs,
     raft_core::{Configuration, EntryId, LogIndex, LogSlice, NodeId, SnapshotHandle, SnapshotMeta, Term},
     unframe_command,
 };
 use wavetank_store::Kv;
 
-use crate::{fatal, saved, system::lock, view::LogView};
+use crate::{
+    fatal,
+    machine::{Absent, Hosted, Machine, Own},
+    saved,
+    system::lock,
+    view::LogView,
+};
 
 /// Applies a [proposed](crate::Application::propose) command to the simulator's key-value store and
 /// returns the reply for the client. A command that is applied twice takes effect only once, and a
 /// [read](crate::Application::read) does not modify the store.
 pub fn apply(store: &mut Kv, command: &[u8]) -> Bytes {
-    match unframe_command(command) {
-        Some((_, query)) if Kv::is_query(query) => store.query(query),
-        Some((id, command)) => store.apply(id, command),
-        None => Bytes::new(),
-    }
+    unframe_command(command).map(|(id, command)| Hosted::apply(store, id, command)).unwrap_or_default()
 }
 
 /// A server's storage, with log entries of your Raft's own type `E`. Clones refer to the same
@@ -49,8 +52,9 @@ pub struct Store<E>(Arc<Mutex<Inner<E>>>);
 
 struct Inner<E> {
     state: Arc<State<E>>,
-    path: PathBuf,
-    machine: Kv,
+    /// `None` if the store is only in memory.
+    path: Option<PathBuf>,
+    machine: Box<dyn Hosted>,
     applied: u64,
 }
 
@@ -71,8 +75,9 @@ impl<E: Clone + Serialize> Inner<E> {
     fn append(&mut self, record: Record<E>) {
         let bytes = journal::encode(&record);
         Arc::make_mut(&mut self.state).change(record);
+        let Some(path) = &self.path else { return };
         let append = || {
-            let mut file = fs::File::options().append(true).open(&self.path)?;
+            let mut file = fs::File::options().append(true).open(path)?;
             file.write_all(&bytes)?;
             file.sync_data()
         };
@@ -86,18 +91,21 @@ impl<E: Clone + Serialize> Inner<E> {
     }
 
     fn rewrite(&self) -> io::Result<()> {
+        let Some(path) = &self.path else { return Ok(()) };
         let bytes = self.state.records().flat_map(|record| journal::encode(&record)).collect::<Vec<u8>>();
-        saved::replace(&self.path, &bytes)
+        saved::replace(path, &bytes)
     }
 
     fn expect(&self, written: io::Result<()>) {
-        written.unwrap_or_else(|error| panic!("{} cannot be written: {error}", self.path.display()));
+        if let (Err(error), Some(path)) = (written, &self.path) {
+            panic!("{} cannot be written: {error}", path.display());
+        }
     }
 
     /// Gives the state machine the state of the snapshot, if there is one.
     fn restore(&mut self) -> Result<(), String> {
         let Some(snapshot) = &self.state.snapshot else { return Ok(()) };
-        self.machine.restore(&snapshot.machine).map_err(|error| error.to_string())?;
+        self.machine.restore(&snapshot.machine)?;
         self.applied = snapshot.last.index.0;
         Ok(())
     }
@@ -111,6 +119,46 @@ impl<E: Clone + Serialize + DeserializeOwned + Send + Sync + 'static> Store<E> {
     /// # Errors
     /// Returns an error if the file cannot be read or written.
     pub fn open(boot: &Boot, describe: fn(&E) -> (u64, Content)) -> io::Result<Self> {
+        Self::hosting(Box::new(Kv::default()), boot, describe)
+    }
+
+    /// Like [`open`](Self::open), but with your own state machine instead of the key-value store.
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be read or written.
+    pub fn open_with<M: Machine>(boot: &Boot, describe: fn(&E) -> (u64, Content)) -> io::Result<Self> {
+        // The checks open the store on a thread whose random numbers do not follow from the seed.
+        if fatal::is_opening() {
+            let store = Self::open_log(boot, describe)?;
+            lock(&store.0).applied = 0;
+            return Ok(store);
+        }
+        Self::hosting(Box::new(Own::<M>::new()), boot, describe)
+    }
+
+    /// Like [`open`](Self::open), but without a state machine, for a Raft that drives one itself. Store
+    /// its snapshots with [`save_snapshot`](Self::save_snapshot).
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be read or written.
+    pub fn open_log(boot: &Boot, describe: fn(&E) -> (u64, Content)) -> io::Result<Self> {
+        Self::hosting(Box::new(Absent), boot, describe)
+    }
+
+    /// Creates an empty store that has neither a file nor a state machine. If your Raft has its own log
+    /// store, repeat each change on such a store to get a [`LogView`].
+    pub fn in_memory(members: Configuration, describe: fn(&E) -> (u64, Content)) -> Self {
+        let mut state = State::new(describe);
+        state.change(Record::Base { entry: EntryId::ORIGIN, members });
+        let inner = Inner { state: Arc::new(state), path: None, machine: Box::new(Absent), applied: 0 };
+        Self(Arc::new(Mutex::new(inner)))
+    }
+
+    fn hosting(
+        machine: Box<dyn Hosted>,
+        boot: &Boot,
+        describe: fn(&E) -> (u64, Content),
+    ) -> io::Result<Self> {
         let path = PathBuf::from(format!("store-{}", boot.id.number()));
         let bytes = match fs::read(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
@@ -120,7 +168,7 @@ impl<E: Clone + Serialize + DeserializeOwned + Send + Sync + 'static> Store<E> {
             read => read?,
         };
         let state = journal::read(bytes, describe).map_err(io::Error::other)?;
-        let mut inner = Inner { state, path, machine: Kv::default(), applied: 0 };
+        let mut inner = Inner { state, path: Some(path), machine, applied: 0 };
         inner.restore().map_err(io::Error::other)?;
         // What was read may be torn at its end, or not durable because a sync has failed. The checks only
         // look at it, but a server will rely on it.
@@ -166,6 +214,11 @@ impl<E: Clone + Serialize + DeserializeOwned + Send + Sync + 'static> Store<E> {
         lock(&self.0).state.last()
     }
 
+    /// Returns the id of the entry at `index`, if that entry is in the log or is the log's base.
+    pub fn id(&self, index: u64) -> Option<EntryId> {
+        lock(&self.0).state.id(index)
+    }
+
     /// Returns the entries in the given index range, skipping any that are not in the log.
     pub fn entries(&self, indexes: impl RangeBounds<u64>) -> Vec<E> {
         let state = &lock(&self.0).state;
@@ -204,7 +257,8 @@ impl<E: Clone + Serialize + DeserializeOwned + Send + Sync + 'static> Store<E> {
     pub fn apply(&self, index: u64, command: Option<&[u8]>) -> Bytes {
         let mut inner = lock(&self.0);
         inner.applied = index;
-        command.map(|command| apply(&mut inner.machine, command)).unwrap_or_default()
+        let command = command.and_then(unframe_command);
+        command.map(|(id, command)| inner.machine.apply(id, command)).unwrap_or_default()
     }
 
     /// Serves a [read](crate::Application::read) from the applied state.
@@ -230,6 +284,11 @@ impl<E: Clone + Serialize + DeserializeOwned + Send + Sync + 'static> Store<E> {
         let snapshot = Snapshot { last, members: (**members).clone(), machine: inner.machine.snapshot() };
         inner.append(Record::Snapshot(snapshot.clone()));
         snapshot
+    }
+
+    /// Writes a snapshot that your Raft has taken itself, without compacting the log.
+    pub fn save_snapshot(&self, snapshot: Snapshot) {
+        lock(&self.0).append(Record::Snapshot(snapshot));
     }
 
     /// Removes all entries up to index `to`, if that index is in the log.
@@ -267,6 +326,10 @@ impl<E: Clone> LogView for Store<E> {
     fn configuration(&self) -> Option<Configuration> {
         let inner = lock(&self.0);
         inner.state.members(inner.applied).map(|members| (**members).clone())
+    }
+
+    fn contents(&self) -> BTreeMap<String, String> {
+        lock(&self.0).machine.contents()
     }
 
     fn log_behind(&self, index: LogIndex) -> (EntryId, LogSlice) {

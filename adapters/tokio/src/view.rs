@@ -1,5 +1,7 @@
 //! The checks' view of a log that has snapshots or membership changes.
 
+use std::collections::BTreeMap;
+
 use wavetank_process::raft_core::{Configuration, EntryId, LogIndex, LogSlice, SnapshotMeta};
 
 /// A view of the log in a server's storage. [`Store`](crate::Store) implements this trait;
@@ -22,6 +24,12 @@ pub trait LogView {
     /// configuration derived from the log.
     fn configuration(&self) -> Option<Configuration> {
         None
+    }
+
+    /// Returns the state machine's contents as named parts, such as those of a [`State`](crate::State).
+    /// If two replicas diverge, the report lists the parts that differ.
+    fn contents(&self) -> BTreeMap<String, String> {
+        BTreeMap::new()
     }
 
     /// Returns the id of the entry just before the log, and the entries after `index`. The result

@@ -9,6 +9,8 @@
 mod raft;
 #[path = "whole_raft/seeds.rs"]
 mod seeds;
+#[path = "whole_raft/own_commands.rs"]
+mod own_commands;
 
 use raft::{Design, Letter, Letters, Restore, Server, Writer};
 use seeds::{correct, passes_and_repeats};

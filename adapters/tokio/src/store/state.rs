@@ -40,6 +40,16 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
+    /// Creates a snapshot of a state machine that is [not part of the store](super::Store::open_log).
+    pub fn new(last: EntryId, members: Configuration, data: Bytes) -> Self {
+        Self { last, members, machine: data }
+    }
+
+    /// Returns the serialized state machine.
+    pub fn data(&self) -> &Bytes {
+        &self.machine
+    }
+
     /// Serializes the whole snapshot, for a Raft that sends snapshots as bytes.
     pub fn to_bytes(&self) -> Bytes {
         message::encode(self)

@@ -51,6 +51,10 @@ pub(crate) trait Design: Send + Sync + 'static {
     /// Without this, entries are acknowledged before the thread has written them.
     const WAITS_FOR_ENTRIES: bool = true;
 
+    fn open(boot: &Boot, describe: fn(&Written) -> (u64, Content)) -> io::Result<Store<Written>> {
+        Store::open(boot, describe)
+    }
+
     /// Sends all letters for one server.
     fn carry(network: Network<Letter>, to: u64, mut letters: Letters) -> impl Future<Output = ()> + Send {
         async move {
@@ -115,7 +119,7 @@ impl Mailbox {
 }
 
 /// An entry, and the commit index when it was written. The core needs both durable in one step.
-type Written = (Entry, LogIndex);
+pub(crate) type Written = (Entry, LogIndex);
 
 fn describe((entry, _): &Written) -> (u64, Content) {
     let content = match &entry.payload {
@@ -408,7 +412,7 @@ impl<D: Design> Application for Server<D> {
     }
 
     fn open(boot: &Boot) -> io::Result<Self::Storage> {
-        Store::open(boot, describe)
+        D::open(boot, describe)
     }
 
     async fn start(
