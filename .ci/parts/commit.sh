@@ -5,6 +5,7 @@ part_lints() {
     need shellcheck nodejs:node npm gcc
     step "formatting" cargo fmt --all --check
     step "formatting of the examples" cargo fmt --all --check --manifest-path examples/Cargo.toml
+    step "formatting of the openraft adapter" cargo fmt --all --check --manifest-path adapters/openraft-tokio/Cargo.toml
     step "Rust, with the benchmarks" env RUSTFLAGS="$tokio_flags" \
         cargo clippy --workspace --all-targets --features "$features" --locked -- -D warnings
     step "Rust, as a user's test compiles it" \

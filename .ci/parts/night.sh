@@ -227,6 +227,14 @@ part_export() {
     grep "raft-state: expected" <<< "$shown"
 }
 
+part_openraft() {
+    # In its folder, Cargo finds the flags for tokio.
+    cd adapters/openraft-tokio || return
+    step "lints" cargo clippy --locked --workspace --all-targets -- -D warnings
+    step "planted bugs, the exam and the example" cargo test --locked --workspace --no-fail-fast --tests
+    step "the example without its bug" cargo test --locked --workspace --test simulation --features fixed
+}
+
 part_openraft_app() {
     test_examples_twice --package openraft-app
 }

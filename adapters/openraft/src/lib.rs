@@ -1,5 +1,6 @@
 //! Runs applications built on [`openraft`] in the simulator, using their own storage and network.
-//! See [`Openraft`]. This crate requires openraft 0.10.0-alpha.37.
+//! See [`Openraft`]. This crate requires openraft 0.10.0-alpha.37, and only receives bug fixes. For
+//! openraft 0.10.2 and later, use `wavetank-openraft-tokio`.
 //!
 //! An [`Application`] defines how to open its files and how to handle a client request. openraft
 //! runs underneath the application as usual, with all of its tasks, and only its [`Runtime`] is

@@ -40,6 +40,9 @@ struct ExamplesOfTraits;
 #[doc = include_str!("../../../docs/tokio.md")]
 struct OnTokio;
 
+#[doc = include_str!("../../../docs/application.md")]
+struct YourApplication;
+
 #[doc = include_str!("../../../docs/your-storage.md")]
 struct YourStorage;
 

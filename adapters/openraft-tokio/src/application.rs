@@ -1,0 +1,193 @@
+//! The trait that an application implements, and the types in its methods.
+
+mod machine;
+
+use std::{
+    io::{self, Cursor},
+    sync::Arc,
+};
+
+use bytes::Bytes;
+use openraft::{
+    Config, Raft, RaftMetrics,
+    alias::WatchReceiverOf,
+    errors::{ClientWriteError, LinearizableReadError, RaftError},
+    storage::{RaftLogStorage, RaftStateMachine},
+};
+use serde::{Serialize, de::DeserializeOwned};
+use tokio::sync::{Mutex, MutexGuard};
+use wavetank_tokio::{State, process::RequestId};
+
+use crate::{
+    log_store::LogStore,
+    storage::Storage,
+    types::{Types, from_json, to_json},
+};
+
+pub(crate) use machine::STATE_CHANGED;
+pub use machine::Watched;
+
+/// An application on openraft. Implement this trait for a unit struct in your test.
+pub trait Application: Sized + 'static {
+    /// The application's name in reports.
+    const NAME: &'static str;
+
+    /// The type that `declare_raft_types!` has declared.
+    type Types: Types;
+
+    /// The state machine.
+    type Machine: RaftStateMachine<Self::Types, SnapshotData: SnapshotBytes<Self>>;
+
+    /// Creates the state machine when a server starts. One that lives in memory starts empty, and then
+    /// installs the server's latest snapshot. One with files opens them under [`DISK`](crate::DISK).
+    ///
+    /// # Errors
+    /// Returns an error if the files cannot be opened. The server then halts.
+    fn open() -> impl Future<Output = io::Result<Self::Machine>> + Send;
+
+    /// Returns everything that must be equal on all replicas that have applied the same entries. It is called
+    /// after each `apply` and `install_snapshot`.
+    fn state(machine: &Self::Machine) -> impl Future<Output = State> + Send;
+
+    /// Handles a client's request. By default, each request is a command for `client_write`.
+    ///
+    /// # Errors
+    /// `?` converts the errors of `client_write` and `ensure_linearizable`.
+    fn serve(
+        server: &Server<Self>,
+        request: Request,
+    ) -> impl Future<Output = Result<Reply, Unserved>> + Send {
+        async move { Ok(Reply::new(&server.raft().client_write(request.decode()).await?.data)) }
+    }
+
+    /// Adjusts openraft's settings. The run has chosen the timeouts, the snapshot policy, the size of
+    /// messages, and whether pre-votes are enabled.
+    fn configure(_config: &mut Config) {}
+
+    /// Opens your own log store, with its files under [`DISK`](crate::DISK), instead of the built-in one.
+    ///
+    /// The checks also call this to read a copy of the disk, so opening and reading the log must neither
+    /// start threads nor wait. Use `std::fs` for both, and not `tokio::fs`.
+    ///
+    /// # Errors
+    /// Returns an error if the files cannot be opened. The server then halts.
+    fn open_log(
+        built_in: LogStore<Self::Types>,
+    ) -> impl Future<Output = io::Result<impl RaftLogStorage<Self::Types>>> + Send {
+        async { Ok(built_in) }
+    }
+}
+
+/// A running server of an application.
+pub struct Server<A: Application> {
+    pub(crate) raft: Raft<A::Types, Watched<A>>,
+    pub(crate) metrics: WatchReceiverOf<A::Types, RaftMetrics<A::Types>>,
+    pub(crate) machine: Arc<Mutex<A::Machine>>,
+    pub(crate) storage: Storage,
+}
+
+impl<A: Application> Server<A> {
+    /// Returns the server's Raft.
+    pub fn raft(&self) -> &Raft<A::Types, Watched<A>> {
+        &self.raft
+    }
+
+    /// Locks the state machine for a read. No entries are applied while the guard exists.
+    pub async fn machine(&self) -> MutexGuard<'_, A::Machine> {
+        self.machine.lock().await
+    }
+}
+
+/// A client's request.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Request {
+    /// The client, and the number of the request. A retry has the same id.
+    pub id: RequestId,
+    /// The request as the workload has encoded it.
+    pub bytes: Bytes,
+}
+
+impl Request {
+    /// Returns the value that `wavetank::Commands` has generated.
+    ///
+    /// # Panics
+    /// Panics if that value is not a `T`.
+    pub fn decode<T: DeserializeOwned>(&self) -> T {
+        from_json(&self.bytes)
+    }
+}
+
+/// The reply to a client, as its workload expects it.
+#[derive(Clone, Debug)]
+pub struct Reply(pub Bytes);
+
+impl Reply {
+    /// Creates a reply for `wavetank::Commands`.
+    ///
+    /// # Panics
+    /// Panics if the value cannot be serialized as JSON.
+    pub fn new(value: &impl Serialize) -> Self {
+        Self(to_json(value))
+    }
+}
+
+/// The reason why a request has no reply.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unserved {
+    /// The request has had no effect and never will, so the client may send it to another server.
+    Refused {
+        /// The server that may be the leader.
+        leader: Option<u64>,
+    },
+    /// The request may have taken effect, or may still do so. The client times out.
+    Unknown,
+}
+
+impl<C: Types> From<RaftError<C, ClientWriteError<C>>> for Unserved {
+    fn from(error: RaftError<C, ClientWriteError<C>>) -> Self {
+        // `forward_to_leader` also matches a discarded entry, which another leader may still commit.
+        match error {
+            RaftError::APIError(ClientWriteError::ForwardToLeader(to)) => {
+                Self::Refused { leader: to.leader_id }
+            }
+            _ => Self::Unknown,
+        }
+    }
+}
+
+impl<C: Types> From<RaftError<C, LinearizableReadError<C>>> for Unserved {
+    fn from(error: RaftError<C, LinearizableReadError<C>>) -> Self {
+        Self::Refused { leader: error.forward_to_leader().and_then(|to| to.leader_id) }
+    }
+}
+
+/// Converts the `SnapshotData` of application `A` for the simulated network and disk. If yours is not one of
+/// the types below, implement this the way your transport sends it.
+pub trait SnapshotBytes<A>: Sized {
+    /// Serializes the data.
+    fn into_bytes(self) -> impl Future<Output = io::Result<Vec<u8>>> + Send;
+
+    /// Restores the data, ready for `install_snapshot`.
+    fn from_bytes(bytes: Vec<u8>) -> impl Future<Output = io::Result<Self>> + Send;
+}
+
+impl<A> SnapshotBytes<A> for Vec<u8> {
+    async fn into_bytes(self) -> io::Result<Vec<u8>> {
+        Ok(self)
+    }
+
+    async fn from_bytes(bytes: Vec<u8>) -> io::Result<Self> {
+        Ok(bytes)
+    }
+}
+
+impl<A> SnapshotBytes<A> for Cursor<Vec<u8>> {
+    async fn into_bytes(self) -> io::Result<Vec<u8>> {
+        Ok(self.into_inner())
+    }
+
+    async fn from_bytes(bytes: Vec<u8>) -> io::Result<Self> {
+        Ok(Self::new(bytes))
+    }
+}

@@ -1,0 +1,188 @@
+//! Wraps an application's state machine. The wrapper shows its state to the checks, saves its snapshots,
+//! and delays its snapshot builder so that entries are applied in the meantime.
+
+use std::{io, pin::pin, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use futures_util::{Stream, future::poll_immediate};
+use openraft::{
+    RaftSnapshotBuilder, Snapshot,
+    alias::{LogIdOf, SnapshotDataOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf},
+    storage::{EntryResponder, RaftStateMachine},
+};
+use tokio::{
+    sync::Mutex,
+    task::{coop, yield_now},
+};
+use wavetank_tokio::Network;
+
+use super::{Application, SnapshotBytes};
+use crate::{
+    network::Call,
+    storage::Storage,
+    types::{configuration, entry_id, pack, unpack},
+};
+
+/// The coverage point that shows that `Application::state` sees the data. The `Debug` output of some locks
+/// is constant, and all replicas would then be equal.
+pub(crate) const STATE_CHANGED: &str = "state_changed";
+
+/// How many of tokio's locks and channels a snapshot builder may pass after each of its pauses. After the
+/// last one it runs freely, since it may take a lock for each key.
+const PASSES: [usize; 3] = [0, 1, 1];
+
+type Data<A> = SnapshotDataOf<<A as Application>::Types, <A as Application>::Machine>;
+type OwnBuilder<A> =
+    <<A as Application>::Machine as RaftStateMachine<<A as Application>::Types>>::SnapshotBuilder;
+
+/// An application's state machine, as openraft sees it in a simulation.
+pub struct Watched<A: Application> {
+    pub(crate) machine: Arc<Mutex<A::Machine>>,
+    storage: Storage,
+    network: Network<Call>,
+    /// The length of each pause of a snapshot builder.
+    pause: Duration,
+    /// The digest of the state at the start. `None` once the state has changed.
+    unchanged: Option<u128>,
+}
+
+impl<A: Application> Watched<A> {
+    /// Opens the state machine, and brings it up to the latest snapshot.
+    pub(crate) async fn open(storage: Storage, network: Network<Call>, pause: Duration) -> io::Result<Self> {
+        let mut machine = A::open().await?;
+        let unchanged = Some(A::state(&machine).await.digest());
+        // The last process may have crashed after the state machine had saved this, and before we did.
+        if let Some(own) = machine.get_current_snapshot().await? {
+            let Snapshot { meta, snapshot } = in_bytes::<A>(own).await?;
+            storage.save_snapshot(pack::<A::Types>(&meta, snapshot), false);
+        }
+        let applied = entry_id::<A::Types>(machine.applied_state().await?.0.as_ref()).index;
+        let saved = storage.latest_snapshot().filter(|saved| applied < saved.last.index);
+        let mut watched = Self { machine: Arc::new(Mutex::new(machine)), storage, network, pause, unchanged };
+        match saved.as_ref().map(unpack::<A::Types>) {
+            Some((meta, data)) => watched.install_snapshot(&meta, data).await?,
+            None => watched.show(&mut *Arc::clone(&watched.machine).lock().await).await?,
+        }
+        Ok(watched)
+    }
+
+    /// Passes the present state to the checks.
+    async fn show(&mut self, machine: &mut A::Machine) -> io::Result<()> {
+        let (applied, members) = machine.applied_state().await?;
+        let state = A::state(machine).await;
+        if self.unchanged.take_if(|digest| *digest != state.digest()).is_some() {
+            self.network.reached(STATE_CHANGED);
+        }
+        // openraft allows a state machine to report members that it has not applied yet.
+        let is_applied = applied.is_some() && *members.log_id() <= applied;
+        let mut progress = self.storage.progress();
+        progress.applied = entry_id::<A::Types>(applied.as_ref()).index;
+        progress.members = is_applied.then(|| configuration::<A::Types>(members.membership()));
+        progress.state = state;
+        Ok(())
+    }
+
+    /// `is_urgent` says that openraft waits for the snapshot. A step of a scenario does so too.
+    fn builder(&self, builder: OwnBuilder<A>, is_urgent: bool) -> Builder<A> {
+        let is_requested = std::mem::take(&mut self.storage.progress().is_snapshot_requested);
+        let pause = (!is_urgent && !is_requested).then_some(self.pause);
+        Builder { builder, storage: self.storage.clone(), pause }
+    }
+}
+
+async fn in_bytes<A: Application>(
+    own: SnapshotOf<A::Types, Data<A>>,
+) -> io::Result<SnapshotOf<A::Types, Bytes>> {
+    Ok(Snapshot { meta: own.meta, snapshot: own.snapshot.into_bytes().await?.into() })
+}
+
+impl<A: Application> RaftStateMachine<A::Types> for Watched<A> {
+    type SnapshotData = Bytes;
+    type SnapshotBuilder = Builder<A>;
+
+    async fn applied_state(
+        &mut self,
+    ) -> io::Result<(Option<LogIdOf<A::Types>>, StoredMembershipOf<A::Types>)> {
+        self.machine.lock().await.applied_state().await
+    }
+
+    async fn apply<S>(&mut self, entries: S) -> io::Result<()>
+    where
+        S: Stream<Item = io::Result<EntryResponder<A::Types>>> + Unpin + Send,
+    {
+        let mut machine = Arc::clone(&self.machine).lock_owned().await;
+        machine.apply(entries).await?;
+        self.show(&mut machine).await
+    }
+
+    async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Builder<A>> {
+        let builder = self.machine.lock().await.try_create_snapshot_builder(force).await?;
+        Some(self.builder(builder, force))
+    }
+
+    async fn get_snapshot_builder(&mut self) -> Builder<A> {
+        let builder = self.machine.lock().await.get_snapshot_builder().await;
+        self.builder(builder, true)
+    }
+
+    async fn install_snapshot(&mut self, meta: &SnapshotMetaOf<A::Types>, data: Bytes) -> io::Result<()> {
+        self.storage.save_snapshot(pack::<A::Types>(meta, data.clone()), true);
+        let mut machine = Arc::clone(&self.machine).lock_owned().await;
+        machine.install_snapshot(meta, Data::<A>::from_bytes(data.into()).await?).await?;
+        self.show(&mut machine).await
+    }
+
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<A::Types, Bytes>>> {
+        let Some(own) = self.machine.lock().await.get_current_snapshot().await? else { return Ok(None) };
+        in_bytes::<A>(own).await.map(Some)
+    }
+}
+
+/// An application's snapshot builder, as openraft sees it in a simulation.
+pub struct Builder<A: Application> {
+    builder: OwnBuilder<A>,
+    storage: Storage,
+    pause: Option<Duration>,
+}
+
+impl<A: Application> RaftSnapshotBuilder<A::Types> for Builder<A> {
+    type SnapshotData = Bytes;
+
+    async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<A::Types, Bytes>> {
+        let built = in_bytes::<A>(slowly(self.builder.build_snapshot(), self.pause).await?).await?;
+        self.storage.save_snapshot(pack::<A::Types>(&built.meta, built.snapshot.clone()), false);
+        Ok(built)
+    }
+}
+
+/// Runs `work` with a pause before it begins, and between its first uses of tokio's locks and channels.
+///
+/// openraft builds a snapshot in its own task, while it applies further entries. That takes no time in a
+/// simulation, so without pauses every snapshot would look like a point-in-time copy.
+async fn slowly<T>(work: impl Future<Output = T>, pause: Option<Duration>) -> T {
+    let mut work = pin!(work);
+    let Some(pause) = pause else { return work.await };
+    for passes in PASSES {
+        tokio::time::sleep(pause).await;
+        // A task that has used up its budget yields at a lock, even a free one. Some versions of tokio
+        // take the lock first. `apply` then queues for it, and runs before the builder can take it again.
+        yield_now().await;
+        let budget = spend_budget(usize::MAX).await;
+        yield_now().await;
+        spend_budget(budget.saturating_sub(passes)).await;
+        if let Some(done) = poll_immediate(&mut work).await {
+            return done;
+        }
+    }
+    work.await
+}
+
+/// Spends up to `most` units of the task's budget, and returns how many there were.
+async fn spend_budget(most: usize) -> usize {
+    let mut spent = 0;
+    while spent < most && coop::has_budget_remaining() {
+        coop::consume_budget().await;
+        spent += 1;
+    }
+    spent
+}

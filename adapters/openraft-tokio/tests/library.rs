@@ -1,0 +1,74 @@
+//! Tests openraft itself, with wavetank's key-value store as the application. The exam's questions need
+//! that store.
+
+#[path = "common/memory.rs"]
+mod memory;
+
+use std::{fmt, io};
+
+use memory::{Data, Memory};
+use openraft::ReadPolicy;
+use serde::{Deserialize, Serialize};
+use wavetank::{Harness, StateMachine, kv::Kv, process::frame_command};
+use wavetank_openraft_tokio::{Application, Openraft, Reply, Request, Server, State, Unserved};
+
+openraft::declare_raft_types!(Types: D = Framed, R = Vec<u8>);
+
+/// A command with the id of its request.
+#[derive(Debug, Serialize, Deserialize)]
+struct Framed(Vec<u8>);
+
+impl fmt::Display for Framed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.escape_ascii().fmt(f)
+    }
+}
+
+impl Data<Types> for Kv {
+    fn apply(&mut self, command: Framed) -> Vec<u8> {
+        wavetank_tokio::apply(self, &command.0).into()
+    }
+
+    fn save(&self) -> Vec<u8> {
+        self.snapshot().into()
+    }
+
+    fn load(&mut self, saved: &[u8]) {
+        self.restore(saved).unwrap();
+    }
+}
+
+struct Store;
+
+impl Application for Store {
+    const NAME: &'static str = "openraft-0.10";
+    type Types = Types;
+    type Machine = Memory<Types, Kv>;
+
+    async fn open() -> io::Result<Self::Machine> {
+        Ok(Memory::new())
+    }
+
+    async fn state(machine: &Self::Machine) -> State {
+        State::debug(&machine.0.lock().await.data.digest())
+    }
+
+    async fn serve(server: &Server<Self>, request: Request) -> Result<Reply, Unserved> {
+        if Kv::is_query(&request.bytes) {
+            server.raft().ensure_linearizable(ReadPolicy::ReadIndex).await?;
+            return Ok(Reply(server.machine().await.0.lock().await.data.query(&request.bytes)));
+        }
+        let command = Framed(frame_command(request.id, &request.bytes).into());
+        Ok(Reply(server.raft().client_write(command).await?.data.into()))
+    }
+}
+
+#[test]
+fn random_runs_pass() {
+    Harness::server::<Openraft<Store>>().run();
+}
+
+#[test]
+fn the_exam_passes() {
+    Harness::server::<Openraft<Store>>().exam();
+}
