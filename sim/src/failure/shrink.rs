@@ -58,6 +58,9 @@ use wavetank_engine::{
 pub use crate::compat::shrink::*;
 use crate::signature::Signature;
 
+/// The most sketches for a run whose own script does not fail, if its recording can be reduced instead.
+const SKETCHES_TO_BEGIN: u64 = 1_000;
+
 /// How long after the cutoff a script may still be renumbered. A scenario cannot name high numbers, so
 /// without this, a search that is interrupted could lose its result.
 const TIME_TO_RENUMBER: Duration = Duration::from_millis(300);
@@ -179,7 +182,7 @@ pub(crate) fn search(
     let may_fail_otherwise = played.is_some() || oracle.check == names::LIVENESS;
     let whole = match whole {
         None if may_fail_otherwise => match another_beginning(recording, oracle, budget) {
-            ControlFlow::Continue(found) => Some(found),
+            ControlFlow::Continue(found) => found,
             // Always reproduce the failure, even with no run budget left.
             ControlFlow::Break(()) if budget.is_of_runs() => with_any_recovery(recording, oracle, budget),
             ControlFlow::Break(()) => None,
@@ -222,12 +225,12 @@ fn counted(attempt: Attempt, budget: &mut Budget<'_>) -> Option<Failing> {
 
 /// A failing script for a run whose own script passes. With equal clocks, the steps of a run with leases
 /// have different effects, and a cluster that was stuck may recover with other choices. So half of the events
-/// go to other recoveries, and half to sketches, until the budget is exhausted.
+/// go to other recoveries, and half to sketches.
 fn another_beginning(
     recording: &[Entry],
     oracle: &Oracle<'_, '_>,
     budget: &mut Budget<'_>,
-) -> ControlFlow<(), Failing> {
+) -> ControlFlow<(), Option<Failing>> {
     let own = recovery::own(recording, oracle.check);
     let Some(script) = oracle.script_of(oracle.options, &own) else { return ControlFlow::Break(()) };
     let outline = Outline::of(&script, oracle);
@@ -235,12 +238,14 @@ fn another_beginning(
     let whole = Shrunk::of(oracle.options, recording.to_vec());
     let progress = Progress::of_recording(&whole);
     let mut variants = recovery::variants(recording, oracle.check).skip(1).peekable();
-    let mut numbers = 0..;
+    // A recording with leases is never reduced, so no budget has to be left for that.
+    let most = if oracle.needs_equal_clocks(&oracle.options.tank) { u64::MAX } else { SKETCHES_TO_BEGIN };
+    let mut numbers = (0..most).peekable();
     let mut events_of_sketches = 0;
-    loop {
+    while variants.peek().is_some() || numbers.peek().is_some() {
         let events_before = budget.events();
         let is_turn_of_sketches = 2 * events_of_sketches < events_before || variants.peek().is_none();
-        let found = if is_turn_of_sketches {
+        let found = if is_turn_of_sketches && numbers.peek().is_some() {
             let batch = numbers.by_ref().take(BATCH).collect::<Vec<_>>();
             let found = budget.try_scripts(progress, &batch, |number| model.attempt(*number, oracle))?;
             events_of_sketches += budget.events() - events_before;
@@ -250,9 +255,10 @@ fn another_beginning(
             budget.try_scripts(progress, &batch, |variant| oracle.attempt_recording(variant))?
         };
         if let Some((_, failing)) = found {
-            return ControlFlow::Continue(failing);
+            return ControlFlow::Continue(Some(failing));
         }
     }
+    ControlFlow::Continue(None)
 }
 
 /// The script of the run with the first other recovery that fails, whatever is left of the budget.
