@@ -91,7 +91,8 @@ impl Commands {
     /// which starts at its default. If a command can access several parts, return `()` for all commands.
     ///
     /// `apply` updates the model and returns the expected reply. The actual reply is deserialized as an `R`
-    /// before the two are compared, so a field that `R` does not have is ignored.
+    /// before the two are compared, so a field that `R` does not have is ignored. They are compared as JSON,
+    /// so `R` must not contain a `HashSet`.
     ///
     /// If a run has so many unanswered commands that a reply takes too long to check, its later replies are
     /// not checked. Such a run counts as inconclusive, which does not fail the test.

@@ -65,6 +65,7 @@ pub trait Application: Sized + 'static {
     fn configure(_config: &mut Config) {}
 
     /// Opens your own log store, with its files under [`DISK`](crate::DISK), instead of the built-in one.
+    /// Either return `built_in` unchanged, or drop it: it cannot be wrapped.
     ///
     /// The checks also call this to read a copy of the disk, so opening and reading the log must neither
     /// start threads nor wait. Use `std::fs` for both, and not `tokio::fs`.

@@ -27,6 +27,14 @@ impl<C> LogStore<C> {
     pub(crate) fn new(storage: &Storage) -> Self {
         Self(storage.clone(), PhantomData)
     }
+
+    /// Beside an application's own log store, this one is only a copy in memory. A wrapper that relied on
+    /// it would lose its writes, and the checks would blame the application.
+    fn require_disk(&self) -> io::Result<()> {
+        let wrapped = "the built-in log store cannot be wrapped. In `Application::open_log`, return it \
+                       unchanged, or return a store that keeps its own files";
+        if self.0.has_own_log() { Err(io::Error::other(wrapped)) } else { Ok(()) }
+    }
 }
 
 fn append<C: Types>(storage: &Storage, entries: &[EntryOf<C>]) {
@@ -72,6 +80,7 @@ impl<C: Types> RaftLogStorage<C> for LogStore<C> {
     }
 
     async fn save_vote(&mut self, vote: &VoteOf<C>) -> io::Result<()> {
+        self.require_disk()?;
         self.0.save_vote(Ballot::of::<C>(vote));
         Ok(())
     }
@@ -80,6 +89,7 @@ impl<C: Types> RaftLogStorage<C> for LogStore<C> {
     where
         I: IntoIterator<Item = EntryOf<C>, IntoIter: Send> + Send,
     {
+        self.require_disk()?;
         append::<C>(&self.0, &entries.into_iter().collect::<Vec<_>>());
         flushed.io_completed(Ok(()));
         Ok(())

@@ -6,7 +6,7 @@
 use std::ops::ControlFlow;
 
 use wavetank_sim::{
-    checking::{checks::Violation, names},
+    checking::checks::Violation,
     cluster::{Entry, Subject, action::Action, event::What},
     environment::client::Retries,
     failure::shrink,
@@ -64,8 +64,7 @@ impl Found {
         recording: &[Entry],
         subject: Subject<'_>,
     ) -> Option<String> {
-        // The message of `Linearizability` names the retry itself.
-        if subject.recorder.retries() != Retries::MayApplyTwice || violation.check == names::LINEARIZABILITY {
+        if subject.recorder.retries() != Retries::MayApplyTwice {
             return None;
         }
         let Script { cluster, mut steps } = self.scenario.as_ref()?.whole_script();

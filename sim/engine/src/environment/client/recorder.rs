@@ -390,8 +390,8 @@ fn explain<I: fmt::Display, O: fmt::Display>(
             format!("\n{}, but it seems to have taken effect", suspect(id))
         }
         Some(Suspicion::AppliedTwice(Resent { operation, .. })) => format!(
-            "\n{}. It was retried after a timeout, and seems to have taken effect twice\n\
-             hint: deduplicate requests with client sessions. If your clients never resend a request that \
+            "\n{}. It was retried after a timeout. If it has taken effect twice, that explains the \
+             violation\nhint: client sessions prevent that. If your clients never resend a request that \
              has timed out, use `Commands::without_retries`",
             suspect(operation)
         ),
