@@ -41,6 +41,9 @@
 //! - **The storage must produce snapshots on demand**, from inside `send`. The adapter's storage
 //!   returns the metadata of the replica's latest snapshot. The resulting message is sent together
 //!   with the snapshot data.
+//! - **A late pre-vote reply is counted in the next pre-vote.** A server may therefore campaign
+//!   even though no majority would vote for it. This only disrupts the current leader, and is a
+//!   known failure of the pre-vote check.
 //! - **A reply from a higher term looks like an acknowledgement** of index 0, and the adapter
 //!   describes it as one.
 //! - **Invalid messages may cause a panic.** A heartbeat with a commit index past the end of the

@@ -13,8 +13,7 @@
 //!   condition there must hold for every correct Raft, unless a comment above it names the designs
 //!   that are exempt. What is a choice of design is checked with `expect_rule`, which only warns
 //!   unless the rule is enforced.
-//! - A refused transfer makes the question "not supported", unless `may_refuse` gives the role of the
-//!   server that is asked.
+//! - A refused transfer makes the question "not supported", unless the question has `may_refuse`.
 //! - `preconditions` lists the [states and events](crate::precondition::Precondition) that make up
 //!   the situation. Include the decisive event itself, such as the arrival of a stale message,
 //!   unless the steps guarantee it. A run that lacks one of them is "not reached" instead of
