@@ -1,10 +1,11 @@
 //! Runs `d-engine-core` with its threads, its snapshots and its generated clients and servers of tonic.
 //!
-//! The library is that of the registry, unchanged. Some of its bugs would end every run at once, so this
-//! crate works around them: see `Shown`, `mended.rs`, and `Service::append` in `network.rs`.
+//! The library is that of the registry, unchanged. Its bugs are only hidden if a test asks for
+//! [`workarounds`].
 
+pub mod workarounds;
+mod log;
 mod members;
-mod mended;
 mod network;
 mod storage;
 
@@ -38,9 +39,10 @@ use wavetank_tokio::{
     grpc::{self, Rpc},
     process::{
         Boot, Observation, Outcome, Role,
-        raft_core::{ConfChange, MemberChange, NodeId},
+        raft_core::{ConfChange, MemberChange, NodeId, Term},
     },
 };
+use workarounds::{WRITE_VOTE, Workarounds};
 
 #[derive(Debug)]
 struct Types;
@@ -48,7 +50,7 @@ struct Types;
 impl TypeConfig for Types {
     type SE = Storage;
     type SM = Storage;
-    type R = mended::Log;
+    type R = log::Log;
     type M = Members;
     type TR = Peers;
     type E = ElectionHandler<Self>;
@@ -59,38 +61,56 @@ impl TypeConfig for Types {
     type PE = DefaultPurgeExecutor<Self>;
 }
 
-/// The library never writes its term and vote while it runs, and shows neither. This reads them and its
-/// role from its messages, and writes them before a message leaves.
+/// The role, term and vote that a server has in memory.
+#[derive(Clone, Copy)]
+struct Standing {
+    role: Role,
+    term: u64,
+    vote: Option<u64>,
+}
+
+/// The library does not expose its [`Standing`], so this reads it from the server's messages.
 #[derive(Clone)]
 struct Shown {
     storage: Storage,
-    role: Arc<Mutex<Role>>,
+    standing: Arc<Mutex<Standing>>,
+    workarounds: Workarounds,
 }
 
 impl Shown {
+    fn new(storage: Storage, workarounds: Workarounds) -> Self {
+        let (term, vote) = storage.store.vote();
+        let standing = Arc::new(Mutex::new(Standing { role: Role::Follower, term, vote }));
+        Self { storage, standing, workarounds }
+    }
+
+    fn standing(&self) -> Standing {
+        *self.standing.lock().unwrap()
+    }
+
     /// The server is about to send a message of this term. Returns whether that is its latest term.
     fn speaks(&self, term: u64, vote: Option<u32>) -> bool {
-        let store = &self.storage.store;
-        let (latest, old_vote) = store.vote();
+        let old = self.standing();
         let vote = vote.map(u64::from);
-        if latest < term {
-            *self.role.lock().unwrap() = Role::Follower;
+        if old.term < term || old.term == term && vote.is_some() && vote != old.vote {
+            let role = if old.term < term { Role::Follower } else { old.role };
+            *self.standing.lock().unwrap() = Standing { role, term, vote };
+            if self.workarounds.has(WRITE_VOTE) {
+                self.storage.store.save_vote(term, vote);
+            }
         }
-        if latest < term || latest == term && vote.is_some() && vote != old_vote {
-            store.save_vote(term, vote);
-        }
-        latest <= term
+        old.term <= term
     }
 
     fn speaks_as(&self, role: Role, term: u64, vote: Option<u32>) {
         if self.speaks(term, vote) {
-            *self.role.lock().unwrap() = role;
+            self.standing.lock().unwrap().role = role;
         }
     }
 }
 
-/// A server. With `FLUSHES`, it acknowledges entries only when they are written, which the library does not.
-pub struct DEngine<const FLUSHES: bool> {
+/// A server, with the given [`workarounds`].
+pub struct DEngine<const WORKAROUNDS: u8 = { workarounds::NONE }> {
     commands: mpsc::Sender<ClientCmd>,
     events: mpsc::Sender<RaftEvent>,
     shown: Shown,
@@ -100,7 +120,7 @@ pub struct DEngine<const FLUSHES: bool> {
 }
 
 /// The thread that writes the log ends only when it is told to.
-impl<const FLUSHES: bool> Drop for DEngine<FLUSHES> {
+impl<const WORKAROUNDS: u8> Drop for DEngine<WORKAROUNDS> {
     fn drop(&mut self) {
         tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(self.log.close());
     }
@@ -135,7 +155,7 @@ fn refused(response: &ClientResponse) -> Option<Outcome> {
     (response.error == ErrorCode::NotLeader).then_some(Outcome::Refused { leader })
 }
 
-impl<const FLUSHES: bool> Application for DEngine<FLUSHES> {
+impl<const WORKAROUNDS: u8> Application for DEngine<WORKAROUNDS> {
     const NAME: &'static str = "d-engine";
     const MEMBERS_CHANGE: bool = true;
 
@@ -157,7 +177,7 @@ impl<const FLUSHES: bool> Application for DEngine<FLUSHES> {
         let members = Arc::new(Members::new(id, &store.members(store.applied()).unwrap_or_default()));
         let config = Arc::new(config(&settings, &members));
         std::fs::create_dir_all(&config.raft.snapshot.snapshots_dir).map_err(|error| error.to_string())?;
-        let shown = Shown { storage: storage.clone(), role: Arc::default() };
+        let shown = Shown::new(storage.clone(), Workarounds(WORKAROUNDS));
         let machine = Arc::new(storage.clone());
 
         let (roles, role_events) = mpsc::unbounded_channel();
@@ -171,7 +191,7 @@ impl<const FLUSHES: bool> Application for DEngine<FLUSHES> {
         let (log, writes) =
             BufferedRaftLog::<Types>::new(id, config.raft.persistence.clone(), Arc::clone(&machine));
         let buffered = log.start(writes, Some(roles.clone()));
-        let log = Arc::new(mended::Log {
+        let log = Arc::new(log::Log {
             log: Arc::clone(&buffered),
             shown: shown.clone(),
             voters: settings.voters().count(),
@@ -248,7 +268,7 @@ impl<const FLUSHES: bool> Application for DEngine<FLUSHES> {
         thread::spawn(move || runtime.block_on(worker.run()));
         tokio::spawn(async move { committer.run().await });
         tokio::spawn(async move { raft.run().await.expect("the loop of the Raft goes on") });
-        Service { events: events.clone(), shown: shown.clone(), log: FLUSHES.then_some(log) }.serve();
+        Service { events: events.clone(), shown: shown.clone(), log }.serve();
         Ok(Self { commands, events, shown, leader, log: buffered, _shutdown })
     }
 
@@ -302,7 +322,9 @@ impl<const FLUSHES: bool> Application for DEngine<FLUSHES> {
     fn observe(storage: &Storage, server: Option<&Self>) -> Observation {
         let Some(server) = server else { return storage.store.observe() };
         let leader = server.leader.borrow().and_then(|leader| NodeId::new(leader.leader_id.into()));
-        Observation { role: *server.shown.role.lock().unwrap(), leader, ..storage.store.observe() }
+        let Standing { role, term, vote } = server.shown.standing();
+        let vote = vote.and_then(NodeId::new);
+        Observation { role, term: Term(term), vote, leader, ..storage.store.observe() }
     }
 
     fn view(storage: &Storage) -> Option<&dyn LogView> {
@@ -310,7 +332,7 @@ impl<const FLUSHES: bool> Application for DEngine<FLUSHES> {
     }
 }
 
-/// The library with all workarounds.
-pub fn implementation() -> Arc<dyn wavetank::implementation::Implementation> {
-    wavetank::implementation::server::<wavetank_tokio::Tokio<DEngine<true>>>()
+/// The library with the given [`workarounds`].
+pub fn implementation<const WORKAROUNDS: u8>() -> Arc<dyn wavetank::implementation::Implementation> {
+    wavetank::implementation::server::<wavetank_tokio::Tokio<DEngine<WORKAROUNDS>>>()
 }

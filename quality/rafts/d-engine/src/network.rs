@@ -39,7 +39,7 @@ use wavetank_tokio::{
     process::Role,
 };
 
-use crate::{Shown, Types, members::Members};
+use crate::{Shown, Types, log::Log, members::Members, workarounds::WRITE_ENTRIES};
 
 const UNUSED: &str = "the library calls this only for a server that joins by itself";
 
@@ -221,8 +221,7 @@ pub(crate) async fn ask<T: Send + Clone + 'static>(
 pub(crate) struct Service {
     pub(crate) events: mpsc::Sender<RaftEvent>,
     pub(crate) shown: Shown,
-    /// The log, if it is flushed before each acknowledgement.
-    pub(crate) log: Option<Arc<crate::mended::Log>>,
+    pub(crate) log: Arc<Log>,
 }
 
 impl Service {
@@ -233,23 +232,12 @@ impl Service {
     }
 
     async fn append(self, request: Answered<AppendEntriesRequest>) -> Answered<AppendEntriesResponse> {
-        let mut request = request?;
-        let term = request.term;
-        // The library would commit and acknowledge entries behind those that it has compared.
-        let compared = request.prev_log_index + request.entries.len() as u64;
-        request.leader_commit_index = request.leader_commit_index.min(compared);
-        self.shown.speaks_as(Role::Follower, term, None);
-        let mut response = ask(&self.events, |leader| RaftEvent::AppendEntries(request, leader)).await?;
-        if let Some(log) = &self.log {
-            log.flush().await.map_err(|error| Status::internal(error.to_string()))?;
+        let request = request?;
+        self.shown.speaks_as(Role::Follower, request.term, None);
+        let response = ask(&self.events, |leader| RaftEvent::AppendEntries(request, leader)).await?;
+        if self.shown.workarounds.has(WRITE_ENTRIES) {
+            self.log.flush().await.map_err(|error| Status::internal(error.to_string()))?;
         }
-        if let Some(append_entries_response::Result::Success(success)) = &mut response.result {
-            success.last_match = success
-                .last_match
-                .map(|last| d_engine_proto::common::LogId { index: last.index.min(compared), ..last });
-        }
-        // It answers with the term that it had before.
-        response.term = response.term.max(term);
         self.shown.speaks(response.term, None);
         Ok(response)
     }

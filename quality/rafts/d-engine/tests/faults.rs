@@ -90,6 +90,23 @@ async fn a_heartbeat_commits_what_its_leader_lacks() {
     assert_eq!(server.commits.recv().await.unwrap().new_commit_index, 3);
 }
 
+/// Replacing entries does not lower the durable index. New entries up to that index are never written, and
+/// `flush` reports success.
+#[tokio::test]
+async fn entries_after_a_conflict_are_never_written() {
+    let server = Server::start(Disk::default());
+    server.append(request(0, 1..=3)).await;
+    server.log.flush().await.unwrap();
+    for (index, prev_log_term) in [(2, 1), (3, 2)] {
+        let mut next =
+            AppendEntriesRequest { term: 2, leader_id: 3, prev_log_term, ..request(index - 1, [index]) };
+        next.entries[0].term = 2;
+        assert_eq!(server.append(next).await, Some(index));
+    }
+    server.log.flush().await.unwrap();
+    assert_eq!(server.disk.last_index(), 2, "if it is 3, the bug is fixed");
+}
+
 /// A request of the leader of term 1.
 fn request(prev_log_index: u64, indexes: impl IntoIterator<Item = u64>) -> AppendEntriesRequest {
     let entry = |index| Entry { index, term: 1, payload: Some(EntryPayload::noop()) };

@@ -1,4 +1,4 @@
-//! The library's log, with workarounds for bugs that would end every run at once.
+//! The library's log, which also shows when the server leads, and keeps its thread deterministic.
 
 use std::{ops::RangeInclusive, sync::Arc};
 
@@ -7,7 +7,7 @@ use d_engine_core::{BufferedRaftLog, HardState, RaftLog, Result};
 use d_engine_proto::common::{Entry, LogId};
 use wavetank_tokio::process::Role;
 
-use crate::{Shown, Types};
+use crate::{Shown, Types, workarounds::COUNT_SILENT_FOLLOWERS};
 
 pub(crate) struct Log {
     pub(crate) log: Arc<BufferedRaftLog<Types>>,
@@ -31,13 +31,13 @@ impl Log {
 
 #[async_trait]
 impl RaftLog for Log {
-    /// The library leaves out the followers that have acknowledged nothing.
     fn calculate_majority_matched_index(&self, term: u64, commit: u64, mut matched: Vec<u64>) -> Option<u64> {
-        matched.resize(self.voters - 1, 0);
+        if self.shown.workarounds.has(COUNT_SILENT_FOLLOWERS) {
+            matched.resize(self.voters - 1, 0);
+        }
         self.log.calculate_majority_matched_index(term, commit, matched)
     }
 
-    /// The library erases the whole log if a request begins with the first entry.
     async fn filter_out_conflicts_and_append(
         &self,
         index: u64,
@@ -45,16 +45,7 @@ impl RaftLog for Log {
         entries: Vec<Entry>,
     ) -> Result<Option<LogId>> {
         self.settle().await?;
-        let first = &entries[0];
-        match index == 0
-            && (self.log.entry_term(1) == Some(first.term)
-                || 1 < self.log.first_entry_id()
-                || self.log.is_empty() && self.log.last_log_id().is_some())
-        {
-            true if entries.len() == 1 => Ok(Some(LogId { index: 1, term: first.term })),
-            true => self.log.filter_out_conflicts_and_append(1, first.term, entries[1..].to_vec()).await,
-            false => self.log.filter_out_conflicts_and_append(index, term, entries).await,
-        }
+        self.log.filter_out_conflicts_and_append(index, term, entries).await
     }
 
     /// Only a leader calls this.
