@@ -28,8 +28,10 @@ struct server {
     /* Each answer that asks for a write is numbered. When that write ends, so do those requests of the library. */
     struct write { struct raft_io_append *request; raft_io_append_cb done; size_t answer; } writes[MAX_WRITES];
     size_t n_writes, n_ended, n_answers, n_durable;
-    raft_term told_term;
-    raft_id told_vote;
+    raft_term told_term, stored_term; /* in the last answer, and as the library has asked to store it */
+    raft_id told_vote, stored_vote;
+    size_t n_applied;   /* entries, up to the last command that was applied */
+    const char *broken; /* how the library has broken its contract, if it has */
 };
 
 static raft_term first_term; /* what wavetank calls term 0, in the cluster of the present server */
@@ -69,8 +71,8 @@ static struct raft_entry from_json(json_t *logged)
 
 static raft_time now(struct raft_io *io) { return of(io)->now; }
 static int init(struct raft_io *io, raft_id id, const char *address) { (void)io, (void)id, (void)address; return 0; }
-static int set_term(struct raft_io *io, raft_term term) { (void)io, (void)term; return 0; }
-static int set_vote(struct raft_io *io, raft_id vote) { (void)io, (void)vote; return 0; }
+static int set_vote(struct raft_io *io, raft_id vote) { of(io)->stored_vote = vote; return 0; }
+static int set_term(struct raft_io *io, raft_term term) { of(io)->stored_term = term; return set_vote(io, 0); }
 
 static int choose(struct raft_io *io, int min, int max)
 {
@@ -95,6 +97,8 @@ static int load(struct raft_io *io, raft_term *term, raft_id *vote, struct raft_
     *term = term_in(start);
     if (*term == 0) *term = 1;
     *vote = (raft_id)number(start, "vote");
+    of(io)->stored_term = *term;
+    of(io)->stored_vote = *vote;
     *snapshot = NULL;
     *first_index = 1;
     *n_entries = 1 + json_array_size(of(io)->log);
@@ -114,6 +118,7 @@ static int load(struct raft_io *io, raft_term *term, raft_id *vote, struct raft_
 static int truncate_log(struct raft_io *io, raft_index index)
 {
     json_t *log = of(io)->log;
+    if (json_array_size(log) <= index - 2) of(io)->broken = "the library truncates outside its log";
     while (index - 2 < json_array_size(log)) json_array_remove(log, json_array_size(log) - 1);
     if (json_array_size(log) < of(io)->kept) of(io)->kept = json_array_size(log);
     of(io)->has_changed = true;
@@ -132,7 +137,12 @@ static int append(struct raft_io *io, struct raft_io_append *request, const stru
 
 static int apply(struct raft_fsm *state_machine, const struct raft_buffer *command, void **result)
 {
-    (void)state_machine, (void)command;
+    struct server *server = state_machine->data;
+    json_t *logged, *given = json_stringn(command->base, command->len);
+    do logged = json_object_get(json_array_get(server->log, server->n_applied++), "command");
+    while (json_is_null(logged));
+    if (!json_equal(logged, given)) server->broken = "the library applies a command that is not next in its log";
+    json_decref(given);
     *result = NULL;
     return 0;
 }
@@ -329,6 +339,12 @@ static void answer(struct server *server, int refusal)
         shown(raft->current_term), "vote", id_or_null(raft->voted_for), "leader", id_or_null(leader), "commit",
         raft->commit_index == 0 ? 0 : raft->commit_index - 1, "send", server->sent);
     if (refusal != 0) json_object_set_new(answer, "refuse", json_string(raft_strerror(refusal)));
+    /* wavetank stores the term and vote of the answer, which would hide that the library has not stored them. */
+    if (server->stored_term != raft->current_term || server->stored_vote != raft->voted_for)
+        server->broken = "the library has a term or vote that it has not stored";
+    if (server->broken != NULL)
+        json_object_set_new(answer, "fail", json_pack("{s:s s:s s:s}", "check", "Contract", "message", server->broken,
+            "invariant", "The library uses its storage and state machine as raft.h describes."));
     if (server->has_changed) {
         json_t *entries = json_array();
         for (size_t i = server->kept; i < n; i++) json_array_append(entries, json_array_get(server->log, i));

@@ -49,6 +49,8 @@ pub struct Start {
 /// The limits that wavetank has chosen for this run.
 #[derive(Debug, Default, Deserialize)]
 pub struct Limits {
+    /// For the entries in one message.
+    pub message_entries: usize,
     /// For the commands in one message. A single entry may exceed this.
     pub message_bytes: usize,
 }

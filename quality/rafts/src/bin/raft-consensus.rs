@@ -13,6 +13,7 @@ use std::{
 
 use raft_consensus::{
     ClientId, Consensus, ConsensusHandler, Log, LogIndex, ServerId, StateMachine, Term,
+    error::Error as ConsensusError,
     message::{AppendEntriesResponse, ClientRequest, ConsensusTimeout, PeerMessage, RequestVoteResponse},
     persistent_log::{Error, MemLog},
     state::ConsensusState,
@@ -138,6 +139,17 @@ impl ConsensusHandler for Wishes {
     }
 }
 
+/// Fails the run if the library reports a bug of its own, or has asked its log for something invalid. Other
+/// errors mean that an input was not expected, which an application would log.
+fn check(result: Result<(), ConsensusError>) {
+    match result {
+        Ok(()) => (),
+        Err(ConsensusError::AnotherLeader(..)) => panic!("the library has found two leaders in one term"),
+        Err(ConsensusError::PersistentLog(error)) => panic!("the log has refused a request: {error:?}"),
+        Err(error) => eprintln!("{error}"),
+    }
+}
+
 struct RaftConsensus {
     raft: Consensus<SharedLog, Applied>,
     wishes: Wishes,
@@ -199,7 +211,7 @@ impl Server for RaftConsensus {
         }
         let due = self.wishes.heartbeats.extract_if(.., |_, at| *at <= now).collect::<Vec<_>>();
         for (peer, _) in due {
-            _ = self.raft.apply_timeout(&mut self.wishes, ConsensusTimeout::Heartbeat(ServerId(peer)));
+            check(self.raft.apply_timeout(&mut self.wishes, ConsensusTimeout::Heartbeat(ServerId(peer))));
         }
     }
 
@@ -208,26 +220,23 @@ impl Server for RaftConsensus {
         if let PeerMessage::AppendEntriesRequest(request) = &content {
             self.leader = self.leader.max(Some((request.term.0, from)));
         }
-        // An error says that the message was not expected. An application would log it.
-        if let Err(error) = self.raft.apply_peer_message(&mut self.wishes, ServerId(from), content) {
-            eprintln!("{error}");
-        }
+        check(self.raft.apply_peer_message(&mut self.wishes, ServerId(from), content));
     }
 
     fn propose(&mut self, command: &str) -> bool {
         let leads = self.raft.get_state() == ConsensusState::Leader;
         let request = ClientRequest::Proposal(command.as_bytes().to_vec());
         let client = ClientId::from_bytes(&[0; 16]).expect("16 bytes");
-        _ = self.raft.apply_client_message(&mut self.wishes, client, request);
+        check(self.raft.apply_client_message(&mut self.wishes, client, request));
         leads
     }
 
     fn campaign(&mut self) {
-        _ = self.raft.apply_timeout(&mut self.wishes, ConsensusTimeout::Election);
+        check(self.raft.apply_timeout(&mut self.wishes, ConsensusTimeout::Election));
     }
 
     fn reconnect(&mut self, peer: u64) {
-        _ = self.raft.peer_connected(&mut self.wishes, ServerId(peer));
+        check(self.raft.peer_connected(&mut self.wishes, ServerId(peer)));
     }
 
     fn state(&mut self) -> State {

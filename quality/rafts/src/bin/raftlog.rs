@@ -3,9 +3,9 @@
 use futures::{Async, Stream as _};
 use prometrics::metrics::MetricBuilder;
 use raftlog::{
-    ReplicatedLog,
+    Io, ReplicatedLog,
     election::{Ballot, Role},
-    log::{LogEntry, LogPosition, LogSuffix},
+    log::{LogEntry, LogIndex, LogPosition, LogPrefix, LogSuffix},
     message::{
         AppendEntriesCall, AppendEntriesReply, Message, MessageHeader, RequestVoteCall, RequestVoteReply,
         SequenceNumber,
@@ -93,8 +93,51 @@ fn from_json(from: u64, to: &NodeId, fields: &Value) -> Message {
     }
 }
 
+/// A [`Link`] that loads only a few entries at a time, which the library allows if it gives an end. This is
+/// the only way to limit the size of the messages with which a follower catches up.
+struct Limited {
+    link: Link,
+    entries: usize,
+}
+
+impl Io for Limited {
+    type SaveBallot = <Link as Io>::SaveBallot;
+    type LoadBallot = <Link as Io>::LoadBallot;
+    type SaveLog = <Link as Io>::SaveLog;
+    type LoadLog = <Link as Io>::LoadLog;
+    type Timeout = <Link as Io>::Timeout;
+
+    fn load_log(&mut self, start: LogIndex, end: Option<LogIndex>) -> Self::LoadLog {
+        let limit = LogIndex::new(start.as_u64().saturating_add(self.entries as u64));
+        self.link.load_log(start, end.map(|end| end.min(limit)))
+    }
+    fn save_log_suffix(&mut self, suffix: &LogSuffix) -> Self::SaveLog {
+        let length = self.link.0.borrow().log.len() as u64;
+        assert!(suffix.head.index.as_u64() <= length, "the library leaves a gap in its log");
+        self.link.save_log_suffix(suffix)
+    }
+    fn save_log_prefix(&mut self, _: LogPrefix) -> Self::SaveLog {
+        unreachable!("there are no snapshots")
+    }
+    fn try_recv_message(&mut self) -> raftlog::Result<Option<Message>> {
+        self.link.try_recv_message()
+    }
+    fn send_message(&mut self, message: Message) {
+        self.link.send_message(message);
+    }
+    fn save_ballot(&mut self, ballot: Ballot) -> Self::SaveBallot {
+        self.link.save_ballot(ballot)
+    }
+    fn load_ballot(&mut self) -> Self::LoadBallot {
+        self.link.load_ballot()
+    }
+    fn create_timeout(&mut self, role: Role) -> Self::Timeout {
+        self.link.create_timeout(role)
+    }
+}
+
 struct Raftlog {
-    raft: ReplicatedLog<Link>,
+    raft: ReplicatedLog<Limited>,
     /// The disk, the network and the timer that the library uses.
     world: Link,
     random: ChaCha8Rng,
@@ -118,6 +161,8 @@ impl Raftlog {
 }
 
 impl Server for Raftlog {
+    const HAS_LIMITS: bool = true;
+
     fn semantics() -> Value {
         json!({"writes": "before_next_input", "acknowledgement": "own_log"})
     }
@@ -130,8 +175,9 @@ impl Server for Raftlog {
         world.0.borrow_mut().log = start.log.into_iter().map(entry_from).collect();
         let members = start.voters.into_iter().map(name).collect();
         let metrics = MetricBuilder::without_registry();
+        let io = Limited { link: world.clone(), entries: start.limits.message_entries.max(1) };
         let mut server = Self {
-            raft: ReplicatedLog::new(name(start.id), members, world.clone(), &metrics).expect("metrics"),
+            raft: ReplicatedLog::new(name(start.id), members, io, &metrics).expect("metrics"),
             world,
             random: ChaCha8Rng::seed_from_u64(start.seed),
             election_ticks: start.election_ticks,

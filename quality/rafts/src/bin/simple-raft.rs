@@ -21,6 +21,8 @@ struct SimpleRaft {
     vote: Option<u64>,
     /// The term in which this server has restarted, if it had voted for itself. Its leader is unknown.
     restored: Option<u64>,
+    /// The number of entries that `take_committed` has returned.
+    taken: u64,
     sent: Vec<(u64, Value)>,
 }
 
@@ -73,6 +75,17 @@ impl SimpleRaft {
         }
     }
 
+    /// The library promises to return each committed entry once, and in the order of the log.
+    fn take_committed(&mut self) {
+        for entry in self.node.take_committed().collect::<Vec<_>>() {
+            self.taken += 1;
+            let logged = self.node.log_mut().get(LogIndex { id: self.taken });
+            assert_eq!(Some(entry), logged, "take_committed has returned the wrong entry");
+        }
+        let commit = self.node.last_committed_log_index().id;
+        assert_eq!(self.taken, commit, "take_committed has not stopped at the commit index");
+    }
+
     fn to_json(&self, message: &RaftMessage, to: u64) -> Value {
         let rpc = message.rpc.as_ref().expect("a content");
         let (kind, votes_for, holds) = match rpc {
@@ -110,7 +123,7 @@ impl Server for SimpleRaft {
         let mut node = RaftNode::new(start.id, start.voters.iter().copied().collect(), log, random, config);
         restore(&mut node, &start);
         let restored = (start.vote == Some(start.id)).then_some(start.term);
-        Self { node, vote: start.vote, restored, sent: Vec::new() }
+        Self { node, vote: start.vote, restored, taken: 0, sent: Vec::new() }
     }
 
     fn pass_time(&mut self, ticks: u64) {
@@ -143,6 +156,7 @@ impl Server for SimpleRaft {
     }
 
     fn state(&mut self) -> State {
+        self.take_committed();
         let id = *self.node.node_id();
         let is_restored = self.restored == Some(self.term());
         let leader = self.node.leader().0.copied().filter(|_| !is_restored);
