@@ -129,6 +129,17 @@ impl<A: Application> RaftStateMachine<A::Types> for Watched<A> {
         self.storage.save_snapshot(pack::<A::Types>(meta, data.clone()), true);
         let mut machine = Arc::clone(&self.machine).lock_owned().await;
         machine.install_snapshot(meta, Data::<A>::from_bytes(data.into()).await?).await?;
+        let (applied, _) = machine.applied_state().await?;
+        if applied != meta.last_log_id {
+            let [applied, named] = [&applied, &meta.last_log_id].map(|id| id.as_ref().map(|id| id.index));
+            let reason = format!(
+                "applied index {applied:?} differs from the installed snapshot's `meta.last_log_id`, {named:?}. \
+                 Read a snapshot's data and metadata together, and restore both"
+            );
+            // openraft would bury the reason in a long error of its own.
+            self.network.halt(&reason);
+            return Err(io::Error::other(reason));
+        }
         self.show(&mut machine).await
     }
 

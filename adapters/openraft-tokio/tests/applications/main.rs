@@ -29,6 +29,7 @@ enum Command {
     Toggle { key: String },
     Stamp,
     PickAny,
+    KeepIndex,
     Nothing,
 }
 
@@ -47,6 +48,7 @@ struct Fields {
     merged: BTreeSet<String>,
     stamp: u128,
     picked: Option<u8>,
+    keeps_index: bool,
 }
 
 impl Data<Types> for Fields {
@@ -59,6 +61,7 @@ impl Data<Types> for Fields {
             Command::Toggle { key } => _ = self.merged.remove(&key) || self.merged.insert(key),
             Command::Stamp => self.stamp = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis(),
             Command::PickAny => self.picked = HashMap::from([(1, ()), (2, ())]).into_keys().next(),
+            Command::KeepIndex => self.keeps_index = true,
             Command::Nothing => (),
         }
         0
@@ -70,6 +73,10 @@ impl Data<Types> for Fields {
 
     fn amend(&self, saved: &mut Vec<u8>) {
         *saved = Self { late: self.late, ..serde_json::from_slice(saved).unwrap() }.save();
+    }
+
+    fn keeps_index(&self) -> bool {
+        self.keeps_index
     }
 
     fn load(&mut self, saved: &[u8]) {
@@ -124,6 +131,13 @@ fn a_snapshot_that_is_not_a_point_in_time_copy_is_found() {
 #[test]
 fn a_restore_that_keeps_old_state_is_found() {
     assert_differs("merged[", |client| Command::Toggle { key: client.key() });
+}
+
+#[test]
+fn an_applied_index_that_differs_from_the_snapshot_is_named() {
+    let failure = harness(|_| Command::KeepIndex).try_run().unwrap_err();
+    let Failure::Run(run) = &failure else { panic!("{failure}") };
+    assert!(run.violation().unwrap().message.contains("`meta.last_log_id`, Some("), "{failure}");
 }
 
 #[test]

@@ -18,6 +18,11 @@ pub(crate) trait Data<C: Types>: Default + Send + 'static {
 
     /// Changes a snapshot after the lock was released and taken again, which is a bug.
     fn amend(&self, _saved: &mut Vec<u8>) {}
+
+    /// Whether installing a snapshot keeps the old applied index, which is a bug.
+    fn keeps_index(&self) -> bool {
+        false
+    }
 }
 
 pub(crate) struct Memory<C: Types, D>(pub(crate) Arc<Mutex<Inner<C, D>>>);
@@ -90,7 +95,9 @@ impl<C: Types<R: Default>, D: Data<C>> RaftStateMachine<C> for Memory<C, D> {
     async fn install_snapshot(&mut self, meta: &SnapshotMetaOf<C>, snapshot: Vec<u8>) -> io::Result<()> {
         let mut inner = self.0.lock().await;
         inner.data.load(&snapshot);
-        inner.applied = meta.clone();
+        if !inner.data.keeps_index() {
+            inner.applied = meta.clone();
+        }
         inner.snapshot = Some(Snapshot { meta: meta.clone(), snapshot });
         Ok(())
     }
