@@ -161,7 +161,8 @@ mod tests {
     #[test]
     fn a_detail_only_counts_for_shrinking() {
         let stuck = |detail| violation(names::LIVENESS, "", json!({"kind": "no-leader", "detail": detail}));
-        let (one, other) = (stuck("no-campaign"), stuck("majority-voted"));
+        let one = stuck("no-campaign");
+        let other = stuck("majority-voted");
         assert_eq!(Signature::of(&one), Signature::of(&other));
         assert_ne!(Signature::detailed(&one), Signature::detailed(&other));
     }

@@ -113,7 +113,8 @@ impl Call {
         Some(match self.body {
             Body::Append { prev, entries, commit } => {
                 let entries = Written::entries::<C>(prev.index.0, &entries);
-                let (prev_log_id, leader_commit) = (log_id::<C>(prev), log_id::<C>(commit));
+                let prev_log_id = log_id::<C>(prev);
+                let leader_commit = log_id::<C>(commit);
                 let request = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit };
                 let appended = Appended::of::<C>(raft.append_entries(request).await.ok()?);
                 match appended {

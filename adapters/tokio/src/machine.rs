@@ -94,7 +94,8 @@ impl<M: Machine> Hosted for Own<M> {
     /// A machine has one kind of command. If a read changes it, the replicas differ.
     fn query(&mut self, command: &[u8]) -> Bytes {
         let command = serde_json::from_slice(command).unwrap_or_else(|error| {
-            let (expected, sent) = (type_name::<M::Command>(), command.escape_ascii());
+            let expected = type_name::<M::Command>();
+            let sent = command.escape_ascii();
             panic!("the state machine takes a {expected}, but a client sent `{sent}`: {error}")
         });
         let reply = serde_json::to_vec(&self.machine.apply(command));

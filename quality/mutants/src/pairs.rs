@@ -1,6 +1,6 @@
 //! Checks that shrinking keeps the bug when an implementation has two.
 //!
-//! Real code has several bugs at once. If a seed fails because of one, and its shrunk scenario fails
+//! Real code often has several bugs. If a seed fails because of one, and its shrunk scenario fails
 //! because of another, the scenario will not guard the fix. `pairs.txt` lists the pairs to try.
 
 use std::fs;

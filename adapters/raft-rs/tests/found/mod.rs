@@ -107,7 +107,9 @@ fn a_late_reply_confirms_a_read_that_began_after_it() {
 
     servers[0].read_index(b"new".to_vec());
     servers[0].read_index(b"repeated".to_vec());
-    late.into_iter().for_each(|reply| servers[0].step(reply).unwrap());
+    for reply in late {
+        servers[0].step(reply).unwrap();
+    }
     let answered = servers[0].ready().take_read_states();
     assert_eq!((&*answered[0].request_ctx, answered[0].index), (&b"new"[..], committed - 1));
 }
@@ -149,7 +151,9 @@ fn a_removed_leader_finishes_a_write() {
 
     // One `Ready` has both the committed removal and a new entry.
     let leader = &mut servers[0];
-    replies.into_iter().for_each(|reply| leader.step(reply).unwrap());
+    for reply in replies {
+        leader.step(reply).unwrap();
+    }
     leader.propose(Vec::new(), b"command".to_vec()).unwrap();
     let ready = leader.ready();
     assert_eq!(ready.committed_entries()[0].entry_type, EntryType::EntryConfChange);

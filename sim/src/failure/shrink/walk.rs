@@ -104,7 +104,7 @@ struct Walk<'w, 'a, 'b> {
     /// What has happened in the whole run.
     outline: Option<Outline>,
     sketches: Sketches,
-    /// Whether the first descent has ended, so that edits have stopped simplifying the script.
+    /// Whether the first descent has ended, which it does at a local minimum.
     is_stuck: bool,
     budget: &'w mut Budget<'b>,
     rng: Rng,
@@ -165,8 +165,9 @@ impl Walk<'_, '_, '_> {
                 if steps_before / 100 < removed_steps {
                     descent.helpful.push(moves[position]);
                 }
-                let is_progress = 0 < removed_steps || !(is_long || self.accepts_equal_length());
-                if is_progress {
+                // On a plateau, edits of equal length could succeed for ever.
+                let must_remove_steps = is_long || self.accepts_equal_length();
+                if 0 < removed_steps || !must_remove_steps {
                     descent.edits_in_vain = 0;
                 }
                 descent.tried.clear();
@@ -237,8 +238,8 @@ impl Walk<'_, '_, '_> {
 
     fn is_worth_trying(&self, edited: &Script) -> bool {
         let here = &self.here.script;
-        let is_detour = self.accepts_equal_length() && length(edited) == length(here) && edited != here;
-        is_detour || is_simpler(edited, here)
+        let is_sideways = self.accepts_equal_length() && length(edited) == length(here) && edited != here;
+        is_sideways || is_simpler(edited, here)
     }
 
     /// Whether an edit need not simplify the script. A different script of the same length may have a
