@@ -221,6 +221,10 @@ pub(super) fn advice(line: &str) -> String {
         Some(line) if lacks_right || !is_marked(Path::new(&first)) => {
             format!("include the script's interpreter in the command: {}", quoted(&line))
         }
+        _ if lacks_right && Path::new(&first).extension().is_some_and(|ending| ending == "go") => {
+            "this is Go source. Build its package with `wavetank go build`, and pass the executable"
+                .to_owned()
+        }
         _ if lacks_right && is_plain_text(Path::new(&first)) => {
             "this is a text file without a `#!` line. Pass an executable, or an interpreter followed by a \
              script: 'python3 ./raft.py'"

@@ -127,6 +127,11 @@ fn for_missing_word(words: &[OsString], error: &Error) -> Option<String> {
                 "unexpected number. To run {number} seeds: {many}\nTo run only seed {number}: {one}"
             ))
         }
+        (ErrorKind::UnknownArgument, ["replay", program, "--seed", number, rest @ ..])
+            if input::seed(number).is_some() && input::seed(program).is_none() =>
+        {
+            Some(format!("the seed comes first. Try: {}", line(&[&["replay", number, program], rest])))
+        }
         (ErrorKind::MissingRequiredArgument, ["diff", run, ..]) if !run.starts_with('-') => {
             let other = line(&[&words, &["--with", "raft-core"]]);
             Some(format!("`diff` needs a second run or a second implementation. Try: {other}"))

@@ -173,6 +173,7 @@ fn a_program_that_is_named_wrongly_gets_a_hint_that_works() {
     sandbox.write("wrapper", "#!/bin/sh\nexec python3 raft.py\n");
     sandbox.write_executable("ready", "#!/bin/sh\n");
     sandbox.write("README.md", "# My Raft\n");
+    sandbox.write("main.go", "package main\n");
     for (words, hint) in [
         (&["exam", "python3", "./raft.py"][..], "wavetank exam 'python3 ./raft.py'\n"),
         (
@@ -194,6 +195,8 @@ fn a_program_that_is_named_wrongly_gets_a_hint_that_works() {
         (&["exam", "./raft.py"], "interpreter in the command: 'python3 ./raft.py'\n"),
         (&["exam", "./wrapper"], "chmod +x ./wrapper\n"),
         (&["exam", "./README.md"], "a text file without a `#!` line. Pass an executable"),
+        (&["exam", "./main.go"], "Build its package with `wavetank go build`"),
+        (&["replay", "./ready", "--seed", "48"], "Try: wavetank replay 48 ./ready\n"),
         (&["explore", "./ready", "--seed-count", "5"], "a similar argument exists: '--seeds'"),
     ] {
         sandbox.wavetank(words).exited(2).complains(hint);
