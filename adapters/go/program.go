@@ -174,6 +174,8 @@ const (
 	// fixedElectionTicks divides a fixed election timeout. With coarser ticks, servers whose
 	// timeouts differ little would campaign at the same time, again and again.
 	fixedElectionTicks = 40
+	// collectBytes is how much is allocated between two garbage collections.
+	collectBytes = 16 << 20
 	// serversPerProcess limits the memory that stopped servers hold.
 	serversPerProcess = 70
 	// maxLineBytes is wavetank's own limit.
@@ -232,7 +234,7 @@ func (p *Program) serve(questions io.Reader, answers io.Writer) error {
 		if _, err := unsent.Write(w.line); err != nil {
 			return fmt.Errorf("writing an answer: %w", err)
 		}
-		bubble.Collect()
+		bubble.Collect(collectBytes)
 	}
 	return lines.Err()
 }

@@ -19,6 +19,8 @@ pub struct Preemption {
     pub new_places: Vec<String>,
     /// The threads that have just been preempted.
     pub preempted: Vec<Preempted>,
+    /// Set once no more threads will be preempted in this run. The process may then stop looking for places.
+    pub is_over: bool,
 }
 
 /// A preemption request from the simulator to a process.

@@ -27,6 +27,10 @@ var takeOver = drive
 // startedByWavetank is the environment variable that the simulator sets.
 const startedByWavetank = "WAVETANK_SERVICE=1"
 
+// collectBytes is how much is allocated between two garbage collections. A service allocates large
+// buffers that it never fills, and most of its processes end before they need a collection.
+const collectBytes = 64 << 20
+
 //go:linkname environment syscall.runtime_envs
 func environment() []string
 
@@ -52,10 +56,11 @@ func drive() {
 		if d.service != nil {
 			d.sampleStatus()
 			d.reportPreemptions()
-			runtime.WavetankOutside(bubble.Collect)
+			runtime.WavetankOutside(func() { bubble.Collect(collectBytes) })
 		}
 		input := d.kernel.Next()
 		d.inputs++
+		d.stopWatchingIfOver()
 		d.handle(input)
 	}
 }
@@ -100,6 +105,7 @@ func (d *driver) run() {
 	})...)
 	d.goroutines = preempt.WatchService()
 	d.service = s
+	d.stopWatchingIfOver()
 	close(d.started)
 	runtime.WavetankCallMain()
 	k.MainReturned()
@@ -119,6 +125,12 @@ func (d *driver) handle(input kernel.Record) {
 		if d.service != nil {
 			d.goroutines.Resume()
 		}
+	}
+}
+
+func (d *driver) stopWatchingIfOver() {
+	if d.service != nil && d.kernel.IsPreemptionOver {
+		preempt.StopWatching()
 	}
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A process that exceeds a limit ends like one that has crashed, so it fails only its own run.
 
-use std::{env, sync::LazyLock};
+use std::{env, mem, sync::LazyLock};
 
 use wavetank_pipe::Subprocess;
 use wavetank_process::{CrashInfo, SnapshotOptions, raft_core::NodeId};
@@ -75,13 +75,15 @@ pub(crate) struct Child {
     /// What the process has sent for the present input.
     records: u64,
     bytes: usize,
+    /// Whether it looks for the places at which its goroutines can be preempted.
+    is_preemptible: bool,
 }
 
 impl Child {
     pub(crate) fn spawn(command: &str) -> Result<Self, Ended> {
         let subprocess = Subprocess::start(command, &ENVIRONMENT)
             .map_err(|error| ended(format!("the process cannot be started: {error}")))?;
-        Ok(Self { subprocess, received: Vec::new(), taken: 0, records: 0, bytes: 0 })
+        Ok(Self { subprocess, received: Vec::new(), taken: 0, records: 0, bytes: 0, is_preemptible: true })
     }
 
     /// Sends an input. The process then sends records until it is [idle](Report::Idle).
@@ -90,6 +92,15 @@ impl Child {
         self.bytes = 0;
         self.subprocess.begin_input();
         self.answer(input)
+    }
+
+    /// Lets the process stop looking for places, which takes a fifth of its time.
+    pub(crate) fn end_preemption(&mut self) -> Result<(), Ended> {
+        if !mem::take(&mut self.is_preemptible) {
+            return Ok(());
+        }
+        self.subprocess.begin_input();
+        self.subprocess.write(&Record::new(Order::EndPreemption, 0, 0, []).encode())
     }
 
     /// Sends the result of a file operation.

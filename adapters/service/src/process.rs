@@ -156,6 +156,9 @@ impl ServiceProcess {
         input: &Record<Order>,
         context: &mut Context<'_>,
     ) -> Result<(), Ended> {
+        if self.preemption.is_over {
+            child.end_preemption()?;
+        }
         child.begin(input)?;
         loop {
             let record = child.next()?;

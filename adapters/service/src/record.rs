@@ -4,7 +4,7 @@
 //! are little-endian. The Go side is `adapters/go/internal/kernel/records.go`.
 
 /// Identifies the kinds and their contents.
-pub(crate) const VERSION: u64 = 1;
+pub(crate) const VERSION: u64 = 2;
 
 /// Where the text of a [`Report::Log`] comes from. Any other number stands for the user's `Status`.
 pub(crate) mod source {
@@ -35,6 +35,8 @@ pub(crate) enum Order {
     Hold,
     /// Resumes all goroutines.
     Resume,
+    /// No more goroutines will be preempted. This is no input, and has no answer.
+    EndPreemption,
     /// The result of a file operation.
     Succeeded,
     /// The first number is the `errno` of a file operation.

@@ -527,6 +527,11 @@ impl Cluster {
         &self.world.places
     }
 
+    /// Tells the processes that no more threads will be held.
+    pub(crate) fn end_preemption(&mut self) {
+        self.world.is_preemption_over = true;
+    }
+
     /// Returns the locations at which a server's threads are suspended, oldest first. Returns
     /// `None` unless preemption was requested and the server has not been resumed since.
     #[doc(hidden)] // Internal.

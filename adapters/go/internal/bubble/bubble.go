@@ -74,12 +74,8 @@ func WithExactTimers(f func()) {
 // ExactNow returns the current time in the caller's bubble, excluding the delay added by late timers.
 func ExactNow() time.Time { return time.Now().Add(-time.Duration(hooks.lateness())) }
 
-const (
-	// collectBytes is the growth of the heap that leads to a collection.
-	collectBytes = 16 << 20
-	// callsPerLook spreads the cost of measuring the heap.
-	callsPerLook = 256
-)
+// callsPerLook spreads the cost of measuring the heap.
+const callsPerLook = 256
 
 var (
 	calls     int
@@ -87,14 +83,15 @@ var (
 	allocated = []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
 )
 
-// Collect runs the garbage collector if enough garbage may have built up. All bubbles must be blocked.
-func Collect() {
+// Collect runs the garbage collector if this many bytes have been allocated since the last collection.
+// All bubbles must be blocked.
+func Collect(afterBytes uint64) {
 	calls++
 	if calls%callsPerLook != 0 {
 		return
 	}
 	metrics.Read(allocated)
-	if now := allocated[0].Value.Uint64(); collected+collectBytes < now {
+	if now := allocated[0].Value.Uint64(); collected+afterBytes < now {
 		runtime.GC()
 		collected = now
 	}

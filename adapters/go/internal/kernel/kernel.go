@@ -37,6 +37,8 @@ type Kernel struct {
 	ExpectedExits []string
 	// IsInitializing is true while init functions run.
 	IsInitializing bool
+	// IsPreemptionOver is true once the simulator has said that it will hold no more goroutines.
+	IsPreemptionOver bool
 
 	now            uint64 // the nanoseconds since the run began, on this server's clock
 	descriptors    map[int]descriptor
@@ -64,7 +66,7 @@ type descriptor interface {
 // The caller must be the first goroutine of the bubble.
 func Boot() *Kernel {
 	k := &Kernel{workingFolder: "/", lastDescriptor: syscall.Stderr}
-	start := k.receive()
+	start := k.receiveInput()
 	k.Settings = readSettings(start.Data)
 	k.nodes = map[uint64]*node{}
 	k.listeners = map[endpoint]*socket{}
@@ -93,6 +95,16 @@ func readSettings(data []byte) Settings {
 		return number
 	}
 	return Settings{next(), next(), next(), next(), time.Duration(next()), next(), next() != 0}
+}
+
+// receiveInput waits for an input. The end of preemption is none, so that it does not change the run.
+func (k *Kernel) receiveInput() Record {
+	record := k.receive()
+	if record.Kind == endPreemption {
+		k.IsPreemptionOver = true
+		return k.receive()
+	}
+	return record
 }
 
 // begin sets the clock to the time of an input. The order of goroutines depends on that time and not
@@ -124,7 +136,7 @@ func (k *Kernel) Next() Record {
 	} else {
 		k.Tell(idle, 0, 0, nil)
 	}
-	input := k.receive()
+	input := k.receiveInput()
 	k.begin(input)
 	if input.Kind == Frames {
 		for frames := input.Data; len(frames) > 0; {

@@ -14,7 +14,7 @@ import (
 )
 
 // Version identifies the kinds and their contents.
-const Version = 1
+const Version = 2
 
 // A Kind is the first byte of a record.
 type Kind byte
@@ -29,6 +29,7 @@ const (
 	RemoveMember
 	Hold
 	Resume
+	endPreemption
 	succeeded
 	failed
 )

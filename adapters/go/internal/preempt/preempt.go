@@ -70,6 +70,9 @@ func WatchService() *Goroutines {
 	return g
 }
 
+// StopWatching ends the tracking in the caller's bubble. Goroutines that are held can still be resumed.
+func StopWatching() { bubble.OnLockOrSend(nil) }
+
 // HoldAt preempts the next goroutine that reaches the given place.
 func (g *Goroutines) HoldAt(place string) { g.wanted[place] = true }
 

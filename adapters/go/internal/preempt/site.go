@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"path"
 	"reflect"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -203,11 +202,18 @@ func framesOf(calls []uintptr) []runtime.Frame {
 	return all
 }
 
-var receiver = regexp.MustCompile(`\(.*?\)\.`)
-
 // split returns a/raft and Start for a/raft.(*Raft).Start.
 func split(fullName string) (importPath, function string) {
 	folder, rest := path.Split(fullName)
 	name, function, _ := strings.Cut(rest, ".")
-	return folder + name, receiver.ReplaceAllString(function, "")
+	return folder + name, withoutReceivers(function)
+}
+
+// withoutReceivers removes each part such as "(*Raft).". The name of an inlined closure has several.
+func withoutReceivers(function string) string {
+	before, rest, _ := strings.Cut(function, "(")
+	if _, after, ok := strings.Cut(rest, ")."); ok {
+		return before + withoutReceivers(after)
+	}
+	return function
 }

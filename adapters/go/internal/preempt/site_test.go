@@ -7,6 +7,7 @@ func TestSplit(t *testing.T) {
 		{"6.5840/raft1.(*Raft).Start", "6.5840/raft1", "Start"},
 		{"6.5840/raft1.(*Raft).ticker.func1", "6.5840/raft1", "ticker.func1"},
 		{"github.com/hashicorp/raft.asyncNotifyCh", "github.com/hashicorp/raft", "asyncNotifyCh"},
+		{"a/raft.(*Raft).run.(*Log[...]).each.func2", "a/raft", "run.each.func2"},
 		{"main.start", "main", "start"},
 	}
 	for _, test := range tests {

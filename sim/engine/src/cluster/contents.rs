@@ -1,8 +1,8 @@
 //! Describes how the state machines of two servers differ.
 //!
-//! The checks compare digests, which only reveal that two states differ. When a trace is kept, this
-//! module also stores a textual form of the state of the first server to reach each index, and
-//! compares it with the states of servers that reach that index later.
+//! The checks compare digests, which only reveal that two states differ. For a service, and when a
+//! trace is kept, this module also stores a textual form of the state of the first server to reach
+//! each index, and compares it with the states of servers that reach that index later.
 
 use std::collections::BTreeMap;
 

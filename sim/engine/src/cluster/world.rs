@@ -104,6 +104,8 @@ pub(super) struct World {
     pub(super) branches: BTreeMap<&'static str, u64>,
     /// The places at which threads can be held, in the order in which any server has come to them.
     pub(super) places: Vec<String>,
+    /// Whether no more threads will be held in this run.
+    pub(super) is_preemption_over: bool,
     /// Set if the servers run a service.
     pub(super) service: Option<Service>,
     /// The server that the operator of a service adds, and the one that it removes.
@@ -179,6 +181,7 @@ impl World {
             changes_counted: LogIndex(0),
             branches: BTreeMap::new(),
             places: Vec::new(),
+            is_preemption_over: false,
             service: None,
             joining: None,
             leaving: None,

@@ -386,6 +386,7 @@ impl FaultInjector {
         self.planned.clear();
         self.terms = None;
         self.preemptions = None;
+        cluster.end_preemption();
         self.quiet_period = None;
         self.is_over = true;
         self.mend(cluster);

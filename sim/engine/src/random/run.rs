@@ -309,7 +309,10 @@ impl Run {
         // latency of a message between n1 and n2), and on how many choices about the same thing came
         // before.
         let [choices, faults] = [(); 2].map(|()| Choices::new(Random::new(seed)));
-        let cluster = Cluster::of(recorder, options.tank.clone(), &[], programs, checks, choices, keep);
+        let mut cluster = Cluster::of(recorder, options.tank.clone(), &[], programs, checks, choices, keep);
+        if options.faults.preemptions == 0 {
+            cluster.end_preemption();
+        }
         let injector = FaultInjector::plan(&options.faults, &cluster, faults);
         Self::of(options, cluster, injector, RECOVERY_LIMIT)
     }

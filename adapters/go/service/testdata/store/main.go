@@ -53,6 +53,10 @@ func init() {
 	if has("Status") {
 		s.Status = func(context.Context) (service.Status, error) { return service.Status{IsLeader: true}, nil }
 	}
+	if has("keeps-time") {
+		state := map[string]string{"started": time.Now().String()}
+		s.Status = func(context.Context) (service.Status, error) { return service.Status{Applied: 1, State: state}, nil }
+	}
 	if has("lacks-put") {
 		s.Put = nil
 	}

@@ -35,7 +35,7 @@ impl Preemptions {
 }
 
 impl SimulatedServer {
-    fn preemption(&mut self) -> Option<&mut Preemption> {
+    pub(super) fn preemption(&mut self) -> Option<&mut Preemption> {
         self.process.as_mut().filter(|_| self.declared.is_preemptible)?.preemption()
     }
 

@@ -32,8 +32,8 @@ impl SimulatedServer {
         if before == Some(now) {
             return;
         }
-        if world.keeps_trace() && world.contents.has_room() && now.machine_digest != Observation::NOT_RESTORED
-        {
+        // A service has put its state into words already, so this needs no trace to be worth its cost.
+        if world.contents.has_room() && now.machine_digest != Observation::NOT_RESTORED {
             world.contents.note(self.id, now.applied, process.contents());
         }
         // The status is a sample, and the state may have changed in any way since the last one.
