@@ -127,10 +127,14 @@ fn for_missing_word(words: &[OsString], error: &Error) -> Option<String> {
                 "unexpected number. To run {number} seeds: {many}\nTo run only seed {number}: {one}"
             ))
         }
-        (ErrorKind::UnknownArgument, ["replay", program, "--seed", number, rest @ ..])
-            if input::seed(number).is_some() && input::seed(program).is_none() =>
-        {
-            Some(format!("the seed comes first. Try: {}", line(&[&["replay", number, program], rest])))
+        (ErrorKind::UnknownArgument, ["replay", arguments @ ..]) => {
+            let (seed, others) = take_seed_option(arguments)?;
+            // A run that is named already leaves no place for a seed.
+            let is_program = |word: &&str| word.starts_with('-') || programs::is_executable(Path::new(word));
+            others
+                .first()
+                .is_none_or(is_program)
+                .then(|| format!("the seed comes first. Try: {}", line(&[&["replay", seed], &others])))
         }
         (ErrorKind::MissingRequiredArgument, ["diff", run, ..]) if !run.starts_with('-') => {
             let other = line(&[&words, &["--with", "raft-core"]]);
@@ -138,6 +142,16 @@ fn for_missing_word(words: &[OsString], error: &Error) -> Option<String> {
         }
         _ => None,
     }
+}
+
+/// Returns the seed of `--seed 48` or `--seed=48`, and the other words.
+fn take_seed_option<'w>(words: &[&'w str]) -> Option<(&'w str, Vec<&'w str>)> {
+    let place = words.iter().position(|word| word.split('=').next() == Some("--seed"))?;
+    let (seed, end) = match words[place].split_once('=') {
+        Some((_, seed)) => (seed, place + 1),
+        None => (*words.get(place + 1)?, place + 2),
+    };
+    input::seed(seed).map(|_| (seed, [&words[..place], &words[end..]].concat()))
 }
 
 /// The subcommand that takes this word as its argument.

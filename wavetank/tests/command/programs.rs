@@ -197,6 +197,8 @@ fn a_program_that_is_named_wrongly_gets_a_hint_that_works() {
         (&["exam", "./README.md"], "a text file without a `#!` line. Pass an executable"),
         (&["exam", "./main.go"], "Build its package with `wavetank go build`"),
         (&["replay", "./ready", "--seed", "48"], "Try: wavetank replay 48 ./ready\n"),
+        (&["replay", "--seed=48", "./ready", "--trace"], "Try: wavetank replay 48 ./ready --trace\n"),
+        (&["replay", "./README.md", "--seed", "48"], "unexpected argument '--seed'"),
         (&["explore", "./ready", "--seed-count", "5"], "a similar argument exists: '--seeds'"),
     ] {
         sandbox.wavetank(words).exited(2).complains(hint);
