@@ -104,7 +104,6 @@ impl World {
             recording: self.recording.clone(),
             branches: self.branches.clone(),
             places: self.places.clone(),
-            is_preemption_over: self.is_preemption_over,
             timeline: self.timeline.clone(),
             outputs: Vec::new(),
             arrivals: Default::default(),
