@@ -138,6 +138,23 @@ def killed_while_installing_a_snapshot(cluster: Cluster) -> str:
     return cluster.restart(3)
 
 
+def snapshot_before_the_last_entry_is_applied(cluster: Cluster) -> str:
+    """publishEntries does not wait for the store. This is a race, so not every snapshot shows it."""
+    cluster.start(1)
+    # The first two entries are the configuration and the leader's empty entry.
+    cluster.put(1, b"3")
+    connection = http.client.HTTPConnection("127.0.0.1", cluster.ports[1])
+    for index in range(4, 2 * SNAPSHOT_ENTRIES + 1_000):
+        connection.request("PUT", "/key", str(index))
+        connection.getresponse().read()
+    connection.close()
+    for snapshot in cluster.snapshots(1):
+        last_index = int(snapshot.stem.split("-")[1], 16)
+        if f'"{last_index}"'.encode() not in snapshot.read_bytes():
+            return f"the snapshot at index {last_index} lacks that entry's write"
+    return "not seen"
+
+
 def show(bug: Callable[[Cluster], str], size: int) -> None:
     with tempfile.TemporaryDirectory() as folder:
         cluster = Cluster(Path(folder), size)
@@ -152,3 +169,4 @@ show(killed_during_the_first_start, size=1)
 show(torn_last_record, size=1)
 show(restarted_with_a_snapshot, size=1)
 show(killed_while_installing_a_snapshot, size=3)
+show(snapshot_before_the_last_entry_is_applied, size=1)
