@@ -13,7 +13,7 @@ part_lints() {
     step "the core without std" .ci/build_without_std
 
     local scripts
-    mapfile -t scripts < <(grep -rl '^#!/usr/bin/env bash' .ci benches docs quality/compat)
+    mapfile -t scripts < <(grep -rl '^#!/usr/bin/env bash' .ci benches docs quality/compat quality/mutants)
     step "scripts" shellcheck --external-sources --check-sourced "${scripts[@]}"
     step "the CI script" .ci/test_run
     if has_micromamba; then

@@ -297,7 +297,7 @@ part_services() {
         not_tested "services in Go. This needs micromamba, or the path of a Go in GO"
         return
     fi
-    need python3 "$etcd_in_go" "$hashicorp_in_go" "$bbolt_in_go"
+    need python3 patch "$etcd_in_go" "$hashicorp_in_go" "$bbolt_in_go"
     [[ -n ${GO:-} ]] || need_from_conda go-1.26 go-nocgo=1.26
     step "the command" build_command
     local example service wavetank=$CARGO_TARGET_DIR/debug/wavetank
@@ -306,6 +306,12 @@ part_services() {
         step "compiling $example" env GO="${GO:-$tools/go-1.26/bin/go}" "examples/$example/build"
         step "$example" "$wavetank" explore "$service" --known "examples/$example/known.ron" --seeds "$(amount 200 10)"
         step "the same runs twice" examples/hashicorp-raft/compare_hashes "$wavetank" "$service" "$(amount 50 4)"
+    done
+    local patch
+    for patch in quality/mutants/services/*/*.patch; do
+        step "compiling $patch" env GO="${GO:-$tools/go-1.26/bin/go}" \
+            quality/mutants/services/build "$patch" "$CARGO_TARGET_DIR/planted-service"
+        [[ -z ${SMALL:-} ]] || break
     done
 }
 
