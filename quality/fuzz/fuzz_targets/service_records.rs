@@ -1,10 +1,11 @@
 //! Reads the records that the process of a service sends, and shows their data as TCP frames.
 #![no_main]
-#![allow(dead_code, reason = "the two modules also write records and frames")]
 
 #[path = "../../../adapters/service/src/frame.rs"]
+#[expect(dead_code, reason = "the module also has frames to send")]
 mod frame;
 #[path = "../../../adapters/service/src/record.rs"]
+#[expect(dead_code, reason = "the module also writes records")]
 mod record;
 
 use record::Record;
