@@ -30,7 +30,7 @@ const MAX_DOUBLINGS: u32 = 2;
 /// How long an acknowledgement waits for a frame to travel with. Usually a heartbeat comes first.
 const ACKNOWLEDGE_AFTER: u64 = 120_000_000;
 
-/// An epoch counts starts in units of this, and breaks in units of one.
+/// The high 32 bits of an epoch count starts, and the low 32 bits count breaks.
 const EPOCHS_PER_START: u64 = 1 << 32;
 
 /// A trace shows this many of the last frames in a message.

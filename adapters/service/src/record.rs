@@ -35,7 +35,7 @@ pub(crate) enum Order {
     Hold,
     /// Resumes all goroutines.
     Resume,
-    /// No more goroutines will be preempted. This is no input, and has no answer.
+    /// No more goroutines will be preempted. This record is not an input, and gets no response.
     EndPreemption,
     /// The result of a file operation.
     Succeeded,

@@ -68,7 +68,7 @@ fn a_seed_gives_the_same_run_in_another_process() {
         parts.into_iter().flat_map(|part| part.join().expect("no run panics")).collect()
     });
     runs.sort();
-    // With one test thread, the name of the test is on the line that has begun.
+    // With one test thread, libtest prints the test's name without a trailing newline.
     println!("\n{}", runs.join("\n"));
     if 1 < threads {
         return;

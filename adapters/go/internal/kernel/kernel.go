@@ -97,7 +97,8 @@ func readSettings(data []byte) Settings {
 	return Settings{next(), next(), next(), next(), time.Duration(next()), next(), next() != 0}
 }
 
-// receiveInput waits for an input. The end of preemption is none, so that it does not change the run.
+// receiveInput waits for the next input. An endPreemption record only sets a flag: handling it as an
+// input would fire timers and change the run.
 func (k *Kernel) receiveInput() Record {
 	record := k.receive()
 	if record.Kind == endPreemption {

@@ -143,7 +143,7 @@ impl<'o> Converter<'o> {
         Some(Step::RunUntilDisk { server: Server::from(*server), begins, nth, within })
     }
 
-    /// Takes the next `Cut` or `Mend` action, and all that follow it at the same time. Returns their links.
+    /// Consumes consecutive `Cut` or `Mend` actions of the same kind and time, and returns their links.
     fn take_links(&mut self) -> Links {
         let first = &self.left[0];
         let link = |moment: &Moment| match (&first.action, &moment.action) {

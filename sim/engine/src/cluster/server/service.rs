@@ -32,7 +32,7 @@ impl SimulatedServer {
         if before == Some(now) {
             return;
         }
-        // A service has put its state into words already, so this needs no trace to be worth its cost.
+        // The status already contains the state as text, so this is cheap enough to do without a trace.
         if world.contents.has_room() && now.machine_digest != Observation::NOT_RESTORED {
             world.contents.note(self.id, now.applied, process.contents());
         }
