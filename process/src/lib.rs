@@ -23,6 +23,8 @@ pub mod logging;
 pub mod waiting;
 #[doc(hidden)] // Internal.
 pub mod preemption;
+#[doc(hidden)] // Internal.
+pub mod service_branches;
 mod state_hasher;
 mod message_kind;
 mod observation;

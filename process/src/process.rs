@@ -317,8 +317,12 @@ pub struct CrashInfo {
     pub place: Option<String>,
     /// The function that crashed, if it is known and `place` does not name it.
     pub function: Option<String>,
+    /// The name of the function that called the crashing one, if it is known.
+    pub caller: Option<String>,
     /// The implementation's own line that names the error, or else its exit status.
     pub error: String,
+    /// The same line, cut at 2,000 characters instead of 200. If this is empty, `error` is whole.
+    pub whole_error: String,
     /// Whether the subprocess was killed because it did not answer.
     pub has_hung: bool,
     /// Whether a service has ended by calling `exit`, and not by a panic.

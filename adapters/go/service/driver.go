@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"syscall"
 	"time"
 	_ "unsafe" // for go:linkname
@@ -162,6 +163,8 @@ type declaration struct {
 	ElectionTimeout time.Duration
 	ClusterSizes    []int
 
+	SnapshotLogs, RestoreLogs []string `json:",omitempty"`
+
 	HasDelete, HasAppend, HasStatus, MembersChange bool
 	StaleReads, EarlyWrites, Retries               bool
 	StrictDisks, FailingSyncs                      bool
@@ -176,6 +179,8 @@ func declare(s *Service) declaration {
 		d.Problem = "service.Register needs the functions Args, Get and Put"
 	case (s.AddMember == nil) != (s.RemoveMember == nil):
 		d.Problem = "service.Register needs both AddMember and RemoveMember, or neither"
+	case slices.Contains(s.SnapshotLogs, "") || slices.Contains(s.RestoreLogs, ""):
+		d.Problem = "its SnapshotLogs or RestoreLogs has an empty string, which would match every line"
 	}
 	if d.Problem != "" {
 		return d
@@ -184,6 +189,8 @@ func declare(s *Service) declaration {
 		Version:         kernel.Version,
 		ElectionTimeout: s.electionTimeout(),
 		ClusterSizes:    s.ClusterSizes,
+		SnapshotLogs:    s.SnapshotLogs,
+		RestoreLogs:     s.RestoreLogs,
 		HasDelete:       s.Delete != nil,
 		HasAppend:       s.Append != nil,
 		HasStatus:       s.Status != nil,

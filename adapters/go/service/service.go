@@ -58,6 +58,10 @@ type Service struct {
 	// ExpectedExits lists parts of log lines, such as "failed to join". If the service exits with
 	// such a line among its last five, it is restarted as by a supervisor. Any other exit fails the run.
 	ExpectedExits []string
+	// SnapshotLogs and RestoreLogs list parts of the log lines by which the service says that it has
+	// taken a snapshot, and that it has restored one. They are optional, but without them wavetank
+	// cannot tell whether any run has tested snapshots.
+	SnapshotLogs, RestoreLogs []string
 
 	// StaleReads declares that Get may return an old value.
 	StaleReads bool

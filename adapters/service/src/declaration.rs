@@ -39,6 +39,9 @@ pub(crate) struct Declared {
     pub(crate) retries: bool,
     pub(crate) strict_disks: bool,
     pub(crate) failing_syncs: bool,
+    /// Parts of the log lines by which the service says that it has taken or restored a snapshot.
+    pub(crate) snapshot_logs: Vec<String>,
+    pub(crate) restore_logs: Vec<String>,
     /// How init functions have used files and sockets.
     #[serde(skip)]
     pub(crate) uses_in_init: Vec<String>,

@@ -11,6 +11,7 @@ use wavetank_process::{
     logging::{self, Level},
     preemption::{Preempted, Preemption, PreemptionOrder},
     raft_core::{EntryId, LogIndex, MemberChange, NodeId},
+    service_branches,
 };
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
 
@@ -31,13 +32,15 @@ const IS_LEADER: u64 = 1;
 const HAS_STATE: u64 = 2;
 
 /// The most characters of a log line that the report of a crash quotes.
-const QUOTED_CHARACTERS: usize = 400;
+const QUOTED_CHARACTERS: usize = 2_000;
 
 /// See the [module documentation](self).
 pub(crate) struct ServiceProcess {
     boot: Boot,
     election_timeout: u64,
     members_change: bool,
+    /// Each branch with the parts of the log lines that show it.
+    logged_branches: [(&'static str, Vec<String>); 2],
     /// `None` while a supervisor waits to restart the service after an expected exit.
     child: Option<Child>,
     /// The time of the child's next timer, or else of its restart.
@@ -84,6 +87,10 @@ impl ServiceProcess {
             boot,
             election_timeout: declared.election_timeout(),
             members_change: declared.members_change,
+            logged_branches: [
+                (service_branches::SNAPSHOT_TAKEN, declared.snapshot_logs.clone()),
+                (service_branches::SNAPSHOT_RESTORED, declared.restore_logs.clone()),
+            ],
             child: None,
             timer: None,
             files: OpenFiles::default(),
@@ -212,7 +219,7 @@ impl ServiceProcess {
                 self.preemption.new_places.extend(news.places);
                 self.preemption.preempted.extend(news.preempted);
             }
-            Report::Log => self.log(record),
+            Report::Log => self.log(record, context),
             Report::Exit => {
                 self.exit = Some(record.second != 0);
                 self.complaint = quoted(&record.data).map(Complaint::Exit);
@@ -223,7 +230,17 @@ impl ServiceProcess {
         }
     }
 
-    fn log(&mut self, record: Record<Report>) {
+    fn count_logged_branches(&self, text: &[u8], context: &mut Context<'_>) {
+        for (branch, parts) in self.logged_branches.iter().filter(|(_, parts)| !parts.is_empty()) {
+            for line in String::from_utf8_lossy(text).lines() {
+                if parts.iter().any(|part| line.contains(part)) {
+                    context.emit(Output::Reached { branch });
+                }
+            }
+        }
+    }
+
+    fn log(&mut self, record: Record<Report>, context: &mut Context<'_>) {
         let is_of_service = record.first == source::SERVICE;
         if logging::is_collecting() {
             let target = if is_of_service { "log" } else { "wavetank" };
@@ -235,6 +252,7 @@ impl ServiceProcess {
         let has_exited = matches!(self.complaint, Some(Complaint::Exit(_)));
         let matters = record.first == source::REQUEST || self.status.is_none();
         if is_of_service {
+            self.count_logged_branches(&record.data, context);
             self.last_log = record.data;
         } else if matters && !has_exited {
             self.complaint = quoted(&record.data).map(Complaint::Error);
@@ -247,6 +265,7 @@ impl ServiceProcess {
         let exit = self.exit.take();
         if exit == Some(true) {
             logging::write(Level::Info, "wavetank", "the process exits as expected, and will be restarted");
+            context.emit(Output::Reached { branch: service_branches::EXPECTED_EXIT });
             self.links.iter_mut().for_each(|(_, link)| link.break_off());
             self.timer = Some(context.now().0 + self.election_timeout);
             return;

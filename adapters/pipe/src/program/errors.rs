@@ -13,8 +13,8 @@ const KEPT: usize = 1 << 16;
 /// How many bytes are shown of the beginning, and of the end.
 const SHOWN: usize = 1_500;
 
-/// How many characters are shown of the line that names an error.
-const SHOWN_ERROR: usize = 200;
+/// How many characters are shown of the line that names an error. A log line in JSON is long.
+const SHOWN_ERROR: usize = 2_000;
 
 /// How many callers of the innermost frame are shown.
 const SHOWN_CALLERS: usize = 3;
@@ -37,6 +37,8 @@ pub(super) struct LastWords {
     pub(super) place: Option<String>,
     /// The function of that frame, if the stack names it on a line of its own.
     pub(super) function: Option<String>,
+    /// The name of the function that called that one.
+    pub(super) caller: Option<String>,
     /// The next frames of the program's own code. The bug is often in a caller.
     pub(super) callers: Vec<String>,
 }
@@ -84,6 +86,7 @@ impl StandardError {
                 error: shortened(error.trim(), SHOWN_ERROR),
                 place,
                 function: None,
+                caller: None,
                 callers: Vec::new(),
             });
         }
@@ -96,13 +99,27 @@ impl StandardError {
         }
         let mut frames = frames.into_iter().map(|line| line.trim().trim_start_matches("at ").to_owned());
         let place = frames.next();
+        let function = place.as_deref().and_then(|place| go_stack::function_at(after, place));
+        let caller = frames.clone().next().and_then(|frame| match function {
+            Some(_) => go_stack::caller_at(after, &frame),
+            None => function_in(&frame).map(str::to_owned),
+        });
         let own_folder = place.as_deref().and_then(folder);
         let callers = frames.filter(|frame| folder(frame) == own_folder).take(SHOWN_CALLERS).collect();
         // An exit without any message begins with the number of its goroutine, which varies.
         let error = if after[0].starts_with("goroutine ") { "os.Exit" } else { after[0].trim() };
-        let function = place.as_deref().and_then(|place| go_stack::function_at(after, place));
-        Some(LastWords { error: shortened(error, SHOWN_ERROR), place, function, callers })
+        Some(LastWords { error: shortened(error, SHOWN_ERROR), place, function, caller, callers })
     }
+}
+
+/// The function in a frame of Python, Node.js or Java, if the frame names one.
+fn function_in(frame: &str) -> Option<&str> {
+    if frame.starts_with("File \"") {
+        return Some(frame.rsplit_once(", in ")?.1);
+    }
+    let name = frame.split_once('(')?.0.trim().rsplit(['.', ' ']).next()?;
+    // Java numbers its closures, as in `lambda$step$0`.
+    name.trim_start_matches("lambda$").split('$').find(|part| !part.is_empty())
 }
 
 /// The folder of the file in a frame, if the frame names one.
@@ -178,6 +195,24 @@ mod tests {
             assert_eq!(words.place.into_iter().chain(words.callers).collect::<Vec<_>>(), frames);
         }
         assert_eq!(StandardError::default().crash(), None);
+    }
+
+    #[test]
+    fn the_caller_of_a_shared_helper_is_named_without_numbers() {
+        let go = |rest| format!("panic: x\n\ngoroutine 8 [running]:\nmain.must(...)\n\t/my/a.go:4\n{rest}");
+        let python = "  File \"r.py\", line 9, in save\n  File \"r.py\", line 4, in must\nKeyError: 3";
+        for (report, caller) in [
+            (&*go("a.b/wal.(*Log).save.func2()\n\t/wal/b.go:9 +0x1"), Some("save")),
+            (&go("wavetank/service.(*driver).serve()\n\t/w/service/b.go:9"), None),
+            (&go("\ngoroutine 9 [select]:\nmain.other()\n\t/my/b.go:9"), None),
+            (python, Some("save")),
+            ("TypeError: x\n    at must (r.js:4:9)\n    at Log.save (r.js:8:1)", Some("save")),
+            ("IOException\n\tat a.B.must(B.java:4)\n\tat a.B.lambda$save$0(B.java:9)", Some("save")),
+        ] {
+            let mut errors = StandardError::default();
+            errors.add(report.as_bytes());
+            assert_eq!(errors.crash().unwrap().caller.as_deref(), caller, "{report}");
+        }
     }
 
     #[test]

@@ -25,9 +25,7 @@ pub(super) fn start_of_exit(lines: &[&str]) -> Option<usize> {
 /// languages' stacks are returned unchanged.
 pub(super) fn without_helpers<'a>(lines: &[&'a str]) -> Vec<&'a str> {
     let frame_at = |index: usize| Frame::parse(lines.get(index.checked_sub(1)?)?, lines[index]);
-    // A fatal error of the runtime also prints the other goroutines.
-    let mut headings = (0..lines.len()).filter(|index| lines[*index].starts_with("goroutine "));
-    let end = headings.nth(1).unwrap_or(lines.len());
+    let end = end_of_first_goroutine(lines);
     let logger = (0..end).rfind(|index| frame_at(*index).is_some_and(|frame| frame.ends_program()));
     (logger.map_or(0, |index| index + 1)..lines.len())
         .filter(|index| !frame_at(*index).is_some_and(|frame| frame.is_standard()))
@@ -47,6 +45,20 @@ pub(super) fn function_at(lines: &[&str], place: &str) -> Option<String> {
     // `[...]` follows the name of a generic function.
     let mut names = frame.function.split(['.', '[', ']']);
     names.rfind(|name| !is_closure(name)).map(str::to_owned)
+}
+
+/// Like [`function_at`], but only for the crashing goroutine, and not for wavetank's own functions, whose
+/// names may change in any version.
+pub(super) fn caller_at(lines: &[&str], place: &str) -> Option<String> {
+    let pair = lines[..end_of_first_goroutine(lines)].windows(2).find(|pair| pair[1].trim() == place)?;
+    let package = Frame::parse(pair[0], pair[1])?.package;
+    function_at(pair, place).filter(|_| package.split('/').next() != Some("wavetank"))
+}
+
+/// A fatal error of the runtime also prints the other goroutines.
+fn end_of_first_goroutine(lines: &[&str]) -> usize {
+    let mut headings = (0..lines.len()).filter(|index| lines[*index].starts_with("goroutine "));
+    headings.nth(1).unwrap_or(lines.len())
 }
 
 struct Frame<'a> {

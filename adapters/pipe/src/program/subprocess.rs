@@ -16,6 +16,10 @@ use super::{
     group::ProcessGroup,
     pipes::{Broken, Pipes, Wait},
 };
+use crate::text::shortened;
+
+/// The most characters of [`CrashInfo::error`]. Files of known failures depend on this number.
+const SHORT_ERROR: usize = 200;
 
 /// How many seconds a program may take to answer.
 pub(super) static ANSWER_SECONDS: LazyLock<u64> = LazyLock::new(|| {
@@ -68,15 +72,17 @@ pub(super) fn last_status(group: &mut ProcessGroup, pipes: &mut Pipes) -> String
 
 /// Describes the crash of a program that has ended with this status. The report begins with `what`.
 pub(super) fn crash_of(pipes: &Pipes, mut what: String, status: String) -> CrashInfo {
-    let Some(LastWords { error, place, function, callers }) = pipes.errors.crash() else {
+    let Some(LastWords { error: whole_error, place, function, caller, callers }) = pipes.errors.crash()
+    else {
         return CrashInfo { report: what, error: status, ..CrashInfo::default() };
     };
-    what += &format!(": {error}");
+    what += &format!(": {whole_error}");
     if let Some(place) = &place {
         what += &format!("\n  crashed at: {place}");
         what.extend(callers.iter().map(|caller| format!("\n  called from: {caller}")));
     }
-    CrashInfo { report: what, place, function, error, ..CrashInfo::default() }
+    let error = shortened(&whole_error, SHORT_ERROR);
+    CrashInfo { report: what, place, function, caller, error, whole_error, ..CrashInfo::default() }
 }
 
 /// A subprocess that exchanges bytes with the simulator. It is killed when this is dropped.

@@ -350,9 +350,15 @@ pub struct Panicked {
     /// The function that panicked, if it is known and `place` does not name it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub function: Option<String>,
+    /// The name of the function that called the one that panicked, if it is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub caller: Option<String>,
     /// The line that names the error, without the stack and the text that wavetank adds to `message`.
     #[serde(default)]
     pub error: String,
+    /// The same line. A subprocess's line is cut at 2,000 characters here, and at 200 in `error`.
+    #[serde(default)]
+    pub whole_error: String,
     /// Whether the implementation is written in another language.
     pub is_program: bool,
 }

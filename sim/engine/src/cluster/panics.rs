@@ -91,20 +91,29 @@ impl Panic {
     /// What tells this panic from others; `None` if it has no place.
     fn details(&self) -> Option<Panicked> {
         match self {
-            Self::InRust { words, place } => Some(Panicked {
-                message: words.clone(),
-                place: place.clone(),
-                function: None,
-                error: words.lines().next().unwrap_or_default().to_owned(),
-                is_program: false,
-            }),
-            Self::Crashed(CrashInfo { report, place, function, error, .. }) => Some(Panicked {
-                message: report.clone(),
-                place: place.clone()?,
-                function: function.clone(),
-                error: error.clone(),
-                is_program: true,
-            }),
+            Self::InRust { words, place } => {
+                let error = words.lines().next().unwrap_or_default();
+                Some(Panicked {
+                    message: words.clone(),
+                    place: place.clone(),
+                    function: None,
+                    caller: None,
+                    error: error.to_owned(),
+                    whole_error: error.to_owned(),
+                    is_program: false,
+                })
+            }
+            Self::Crashed(CrashInfo { report, place, function, caller, error, whole_error, .. }) => {
+                Some(Panicked {
+                    message: report.clone(),
+                    place: place.clone()?,
+                    function: function.clone(),
+                    caller: caller.clone(),
+                    error: error.clone(),
+                    whole_error: if whole_error.is_empty() { error } else { whole_error }.clone(),
+                    is_program: true,
+                })
+            }
             Self::OfProgram { .. } | Self::Removed(_) | Self::Reported(_) | Self::Unsupported(_) => None,
         }
     }
