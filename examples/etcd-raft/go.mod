@@ -1,5 +1,8 @@
 module etcd-raft
 
-go 1.23
+go 1.26
 
-require go.etcd.io/raft/v3 v3.6.0
+require (
+	go.etcd.io/raft/v3 v3.7.0
+	google.golang.org/protobuf v1.36.11
+)

@@ -103,7 +103,7 @@ func (s *server) handle(in input) error {
 	switch {
 	case in.Ticks != 0:
 		// Like a time.Ticker, this drops the ticks that a paused process has missed.
-		for i := least(in.Ticks, s.ticksUntilTimeout()); 0 < i; i-- {
+		for i := min(in.Ticks, s.ticksUntilTimeout()); 0 < i; i-- {
 			s.node.Tick()
 		}
 	case in.Receive != nil:
@@ -213,21 +213,10 @@ func (s *server) ticksUntilTimeout() int {
 	elapsed := int(s.timers.electionElapsed.Int())
 	ticks := int(s.timers.electionTimeout.Int()) - elapsed
 	if s.node.BasicStatus().Lead == s.start.ID {
-		ticks = least(s.start.ElectionTicks-elapsed, s.start.HeartbeatTicks-int(s.timers.heartbeatElapsed.Int()))
+		ticks = min(s.start.ElectionTicks-elapsed, s.start.HeartbeatTicks-int(s.timers.heartbeatElapsed.Int()))
 	} else if ticks < 1 && !s.isVoter() {
 		// Its timer is never reset, since it does not campaign.
 		ticks = s.start.ElectionTicks
 	}
-	if ticks < 1 {
-		return 1
-	}
-	return ticks
-}
-
-// least is min, which Debian 12's Go lacks.
-func least(a, b int) int {
-	if a < b {
-		return a
-	}
-	return b
+	return max(1, ticks)
 }

@@ -1,7 +1,5 @@
 //go:build wavetank
 
-//go:debug asynctimerchan=0
-
 // This is the only file that is added to the etcd server.
 package main
 
@@ -12,9 +10,9 @@ import (
 	"strings"
 	"sync"
 
-	"go.etcd.io/etcd/clientv3"
-	pb "go.etcd.io/etcd/etcdserver/etcdserverpb"
-	"go.etcd.io/etcd/wal"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/storage/wal"
 
 	"wavetank/service"
 )
@@ -23,16 +21,15 @@ func init() {
 	service.Register(service.Service{Args: args, Get: get, Put: put, Delete: remove, Status: status})
 }
 
-// SnapshotCatchUpEntries has no flag. The small quota keeps etcd from growing its database by 16 MB.
+// The small quota keeps etcd from growing its database by 16 MB.
 const configuration = `
 name: %[1]s
 listen-peer-urls: http://0.0.0.0:2380
 initial-advertise-peer-urls: http://%[1]s:2380
 initial-cluster: %[2]s
 snapshot-count: %[3]d
-SnapshotCatchUpEntries: %[4]d
+snapshot-catchup-entries: %[4]d
 quota-backend-bytes: 900000
-logger: zap
 `
 
 func args(s service.Server) []string {

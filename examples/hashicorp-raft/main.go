@@ -106,7 +106,8 @@ func configure(s *wavetank.Server) *raft.Config {
 	c.LeaderLeaseTimeout = s.ElectionTimeout
 	c.CommitTimeout = s.HeartbeatInterval
 	c.MaxAppendEntries = min(max(s.Limits.MessageEntries, 1), 1024)
-	setNewerOptions(c, s.Limits)
+	c.PreVoteDisabled = !s.Limits.PreVote
+	c.BatchApplyCh = rand.N(2) == 0
 	// A removed server may be added again.
 	c.ShutdownOnRemove = false
 
@@ -132,7 +133,7 @@ func configure(s *wavetank.Server) *raft.Config {
 
 // Status implements [wavetank.Raft].
 func (n *node) Status() wavetank.Status {
-	status := wavetank.Status{Leader: parseID(n.raft.Leader()), Commit: commitIndex(n.raft)}
+	status := wavetank.Status{Leader: parseID(n.raft.Leader()), Commit: n.raft.CommitIndex()}
 	switch state := n.raft.State(); {
 	case state == raft.Candidate && n.campaigning:
 		status.Role = wavetank.Candidate
@@ -193,7 +194,7 @@ func (n *node) Propose(command string) error {
 // Read implements [wavetank.Reader] as §6.4 of the dissertation says, and as Consul does.
 func (n *node) Read() (uint64, error) {
 	term := n.Term()
-	commit := commitIndex(n.raft)
+	commit := n.raft.CommitIndex()
 	isCurrent := n.raft.State() == raft.Leader && commit != 0 && n.Log()[commit-1].Term == term
 	if err := n.await("VerifyLeader", n.raft.VerifyLeader()); err != nil {
 		return 0, err

@@ -80,6 +80,14 @@ func (t *transport) RequestVote(to raft.ServerID, _ raft.ServerAddress,
 	}, response)
 }
 
+// RequestPreVote implements [raft.WithPreVote].
+func (t *transport) RequestPreVote(to raft.ServerID, _ raft.ServerAddress,
+	request *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse) error {
+	t.node.campaigning = false
+	m := &wavetank.Message{Type: "RequestPreVote", Term: request.Term, Data: wavetank.Encode(request)}
+	return t.call(to, m, response)
+}
+
 func (t *transport) TimeoutNow(to raft.ServerID, _ raft.ServerAddress,
 	request *raft.TimeoutNowRequest, response *raft.TimeoutNowResponse) error {
 	m := &wavetank.Message{Type: "TimeoutNow", Term: t.node.Term(), Data: wavetank.Encode(request)}
@@ -160,8 +168,11 @@ func (n *node) Serve(from wavetank.ID, m *wavetank.Message) *wavetank.Message {
 			reply.VotesFor = from
 			n.stores.showTornVote(r.Term, from)
 		}
-	default:
-		describePreVote(r, reply)
+	case *raft.RequestPreVoteResponse:
+		reply.Term = r.Term
+		if !r.Granted {
+			reply.Type = "PreVoteRefusedReply"
+		}
 	}
 	return reply
 }
@@ -174,7 +185,7 @@ func (n *node) decodeRequest(m *wavetank.Message) raft.RPC {
 	case "RequestVote":
 		request = new(raft.RequestVoteRequest)
 	case "RequestPreVote":
-		request = newPreVoteRequest()
+		request = new(raft.RequestPreVoteRequest)
 	case "TimeoutNow":
 		request = new(raft.TimeoutNowRequest)
 	case "InstallSnapshot":

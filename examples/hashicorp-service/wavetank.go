@@ -1,7 +1,5 @@
 //go:build wavetank
 
-//go:debug asynctimerchan=0
-
 package main
 
 import (

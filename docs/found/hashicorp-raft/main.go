@@ -1,9 +1,10 @@
 // Shows bugs of HashiCorp's raft with the library alone: real clocks, and its own stores and
 // transport in memory. Only the delivery of messages and the speed of a disk are controlled.
 //
-//	cd docs/found/hashicorp-raft; GO111MODULE=off GOPATH=/usr/share/gocode go run .
+//	cd docs/found/hashicorp-raft; go run .
 //
-// On Debian, version 1.1.2 is in golang-github-hashicorp-raft-dev. Each bug prints what it has seen.
+// Each bug prints what it has seen. For version 1.1.2, install Debian's golang-github-hashicorp-raft-dev
+// and set GO111MODULE=off GOPATH=/usr/share/gocode.
 package main
 
 import (
@@ -17,6 +18,7 @@ func main() {
 	fmt.Println("a non-voter confirms a leader:", aNonVoterConfirmsALeader())
 	fmt.Println("an old reply confirms a leader:", anOldReplyConfirmsALeader())
 	fmt.Println("a leader of two removes itself:", aLeaderOfTwoRemovesItself())
+	fmt.Println("a new member gets no vote:", aNewMemberGetsNoVote())
 	fmt.Println("a heartbeat takes a term back:", aHeartbeatTakesATermBack())
 	fmt.Println("a snapshot is sent for ever:", aSnapshotIsSentForEver())
 	fmt.Println("a follower refuses what follows its own snapshot:", aFollowerRefusesWhatFollowsItsSnapshot())
@@ -78,8 +80,30 @@ func aLeaderOfTwoRemovesItself() string {
 	}
 	time.Sleep(2 * timeout) // until the old leader has made its last attempt to send the entry
 	c.connect()
+	return awaitLeader(c[0], c[1])
+}
+
+// A server refuses to vote for a candidate that is not in its own configuration, against §4.1 of the
+// dissertation. Server 1 misses the entry that adds server 2, and the leader fails. Two of the three
+// voters are up and connected, but only server 2 can win, and server 1 never votes for it.
+// Version 1.1.2 grants the vote.
+func aNewMemberGetsNoVote() string {
+	c := newCluster(raft.Voter, raft.Voter, raft.Voter)
+	defer c.stop()
+	c.elect(0)
+	// This leaves a cluster of two, and a running server to add.
+	must(c[0].RemoveServer(id(2), 0, 0).Error())
+	c.cut(0, 1)
+	must(c[0].AddVoter(id(2), c[2].transport.LocalAddr(), 0, 0).Error())
+	must(c[0].Shutdown().Error())
+	// Server 2 goes first. Otherwise server 1 may have voted for itself in each term, just by chance.
+	c[2].campaign()
+	return awaitLeader(c[1], c[2])
+}
+
+func awaitLeader(one, other *server) string {
 	const timeouts = 10
-	if eventually(timeouts*timeout, func() bool { return c[0].leads() || c[1].leads() }) {
+	if eventually(timeouts*timeout, func() bool { return one.leads() || other.leads() }) {
 		return "not seen: a leader is elected"
 	}
 	return fmt.Sprintf("SEEN: no leader within %d election timeouts", timeouts)

@@ -44,9 +44,20 @@ pub(crate) fn go(folder: &str) -> Command {
 
 /// Builds the program on etcd's library.
 pub(crate) fn etcd_raft() -> String {
+    needs::program("go");
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("etcd-raft");
-    let built = go("examples/etcd-raft").args(["build", "-o"]).arg(&program).status();
-    assert!(built.expect("there is Go").success(), "is golang-etcd-server-dev installed?");
+    let folder = workspace("examples/etcd-raft");
+    let built = Command::new("go").current_dir(folder).args(["build", "-o"]).arg(&program).status();
+    assert!(built.expect("there is Go").success(), "is Go as new as the example's go.mod requires?");
+    program.display().to_string()
+}
+
+/// Builds the same program on version 3.4, which has the bugs in `docs/found/etcd-raft`.
+fn old_etcd_raft() -> String {
+    needs::program("go");
+    let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("etcd-raft-3.4");
+    let built = Command::new(workspace("docs/found/etcd-raft/adapter/build")).arg(&program).status();
+    assert!(built.expect("there is Bash").success(), "is golang-etcd-server-dev installed?");
     program.display().to_string()
 }
 
@@ -219,7 +230,7 @@ fn a_program_is_upgraded_to_another() {
 #[test]
 #[ignore = "needs go, and etcd's library"]
 fn a_leader_of_etcds_raft_leaves_a_joint_configuration_twice() {
-    let program = etcd_raft();
+    let program = old_etcd_raft();
     assert!((0..100).any(|seed| verdict(&program, seed).contains("can't leave a non-joint config")));
 }
 
@@ -275,7 +286,7 @@ const QUESTIONS: &[(&str, Proof)] = &[
     ("Read", Trace("reads at index")),
     ("Apply", Unused("etcd's library has no state machine: see the programs with one of their own")),
     ("Applied", Branch(branches::APPLIED_LATER)),
-    ("ForgetLeader", Unused("this version of etcd's library cannot do that")),
+    ("ForgetLeader", Branch("leader_forgotten")),
     ("Unreachable", Branch("peer_taken_for_unreachable")),
     ("Snapshot", Branch(branches::TAKEN)),
     ("Compact", Branch(branches::COMPACTED)),
@@ -292,7 +303,7 @@ const QUESTIONS: &[(&str, Proof)] = &[
 #[test]
 #[ignore = "needs go, and etcd's library"]
 fn what_was_found_in_etcds_raft_is_not_in_the_core() {
-    let program = etcd_raft();
+    let program = old_etcd_raft();
     found::assert_only_in(implementation::piped(&program), "etcd-raft");
 }
 

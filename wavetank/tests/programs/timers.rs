@@ -55,8 +55,13 @@ fn the_rafts_in_javascript_get_the_same_results_with_other_timers() {
 #[ignore = "needs go, and etcd's library"]
 fn etcds_raft_gets_the_same_results_with_other_timers() {
     // Its adapter also takes options from the seed. With a small quota for uncommitted entries, a leader
-    // that is cut off cannot build a long log.
-    assert_same_results(&etcd_raft(), |line| line.to_string().contains("does not have a longer log"));
+    // that is cut off cannot build a long log. With synchronous writes, a server cannot commit a second
+    // membership change before it has applied the first.
+    assert_same_results(&etcd_raft(), |line| {
+        let needs_asynchronous_writes = line["question"] == "successor-counts-old-members";
+        line.to_string().contains("does not have a longer log")
+            || (needs_asynchronous_writes && line["result"] == "not reached")
+    });
 }
 
 /// Otherwise the tests above would compare equal runs.

@@ -1,6 +1,6 @@
-//go:build !v3.6 && !v3.7
-
 package main
+
+// This file replaces examples/etcd-raft/library.go for version 3.4. See the script `build`.
 
 import (
 	"errors"

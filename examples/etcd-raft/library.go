@@ -1,5 +1,3 @@
-//go:build v3.6
-
 package main
 
 import (
@@ -8,6 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 )
 
 type (
@@ -15,12 +14,12 @@ type (
 	config        = raft.Config
 	ready         = raft.Ready
 	memoryStorage = raft.MemoryStorage
-	message       = pb.Message
-	entry         = pb.Entry
-	snapshot      = pb.Snapshot
-	hardState     = pb.HardState
-	confState     = pb.ConfState
-	confChange    = pb.ConfChangeV2
+	message       = *pb.Message
+	entry         = *pb.Entry
+	snapshot      = *pb.Snapshot
+	hardState     = *pb.HardState
+	confState     = *pb.ConfState
+	confChange    = *pb.ConfChangeV2
 )
 
 const (
@@ -55,15 +54,22 @@ func setNewerOptions(c *config, o options) {
 func drawTimeoutsFrom(random *rand.Rand) { cryptorand.Reader = random }
 
 // get returns the value of a field of a protocol buffer.
-func get[T any](field T) T { return field }
+func get[T any](field *T) (value T) {
+	if field != nil {
+		value = *field
+	}
+	return value
+}
 
-func encode[T any](value T) []byte {
-	data, err := any(&value).(interface{ Marshal() ([]byte, error) }).Marshal()
+func encode(value proto.Message) []byte {
+	data, err := proto.Marshal(value)
 	must(err)
 	return data
 }
 
-func decode[T any](data []byte) (value T) {
-	must(any(&value).(interface{ Unmarshal([]byte) error }).Unmarshal(data))
-	return value
+func decode[T proto.Message](data []byte) T {
+	var none T
+	value := none.ProtoReflect().New().Interface()
+	must(proto.Unmarshal(data, value))
+	return value.(T)
 }
