@@ -86,6 +86,29 @@ test_examples() {
     (cd examples && PROPTEST_RNG_SEED=1 cargo --config "$profile" test --locked "$@")
 }
 
+# Prints `--test=NAME` for each test program of these packages.
+test_programs_of() {
+    cargo metadata --format-version 1 --no-deps --locked | python3 -c '
+import json, sys
+for package in json.load(sys.stdin)["packages"]:
+    for target in package["targets"]:
+        if package["name"] in sys.argv and target["kind"] == ["test"]:
+            print("--test=" + target["name"])
+' "$@"
+}
+
+# Tests these examples with their bugs, and without.
+test_examples_twice() {
+    local ignored=()
+    if has_fuse; then
+        ignored=(--include-ignored)
+    else
+        not_tested "the examples on real files. This needs FUSE"
+    fi
+    step "with their bugs" test_examples "$@" --no-fail-fast --tests -- "${ignored[@]}"
+    step "without" test_examples "$@" --no-fail-fast --tests --features fixed -- "${ignored[@]}"
+}
+
 # ---- Programs
 
 # Installs the packages of Debian that are missing. An argument is PACKAGE, if that brings a
@@ -138,9 +161,24 @@ need_from_suite() {
     done
 }
 
+# The oldest version that builds etcd 3.7.
+usual_go=1.26
+
+# Makes $GO, and `go` on the PATH, this version of Go or else the usual one. The user's own $GO wins.
+need_go() {
+    local version=${1:-$usual_go}
+    export GOTOOLCHAIN=local CGO_ENABLED=0
+    if [[ -z ${GO:-} && $(go env GOVERSION 2> /dev/null) != "go$version".* ]]; then
+        has_micromamba || { echo "error: install Go $version or micromamba, or set GO to a Go's path" >&2; return 1; }
+        need_from_conda "go-$version" "go-nocgo=$version"
+        GO=$tools/go-$version/bin/go
+    fi
+    GO=$(command -v "${GO:-go}") || { echo "error: GO is not the path of an executable" >&2; return 1; }
+    export GO PATH=${GO%/*}:$PATH
+}
+
+# etcd 3.4.23, for the bugs that were found or planted in that version.
 etcd_in_go=golang-etcd-server-dev:/usr/share/gocode/src/go.etcd.io/etcd/raft
-bbolt_in_go=golang-github-coreos-bbolt-dev:/usr/share/gocode/src/go.etcd.io/bbolt
-hashicorp_in_go=golang-github-hashicorp-raft-dev:/usr/share/gocode/src/github.com/hashicorp/raft
 
 # Whether file systems in user space can be mounted. In a container the device may be there, and
 # mounting still be forbidden.

@@ -1,5 +1,5 @@
-# Runs the parts of .ci/run in parallel. The table in CONTRIBUTING.md decides which parts run at each
-# push and which run nightly, and at what size.
+# Runs the jobs of .ci/run in parallel. The table in that script decides what each job tests at a push,
+# and what it adds nightly.
 name: CI
 on:
   pull_request:
@@ -9,10 +9,11 @@ on:
 permissions: { contents: read }
 env:
   CARGO_TERM_COLOR: always
+  WHEN: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 'night' || 'push' }}
   # The version of etcd's library whose test files the core agrees with.
   ETCD_RAFT_COMMIT: cdfbeed3149e6dd1c7881853d8ed5993ffcd6be2
 jobs:
-  parts:
+  list:
     runs-on: ubuntu-latest
     outputs:
       names: ${{ steps.list.outputs.names }}
@@ -20,21 +21,19 @@ jobs:
       - uses: actions/checkout@v6
       - id: list
         shell: bash
-        env:
-          WHEN: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 'night' || 'push' }}
         run: |
           .ci/run --jobs "$WHEN" > names
           echo "names=$(jq --raw-input . names | jq --slurp --compact-output .)" >> "$GITHUB_OUTPUT"
   run:
-    needs: parts
-    name: ${{ matrix.part }}
+    needs: list
+    name: ${{ matrix.job }}
     strategy:
       fail-fast: false
       matrix:
-        part: ${{ fromJSON(needs.parts.outputs.names) }}
+        job: ${{ fromJSON(needs.list.outputs.names) }}
     runs-on: ubuntu-latest
-    # Each job builds from scratch. This is at least twice the time of the slowest part and its build.
-    timeout-minutes: 90
+    # Twice the time of the slowest nightly job without a cache.
+    timeout-minutes: 180
     # The parts install Debian's packages as root, and mount disks that lose power. The version of Rust
     # is fixed, so that a new lint fails no unrelated pull request. With `--init`, processes that have
     # ended do not stay as zombies.
@@ -43,14 +42,25 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/checkout@v6
         with: { repository: etcd-io/raft, ref: "${{ env.ETCD_RAFT_COMMIT }}", path: target/etcd-raft }
+      # Dependencies and tools. What tests leave in `target` is not cached, so it cannot affect a later run.
+      - uses: actions/cache@v5
+        with:
+          key: ${{ matrix.job }}-${{ env.WHEN }}-${{ hashFiles('**/Cargo.lock', '**/go.sum', '.ci/parts/*', '.github/workflows/ci.yml') }}
+          path: |
+            target/debug
+            target/release
+            target/tools
+            /usr/local/cargo/registry
+            ~/.cache/go-build
+            ~/go/pkg/mod
       # For Go, the oldest Rust and the linter of workflows.
       - uses: mamba-org/setup-micromamba@v3
         with: { init-shell: none }
       - run: rustup component add clippy rustfmt
       - run: git config --global --add safe.directory "$PWD"
-      - run: ETCD_RAFT_DIR="$PWD/target/etcd-raft" .ci/run "$PART"
+      - run: ETCD_RAFT_DIR="$PWD/target/etcd-raft" .ci/run "$JOB"
         env:
-          PART: ${{ matrix.part }}
+          JOB: ${{ matrix.job }}
           # A job that had to skip a test must not be green.
           STRICT: "1"
   macos:

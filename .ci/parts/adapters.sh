@@ -1,0 +1,93 @@
+# shellcheck shell=bash
+# The job `adapters`: third-party Rafts and the Rust examples, nearly all built with tokio's flags.
+
+part_tokio() {
+    need python3 nodejs:node gcc
+    # The code in the pages needs the flags too. The last three packages only share this build.
+    local packages=(--package={wavetank-tokio,on-tonic,doctests,compat,mutants,mistakes})
+    local ignored=(--include-ignored)
+    if ! has_fuse; then
+        ignored+=(--skip a_mounted_disk)
+        not_tested "what real disks keep. This needs FUSE"
+    fi
+    step "tokio, tonic, the code in the pages, old files, and that each mutant fits" \
+        env RUSTFLAGS="$tokio_flags" cargo test --locked --no-fail-fast "${packages[@]}" -- "${ignored[@]}"
+}
+
+# Those of the guides for Rust. The parts `go` and `ignored` run those of the two other guides.
+examples_of_guides=(tiny-raft async-raft-adapter)
+
+part_examples() {
+    test_examples_twice "${examples_of_guides[@]/#/--package=}"
+}
+
+part_workspace() {
+    need python3 nodejs:node curl gcc openssl
+    local programs ignored=()
+    programs=$(test_programs_of "${other_packages[@]}")
+    if has_fuse; then
+        ignored=(--include-ignored)
+    else
+        programs=$(grep -vx -- --test=power_loss <<< "$programs")
+        not_tested "power losses on real files, and other ignored tests. This needs FUSE"
+        step "programs of releases" tests_named programs_of_releases cargo_wide test --test stored_data -- --ignored
+    fi
+    mapfile -t programs <<< "$programs"
+    # The part `server` runs torture.
+    step "adapters, the server and power losses" \
+        cargo_wide test --no-fail-fast --lib --bins "${programs[@]}" -- "${ignored[@]}" --skip torture_passes
+    step "what needs a feature of wavetank" \
+        tests_named "logs:: strategies:: other_rafts:: histories_of_raft_rs histories_of_openraft golden_hashes::" \
+        cargo_wide test --no-fail-fast --test api --test command --test seeds --
+    step "scenarios with another Raft" tests_named "another_implementation published_code" \
+        cargo_wide test --test scenarios --
+    step "the code in the pages" cargo_wide test --no-fail-fast --doc
+}
+
+part_other_examples() {
+    test_examples_twice --workspace --exclude openraft-app "${examples_of_guides[@]/#/--exclude=}"
+}
+
+# Runs the exam on the Raft $1, of which only the failures in the file $2 are expected. WAVETANK_ACCEPT=1
+# updates that file, as it does for the gates that are tests in Rust.
+gate() {
+    local options=(--known "$2" ${SMALL:+--until 0})
+    [[ ${WAVETANK_ACCEPT:-0} == 0 ]] || options+=(--accept)
+    step "$1" "$CARGO_TARGET_DIR/debug/wavetank" exam "$1" "${options[@]}"
+}
+
+# The third-party Rafts that the command can run, with all their features.
+part_gates() {
+    need python3 gcc libraft-dev:/usr/include/raft.h libjansson-dev:/usr/include/jansson.h
+    need_go
+    need_from_pip PySyncObj==0.3.17
+    local raft built=$CARGO_TARGET_DIR/debug known=quality/rafts/known
+    # Because a test is named, this is the build of the part `workspace`.
+    step "the command" cargo_wide build --bin wavetank --test messages
+    step "compiling Rafts in Rust" cargo build --locked --manifest-path quality/rafts/Cargo.toml
+    step "compiling Canonical's raft" gcc -std=gnu11 -O2 quality/rafts/c-raft.c -lraft -ljansson -o "$built/c-raft"
+    step "compiling etcd's raft" "$GO" -C examples/etcd-raft build -o "$built/etcd-raft"
+    step "compiling HashiCorp's Raft" examples/hashicorp-raft/build
+    for raft in raft-rs openraft; do
+        gate "$raft" "adapters/$raft/known.ron"
+    done
+    for raft in raftlog simple-raft raft-consensus c-raft; do
+        gate "$built/$raft" "$known/$raft.ron"
+    done
+    gate "python3 quality/rafts/pysyncobj_raft.py" "$known/pysyncobj.ron"
+    gate "$built/etcd-raft" examples/etcd-raft/known.ron
+    gate ./examples/hashicorp-raft/hashicorp-raft examples/hashicorp-raft/known.ron
+}
+
+part_openraft() {
+    # In its folder, Cargo finds the flags for tokio.
+    cd adapters/openraft-tokio || return
+    step "lints" cargo clippy --locked --workspace --all-targets -- -D warnings
+    step "rustdoc" env RUSTDOCFLAGS="-D warnings" cargo doc --locked --no-deps
+    step "planted bugs, the exam and the example" cargo test --locked --workspace --no-fail-fast --tests
+    step "the example without its bug" cargo test --locked --workspace --test simulation --features fixed
+}
+
+part_tokio_without_flags() {
+    step "tokio" cargo test --locked --no-fail-fast --package wavetank-tokio
+}

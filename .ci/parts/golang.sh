@@ -1,0 +1,46 @@
+# shellcheck shell=bash
+# The job `golang`: the Go module, and the Rafts and services that use it.
+
+# Tests the module for Go with this version of it.
+test_go() {
+    need python3 "$etcd_in_go"
+    need_go "$1"
+    step "the command" build_command
+    step "Go $1" .ci/test_go "$CARGO_TARGET_DIR/debug/wavetank"
+}
+
+part_go() {
+    test_go "$usual_go"
+}
+
+part_services() {
+    need python3 patch "$etcd_in_go"
+    need_go
+    step "the command" build_command
+    local example service wavetank=$CARGO_TARGET_DIR/debug/wavetank
+    for example in hashicorp-service raftexample etcd-server; do
+        service=./examples/$example/$example
+        step "compiling $example" "examples/$example/build"
+        step "$example" "$wavetank" explore "$service" --known "examples/$example/known.ron" --seeds "$(amount 200 10)"
+        step "the same runs twice" examples/hashicorp-raft/compare_hashes "$wavetank" "$service" "$(amount 50 4)"
+    done
+    service=$CARGO_TARGET_DIR/planted-service
+    step "compiling etcd 3.4.23" quality/mutants/services/build etcd-server "$service"
+    step "etcd 3.4.23 without a planted bug" "$wavetank" explore "$service" \
+        --known quality/mutants/services/etcd-server/known.ron --seeds "$(amount 200 10)"
+    local patch
+    for patch in quality/mutants/services/*/*.patch; do
+        step "compiling $patch" quality/mutants/services/build "$patch" "$service"
+        [[ -z ${SMALL:-} ]] || break
+    done
+}
+
+part_oldest_go() {
+    test_go 1.25
+}
+
+part_newest_go() {
+    # conda-forge does not have it yet.
+    [[ -n ${GO:-} ]] || need_from_suite go-1.27 trixie-backports golang-1.27-{go,src}
+    GO=${GO:-$tools/go-1.27/usr/lib/go-1.27/bin/go} test_go 1.27
+}

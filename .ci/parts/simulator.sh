@@ -1,0 +1,62 @@
+# shellcheck shell=bash
+# The job `simulator`: the simulator and the command, in the build of plain `cargo test`.
+
+part_tests() {
+    step "cargo test" cargo test --locked --no-fail-fast
+    [[ -n ${ETCD_RAFT_DIR:-} ]] || not_tested "etcd's test files. This needs ETCD_RAFT_DIR"
+}
+
+# `cargo test` runs these too if it has their data. They are a part of their own so that `tests` is
+# complete without that data.
+part_known_histories() {
+    if [[ -z ${LINEARIZABILITY_DIR:-} ]]; then
+        not_tested "histories with known verdicts. This needs LINEARIZABILITY_DIR"
+        return
+    fi
+    step "histories with known verdicts" cargo test --locked --test known_histories
+}
+
+part_units() {
+    # With the first two packages, the features are those of `cargo test`, whose build is used again.
+    local small=(--package={wavetank,unit-tests,wavetank-sim,linearizability,wavetank-store,wavetank-pipe})
+    small+=(--package={wavetank-fs,raft-wire,wavetank-raft-core,wavetank-service})
+    local large=(--package={wavetank-engine,wavetank-process,wavetank-raft,raft-wal}) programs
+    need python3
+    # Those of linearizability run in `cargo test`.
+    programs=$(test_programs_of wavetank-{sim,store,pipe,fs,raft-core} raft-wire)
+    mapfile -t programs <<< "$programs"
+    # `upgrade` contains the third example, with its tests.
+    step "unit tests" cargo test --locked --no-fail-fast "${small[@]}" --lib "${programs[@]}" \
+        --test engine_lib --example own_check --example upgrade -- --include-ignored
+    step "doctests" cargo test --locked --no-fail-fast "${small[@]}" "${large[@]}" --doc
+}
+
+part_ignored() {
+    need python3 nodejs:node chromium elvish fish zsh "$etcd_in_go"
+    need_go
+    step "vet of the adapter for etcd's raft" "$GO" -C examples/etcd-raft vet .
+    # The part `libraries` runs the first ones. The others are ignored only if their data is missing.
+    step "what cargo test ignores" cargo test --locked --no-fail-fast --tests -- --ignored \
+        --skip libraries:: --skip without_their_data --skip its_known_verdict --skip histories_of_knossos
+}
+
+part_determinism() {
+    DETERMINISM_SEEDS=$(amount 50 3) step "more seeds" tests_named determinism:: cargo test --locked --test seeds --
+}
+
+part_libraries() {
+    need python3 gcc strace libraft-dev:/usr/include/raft.h "$etcd_in_go"
+    need_go
+    need_from_pip PySyncObj==0.3.17
+    step "bugs without the simulator" tests_named libraries:: cargo test --locked --test programs -- --ignored
+}
+
+part_compat() {
+    if [[ -z ${COMPAT_DIR:-} ]]; then
+        not_tested "programs of released versions. This needs COMPAT_DIR"
+        return
+    fi
+    need python3
+    write_profile
+    step "what is released still works" env COMPAT_TARGET="$CARGO_TARGET_DIR" "$COMPAT_DIR/compat"
+}

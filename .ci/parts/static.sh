@@ -1,0 +1,68 @@
+# shellcheck shell=bash
+# The job `static`: checks that run no simulation.
+
+part_lints() {
+    need shellcheck nodejs:node npm gcc
+    step "formatting" cargo fmt --all --check
+    step "formatting of the examples" cargo fmt --all --check --manifest-path examples/Cargo.toml
+    step "formatting of the openraft adapter" cargo fmt --all --check --manifest-path adapters/openraft-tokio/Cargo.toml
+    step "Rust, with the benchmarks" env RUSTFLAGS="$tokio_flags" \
+        cargo clippy --workspace --all-targets --features "$features" --locked -- -D warnings
+    step "Rust, as a user's test compiles it" \
+        cargo clippy --package wavetank --lib --no-default-features --locked -- -D warnings
+    step "the core without std" .ci/build_without_std
+
+    local scripts
+    mapfile -t scripts < <(grep -rl '^#!/usr/bin/env bash' .ci benches docs quality/compat quality/mutants)
+    step "scripts" shellcheck --external-sources --check-sourced "${scripts[@]}"
+    step "the CI script" .ci/test_run
+    if has_micromamba; then
+        need_from_conda actionlint actionlint
+        step "workflows" "$tools/actionlint/bin/actionlint" .github/workflows/*.yml docs/explore.yml
+    else
+        not_tested "the workflows. This needs micromamba"
+    fi
+
+    need_from_pip mypy==2.5.0 PySyncObj==0.3.17 ruff==0.17.8
+    local python=(docs/found/pysyncobj docs/found/raftexample/bugs.py quality/rafts quality/mutants/automatic.py)
+    python+=(examples/hashicorp-raft/benchmark)
+    step "Python" python3 -m ruff check --no-cache "${python[@]}"
+    step "types of Python" python3 -m mypy --cache-dir "$CARGO_TARGET_DIR/mypy" --ignore-missing-imports \
+        --disallow-untyped-defs "${python[@]}"
+
+    local modules=$CARGO_TARGET_DIR/js/node_modules
+    step "installing ESLint and TypeScript" npm install --silent --no-save --prefix "${modules%/*}" \
+        eslint@9.39.5 @eslint/js@9.39.5 globals@17.15.1 typescript@5.9.3 @types/node@18.19.130
+    step "JavaScript" env NODE_PATH="$modules" "$modules/.bin/eslint" --config .ci/eslint.config.js \
+        .ci/eslint.config.js examples/js-raft quality/rafts/joint-raft.js
+    step "types of JavaScript" "$modules/.bin/tsc" --noEmit --allowJs --checkJs --strict --skipLibCheck \
+        --target es2023 --module node16 --typeRoots "$modules/@types" --types node \
+        examples/js-raft/raft.js quality/rafts/joint-raft.js
+}
+
+part_documentation() {
+    step "rustdoc" env RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --locked
+}
+
+part_interface() {
+    need git xz-utils:xz
+    export PATH=$PATH:$tools/bin
+    if ! command -v cargo-semver-checks > /dev/null; then
+        # Optimising its 300 dependencies would take longer than all its checks.
+        step "installing cargo-semver-checks" cargo install --locked --root "$tools" \
+            --profile dev --config 'profile.dev.package."*".opt-level=0' cargo-semver-checks
+    fi
+    step "against the last release" quality/compat/api ${SMALL:+--package wavetank-raft}
+}
+
+part_oldest_rust() {
+    if ! has_micromamba; then
+        not_tested "the oldest Rust. This needs micromamba"
+        return
+    fi
+    local oldest
+    oldest=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
+    need_from_conda "rust-$oldest" "rust=$oldest"
+    step "all targets compile with Rust $oldest" env PATH="$tools/rust-$oldest/bin:$PATH" \
+        cargo check --workspace --all-targets --features "$features" --locked
+}
