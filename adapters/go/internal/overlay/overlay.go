@@ -1,5 +1,5 @@
 // Package overlay generates the files that `go build -overlay` needs to make bubbles deterministic:
-// patched copies of a few files from the Go installation, and two new runtime files. The
+// patched copies of a few files from the Go installation, and some new runtime files. The
 // installation itself is never modified.
 //
 // The patches depend on Go internals, so only the versions in [Versions] are supported. It is an
@@ -27,6 +27,9 @@ var runtimeFile string
 
 //go:embed runtime_service.go.txt
 var serviceRuntimeFile string
+
+//go:embed runtime_linked.go.txt
+var linkedRuntimeFile string
 
 // A Toolchain describes a Go installation. Its fields come from `go env -json`.
 type Toolchain struct {
@@ -60,8 +63,9 @@ func (t Toolchain) patched() (map[string]string, error) {
 	texts := map[string]string{
 		filepath.Join(source, "runtime", "wavetank.go"):         runtimeFile,
 		filepath.Join(source, "runtime", "wavetank_service.go"): serviceRuntimeFile,
+		filepath.Join(source, "runtime", "wavetank_linked.go"):  linkedRuntimeFile,
 	}
-	for _, p := range slices.Concat(patches, servicePatches, patchesByVersion[language]) {
+	for _, p := range slices.Concat(patches, linkedPatches, servicePatches, patchesByVersion[language]) {
 		if err := p.apply(source, texts); err != nil {
 			return nil, fmt.Errorf("%s in %s is not supported: %w", t.GOVERSION, t.GOROOT, err)
 		}

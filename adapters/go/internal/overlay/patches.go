@@ -144,11 +144,13 @@ var patches = []patch{
 var patchesByVersion = map[string][]patch{
 	"go1.25": append(fixedHashKeys("runtime/alg.go"),
 		callWavetankHash(25),
+		reseedEmptyMaps(20),
 		patch{"internal/runtime/maps/group.go", 1, "t *abi.MapType", "t *abi.SwissMapType"},
 	),
-	"go1.26": append(fixedHashKeys("runtime/alg.go"), callWavetankHash(25)),
+	"go1.26": append(fixedHashKeys("runtime/alg.go"), callWavetankHash(25), reseedEmptyMaps(20)),
 	"go1.27": append(fixedHashKeys("internal/runtime/maps/runtime_alg.go"),
 		callWavetankHash(12),
+		reseedEmptyMaps(16),
 		// The code for keys of four and of eight bytes hashes them by itself.
 		patch{"internal/runtime/maps/runtime_fast[36]*.go", 6, "if memHashAESImplemented && UseAeshash {",
 			"if k := typ.Key.Kind(); k == abi.Pointer || k == abi.Chan { hash = 0 } else $0"},

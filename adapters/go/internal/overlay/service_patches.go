@@ -77,9 +77,6 @@ var servicePatches = []patch{
 	inService("mfinal.go", "func SetFinalizer(obj any, finalizer any) {", "return"),
 	inService("mcleanup.go", "func AddCleanup[T, S any](ptr *T, cleanup func(S), arg S) Cleanup {", "return Cleanup{}"),
 
-	// The runtime's own generator repeats its number during one input.
-	{"os/tempfile.go", 1, "runtime_rand runtime.rand", "runtime_rand runtime.WavetankRand"},
-
 	// The adapter of a library must not use the real network.
 	{"net/sock_posix.go", 1, "package net", importRuntime},
 	{"net/sock_posix.go", 1, "s, err := sysSocket(family, sotype, proto)",

@@ -20,6 +20,7 @@ import (
 	"sync"
 	"syscall"
 	"time"
+	_ "unsafe" // for go:linkname
 
 	"wavetank/service"
 )
@@ -202,10 +203,31 @@ func misbehave() {
 	}
 }
 
+//go:linkname runtimeRand runtime.rand
+func runtimeRand() uint64
+
+// orderOnStack returns the order of a map whose seed the compiler draws.
+func orderOnStack() (order []int) {
+	numbers := map[int]bool{}
+	for i := range 50 {
+		numbers[i] = true
+	}
+	for i := range numbers {
+		order = append(order, i)
+	}
+	return order
+}
+
 // useLibraries does what common libraries do.
 func useLibraries() {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGTERM)
 	signal.Reset()
+	if runtimeRand() == runtimeRand() {
+		log.Fatal("runtime.rand repeats")
+	}
+	if !slices.Equal(orderOnStack(), orderOnStack()) {
+		log.Fatal("the order of a map depends on earlier maps")
+	}
 	if _, err := net.LookupTXT("_grpc_config.n1"); err == nil {
 		log.Fatal("there is a name server")
 	}
