@@ -29,6 +29,8 @@ var hooks struct {
 	creators     func() Calls
 	returns      func() Returns
 	main         func() uintptr
+
+	standardPackages []string
 }
 
 // Prepare sets up the process. It must be called before the other functions.

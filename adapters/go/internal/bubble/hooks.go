@@ -18,4 +18,5 @@ func init() {
 	hooks.returns = runtime.WavetankReturns
 	hooks.main = runtime.WavetankMain
 	hooks.goroutine = runtime.WavetankGoroutine
+	hooks.standardPackages = runtime.WavetankStandardPackages
 }

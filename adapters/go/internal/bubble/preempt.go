@@ -1,5 +1,7 @@
 package bubble
 
+import "slices"
+
 // OnLockOrSend makes each goroutine of the caller's bubble call f before it takes a lock or sends
 // on a channel, unless it holds a lock.
 func OnLockOrSend(f func(goStatement uintptr)) { hooks.onLockOrSend(f) }
@@ -28,6 +30,9 @@ func Shielded(f func()) {
 	defer hooks.countLocks(-many)
 	f()
 }
+
+// IsStandard reports whether a package is in Go's standard library.
+func IsStandard(importPath string) bool { return slices.Contains(hooks.standardPackages, importPath) }
 
 // Goroutine returns a unique ID for the calling goroutine. IDs differ between processes.
 func Goroutine() uint64 { return hooks.goroutine() }

@@ -82,12 +82,20 @@ func (t Toolchain) Write(cache, usersOverlay string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	source := filepath.Join(t.GOROOT, "src")
+	texts[filepath.Join(source, "runtime", "wavetank_standard.go")], err = standardPackagesFile(source)
+	if err != nil {
+		return "", err
+	}
 	replace, err := t.read(usersOverlay)
 	if err != nil {
 		return "", fmt.Errorf("-overlay %s: %w", usersOverlay, err)
 	}
 	for _, path := range slices.Sorted(maps.Keys(texts)) {
-		copied, err := writeByContent(cache, filepath.Base(path), []byte(texts[path]))
+		// Go compiles the whole path of an overlaid file into its package, but leaves GOROOT out of the
+		// key for its cache. With this line, it does not reuse the package of another installation.
+		text := fmt.Appendf(nil, "%s\n// This file replaces %q.\n", texts[path], path)
+		copied, err := writeByContent(cache, filepath.Base(path), text)
 		if err != nil {
 			return "", err
 		}

@@ -147,7 +147,8 @@ func wrapsMutex(frame, caller runtime.Frame) bool {
 func isInLibrary(frame runtime.Frame) bool {
 	importPath, function := split(frame.Function)
 	if isService {
-		return importPath == "main" || isLibrary(importPath) && !isStandard(importPath, frame)
+		// A service spends much of its time in the standard library, but its races are elsewhere.
+		return importPath == "main" || isLibrary(importPath) && !bubble.IsStandard(importPath)
 	}
 	// A closure is named after the function into which its parent was inlined, even in another package.
 	if importPath == "main" && strings.Contains(function, ".func") {
@@ -156,18 +157,8 @@ func isInLibrary(frame runtime.Frame) bool {
 	return isLibrary(importPath)
 }
 
-// isStandard reports whether the code of a frame is in Go's standard library. A service spends much
-// of its time there, but its races are elsewhere.
-func isStandard(importPath string, frame runtime.Frame) bool {
-	top, _, _ := strings.Cut(importPath, "/")
-	runtimeFolder := folderOfFunction(reflect.ValueOf(runtime.Gosched).Pointer())
-	// With -trimpath, the folder of every package is its import path.
-	return !strings.Contains(top, ".") && folderOf(frame) == path.Join(path.Dir(runtimeFolder), importPath)
-}
-
-func mainFolder() string { return folderOfFunction(bubble.Main()) }
-
-func folderOfFunction(entry uintptr) string {
+func mainFolder() string {
+	entry := bubble.Main()
 	file, _ := runtime.FuncForPC(entry).FileLine(entry)
 	return path.Dir(file)
 }

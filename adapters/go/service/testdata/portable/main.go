@@ -1,0 +1,32 @@
+//go:build wavetank
+
+// Portable is a service whose runs must not depend on how it is built. Goroutines lock both in its own
+// package, where they can be preempted, and in the standard library, where they cannot.
+package main
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"portable/counter"
+	"wavetank/service"
+)
+
+func init() {
+	service.Register(service.Service{
+		Args:         func(service.Server) []string { return nil },
+		Get:          func(context.Context, string) (string, error) { return "", nil },
+		Put:          func(context.Context, string, string) error { return nil },
+		ClusterSizes: []int{1},
+	})
+}
+
+func main() {
+	counter.Start()
+	reader, writer := io.Pipe()
+	go io.Copy(io.Discard, reader)
+	for range time.Tick(100 * time.Millisecond) {
+		go writer.Write([]byte("tick"))
+	}
+}
