@@ -55,8 +55,11 @@ type Service struct {
 	ElectionTimeout time.Duration
 	// ClusterSizes lists the supported numbers of founders. The default is 1, 3 and 5.
 	ClusterSizes []int
-	// ExpectedExits lists parts of log lines, such as "failed to join". If the service exits with
-	// such a line among its last five, it is restarted as by a supervisor. Any other exit fails the run.
+	// ExpectedExits lists parts of log lines, such as "failed to join". If the service exits soon
+	// after such a line, it is restarted as by a supervisor. Any other exit fails the run.
+	//
+	// The line must be in one of the last five messages. The exit must follow within a minute if its
+	// code is 0, within 100 ms if it comes from a function such as log.Fatal, and otherwise within 10 s.
 	ExpectedExits []string
 	// SnapshotLogs and RestoreLogs list parts of the log lines by which the service says that it has
 	// taken a snapshot, and that it has restored one. They are optional, but without them wavetank

@@ -273,6 +273,11 @@ impl ServiceProcess {
         let mut report = format!("{}: {}", self.boot.program, crash.report);
         // The report of an exit has the last log line already.
         if exit.is_some() {
+            if let Some(Complaint::Exit(line)) = self.complaint.take() {
+                report += &format!(
+                    "\n  this line matches ExpectedExits, but came too long before the exit: {line}"
+                );
+            }
             report +=
                 "\n  if the service exits on purpose here, add a part of its last line to ExpectedExits";
         } else if let Some(line) = quoted(&self.last_log) {

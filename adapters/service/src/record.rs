@@ -70,8 +70,8 @@ reports! {
     Warning,
     /// The data says what the service uses that is not simulated.
     Unsupported,
-    /// The process is about to exit. The second number is 1 if the user's file expects that, and the data
-    /// is then the log line that says so.
+    /// The process is about to exit. The second number is 1 if the user's file expects that. The data is
+    /// the last log line that matches `ExpectedExits`, even if it is too old to count.
     Exit,
     /// The answer to a read. In this and the next three, the numbers are the client and the sequence number.
     Value,

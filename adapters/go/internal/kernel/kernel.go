@@ -5,17 +5,12 @@ package kernel
 import (
 	"encoding/binary"
 	"runtime"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
 )
 
 // epoch is the time on a server's clock when its run begins: 1 January 2026, in nanoseconds.
 const epoch = 1_767_225_600 * int64(time.Second)
-
-// keptLines is the number of log lines before an exit that may give its reason.
-const keptLines = 5
 
 // Settings are the numbers in the record that starts a process, in this order.
 type Settings struct {
@@ -43,7 +38,9 @@ type Kernel struct {
 	now            uint64 // the nanoseconds since the run began, on this server's clock
 	descriptors    map[int]descriptor
 	lastDescriptor int
-	lastLines      []string // the last log lines, oldest first
+	lastMessages   []message // oldest first
+	// uptime leaves out the time for which a pause or a slow disk has kept a timer from firing.
+	uptime time.Duration
 
 	workingFolder string
 	nodes         map[uint64]*node
@@ -84,7 +81,7 @@ func Boot() *Kernel {
 	runtime.WavetankCountLocks(neverPreempted)
 	runtime.WavetankKernel = k.trap
 	runtime.WavetankOnExit = k.beforeExit
-	runtime.WavetankOnPanic = k.beforePanic
+	runtime.WavetankOnPanic = k.flush
 	return k
 }
 
@@ -132,12 +129,18 @@ func (k *Kernel) Settle() {
 
 // Next ends the current input and waits for the next one. It delivers frames itself.
 func (k *Kernel) Next() Record {
-	if wait := runtime.WavetankNextTimer(); wait >= 0 {
+	wait := time.Duration(runtime.WavetankNextTimer())
+	if wait >= 0 {
 		k.Tell(idle, k.now+uint64(wait), 1, nil)
 	} else {
 		k.Tell(idle, 0, 0, nil)
 	}
 	input := k.receiveInput()
+	passed := time.Duration(input.First) - k.Now()
+	if wait >= 0 {
+		passed = min(passed, wait)
+	}
+	k.uptime += passed
 	k.begin(input)
 	if input.Kind == Frames {
 		for frames := input.Data; len(frames) > 0; {
@@ -147,41 +150,6 @@ func (k *Kernel) Next() Record {
 		}
 	}
 	return input
-}
-
-// log passes on what the service has printed.
-func (k *Kernel) log(text []byte) {
-	k.Tell(Log, 0, 0, text)
-	if line, _, _ := strings.Cut(strings.TrimSpace(string(text)), "\n"); line != "" {
-		k.lastLines = append(k.lastLines[max(0, len(k.lastLines)+1-keptLines):], line)
-	}
-}
-
-// beforeExit tells the simulator that the service exits. The runtime then prints the caller's stack.
-func (k *Kernel) beforeExit(code int) {
-	if i := slices.IndexFunc(k.lastLines, k.announcesExit); i >= 0 {
-		k.Tell(exit, uint64(code), 1, []byte(k.lastLines[i]))
-	} else {
-		k.Tell(exit, uint64(code), 0, nil)
-	}
-	k.flush()
-	// The report of a crash is read from the real standard error.
-	if len(k.lastLines) > 0 {
-		println(k.lastLines[len(k.lastLines)-1])
-	}
-}
-
-func (k *Kernel) announcesExit(line string) bool {
-	return slices.ContainsFunc(k.ExpectedExits, func(words string) bool { return strings.Contains(line, words) })
-}
-
-func (k *Kernel) beforePanic() { k.flush() }
-
-// MainReturned ends the process after its main function.
-func (k *Kernel) MainReturned() {
-	k.beforeExit(0)
-	println("main returned")
-	syscall.Exit(0)
 }
 
 // End sends a last record, and ends the process.

@@ -47,6 +47,10 @@ func init() {
 	if has("ExpectedExits") {
 		s.ExpectedExits = []string{"giving up"}
 	}
+	if has("logs-snapshots") {
+		s.SnapshotLogs = []string{"saved a"}
+		s.RestoreLogs = []string{"loaded a"}
+	}
 	if has("redirects") {
 		s.Get = func(context.Context, string) (string, error) { return "", errors.New("MOVED") }
 		s.Put = func(context.Context, string, string) error { return errors.New("MOVED") }
@@ -182,6 +186,24 @@ func misbehave() {
 		log.Print("giving up")
 		time.Sleep(time.Millisecond)
 		log.Fatal("shutting down")
+	case has("joins-errors"):
+		log.Fatal(errors.Join(errors.New("no peer answers"), errors.New("giving up")))
+	case has("shuts-down"):
+		giveUp(5 * time.Second)
+		log.Print("stopped")
+		os.Exit(1)
+	case has("drains"):
+		giveUp(15 * time.Second)
+		os.Exit(0)
+	case has("exits-later"):
+		giveUp(15 * time.Second)
+		os.Exit(1)
+	case has("fails-otherwise"):
+		giveUp(time.Second)
+		log.Fatal("the log is corrupt")
+	case has("logs-snapshots"):
+		log.Print("compacting\nsaved a snapshot")
+		log.Print("loaded a snapshot")
 	case has("uses-libraries"):
 		useLibraries()
 	case has("preallocates"):
@@ -201,6 +223,12 @@ func misbehave() {
 			log.Print("again")
 		}
 	}
+}
+
+// giveUp announces an exit, and waits.
+func giveUp(wait time.Duration) {
+	log.Print("giving up")
+	time.Sleep(wait)
 }
 
 //go:linkname runtimeRand runtime.rand
