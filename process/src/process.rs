@@ -327,6 +327,24 @@ pub struct CrashInfo {
     pub has_hung: bool,
     /// Whether a service has ended by calling `exit`, and not by a panic.
     pub has_exited: bool,
+    /// What has caused the crash.
+    pub cause: CrashCause,
+}
+
+/// What has caused a [crash](CrashInfo).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum CrashCause {
+    /// The implementation has panicked, exited or stopped answering.
+    #[default]
+    Implementation,
+    /// It has exceeded wavetank's memory limit.
+    OutOfMemory,
+    /// It has exceeded the limit on the output for one input.
+    EndlessOutput,
+    /// It has used something that wavetank does not simulate.
+    Unsupported,
+    /// The real computer could not run it, or something there has killed it.
+    Host,
 }
 
 /// Something that does not fail a run, but may explain why a service does not recover.

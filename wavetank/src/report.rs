@@ -44,6 +44,9 @@ const MAX_CHARACTERS: usize = 180;
 /// hints are shorter, so only the words of an implementation are cut.
 pub(crate) const MAX_SENTENCE: usize = 300;
 
+/// The most characters of a line about a program's crash: its whole error, and what precedes that.
+const MAX_CRASH_LINE: usize = 2_000 + MAX_SENTENCE;
+
 /// How steps and events are indented, and their second lines.
 const STORY_INDENT: &str = "  ";
 const CONTINUED_INDENT: &str = "          ";
@@ -132,7 +135,12 @@ pub(crate) fn whole(options: &RunOptions, run: &Report) -> Vec<Line> {
 }
 
 fn message(violation: &Violation) -> Vec<Line> {
-    let longest = if violation.about.panic.is_some() { MAX_CHARACTERS } else { MAX_SENTENCE };
+    let longest = match &violation.about.panic {
+        // A log line in JSON has its reason at the end.
+        Some(panic) if panic.is_program => MAX_CRASH_LINE,
+        Some(_) => MAX_CHARACTERS,
+        None => MAX_SENTENCE,
+    };
     // The steps end with the message that was sent.
     message_lines(violation.finding(), longest)
 }

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"syscall"
 	"time"
+	"time/tzdata"
 	_ "unsafe" // for go:linkname
 
 	"wavetank/internal/bubble"
@@ -87,6 +88,7 @@ func exitUnlessSimulated() {
 func (d *driver) run() {
 	k := d.kernel
 	time.Sleep(k.Settings.Delay)
+	tzdata.WavetankRegister()
 	k.IsInitializing = true
 	runtime.WavetankInitialize()
 	k.IsInitializing = false

@@ -167,8 +167,7 @@ impl Adapter for Piped {
             limits: declaration.supports(Extra::Limits).then(|| (&boot.options).into()),
             incarnation: declaration.supports(Extra::Incarnation).then_some(boot.incarnation),
         };
-        let conversation =
-            Conversation::new(Program::called(&boot.program, declaration.servers_per_process)?);
+        let conversation = Conversation::new(Program::called(&boot.program, declaration.servers_per_process));
         let log = ProgramLog::new(covered, log.entries().to_vec());
         let mut mirror = Mirror::new(declaration, hard_state, commit, snapshot, log, members, &store);
         mirror.election_ticks = boot.options.election_timeout_ticks;

@@ -5,6 +5,7 @@ mod words;
 mod aliases;
 mod group;
 mod go_stack;
+mod blame;
 mod errors;
 mod logs;
 mod pipes;
@@ -22,11 +23,12 @@ use crate::{
     text::shortened,
 };
 pub use aliases::{command_line, start_as};
+use blame::host_problem;
 use group::ProcessGroup;
 pub use group::is_any_running;
 use logs::Printed;
 use pipes::{Broken, MAX_LINE_MIB, Pipes, Wait};
-use subprocess::{ANSWER_SECONDS, count_hang, crash_of, last_status, wait_for_run};
+use subprocess::{ANSWER_SECONDS, RAISE_TIME, count_hang, crash_of, last_status, wait_for_run};
 pub use subprocess::{Subprocess, hangs, stop_waiting_when};
 pub use words::plain_words;
 
@@ -76,20 +78,20 @@ impl Program {
     /// The process with this command line. It is started if it does not run yet, or has had its
     /// `most_servers`. The old process then ends with the last of these.
     ///
-    /// # Errors
-    /// When it cannot be started.
-    pub(crate) fn called(name: &str, most_servers: Option<NonZeroU64>) -> Result<Rc<RefCell<Self>>, String> {
+    /// # Panics
+    /// When it cannot be started. It has passed its trial, so that is a problem of the computer.
+    pub(crate) fn called(name: &str, most_servers: Option<NonZeroU64>) -> Rc<RefCell<Self>> {
         let running = RUNNING.with_borrow(|running| running.get(name).cloned());
         let is_usable =
             |program: &Self| !program.is_lost && most_servers.is_none_or(|most| program.servers < most.get());
         if let Some(program) = running.filter(|program| is_usable(&program.borrow())) {
-            return Ok(program);
+            return program;
         }
-        let mut started = Self::start(name)?;
+        let mut started = Self::start(name).unwrap_or_else(|report| panic_any(host_problem(report)));
         started.is_for_runs = true;
         let started = Rc::new(RefCell::new(started));
         RUNNING.with_borrow_mut(|running| running.insert(name.to_owned(), Rc::clone(&started)));
-        Ok(started)
+        started
     }
 
     /// Starts a process of this program that only the caller uses.
@@ -280,14 +282,17 @@ impl Program {
             Broken::Silent => self.report_silence(),
             Broken::Abandoned => self.end_with_report("the run was stopped early"),
             Broken::Endless => self.end_with_report(&format!("the answer is longer than {MAX_LINE_MIB} MiB")),
-            Broken::Other(error) => self.end_with_report(&error.to_string()),
+            Broken::Other(error) => {
+                self.crash = error.raw_os_error().map(|_| host_problem(error.to_string()));
+                self.end_with_report(&error.to_string())
+            }
         }
     }
 
     fn report_exit(&mut self) -> String {
-        let status = self.last_status();
-        let what = format!("the program exited without answering{status}");
-        let crash = self.crash.insert(crash_of(&self.pipes, what, status));
+        self.is_lost = true;
+        let what = "the program exited without answering";
+        let crash = self.crash.insert(crash_of(&mut self.group, &mut self.pipes, what));
         let what = mem::take(&mut crash.report);
         // That is a bug of the Raft. The report shows its input in words, and the trace its whole stack.
         if crash.place.is_some() { format!("{}: {what}", self.name) } else { self.report(&what) }
@@ -305,7 +310,7 @@ impl Program {
             "\n  make sure to flush standard output after each answer. In Python: print(answer, flush=True)\
              \n  if the program is just slow to start, set WAVETANK_ANSWER_SECONDS to raise the timeout"
         } else {
-            ""
+            RAISE_TIME
         };
         self.end();
         self.report(&format!("the program did not answer within {seconds} {unit} and was killed{advice}"))

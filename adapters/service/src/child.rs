@@ -5,7 +5,7 @@
 use std::{env, mem, sync::LazyLock};
 
 use wavetank_pipe::Subprocess;
-use wavetank_process::{CrashInfo, SnapshotOptions, raft_core::NodeId};
+use wavetank_process::{CrashCause, CrashInfo, SnapshotOptions, raft_core::NodeId};
 
 use crate::record::{NoRecord, Order, Record, Report};
 
@@ -82,7 +82,7 @@ pub(crate) struct Child {
 impl Child {
     pub(crate) fn spawn(command: &str) -> Result<Self, Ended> {
         let subprocess = Subprocess::start(command, &ENVIRONMENT)
-            .map_err(|error| ended(format!("the process cannot be started: {error}")))?;
+            .map_err(|error| ended(CrashCause::Host, format!("the process cannot be started: {error}")))?;
         Ok(Self { subprocess, received: Vec::new(), taken: 0, records: 0, bytes: 0, is_preemptible: true })
     }
 
@@ -100,12 +100,12 @@ impl Child {
             return Ok(());
         }
         self.subprocess.begin_input();
-        self.subprocess.write(&Record::new(Order::EndPreemption, 0, 0, []).encode())
+        self.answer(&Record::new(Order::EndPreemption, 0, 0, []))
     }
 
     /// Sends the result of a file operation.
     pub(crate) fn answer(&mut self, result: &Record<Order>) -> Result<(), Ended> {
-        self.subprocess.write(&result.encode())
+        self.subprocess.write(&result.encode()).map_err(explain_memory)
     }
 
     /// Waits for the next record.
@@ -122,11 +122,14 @@ impl Child {
                 Err(NoRecord::Incomplete) => {
                     self.received.drain(..self.taken);
                     self.taken = 0;
-                    self.subprocess.read(&mut self.received)?;
+                    self.subprocess.read(&mut self.received).map_err(explain_memory)?;
                 }
                 Err(NoRecord::Invalid) => {
                     return Err(ended(
-                        "the process wrote to the real standard output, which wavetank uses".into(),
+                        CrashCause::Unsupported,
+                        "the process wrote to the real standard output, which wavetank uses. Print with \
+                         os.Stdout, or to standard error"
+                            .into(),
                     ));
                 }
             }
@@ -139,12 +142,32 @@ impl Child {
         if self.records <= MAX_RECORDS && self.bytes <= MAX_BYTES {
             return Ok(());
         }
-        let report = "the process seems to be in an endless loop: it keeps printing, sending or using files, \
-                      and never waits";
-        Err(Box::new(CrashInfo { report: report.to_owned(), has_hung: true, ..CrashInfo::default() }))
+        let report = format!(
+            "the process seems to be in an endless loop: it keeps printing, sending or using files, and never \
+             waits\n  one input may lead to {MAX_RECORDS} such operations with {} MiB in all. This limit is fixed",
+            MAX_BYTES >> 20
+        );
+        Err(Box::new(CrashInfo { has_hung: true, ..*ended(CrashCause::EndlessOutput, report) }))
     }
 }
 
-fn ended(report: String) -> Ended {
-    Box::new(CrashInfo { error: report.clone(), report, ..CrashInfo::default() })
+fn ended(cause: CrashCause, report: String) -> Ended {
+    Box::new(CrashInfo { report, cause, ..CrashInfo::default() })
+}
+
+/// Names the limit if Go's runtime has run out of memory. Any allocation may be the one that fails, so only
+/// the report keeps its place.
+fn explain_memory(crash: Ended) -> Ended {
+    let is_of_runtime = crash.error.starts_with("fatal error: ");
+    let lacks_memory = ["out of memory", "cannot allocate memory"].iter().any(|it| crash.error.contains(it));
+    if !(is_of_runtime && lacks_memory) {
+        return crash;
+    }
+    let report = format!(
+        "{}\n  a process may use {} MiB, including garbage, which is only collected between inputs. Set \
+         WAVETANK_SERVICE_MIB to raise the limit",
+        crash.report,
+        *MAX_MEMORY >> 20
+    );
+    ended(CrashCause::OutOfMemory, report)
 }

@@ -13,6 +13,9 @@ import (
 // maxServers is the size of the largest cluster.
 const maxServers = 9
 
+// executable is what os.Executable returns. The file is empty, since the real one differs between builds.
+const executable = "/wavetank-service"
+
 // Host returns the name of a server.
 func Host(id int) string { return "n" + strconv.Itoa(id) }
 
@@ -23,16 +26,23 @@ type device struct {
 	unread   []byte
 	isRandom bool
 	isLog    bool
+	target   string // if it is a symbolic link
 }
 
 func (k *Kernel) deviceAt(path string) (*device, bool) {
 	switch path {
-	case "/dev/null":
+	case "/dev/null", executable:
 		return &device{kernel: k}, true
 	case "/dev/random", "/dev/urandom":
 		return &device{kernel: k, isRandom: true}, true
 	case "/dev/stdout", "/dev/stderr":
 		return &device{kernel: k, isLog: true}, true
+	case "/proc/self/exe":
+		return &device{kernel: k, target: executable}, true
+	case "/etc/passwd":
+		return &device{kernel: k, unread: fmt.Appendf(nil, "service:x:%d:%[1]d::/:/bin/sh\n", userID)}, true
+	case "/etc/group":
+		return &device{kernel: k, unread: fmt.Appendf(nil, "service:x:%d:\n", userID)}, true
 	case "/etc/nsswitch.conf":
 		return &device{kernel: k, unread: []byte("hosts: files\n")}, true
 	// gRPC also looks up TXT records. Over TCP, that is refused, which it ignores.
@@ -53,6 +63,11 @@ func (k *Kernel) serveDevicePath(c call, d *device) (int, syscall.Errno) {
 	switch c.Number {
 	case syscall.SYS_OPENAT:
 		return k.add(d), 0
+	case syscall.SYS_READLINKAT:
+		if d.target == "" {
+			return 0, syscall.EINVAL
+		}
+		return copy(c.bytes(2), d.target), 0
 	case syscall.SYS_NEWFSTATAT:
 		store(c, 2, d.stat())
 		return 0, 0

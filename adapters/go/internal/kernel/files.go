@@ -66,7 +66,7 @@ func (k *Kernel) admit(n *node, size int) {
 		k.unsupported(fmt.Sprintf("a file of more than %d MiB", maxFileBytes>>20))
 	}
 	if k.addedBytes > maxAddedBytes {
-		k.unsupported(fmt.Sprintf("more than %d MiB of files", maxAddedBytes>>20))
+		k.unsupported(fmt.Sprintf("more than %d MiB of files (deleted ones count)", maxAddedBytes>>20))
 	}
 }
 
@@ -88,7 +88,7 @@ func (k *Kernel) resize(n *node, size int) syscall.Errno {
 type file struct {
 	kernel *Kernel
 	node   *node
-	path   string // at the time it was opened
+	path   string
 	flags  int
 	offset int
 	// unlisted has the entries of a folder that have not been read. It is nil before the first read.

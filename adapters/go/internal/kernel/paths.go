@@ -7,6 +7,7 @@ package kernel
 
 import (
 	"path"
+	"strings"
 	"syscall"
 )
 
@@ -28,7 +29,7 @@ func (k *Kernel) servePath(c call) (int, syscall.Errno) {
 		return k.serveDevicePath(c, d)
 	}
 	// Libraries look for these to learn about the computer, and do without them.
-	if !hasAnyPrefix(name, "/proc", "/sys/", "/etc/", "/usr/share/") {
+	if !hasAnyPrefix(name, "/proc", "/sys/", "/etc/", "/usr/share/", "/usr/lib/locale/") {
 		k.warnDuringInit("uses the file " + name)
 	}
 	switch c.Number {
@@ -44,8 +45,7 @@ func (k *Kernel) servePath(c call) (int, syscall.Errno) {
 		if c.Number == sysRenameat2 && c.int(4) != 0 {
 			return 0, syscall.EINVAL
 		}
-		_, errno := k.ask(renamePath, uint64(len(name)), 0, []byte(name+k.resolve(c.int(2), c.text(3))))
-		return 0, errno
+		return 0, k.rename(name, k.resolve(c.int(2), c.text(3)))
 	}
 
 	n, errno := k.find(name, 0)
@@ -66,6 +66,25 @@ func (k *Kernel) servePath(c call) (int, syscall.Errno) {
 		k.workingFolder = name
 	}
 	return 0, 0
+}
+
+// rename also updates the paths of open files and of the working folder.
+func (k *Kernel) rename(from, to string) syscall.Errno {
+	if _, errno := k.ask(renamePath, uint64(len(from)), 0, []byte(from+to)); errno != 0 {
+		return errno
+	}
+	follow := func(name *string) {
+		if strings.HasPrefix(*name+"/", from+"/") {
+			*name = to + strings.TrimPrefix(*name, from)
+		}
+	}
+	follow(&k.workingFolder)
+	for _, d := range k.descriptors {
+		if f, ok := d.(*file); ok {
+			follow(&f.path)
+		}
+	}
+	return 0
 }
 
 // pathOf returns the absolute path that a system call names first.

@@ -6,6 +6,7 @@ package kernel
 // write to the file updates.
 
 import (
+	"runtime"
 	"slices"
 	"syscall"
 	"unsafe"
@@ -31,7 +32,7 @@ func (v *view) resize(before, now int) {
 	if needed := v.within(now); needed > v.accessible {
 		const readAndWrite = syscall.PROT_READ | syscall.PROT_WRITE
 		if _, errno := callLinux(syscall.SYS_MPROTECT, [6]uintptr{v.address(), uintptr(needed), readAndWrite}); errno != 0 {
-			panic("wavetank: out of memory for the map of a file")
+			runtime.WavetankOutOfMemory()
 		}
 		v.accessible = needed
 	}

@@ -65,7 +65,7 @@ func (t Toolchain) patched() (map[string]string, error) {
 		filepath.Join(source, "runtime", "wavetank_service.go"): serviceRuntimeFile,
 		filepath.Join(source, "runtime", "wavetank_linked.go"):  linkedRuntimeFile,
 	}
-	for _, p := range slices.Concat(patches, linkedPatches, servicePatches, patchesByVersion[language]) {
+	for _, p := range slices.Concat(patches, linkedPatches, servicePatches, gapPatches, patchesByVersion[language]) {
 		if err := p.apply(source, texts); err != nil {
 			return nil, fmt.Errorf("%s in %s is not supported: %w", t.GOVERSION, t.GOROOT, err)
 		}

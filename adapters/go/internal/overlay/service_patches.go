@@ -60,6 +60,9 @@ var servicePatches = []patch{
 		"if runtime.WavetankIsService() { runtime.WavetankOnExit(code); runtime.WavetankPrintExit() } else $0"},
 	{"runtime/panic.go", 1, "preprintpanics(&p)", "$0; if WavetankIsService() { WavetankOnPanic() }"},
 
+	// A server has time zones even before any init function has run.
+	{"time/tzdata/tzdata.go", 1, "func init() {", "$0 WavetankRegister() }; func WavetankRegister() {"},
+
 	// A service gets no signals.
 	{"os/signal/signal.go", 1, `"sync"`, `$0; wavetankruntime "runtime"`},
 	{"os/signal/signal.go", 1, "func Notify(c chan<- os.Signal, sig ...os.Signal) {",

@@ -145,8 +145,9 @@ fn names_an_error(line: &str) -> bool {
 /// Whether this is a frame of a stack: an indented line with a place such as `raft.go:12`.
 fn is_frame(line: &str) -> bool {
     let has_number = line.split(':').skip(1).any(|part| part.starts_with(|it: char| it.is_ascii_digit()));
-    // Go's stacks begin within its runtime.
-    line.starts_with([' ', '\t']) && has_number && !line.contains("/runtime/")
+    // Go's stacks begin within its runtime. `-trimpath` removes the folders before that.
+    let is_of_runtime = line.contains("/runtime/") || line.starts_with("\truntime/");
+    line.starts_with([' ', '\t']) && has_number && !is_of_runtime
 }
 
 #[cfg(test)]
@@ -222,6 +223,7 @@ mod tests {
         const PANICF: &str = "log.(*Logger).Panicf(0x1, {0x2?})\n\t/go/src/log/log.go:319 +0x89\n";
         const FATAL: &str = "log.Fatal({0x2?})\n\t/go/src/log/log.go:424 +0x5f\n";
         const TRIMMED: &str = "slices.Max[...](...)\n\tslices/sort.go:97\n";
+        const AGAIN: &str = "panic({0x1?})\n\truntime/panic.go:783 +0x132\n";
         const HEAP: &str = "container/heap.Pop({0x1})\n\t/go/src/container/heap/heap.go:61\n";
         const LOGGER: &str = "a.b/zap.write()\n\t/zap/w.go:3\na.b/zap.(*Sugar).Panicf(...)\n\t/zap/s.go:7\n";
         const OWN: &str = "database/raft.(*Raft).step(0x1)\n\t/my/raft/raft.go:7 +0x17b\n\
@@ -229,7 +231,7 @@ mod tests {
         let own = ["/my/raft/raft.go:7 +0x17b", "/my/raft/raft.go:5"];
         for (parts, error, frames) in [
             (&[PANIC, PANICF, OWN][..], "panic: no entry", &own[..]),
-            (&[PANIC, TRIMMED, HEAP, OWN], "panic: no entry", &own),
+            (&[PANIC, AGAIN, TRIMMED, HEAP, OWN], "panic: no entry", &own),
             (&[PANIC, PANICF, LOGGER, OWN], "panic: no entry", &own),
             (&["KeyError: earlier\nno entry\n", EXIT, FATAL, OWN], "no entry", &own),
             (&[EXIT, OWN], "os.Exit", &own),

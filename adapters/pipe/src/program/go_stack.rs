@@ -55,6 +55,11 @@ pub(super) fn caller_at(lines: &[&str], place: &str) -> Option<String> {
     function_at(pair, place).filter(|_| package.split('/').next() != Some("wavetank"))
 }
 
+/// After a fatal error of the runtime, a place ends with addresses, which differ between processes.
+pub(super) fn without_registers(place: &str) -> &str {
+    place.split_once(" fp=").map_or(place, |(before, _)| before)
+}
+
 /// A fatal error of the runtime also prints the other goroutines.
 fn end_of_first_goroutine(lines: &[&str]) -> usize {
     let mut headings = (0..lines.len()).filter(|index| lines[*index].starts_with("goroutine "));

@@ -10,6 +10,8 @@ use std::{
     os::unix::process::CommandExt as _,
     process::{Child, Command, ExitStatus, Stdio},
     sync::atomic::{AtomicUsize, Ordering},
+    thread,
+    time::Duration,
 };
 
 use rustix::{
@@ -63,6 +65,20 @@ impl ProcessGroup {
                 Err(error)
             }
         }
+    }
+
+    /// How the program has ended, unless it is still running after a short wait. A process closes its
+    /// pipes a moment before it has a status.
+    pub(super) fn own_status(&mut self) -> Option<ExitStatus> {
+        const PAUSE: Duration = Duration::from_millis(1);
+        const ATTEMPTS: usize = 500;
+        for _ in 0..ATTEMPTS {
+            if let Some(status) = self.program.try_wait().ok()? {
+                return Some(status);
+            }
+            thread::sleep(PAUSE);
+        }
+        None
     }
 
     /// Kills all processes of the group, and returns how the program has ended.

@@ -12,7 +12,9 @@ use std::{
 use wavetank_process::CrashInfo;
 
 use super::{
+    blame::{cause_of, host_problem, is_killed_from_outside},
     errors::LastWords,
+    go_stack::without_registers,
     group::ProcessGroup,
     pipes::{Broken, Pipes, Wait},
 };
@@ -26,6 +28,9 @@ pub(super) static ANSWER_SECONDS: LazyLock<u64> = LazyLock::new(|| {
     let set = env::var("WAVETANK_ANSWER_SECONDS").ok().and_then(|seconds| seconds.parse().ok());
     set.filter(|seconds| 0 < *seconds).unwrap_or(10)
 });
+
+pub(super) const RAISE_TIME: &str =
+    "\n  if it is just slow, set WAVETANK_ANSWER_SECONDS to raise the timeout";
 
 /// How long a program that has failed may take to write its last words.
 const LAST_WORDS: Duration = Duration::from_millis(50);
@@ -70,19 +75,27 @@ pub(super) fn last_status(group: &mut ProcessGroup, pipes: &mut Pipes) -> String
     status.map(|status| format!(" ({status})")).unwrap_or_default()
 }
 
-/// Describes the crash of a program that has ended with this status. The report begins with `what`.
-pub(super) fn crash_of(pipes: &Pipes, mut what: String, status: String) -> CrashInfo {
+/// Describes the crash of a program that has closed its pipes, and ends it. The report begins with `what`.
+pub(super) fn crash_of(group: &mut ProcessGroup, pipes: &mut Pipes, what: &str) -> CrashInfo {
+    // Afterwards, the signal could be ours.
+    let is_killed = group.own_status().is_some_and(is_killed_from_outside);
+    let status = last_status(group, pipes);
+    if is_killed {
+        return host_problem(format!("the process was killed from outside{status}"));
+    }
+    let mut what = format!("{what}{status}");
     let Some(LastWords { error: whole_error, place, function, caller, callers }) = pipes.errors.crash()
     else {
         return CrashInfo { report: what, error: status, ..CrashInfo::default() };
     };
     what += &format!(": {whole_error}");
     if let Some(place) = &place {
-        what += &format!("\n  crashed at: {place}");
-        what.extend(callers.iter().map(|caller| format!("\n  called from: {caller}")));
+        what += &format!("\n  crashed at: {}", without_registers(place));
+        what.extend(callers.iter().map(|caller| format!("\n  called from: {}", without_registers(caller))));
     }
     let error = shortened(&whole_error, SHORT_ERROR);
-    CrashInfo { report: what, place, function, caller, error, whole_error, ..CrashInfo::default() }
+    let cause = cause_of(&error);
+    CrashInfo { report: what, cause, place, function, caller, error, whole_error, ..CrashInfo::default() }
 }
 
 /// A subprocess that exchanges bytes with the simulator. It is killed when this is dropped.
@@ -123,13 +136,16 @@ impl Subprocess {
         if let Broken::Closed = broken {
             // A busy computer must not cut the stack short, or the same crash would have no place.
             self.pipes.read_last_errors(self.wait.left);
-            let status = last_status(&mut self.group, &mut self.pipes);
-            return Box::new(crash_of(&self.pipes, format!("the process ended{status}"), status));
+            return Box::new(crash_of(&mut self.group, &mut self.pipes, "the process ended"));
+        }
+        if let Broken::Other(error) = broken {
+            return Box::new(host_problem(format!("the pipe to the process failed: {error}")));
         }
         if let Broken::Silent = broken {
             count_hang();
         }
-        let report = format!("the process was still busy with one input after {} s", *ANSWER_SECONDS);
+        let report =
+            format!("the process was still busy with one input after {} s{RAISE_TIME}", *ANSWER_SECONDS);
         Box::new(CrashInfo { report, has_hung: true, ..CrashInfo::default() })
     }
 }

@@ -10,7 +10,7 @@ use std::{
 };
 
 use wavetank_pipe::{CommittedRemoved, FailedCheck, ProgramCrash};
-use wavetank_process::{CrashInfo, ProgramMistake, Unsupported};
+use wavetank_process::{CrashCause, CrashInfo, ProgramMistake, Unsupported};
 
 use crate::checking::{
     checks::{About, Panicked, Violation},
@@ -41,6 +41,8 @@ pub(crate) enum Panic {
     Reported(FailedCheck),
     /// The process uses something that wavetank cannot simulate.
     Unsupported(String),
+    /// The real computer has failed to run the process.
+    OfHost(String),
 }
 
 impl Panic {
@@ -50,7 +52,7 @@ impl Panic {
             Self::InRust { .. } | Self::OfProgram { .. } | Self::Crashed(_) => names::PANIC,
             Self::Removed(_) => names::MONOTONIC,
             Self::Reported(failed) => &failed.check,
-            Self::Unsupported(_) => names::UNSUPPORTED,
+            Self::Unsupported(_) | Self::OfHost(_) => names::UNSUPPORTED,
         }
     }
 
@@ -64,6 +66,10 @@ impl Panic {
             Self::Removed(CommittedRemoved { report: words, .. })
             | Self::Reported(FailedCheck { message: words, .. }) => format!("{who}: {words}"),
             Self::Unsupported(words) => format!("this is a wavetank limitation, not a bug: {who} {words}"),
+            Self::OfHost(words) => format!(
+                "this is a problem of this computer, not a bug: {who} runs {words}\n  check its free memory \
+                 and its limits (`ulimit -a`), and run again, perhaps with fewer threads"
+            ),
         }
     }
 
@@ -79,8 +85,10 @@ impl Panic {
                 is_self_reported: true,
                 ..About::default()
             },
-            Self::Crashed(CrashInfo { place: None, error, has_hung, .. }) => About {
-                kind: Some(if *has_hung { "hung" } else { "exited" }.into()),
+            Self::OfHost(_) => About { kind: Some("host".into()), ..About::default() },
+            Self::Crashed(crash @ CrashInfo { place: None, error, cause, .. }) => About {
+                kind: Some(exceeded_limit(crash).unwrap_or("exited").into()),
+                detail: (*cause == CrashCause::EndlessOutput).then(|| "endless-output".into()),
                 reason: Some(error.as_str().into()),
                 ..About::default()
             },
@@ -114,7 +122,11 @@ impl Panic {
                     is_program: true,
                 })
             }
-            Self::OfProgram { .. } | Self::Removed(_) | Self::Reported(_) | Self::Unsupported(_) => None,
+            Self::OfProgram { .. }
+            | Self::Removed(_)
+            | Self::Reported(_)
+            | Self::Unsupported(_)
+            | Self::OfHost(_) => None,
         }
     }
 
@@ -132,7 +144,13 @@ impl Panic {
             return Self::Unsupported(words.clone());
         }
         if let Some(crash) = payload.downcast_ref::<CrashInfo>() {
-            return Self::Crashed(crash.clone());
+            return match crash.cause {
+                CrashCause::Unsupported => Self::Unsupported(format!("runs {}", crash.report)),
+                CrashCause::Host => Self::OfHost(crash.report.clone()),
+                CrashCause::Implementation | CrashCause::OutOfMemory | CrashCause::EndlessOutput => {
+                    Self::Crashed(crash.clone())
+                }
+            };
         }
         if let Some(ProgramCrash { report, place }) = payload.downcast_ref() {
             let (report, place) = (report.clone(), Some(place.clone()));
@@ -144,6 +162,14 @@ impl Panic {
             words: words.unwrap_or("a panic without a message").to_owned(),
             place: location.map_or_else(|| "an unknown location".to_owned(), ToString::to_string),
         }
+    }
+}
+
+/// The kind of the violation, if the process has exceeded one of wavetank's limits.
+pub(crate) fn exceeded_limit(crash: &CrashInfo) -> Option<&'static str> {
+    match crash.cause {
+        CrashCause::OutOfMemory => Some("out-of-memory"),
+        _ => crash.has_hung.then_some("hung"),
     }
 }
 

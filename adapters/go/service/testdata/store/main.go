@@ -15,6 +15,10 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"os/user"
+	"runtime"
+	"runtime/pprof"
+	"runtime/trace"
 	"slices"
 	"strings"
 	"sync"
@@ -124,7 +128,11 @@ func flush(file *os.File) {
 	if has("no-sync") {
 		return
 	}
-	if err := file.Sync(); !has("ignores-errors") {
+	err := file.Sync()
+	if err != nil && has("after-failed-sync") {
+		misbehave()
+	}
+	if !has("ignores-errors") {
 		must(err)
 	}
 }
@@ -152,7 +160,9 @@ func main() {
 		log.Fatal("giving up")
 	}
 	close(loaded)
-	misbehave()
+	if !has("after-failed-sync") {
+		misbehave()
+	}
 	select {}
 }
 
@@ -201,11 +211,31 @@ func misbehave() {
 	case has("fails-otherwise"):
 		giveUp(time.Second)
 		log.Fatal("the log is corrupt")
+	case has("fails-at-length"):
+		must(errors.New(strings.Repeat("field ", 200) + "the reason"))
 	case has("logs-snapshots"):
 		log.Print("compacting\nsaved a snapshot")
 		log.Print("loaded a snapshot")
 	case has("uses-libraries"):
 		useLibraries()
+	case has("looks-around"):
+		lookAround()
+	case has("maps-pointers"):
+		open := map[*int]bool{}
+		for i := range 897 {
+			open[&i] = true
+		}
+	case has("yields"):
+		for began := time.Now(); time.Since(began) < time.Millisecond; {
+			runtime.Gosched()
+		}
+	case has("profiles"):
+		must(pprof.StartCPUProfile(io.Discard))
+	case has("traces"):
+		must(trace.Start(io.Discard))
+	case has("bypasses-kernel"):
+		runtime.WavetankKernel = nil
+		_, _ = syscall.Write(syscall.Stdout, []byte("a banner\n"))
 	case has("preallocates"):
 		for i := 0; ; i++ {
 			must(os.WriteFile(fmt.Sprint(i), nil, 0o600))
@@ -223,6 +253,25 @@ func misbehave() {
 			log.Print("again")
 		}
 	}
+}
+
+// lookAround does what services do when they start.
+func lookAround() {
+	_, err := time.LoadLocation("Europe/Berlin")
+	must(err)
+	_, err = user.Current()
+	must(err)
+	executable, err := os.Executable()
+	must(err)
+	_, err = os.Stat(executable)
+	must(err)
+
+	must(os.MkdirAll("unfinished/part", 0o700))
+	folder, err := os.Open("unfinished")
+	must(err)
+	must(os.Rename("unfinished", "finished"))
+	_, err = folder.Readdirnames(1)
+	must(err)
 }
 
 // giveUp announces an exit, and waits.

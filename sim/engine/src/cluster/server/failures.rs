@@ -81,8 +81,13 @@ impl SimulatedServer {
     pub(super) fn excuse(&mut self, panic: Panic, outputs: &mut Vec<Output>) -> Result<(), Panic> {
         let has_left =
             self.is_leaving_service() && matches!(&panic, Panic::Crashed(crash) if crash.has_exited);
-        let may_end = self.files.borrow().has_failed() || self.before_mistake.is_some() || has_left;
-        if !may_end || matches!(panic, Panic::Unsupported(_)) {
+        let may_end = match &panic {
+            Panic::Unsupported(_) | Panic::OfHost(_) => false,
+            // An endless loop is no way to stop. But after an operator's error, nothing is promised.
+            Panic::Crashed(crash) if panics::exceeded_limit(crash).is_some() => self.before_mistake.is_some(),
+            _ => self.files.borrow().has_failed() || self.before_mistake.is_some() || has_left,
+        };
+        if !may_end {
             return Err(panic);
         }
         let process = self.process.take();
