@@ -154,8 +154,8 @@ impl Clients {
     }
 
     fn note_read(&mut self, client: ClientId, key: String, value: Option<String>) {
-        let is_explained = |writes: &Writes| writes.explain(value.as_deref());
-        if self.declared.stale_reads && !is_explained(self.writes.get(&key).unwrap_or(&Writes::default())) {
+        let is_explained = |writes: &mut Writes| writes.read(value.as_deref());
+        if self.declared.stale_reads && !self.writes.get_mut(&key).map_or(value.is_none(), is_explained) {
             let value = shown(value.as_deref());
             self.invented = Some(format!("{client} read {value} from {key}, but no client has written that"));
         }
@@ -211,8 +211,11 @@ impl Recorder for Clients {
     }
 
     fn fail(&mut self, operation: OperationId) {
-        if let Some((_, Command::Put { key, .. } | Command::Delete { key })) = self.open.remove(&operation) {
-            self.writes.entry(key).or_default().refuse(operation);
+        if let Some((_, Command::Put { key, .. } | Command::Delete { key })) = self.open.remove(&operation)
+            && let Some(value) = self.writes.entry(key.clone()).or_default().refuse(operation)
+        {
+            self.invented =
+                Some(format!("a client has read `{value}` from {key}, but that write was refused"));
         }
         self.history.fail(operation);
     }
@@ -235,6 +238,10 @@ impl Recorder for Clients {
 
     fn judge(&mut self) -> Option<String> {
         self.invented.take().or_else(|| self.history.judge())
+    }
+
+    fn blank(&self) -> Option<Box<dyn Recorder>> {
+        Some(Box::new(Self::new(self.declared.clone())))
     }
 
     fn be_brief(&mut self) {

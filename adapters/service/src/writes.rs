@@ -17,11 +17,13 @@ struct Write {
     /// These count the events of the history.
     begun: u64,
     acknowledged: Option<u64>,
+    /// Whether a read has returned its value when no other write had that value.
+    is_read: bool,
 }
 
 impl Writes {
     pub(crate) fn begin(&mut self, operation: OperationId, value: Option<String>, event: u64) {
-        self.0.push(Write { operation, value, begun: event, acknowledged: None });
+        self.0.push(Write { operation, value, begun: event, acknowledged: None, is_read: false });
     }
 
     pub(crate) fn acknowledge(&mut self, operation: OperationId, event: u64) {
@@ -30,14 +32,19 @@ impl Writes {
         }
     }
 
-    /// Forgets a write that has had no effect.
-    pub(crate) fn refuse(&mut self, operation: OperationId) {
-        self.0.retain(|write| write.operation != operation);
+    /// Forgets a write that has had no effect. Returns its value if a read has shown otherwise.
+    pub(crate) fn refuse(&mut self, operation: OperationId) -> Option<String> {
+        let place = self.0.iter().rposition(|write| write.operation == operation)?;
+        let Write { value, is_read, .. } = self.0.remove(place);
+        value.filter(|_| is_read)
     }
 
-    /// Whether the key may ever have had this value.
-    pub(crate) fn explain(&self, value: Option<&str>) -> bool {
-        value.is_none() || self.0.iter().any(|write| write.value.as_deref() == value)
+    /// Notes the result of a read. Returns whether the key may ever have had this value.
+    pub(crate) fn read(&mut self, value: Option<&str>) -> bool {
+        let mut sources = self.0.iter_mut().filter(|write| write.value.as_deref() == value);
+        let Some(source) = sources.next() else { return value.is_none() };
+        source.is_read |= sources.next().is_none();
+        true
     }
 
     /// Returns the value of an acknowledged write that is lost if the key keeps this value.
@@ -69,13 +76,24 @@ mod tests {
         write(&mut writes, 3, "concurrent", 4, Some(7));
         write(&mut writes, 4, "last", 5, Some(6));
         write(&mut writes, 5, "refused", 8, None);
-        writes.refuse(OperationId(5));
+        assert_eq!(writes.refuse(OperationId(5)), None);
         for possible in ["unanswered", "concurrent", "last"] {
             assert_eq!(writes.lost_with(Some(possible)), None, "{possible}");
         }
         for impossible in [None, Some("replaced"), Some("refused")] {
             assert_eq!(writes.lost_with(impossible), Some(Some("last")), "{impossible:?}");
         }
-        assert!(writes.explain(Some("replaced")) && writes.explain(None) && !writes.explain(Some("refused")));
+        assert!(writes.read(Some("replaced")) && writes.read(None) && !writes.read(Some("refused")));
+    }
+
+    #[test]
+    fn a_write_that_was_read_cannot_be_refused() {
+        let mut writes = Writes::default();
+        for (number, value) in [(1, "once"), (2, "twice"), (3, "twice")] {
+            writes.begin(OperationId(number), Some(value.to_owned()), number);
+        }
+        assert!(writes.read(Some("once")) && writes.read(Some("twice")));
+        assert_eq!(writes.refuse(OperationId(1)).as_deref(), Some("once"));
+        assert_eq!(writes.refuse(OperationId(2)), None, "the other write explains the read");
     }
 }

@@ -9,4 +9,5 @@ pub mod members;
 pub mod audit;
 pub(crate) mod rules;
 pub mod checks;
+pub(crate) mod refusals;
 pub mod invariants;

@@ -40,6 +40,7 @@ mod standing;
 mod campaigns;
 mod timeline;
 mod world;
+mod refusals;
 mod server;
 mod membership;
 mod messages;

@@ -44,7 +44,7 @@ const fn rule(name: &'static str, check: &'static str, text: &'static str) -> Ru
 }
 
 /// All rules.
-pub const RULES: [Rule; 34] = [
+pub const RULES: [Rule; 36] = [
     rule("vote-kept", names::MONOTONIC, "A server keeps its vote until the term ends."),
     rule(
         "committed-kept",
@@ -161,6 +161,12 @@ pub const RULES: [Rule; 34] = [
         "A server that is not the leader completes or refuses an operator request within two election \
          timeouts.",
     ),
+    rule("refusal-final", names::LINEARIZABILITY, "A write that a server has refused never takes effect."),
+    rule(
+        "refused-not-committed",
+        names::LINEARIZABILITY,
+        "An application does not refuse a command that is committed, even if no client sees its effect.",
+    ),
     // The remaining rules need a cluster without other faults, so only scenarios check them.
     rule(
         "leader-undisturbed",
@@ -268,6 +274,7 @@ impl DemandingField {
 /// [`Semantics`] promises what these rules demand, so a Raft that sets all of them may break these.
 fn needs_enforcing(rule: &str) -> bool {
     matches!(rule, "pre-vote-log-compared" | "pre-vote-withheld" | "vote-request-ignored")
+        || rule == "refused-not-committed"
         || RULES.iter().any(|known| known.name == rule && known.check == names::LIVENESS)
 }
 
@@ -301,6 +308,7 @@ impl<'a> Consequence<'a> {
         // To allow a rule also allows what only a narrower rule reports.
         let wider = match rule {
             "committed-by-new-members" => Some("committed-on-majority"),
+            "refused-not-committed" => Some("refusal-final"),
             "answer-recent" if !enforces.contains(rule) => Some("answer-confirmed"),
             _ => None,
         };

@@ -109,6 +109,7 @@ impl Cluster {
             let World { answers, now, observed, .. } = &mut self.world;
             answers.note_asked(*now, id, &bytes, observed);
         }
+        self.world.refusals.note_sent(id, to, &bytes, is_new);
         self.world.count_event();
         self.world.fingerprint.absorb([7, client.0, id.sequence, to.number(), xxh3_64(&bytes)]);
         self.world.send([client.into(), to.into()], Parcel::Request { id, bytes }, None, None);
@@ -157,11 +158,16 @@ impl Cluster {
         self.clients[place].client.reply(
             self.world.now,
             id,
-            outcome,
+            outcome.clone(),
             &mut self.world.choices,
             &mut *self.world.recorder,
         );
         self.world.check_history();
+        if let Outcome::Done(response) = outcome
+            && open != self.open_operation(place)
+        {
+            self.world.check_response(id, response);
+        }
         self.note_timeout(place, open);
         self.reschedule_client(place);
     }

@@ -96,6 +96,7 @@ impl World {
             founding: Arc::clone(&self.founding),
             checks: self.checks.fork().map_err(Uncopied::Check)?,
             answers: self.answers.clone(),
+            refusals: self.refusals.clone(),
             mistakes: self.mistakes.clone(),
             contents: self.contents.clone(),
             violation: self.violation.clone(),

@@ -88,6 +88,7 @@ impl Cluster {
         self.clients.iter().for_each(|port| port.client.hash_state(state));
         world.answers.hash_state(state);
         world.checks.hash_state(state).map_err(Unrecognised::Check)?;
+        world.refusals.hash_state(state);
         if !world.recorder.hash_state(state) {
             return Err(Unrecognised::Recorder);
         }

@@ -37,6 +37,7 @@ use crate::{
         invariants,
         members::Members,
         names,
+        refusals::Refusals,
     },
     cluster::event::{Event, Fingerprint, Loss, Message, What},
     environment::{
@@ -70,6 +71,7 @@ pub(super) struct World {
     pub(super) first_index_is_zero: bool,
     pub(super) checks: CheckSet,
     pub(super) answers: Answers,
+    pub(super) refusals: Refusals,
     /// Mistakes of operators that are not corrected. The server itself keeps the disk and founding
     /// members that it had before.
     pub(super) mistakes: LiteMap<NodeId, Mistake>,
@@ -161,6 +163,7 @@ impl World {
             first_index_is_zero: false,
             checks,
             answers: Answers::of(observed.len()),
+            refusals: Refusals::default(),
             observed,
             mistakes: LiteMap::new(),
             contents: Contents::default(),

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, convert::Infallible, fmt, hash::Hash, ops::Range, sync::Arc};
 
 use wavetank_process::{
-    CommitQuorum, Declaration, InForce, LocalTime, Observation, Semantics, StateHasher,
+    CommitQuorum, Declaration, DeclarationSyntax, InForce, LocalTime, Observation, Semantics, StateHasher,
     disk::FileName,
     raft_core::{Configuration, EntryId, LogIndex, NodeId, Term},
 };
@@ -46,6 +46,8 @@ pub struct ObservedServer {
     pub(crate) has_chosen_configuration: bool,
     /// See [`Declaration::is_program`].
     pub(crate) is_program: bool,
+    /// Whether the implementation's interface says that a refused request never takes effect.
+    pub(crate) has_final_refusals: bool,
     /// The configuration most recently reported by the process, if any.
     pub claimed: Option<Configuration>,
     /// The members by which the process counts, if it has reported them with its last change.
@@ -104,12 +106,20 @@ impl ObservedServer {
         self.enforces = declared.enforces.clone();
         self.has_chosen_configuration = declared.has_chosen_configuration;
         self.is_program = declared.is_program;
+        // The pipe protocol does not say so of `refuse`, but the Go module says so of `Propose`.
+        let is_go = declared.service.is_some() || declared.vocabulary.declarations == DeclarationSyntax::Go;
+        self.has_final_refusals = is_go || !declared.is_program;
     }
 
     /// Returns what follows if this server breaks the rule.
     pub(super) fn consequence<'r>(&self, rule: &'r str) -> Consequence<'r> {
-        // The limit of this rule was measured with the chunks of `Replica`. Others may retry for longer.
-        let only_warns = rule == "snapshot-needed" && !self.sends_chunks && !self.enforces.contains(rule);
+        let is_promised = match rule {
+            // The limit of this rule was measured with the chunks of `Replica`. Others may retry for longer.
+            "snapshot-needed" => self.sends_chunks,
+            "refusal-final" => self.has_final_refusals,
+            _ => true,
+        };
+        let only_warns = !is_promised && !self.enforces.contains(rule);
         match Consequence::of(rule, &self.semantics, &self.enforces) {
             Consequence::Failure if only_warns => Consequence::Warning,
             consequence => consequence,
@@ -156,6 +166,7 @@ impl ObservedServer {
             enforces: _,
             has_chosen_configuration: _,
             is_program: _,
+            has_final_refusals: _,
             // The process reports this anew when it applies entries.
             claimed: _,
             // The process reports this anew before a check reads it.
@@ -216,6 +227,7 @@ impl ObservedServer {
             enforces: BTreeSet::new(),
             has_chosen_configuration: false,
             is_program: false,
+            has_final_refusals: true,
             claimed: None,
             claimed_in_force: None,
             has_leases: false,

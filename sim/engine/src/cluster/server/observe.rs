@@ -72,6 +72,7 @@ impl SimulatedServer {
         if has_changed {
             world.observed[self.id].log_changed = false;
             self.expect_memory_ahead_of_disk(world, &now);
+            world.check_refused_entries(self.id, &now);
         }
     }
 

@@ -9,7 +9,8 @@ use litemap::LiteMap;
 
 use bytes::Bytes;
 use linearizability::{
-    Ending, EventKind, History, Online, OperationId, OutcomeCounts, Progress, RecordError, Verdict, Violation,
+    Effect, Ending, EventKind, History, Online, OperationId, OutcomeCounts, Progress, RecordError,
+    Specification as _, Verdict, Violation,
 };
 use wavetank_process::{ClientId, StateHasher, raft_core::NodeId};
 
@@ -63,6 +64,17 @@ pub trait Recorder {
     /// Returns a copy with the same recorded history, or `None` if copying is not supported.
     fn fork(&self) -> Option<Box<dyn Recorder>> {
         None
+    }
+
+    /// Returns a recorder with an empty history that checks responses in the same way. It is used to
+    /// check the history without the refused attempts. With `None`, only logs can show a wrong refusal.
+    fn blank(&self) -> Option<Box<dyn Recorder>> {
+        None
+    }
+
+    /// Returns `true` if the request is known never to change the state.
+    fn is_read(&self, request: &[u8]) -> bool {
+        matches!(self.command(request), Some(Command::Get { .. } | Command::GetAll { .. }))
     }
 
     /// Feeds all state that determines whether future responses are violations into the hasher, for
@@ -151,6 +163,8 @@ pub(super) struct Recorded<W: Workload> {
     online: Online<W::Specification>,
     /// See [`Recorder::be_brief`].
     is_brief: bool,
+    /// Whether the workloads see the responses. A [blank](Recorder::blank) recorder only repeats them.
+    learns: bool,
     /// The requests that may have been applied twice.
     resent: Vec<Resent>,
 }
@@ -187,6 +201,7 @@ impl<W: Workload> Recorded<W> {
             history: History::default(),
             clients: LiteMap::new(),
             is_brief: false,
+            learns: true,
             resent: Vec::new(),
             workload,
         }
@@ -255,7 +270,7 @@ impl<W: Workload> Recorder for Recorded<W> {
 
     fn complete(&mut self, operation: OperationId, answer: &[u8], now: Time) {
         let output = W::decode_output(answer).unwrap_or_else(|_| W::unreadable());
-        if let Some(asked) = self.history.operation(operation) {
+        if let Some(asked) = self.history.operation(operation).filter(|_| self.learns) {
             let workload =
                 self.clients.entry(ClientId(asked.client.0)).or_insert_with(|| self.workload.clone());
             workload.learn(&asked.input, &output);
@@ -317,8 +332,18 @@ impl<W: Workload> Recorder for Recorded<W> {
             history,
             online,
             is_brief: self.is_brief,
+            learns: self.learns,
             resent: self.resent.clone(),
         }))
+    }
+
+    fn blank(&self) -> Option<Box<dyn Recorder>> {
+        Some(Box::new(Self { learns: false, ..Self::new(self.workload.clone()) }))
+    }
+
+    fn is_read(&self, request: &[u8]) -> bool {
+        W::decode_input(request)
+            .is_ok_and(|input| self.workload.specification().effect(&input) == Effect::Read)
     }
 
     fn hash_state(&self, state: &mut StateHasher) -> bool {

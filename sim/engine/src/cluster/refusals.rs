@@ -1,0 +1,49 @@
+//! Passes refusals, responses and logs to the [check of refusals](crate::checking::refusals), and reports
+//! what it finds.
+
+use bytes::Bytes;
+use wavetank_process::{Observation, RequestId, raft_core::NodeId};
+
+use super::world::World;
+use crate::checking::{checks::About, names, refusals::WrongRefusal};
+
+impl World {
+    /// A server refuses a request.
+    pub(super) fn check_refusal(&mut self, server: NodeId, id: RequestId) {
+        let wrong = self.refusals.check_refusal(id, server, &*self.recorder);
+        self.report_refusal(wrong);
+    }
+
+    /// A client has accepted a response.
+    pub(super) fn check_response(&mut self, id: RequestId, response: Bytes) {
+        if self.violation.is_none() {
+            let wrong = self.refusals.check_response(id, response, &*self.recorder);
+            self.report_refusal(wrong);
+        }
+    }
+
+    /// The state or the log of a server has changed.
+    pub(super) fn check_refused_entries(&mut self, server: NodeId, now: &Observation) {
+        if let Some(log) = self.observed[server].written() {
+            let wrong = self.refusals.check_log(log, now, &*self.recorder);
+            self.report_refusal(wrong);
+        }
+    }
+
+    fn report_refusal(&mut self, wrong: Option<WrongRefusal>) {
+        let Some(WrongRefusal { rule, request, server, entry, message }) = wrong else { return };
+        let observed = &self.observed[server];
+        if !self.checks.breaks(rule, observed) {
+            return;
+        }
+        let about = About {
+            // A rule is part of a signature, and files of known failures list this bug without one.
+            rule: observed.enforces.contains(rule).then(|| rule.to_owned()),
+            detail: Some(rule.into()),
+            client: Some(request.client),
+            ..About::default()
+        };
+        let about = about.servers([server]).indexes(entry.map(|entry| entry.index));
+        self.violate(names::LINEARIZABILITY, message, about);
+    }
+}
