@@ -30,6 +30,7 @@
 
 mod configurations;
 mod appended;
+mod unwritten;
 mod observed;
 mod vote_request;
 mod election_safety;
@@ -91,6 +92,7 @@ pub use snapshots::SnapshotDurability;
 pub use state_machine_safety::StateMachineSafety;
 pub use step_down::StepDown;
 pub use term_origin::TermOrigin;
+pub(crate) use unwritten::with_unwritten_changes;
 pub use votes::Votes;
 
 #[doc(hidden)]

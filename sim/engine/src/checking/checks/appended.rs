@@ -41,6 +41,9 @@ pub(super) fn configurations(
 pub(crate) struct Appended {
     /// The first one first.
     in_force: Vec<Arc<Members>>,
+    /// What the log in memory led to before the event and after it, if it has other changes than the
+    /// written log. A server may count by either log.
+    unwritten: [Option<Arc<Members>>; 2],
     /// What was read last. As long as the log says the same, there is nothing to compute.
     read: Option<Said>,
 }
@@ -54,14 +57,14 @@ struct Said {
 
 impl Hash for Appended {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.in_force.hash(state);
+        (&self.in_force, &self.unwritten).hash(state);
     }
 }
 
 impl Appended {
     /// The founding configuration, for a server with an empty log.
     pub(crate) fn founding(members: Arc<Members>) -> Self {
-        Self { in_force: vec![members], read: None }
+        Self { in_force: vec![members], unwritten: [None, None], read: None }
     }
 
     /// The configuration in force after the event.
@@ -71,7 +74,23 @@ impl Appended {
 
     /// Every configuration that was in force during the event.
     pub(super) fn during_event(&self) -> impl Iterator<Item = &Arc<Members>> {
-        self.in_force.iter()
+        self.in_force.iter().chain(self.unwritten.iter().flatten())
+    }
+
+    /// The configurations that may be in force after the event, written or not.
+    pub(super) fn after_event(&self) -> impl Iterator<Item = &Arc<Members>> {
+        std::iter::once(self.latest()).chain(&self.unwritten[1])
+    }
+
+    /// Reads the [log in memory](super::unwritten) after an event. `None` means that the written log tells all.
+    pub(crate) fn read_unwritten(
+        &mut self,
+        log: Option<&DurableState>,
+        founding: &Arc<Members>,
+        last: LogIndex,
+    ) {
+        let latest = log.and_then(|log| configurations(log, founding, last).pop());
+        self.unwritten = [self.unwritten[1].take(), latest.map(|(_, members)| members)];
     }
 
     /// Uses the configuration that the process reports, if no log can be read.
@@ -127,5 +146,20 @@ mod tests {
         log.changes.insert(LogIndex(3), change(&[MemberChange::Remove(node(1))]));
         log.changes.insert(LogIndex(5), change(&[MemberChange::AddLearner(node(1))]));
         assert_eq!(read(&log, 5), ["n1 n2 n3", "n2 n3", "n2 n3, learner n1"]);
+    }
+
+    #[test]
+    fn a_change_that_is_only_in_memory_may_count_until_it_is_lost() {
+        let founding = Arc::new(Members::founding([1, 2].map(node), []));
+        let mut appended = Appended::founding(Arc::clone(&founding));
+        let mut memory = DurableState::default();
+        memory.changes.insert(LogIndex(3), change(&[MemberChange::Remove(node(2))]));
+        let mut read = |log| {
+            appended.read_unwritten(log, &founding, LogIndex(3));
+            appended.during_event().map(|members| members.to_string()).collect::<Vec<_>>()
+        };
+        assert_eq!(read(Some(&memory)), ["n1 n2", "n1"]);
+        assert_eq!(read(None), ["n1 n2", "n1"], "it was in force when this event began");
+        assert_eq!(read(None), ["n1 n2"]);
     }
 }

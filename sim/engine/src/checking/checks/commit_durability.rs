@@ -149,9 +149,10 @@ impl CommitDurability {
                 let unapplied = in_log.filter(|(index, _)| now.applied < *index && *index < now.commit);
                 latest.cloned().chain(unapplied.map(|(_, members)| members)).collect()
             }
-            InForce::WhenAppended => {
-                latest.chain(cluster.iter().map(|server| server.appended.latest())).cloned().collect()
-            }
+            InForce::WhenAppended => latest
+                .chain(cluster.iter().flat_map(|server| server.appended.after_event()))
+                .cloned()
+                .collect(),
         }
     }
 

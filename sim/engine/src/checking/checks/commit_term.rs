@@ -14,13 +14,13 @@ use crate::checking::names;
 #[derive(Clone, Debug, Hash)]
 pub struct CommitTerm;
 
-/// Whether a leader may be showing a commit index that it has learnt as a follower.
+/// Whether a leader may be showing a commit index that it has learnt from an earlier leader.
 ///
-/// Some implementations show a commit index only once the entries are durable. A candidate asks
-/// for votes only after its writes, so by its election it shows all that it knows. Only a lone
-/// voter can lead sooner, and it can have been a follower only if there are other servers.
-fn may_have_inherited(server: &ObservedServer, cluster: &[ObservedServer]) -> bool {
-    server.members().is_only_voter(server.id) && 1 < cluster.len()
+/// That leader's message may arrive after the election. Some implementations also show a commit
+/// index only once the entries are durable. A lone voter can lead before that, but it can have been
+/// a follower only if there are other servers.
+fn may_have_inherited(server: &ObservedServer, now: &Observation, cluster: &[ObservedServer]) -> bool {
+    now.commit <= server.told_commit || (server.members().is_only_voter(server.id) && 1 < cluster.len())
 }
 
 fn evaluate(
@@ -36,7 +36,7 @@ fn evaluate(
     let entry = |index| server.written().and_then(|log| log.entry(index));
     let Some(committed) = entry(now.commit) else { return Finding::Unconcerned };
     if committed.term != now.term {
-        if may_have_inherited(server, cluster) {
+        if may_have_inherited(server, now, cluster) {
             return Finding::Trivial;
         }
         return Finding::violated(format!(
@@ -97,6 +97,17 @@ mod tests {
             .at([LogIndex(2)])
             .breaks("own-term-committed")
         );
+    }
+
+    #[test]
+    fn a_leader_may_show_late_what_an_earlier_leader_has_committed() {
+        let mut cluster = cluster(3);
+        durable(&mut cluster[0], 4, None, &[1, 2, 2, 4]);
+        cluster[0].told_commit = LogIndex(2);
+        let at = |commit| Observation { commit: LogIndex(commit), ..observation(Role::Leader, 4) };
+        let moved = |to| CommitTerm.check(&Fact::Observed { before: &at(1), now: &at(to) }, 0, &cluster);
+        assert_eq!(moved(2), Finding::Trivial);
+        assert!(matches!(moved(3), Finding::Violated(_)));
     }
 
     #[test]

@@ -89,6 +89,10 @@ pub struct ObservedServer {
     /// The server's configurations up to the end of the log, for implementations in which a change
     /// takes effect when it is appended.
     pub(crate) appended: Appended,
+    /// The highest commit index that any of the server's processes has shown.
+    pub(crate) highest_commit: LogIndex,
+    /// The highest commit index that a leader had reached when the server received a message from it.
+    pub(crate) told_commit: LogIndex,
     /// The terms in which the server was a leader.
     pub(crate) led: BTreeSet<Term>,
     /// Reads everything that the process has handed to its disk, synced or not.
@@ -190,6 +194,9 @@ impl ObservedServer {
             log_changed,
             configurations,
             appended,
+            // These only excuse the commit of an entry that is committed already, which is harmless.
+            highest_commit: _,
+            told_commit: _,
             led,
             written: _,
             durable: _,
@@ -246,6 +253,8 @@ impl ObservedServer {
             log_changed: false,
             configurations: Configurations::founding(Arc::clone(founding)),
             appended: Appended::founding(Arc::clone(founding)),
+            highest_commit: LogIndex(0),
+            told_commit: LogIndex(0),
             led: BTreeSet::new(),
             written: None,
             durable: None,

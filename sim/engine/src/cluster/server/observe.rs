@@ -5,14 +5,14 @@ use std::{ops::Bound, sync::Arc};
 
 use wavetank_process::{
     InForce, Observation, Role, branches,
-    raft_core::{LogIndex, MemberChange, NodeId, Term},
+    raft_core::{EntryId, LogIndex, MemberChange, NodeId, Term},
 };
 
 use super::SimulatedServer;
 use crate::{
     checking::{
         audit::{Auditor, DurableState},
-        checks::{Configurations, Fact, Found, ObservedServer, ViolationDetails},
+        checks::{Configurations, Fact, Found, ObservedServer, ViolationDetails, with_unwritten_changes},
         members::Members,
         names,
     },
@@ -40,12 +40,13 @@ impl SimulatedServer {
         let Some(now) = self.shown(|process| process.observe()) else { return };
         let observed = &mut world.observed[self.id];
         let before = observed.observation.replace(now);
+        observed.highest_commit = observed.highest_commit.max(now.commit);
         let has_changed = observed.log_changed || before != Some(now);
         world.contents.difference = None;
         if has_changed {
             self.note_change(world, before, now);
         }
-        self.look_at_log(world, now.last.index);
+        self.look_at_log(world, now.last);
         if world.events.is_multiple_of(DIGEST_EVERY) {
             world
                 .fingerprint
@@ -84,7 +85,7 @@ impl SimulatedServer {
         let has_applied =
             |before: Observation| before.applied != now.applied || is_restored(before) != is_restored(now);
         if before.is_none_or(has_applied) {
-            new_members = self.look_at_members(world, before.is_none(), now.applied);
+            new_members = self.look_at_members(world, before.is_none(), &now);
             if world.keeps_trace() && world.contents.has_room() && is_restored(now) {
                 // A process may panic when it shows its state machine.
                 let contents = self.shown(|process| panics::catch(|| process.contents()).ok());
@@ -211,17 +212,21 @@ impl SimulatedServer {
 /// Members.
 impl SimulatedServer {
     /// Reads the whole log, if changes of members take effect when they are appended.
-    fn look_at_log(&self, world: &mut World, last: LogIndex) {
+    fn look_at_log(&self, world: &mut World, last: EntryId) {
         let ObservedServer { semantics, written, appended, .. } = &mut world.observed[self.id];
         if semantics.configuration == InForce::WhenAppended
             && let Some(written) = written
         {
-            appended.read(written.state(), &world.founding, last);
+            appended.read(written.state(), &world.founding, last.index);
+            let in_memory =
+                self.shown(|process| with_unwritten_changes(written.state(), process, last, last.index));
+            appended.read_unwritten(in_memory.as_ref(), &world.founding, last.index);
         }
     }
 
     /// Updates the members after more entries were applied. Returns them if they have changed.
-    fn look_at_members(&self, world: &mut World, recovered: bool, applied: LogIndex) -> Option<Arc<Members>> {
+    fn look_at_members(&self, world: &mut World, recovered: bool, now: &Observation) -> Option<Arc<Members>> {
+        let applied = now.applied;
         let observed = &mut world.observed[self.id];
         if recovered {
             observed.configurations = Configurations::founding(Arc::clone(&world.founding));
@@ -236,6 +241,8 @@ impl SimulatedServer {
         // being written. Then the durable log still has the entries.
         let logs = [observed.written.as_deref(), observed.durable.as_deref()].into_iter().flatten();
         let log = logs.map(Auditor::state).find(|log| log.base.index <= applied);
+        let in_memory = self.shown(|process| with_unwritten_changes(log?, process, now.last, applied));
+        let log = in_memory.as_ref().or(log);
         match (log, &observed.claimed) {
             (Some(log), _) => observed.configurations.read(log, applied),
             (None, Some(reported)) if observed.written.is_none() => {

@@ -68,6 +68,12 @@ impl SimulatedServer {
             is_reply && self.process.as_ref().is_some_and(|process| process.discards(bytes));
         let is_old = observed.observation.is_some_and(|shown| message.term < shown.term);
         observed.is_timer_due = is_old && self.until_timer(world.now) == Some(Span::ZERO);
+        // The commit index of a deposed leader is still true, and openraft adopts it.
+        let leader = world.observed.of(from).filter(|sender| sender.led.contains(&message.term));
+        if let Some(commit) = leader.map(|leader| leader.highest_commit) {
+            let told = &mut world.observed[self.id].told_commit;
+            *told = commit.max(*told);
+        }
         self.check(world, &Fact::Received { from, message });
     }
 }
