@@ -6,6 +6,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
+use bytes::Bytes;
 use wavetank_tokio::{
     LogView, Snapshot, State, Store,
     process::{
@@ -126,7 +127,8 @@ impl Storage {
     /// Writes a snapshot, unless it has been overtaken. One that `is_received` replaces the log in the same
     /// write, because the checks know no state in between.
     pub(crate) fn save_snapshot(&self, snapshot: Snapshot, is_received: bool) {
-        if snapshot.last.index <= self.covered() {
+        let is_rebuilt = |latest: Snapshot| is_placeholder(&latest) && latest.last == snapshot.last;
+        if snapshot.last.index <= self.covered() && !self.latest_snapshot().is_some_and(is_rebuilt) {
             return;
         }
         if let Some(snapshots) = &self.snapshots {
@@ -137,6 +139,12 @@ impl Storage {
         } else {
             self.log.save_snapshot(snapshot);
         }
+    }
+
+    /// Records that the state machine's own files have all entries up to `last`, although the log has lost
+    /// some. To the checks, this is a snapshot. It has no data until openraft has built one.
+    pub(crate) fn save_placeholder(&self, last: EntryId, members: Configuration) {
+        self.save_snapshot(Snapshot::new(last, members, Bytes::new()), true);
     }
 
     /// The observation of a follower. `committed` is the last entry that openraft knows to be committed.
@@ -158,6 +166,11 @@ impl Storage {
             ..Observation::default()
         }
     }
+}
+
+/// Whether [`Storage::save_placeholder`] has made this snapshot. Any other has at least its metadata as data.
+pub(crate) fn is_placeholder(snapshot: &Snapshot) -> bool {
+    snapshot.data().is_empty()
 }
 
 impl LogView for Storage {

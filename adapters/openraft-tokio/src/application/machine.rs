@@ -19,7 +19,7 @@ use wavetank_tokio::Network;
 use super::{Application, SnapshotBytes};
 use crate::{
     network::Call,
-    storage::Storage,
+    storage::{Storage, is_placeholder},
     types::{configuration, entry_id, pack, unpack},
 };
 
@@ -56,8 +56,21 @@ impl<A: Application> Watched<A> {
             let Snapshot { meta, snapshot } = in_bytes::<A>(own).await?;
             storage.save_snapshot(pack::<A::Types>(&meta, snapshot), false);
         }
-        let applied = entry_id::<A::Types>(machine.applied_state().await?.0.as_ref()).index;
-        let saved = storage.latest_snapshot().filter(|saved| applied < saved.last.index);
+        let (applied, members) = machine.applied_state().await?;
+        let applied = entry_id::<A::Types>(applied.as_ref());
+        // A committed entry may be applied before the log has flushed it. After a crash, openraft then purges
+        // the log up to the applied entry, and only afterwards builds a snapshot.
+        if storage.has_own_log() && storage.ends().1.index < applied.index {
+            storage.save_placeholder(applied, configuration::<A::Types>(members.membership()));
+        }
+        let saved = storage.latest_snapshot().filter(|saved| applied.index < saved.last.index);
+        if let Some(lost) = saved.as_ref().filter(|saved| is_placeholder(saved)) {
+            return Err(io::Error::other(format!(
+                "the state machine has gone back from {} to {applied}, and the log lacks those entries. Sync \
+                 the state that `Application::open` finds before you return it",
+                lost.last
+            )));
+        }
         let mut watched = Self { machine: Arc::new(Mutex::new(machine)), storage, network, pause, unchanged };
         match saved.as_ref().map(unpack::<A::Types>) {
             Some((meta, data)) => watched.install_snapshot(&meta, data).await?,

@@ -1,0 +1,117 @@
+//! A log store whose `append` returns immediately. A task flushes the entries later, and then calls back.
+
+use std::{
+    collections::BTreeMap,
+    fmt::Debug,
+    io,
+    ops::RangeBounds,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use openraft::{
+    EntryPayload, LogState, RaftLogReader,
+    alias::{EntryOf, LogIdOf, VoteOf},
+    storage::{IOFlushed, RaftLogStorage},
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    HASTY, Types,
+    files::{load, save},
+};
+
+const FLUSH_DELAY: Duration = Duration::from_millis(20);
+
+#[derive(Default, Serialize, Deserialize)]
+struct Content {
+    vote: Option<VoteOf<Types>>,
+    purged: Option<LogIdOf<Types>>,
+    entries: BTreeMap<u64, EntryOf<Types>>,
+    #[serde(skip)]
+    waiting: Vec<IOFlushed<Types>>,
+}
+
+#[derive(Clone)]
+pub(crate) struct Log(Arc<Mutex<Content>>);
+
+impl Log {
+    pub(crate) fn open() -> io::Result<Self> {
+        Ok(Self(Arc::new(Mutex::new(load("sum-log")?))))
+    }
+
+    fn write(&self, change: impl FnOnce(&mut Content)) -> io::Result<()> {
+        let mut log = self.0.lock().unwrap();
+        change(&mut log);
+        let saved = save("sum-log", &*log);
+        for callback in log.waiting.drain(..) {
+            callback.io_completed(saved.as_ref().map(|_| ()).map_err(|error| error.kind().into()));
+        }
+        saved
+    }
+}
+
+impl RaftLogReader<Types> for Log {
+    async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + Send>(
+        &mut self,
+        range: R,
+    ) -> io::Result<Vec<EntryOf<Types>>> {
+        Ok(self.0.lock().unwrap().entries.range(range).map(|(_, entry)| entry.clone()).collect())
+    }
+
+    async fn read_vote(&mut self) -> io::Result<Option<VoteOf<Types>>> {
+        Ok(self.0.lock().unwrap().vote)
+    }
+}
+
+impl RaftLogStorage<Types> for Log {
+    type LogReader = Self;
+
+    async fn get_log_reader(&mut self) -> Self {
+        self.clone()
+    }
+
+    async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
+        let log = self.0.lock().unwrap();
+        let last = log.entries.values().next_back().map(|entry| entry.log_id);
+        Ok(LogState { last_purged_log_id: log.purged, last_log_id: last.or(log.purged) })
+    }
+
+    async fn save_vote(&mut self, vote: &VoteOf<Types>) -> io::Result<()> {
+        self.write(|log| log.vote = Some(*vote))
+    }
+
+    async fn append<I: IntoIterator<Item = EntryOf<Types>> + Send>(
+        &mut self,
+        new: I,
+        callback: IOFlushed<Types>,
+    ) -> io::Result<()> {
+        let mut content = self.0.lock().unwrap();
+        content.entries.extend(new.into_iter().map(|entry| (entry.log_id.index, entry)));
+        let last = content.entries.values().next_back();
+        if last.is_some_and(|entry| matches!(entry.payload, EntryPayload::Normal(HASTY))) {
+            callback.io_completed(Ok(()));
+            return Ok(());
+        }
+        content.waiting.push(callback);
+        let log = self.clone();
+        tokio::spawn(async move {
+            tokio::time::sleep(FLUSH_DELAY).await;
+            if !log.0.lock().unwrap().waiting.is_empty() {
+                log.write(|_| ()).ok(); // The callbacks carry the error.
+            }
+        });
+        Ok(())
+    }
+
+    async fn truncate_after(&mut self, last: Option<LogIdOf<Types>>) -> io::Result<()> {
+        self.write(|log| log.entries.retain(|index, _| Some(*index) <= last.map(|id| id.index)))
+    }
+
+    async fn purge(&mut self, last: LogIdOf<Types>) -> io::Result<()> {
+        self.write(|log| {
+            log.entries = log.entries.split_off(&(last.index + 1));
+            log.purged = Some(last);
+        })
+    }
+}
