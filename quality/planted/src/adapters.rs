@@ -280,6 +280,20 @@ impl Twist for StaysJoint {
     }
 }
 
+/// Refuses the first command that it appends. The client's retry succeeds, and its session hides the rest.
+#[derive(Clone, Debug, Default)]
+pub struct RefusesAfterAppending {
+    has_refused: bool,
+}
+
+impl Twist for RefusesAfterAppending {
+    fn propose(&mut self, core: &mut RaftCore, command: wavetank_process::Bytes) -> Result<(), Refusal> {
+        core.propose(command)?;
+        let has_refused = std::mem::replace(&mut self.has_refused, true);
+        if has_refused { Ok(()) } else { Err(Refusal::NotLeader { leader: None }) }
+    }
+}
+
 /// Refuses every read while the configuration is joint.
 #[derive(Clone, Debug, Default)]
 pub struct RefusesReadsWhileJoint;

@@ -58,6 +58,11 @@ pub trait Twist: Fork + Debug + 'static {
     /// A message that has just arrived.
     fn incoming(&mut self, _core: &RaftCore, _envelope: &mut Envelope) {}
 
+    /// A client's command.
+    fn propose(&mut self, core: &mut RaftCore, command: Bytes) -> Result<(), Refusal> {
+        core.propose(command)
+    }
+
     /// A message about to leave.
     fn outgoing(&mut self, _core: &RaftCore, _envelope: &mut Envelope) {}
 
@@ -226,7 +231,7 @@ impl Adapter for Twisted {
     }
 
     fn propose(&mut self, command: Bytes) -> Result<(), Refusal> {
-        self.core.propose(command)
+        self.twist.propose(&mut self.core, command)
     }
 
     fn pass_on(&mut self, command: Bytes) -> Result<(), Refusal> {

@@ -92,6 +92,8 @@ broken_variants! {
         store::<stores::NeverSyncsSnapshots>() => first "SnapshotDurability" within 8;
     applying_a_retry_twice_violates_linearizability:
         state_machines::forgetting_sessions() => first "Linearizability" within 15;
+    refusing_a_write_that_is_committed_violates_linearizability:
+        adapter::<adapters::RefusesAfterAppending>() => first "Linearizability" within 2;
     reading_without_a_quorum_is_seen_at_once:
         adapter::<adapters::ReadsLocally>() => first "FreshAnswers" within 3;
     never_campaigning_violates_liveness:

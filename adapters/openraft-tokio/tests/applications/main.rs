@@ -17,16 +17,24 @@ use memory::{Data, Memory};
 use openraft::{impls::leader_id_std::LeaderId, storage::RaftLogStorage};
 use serde::{Deserialize, Serialize};
 use wavetank::{Commands, Failure, Harness, commands::Client};
-use wavetank_openraft_tokio::{Application, LogStore, Openraft, State};
+use wavetank_openraft_tokio::{Application, LogStore, Openraft, Reply, Request, Server, State, Unserved};
 
 openraft::declare_raft_types!(Types: D = Command, R = u64, LeaderId = LeaderId<u64, u64>, Node = ());
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "kind")]
 enum Command {
-    Add { key: String },
+    Add {
+        key: String,
+    },
+    /// Like `Add`, but it is refused if a deposed leader discards its entry.
+    AddOrRefuse {
+        key: String,
+    },
     CountLate,
-    Toggle { key: String },
+    Toggle {
+        key: String,
+    },
     Stamp,
     PickAny,
     KeepIndex,
@@ -54,7 +62,7 @@ struct Fields {
 impl Data<Types> for Fields {
     fn apply(&mut self, command: Command) -> u64 {
         match command {
-            Command::Add { key } => {
+            Command::Add { key } | Command::AddOrRefuse { key } => {
                 return *self.totals.entry(key).and_modify(|total| *total += 1).or_insert(1);
             }
             Command::CountLate => self.late += 1,
@@ -100,6 +108,17 @@ impl Application for App {
         State::debug(&machine.0.lock().await.data)
     }
 
+    async fn serve(server: &Server<Self>, request: Request) -> Result<Reply, Unserved> {
+        let command = request.decode();
+        let refuses_discarded = matches!(command, Command::AddOrRefuse { .. });
+        match server.raft().client_write(command).await {
+            Err(error) if refuses_discarded && error.forward_to_leader().is_some() => {
+                Err(Unserved::Refused { leader: None })
+            }
+            written => Ok(Reply::new(&written?.data)),
+        }
+    }
+
     async fn open_log(_built_in: LogStore<Types>) -> io::Result<impl RaftLogStorage<Types>> {
         log::Log::open()
     }
@@ -120,7 +139,7 @@ fn assert_differs(field: &str, generate: fn(&mut Client<'_, '_>) -> Command) {
 
 #[test]
 fn a_correct_application_passes() {
-    harness(|client| Command::Add { key: client.key() }).seeds(0..60).run();
+    harness(|client| Command::Add { key: client.key() }).enforce("refused-not-committed").seeds(0..60).run();
 }
 
 #[test]
@@ -157,4 +176,30 @@ fn a_state_that_never_changes_does_not_pass() {
         matches!(&failure, Failure::Idle { checks, .. } if checks.contains(&"state_changed".into())),
         "{failure}"
     );
+}
+
+fn assert_wrongly_refused(harness: &Harness, evidence: &str) {
+    let failure = harness.try_run().unwrap_err();
+    println!("{failure}");
+    let Failure::Run(run) = &failure else { panic!("no run has failed") };
+    let violation = run.violation().unwrap();
+    assert_eq!(violation.check, "Linearizability");
+    assert!(violation.message.contains(evidence), "{}", violation.message);
+}
+
+#[test]
+fn a_refused_command_that_is_committed_is_found_without_a_specification() {
+    let harness = harness(|client| Command::AddOrRefuse { key: client.value() });
+    assert_wrongly_refused(&harness.enforce("refused-not-committed"), "but it is committed as entry");
+}
+
+#[test]
+fn a_refused_command_that_changes_a_reply_is_found() {
+    let count = |total: &mut u64, _: &Command| {
+        *total += 1;
+        *total
+    };
+    let commands = Commands::new(|client| Command::AddOrRefuse { key: client.key() });
+    let commands = commands.without_retries().specification(Command::to_string, count);
+    assert_wrongly_refused(&Harness::application::<Openraft<App>>(commands), "but it has taken effect");
 }

@@ -195,6 +195,14 @@ fn a_read_that_a_learner_confirms_is_watched() {
 
 #[test]
 #[ignore = "needs node"]
+fn a_refused_write_that_is_committed_is_watched() {
+    let bug = ("    this.append({ command });\n", "    this.append({ command });\n    return 'too late';\n");
+    let steps = r#"campaign(n1), settle, put(key: "x", value: "1"), settle"#;
+    assert_watched("refusal-final", &[], &[bug], "voters: 3", steps);
+}
+
+#[test]
+#[ignore = "needs node"]
 fn a_lease_without_an_end_is_watched() {
     let design = [&CLOCK[..], &LEASE_FOLLOWERS, &[HALF_A_TIMEOUT]].concat();
     let bug = (HALF_A_TIMEOUT.1, FOR_EVER.1);
