@@ -92,10 +92,7 @@ func (t Toolchain) Write(cache, usersOverlay string) (string, error) {
 		return "", fmt.Errorf("-overlay %s: %w", usersOverlay, err)
 	}
 	for _, path := range slices.Sorted(maps.Keys(texts)) {
-		// Go compiles the whole path of an overlaid file into its package, but leaves GOROOT out of the
-		// key for its cache. With this line, it does not reuse the package of another installation.
-		text := fmt.Appendf(nil, "%s\n// This file replaces %q.\n", texts[path], path)
-		copied, err := writeByContent(cache, filepath.Base(path), text)
+		copied, err := writeByContent(cache, filepath.Base(path), []byte(texts[path]))
 		if err != nil {
 			return "", err
 		}

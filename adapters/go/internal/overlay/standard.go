@@ -3,7 +3,6 @@ package overlay
 import (
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path"
 	"slices"
@@ -13,16 +12,34 @@ import (
 // standardPackagesFile returns a file of package runtime that lists the standard library in this folder.
 // An executable cannot tell that from the paths of its sources, which depend on how it was built.
 func standardPackagesFile(source string) (string, error) {
-	packages := map[string]bool{}
-	err := fs.WalkDir(os.DirFS(source), ".", func(name string, _ fs.DirEntry, err error) error {
-		if name == "cmd" || path.Base(name) == "testdata" {
-			return fs.SkipDir
+	packages, err := packagesBelow(os.DirFS(source), ".")
+	return fmt.Sprintf("package runtime\n\nvar WavetankStandardPackages = %#v\n", packages), err
+}
+
+// packagesBelow follows symbolic links, unlike fs.WalkDir, because a build's GOROOT may consist of them.
+func packagesBelow(source fs.FS, folder string) (packages []string, err error) {
+	// Such a GOROOT also has a link to this module.
+	if folder == "wavetank" || folder == "cmd" || path.Base(folder) == "testdata" {
+		return nil, nil
+	}
+	entries, err := fs.ReadDir(source, folder)
+	if err != nil {
+		return nil, err
+	}
+	isSource := func(entry fs.DirEntry) bool { return strings.HasSuffix(entry.Name(), ".go") }
+	if slices.ContainsFunc(entries, isSource) {
+		packages = append(packages, folder)
+	}
+	for _, entry := range slices.DeleteFunc(entries, isSource) {
+		name := path.Join(folder, entry.Name())
+		if info, err := fs.Stat(source, name); err != nil || !info.IsDir() {
+			continue
 		}
-		if strings.HasSuffix(name, ".go") {
-			packages[path.Dir(name)] = true
+		below, err := packagesBelow(source, name)
+		if err != nil {
+			return nil, err
 		}
-		return err
-	})
-	const format = "package runtime\n\nvar WavetankStandardPackages = %#v\n"
-	return fmt.Sprintf(format, slices.Sorted(maps.Keys(packages))), err
+		packages = append(packages, below...)
+	}
+	return packages, nil
 }

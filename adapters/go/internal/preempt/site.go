@@ -164,7 +164,15 @@ func mainFolder() string {
 }
 
 // folderOf identifies the package of a frame. Unlike the name, it is also right for a closure.
-func folderOf(frame runtime.Frame) string { return path.Dir(frame.File) }
+func folderOf(frame runtime.Frame) string {
+	folder := path.Dir(frame.File)
+	// A file of the overlay keeps the GOROOT of the build that has put its package into Go's cache, so
+	// one standard package may have two folders.
+	if importPath, _ := split(frame.Function); bubble.IsStandard(importPath) && strings.HasSuffix(folder, importPath) {
+		return "$GOROOT/" + importPath
+	}
+	return folder
+}
 
 // isLibrary is false for an adapter, which may rely on running until it blocks, and for the
 // standard packages that start goroutines or call a library.

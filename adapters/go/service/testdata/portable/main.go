@@ -6,7 +6,7 @@ package main
 
 import (
 	"context"
-	"io"
+	"net"
 	"time"
 
 	"portable/counter"
@@ -24,9 +24,8 @@ func init() {
 
 func main() {
 	counter.Start()
-	reader, writer := io.Pipe()
-	go io.Copy(io.Discard, reader)
 	for range time.Tick(100 * time.Millisecond) {
-		go writer.Write([]byte("tick"))
+		// A lookup locks in a goroutine of package singleflight.
+		_, _ = net.LookupIP("n1")
 	}
 }
