@@ -25,7 +25,7 @@ func init() {
 func main() {
 	counter.Start()
 	for range time.Tick(100 * time.Millisecond) {
-		// A lookup locks in a goroutine of package singleflight.
+		// A lookup locks in goroutines that the standard library starts.
 		_, _ = net.LookupIP("n1")
 	}
 }
