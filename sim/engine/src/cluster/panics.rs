@@ -34,7 +34,7 @@ pub(crate) enum Panic {
     /// A program in another language has broken the protocol.
     OfProgram { words: String },
     /// Such a program, or a task on a runtime of its own, has crashed or hung.
-    Crashed(CrashInfo),
+    Crashed(Box<CrashInfo>),
     /// Such a program has removed a committed entry, and cannot go on.
     Removed(CommittedRemoved),
     /// Such a program has checks of its own, and one of them has failed.
@@ -60,9 +60,8 @@ impl Panic {
     pub(crate) fn told_of(&self, who: impl Display) -> String {
         match self {
             Self::InRust { words, place } => format!("{words} ({who} panicked at {place})"),
-            Self::OfProgram { words } | Self::Crashed(CrashInfo { report: words, .. }) => {
-                format!("{who} runs {words}")
-            }
+            Self::OfProgram { words } => format!("{who} runs {words}"),
+            Self::Crashed(crash) => format!("{who} runs {}", crash.report),
             Self::Removed(CommittedRemoved { report: words, .. })
             | Self::Reported(FailedCheck { message: words, .. }) => format!("{who}: {words}"),
             Self::Unsupported(words) => format!("this is a wavetank limitation, not a bug: {who} {words}"),
@@ -86,10 +85,10 @@ impl Panic {
                 ..About::default()
             },
             Self::OfHost(_) => About { kind: Some("host".into()), ..About::default() },
-            Self::Crashed(crash @ CrashInfo { place: None, error, cause, .. }) => About {
+            Self::Crashed(crash) if crash.place.is_none() => About {
                 kind: Some(exceeded_limit(crash).unwrap_or("exited").into()),
-                detail: (*cause == CrashCause::EndlessOutput).then(|| "endless-output".into()),
-                reason: Some(error.as_str().into()),
+                detail: (crash.cause == CrashCause::EndlessOutput).then(|| "endless-output".into()),
+                reason: Some(crash.error.as_str().into()),
                 ..About::default()
             },
             _ => About { panic: self.details().map(Box::new), ..About::default() },
@@ -111,7 +110,8 @@ impl Panic {
                     is_program: false,
                 })
             }
-            Self::Crashed(CrashInfo { report, place, function, caller, error, whole_error, .. }) => {
+            Self::Crashed(crash) => {
+                let CrashInfo { report, place, function, caller, error, whole_error, .. } = &**crash;
                 Some(Panicked {
                     message: report.clone(),
                     place: place.clone()?,
@@ -148,13 +148,13 @@ impl Panic {
                 CrashCause::Unsupported => Self::Unsupported(format!("runs {}", crash.report)),
                 CrashCause::Host => Self::OfHost(crash.report.clone()),
                 CrashCause::Implementation | CrashCause::OutOfMemory | CrashCause::EndlessOutput => {
-                    Self::Crashed(crash.clone())
+                    Self::Crashed(Box::new(crash.clone()))
                 }
             };
         }
         if let Some(ProgramCrash { report, place }) = payload.downcast_ref() {
             let (report, place) = (report.clone(), Some(place.clone()));
-            return Self::Crashed(CrashInfo { report, place, ..CrashInfo::default() });
+            return Self::Crashed(Box::new(CrashInfo { report, place, ..CrashInfo::default() }));
         }
         let words = payload.downcast_ref::<&str>().copied();
         let words = words.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
