@@ -17,6 +17,7 @@ use serde::{Deserialize, de::DeserializeOwned};
 use crate::{
     options::Setup,
     semantics::{LastingFault, Semantics},
+    service::Service,
 };
 
 /// The properties that an implementation declares about itself.
@@ -43,6 +44,9 @@ pub struct Declaration {
     /// Whether the implementation is a subprocess that uses the pipe protocol. If so, its name is a
     /// command line.
     pub is_program: bool,
+    /// Whether each start of a server spawns a subprocess. Otherwise, the runs of a program share one.
+    #[doc(hidden)] // Internal.
+    pub spawns_each_process: bool,
     /// Whether the implementation's threads can be preempted between critical sections.
     pub is_preemptible: bool,
     /// Whether transfers and membership changes only reach the implementation while it is the leader.
@@ -59,18 +63,6 @@ pub struct Declaration {
     pub service: Option<Service>,
 }
 
-/// What the simulator has to know about a service: an unchanged executable with its own files and sockets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)] // Internal.
-pub struct Service {
-    /// In nanoseconds. The settings of a run cannot change it.
-    pub election_timeout: u64,
-    /// Whether its processes report if they lead, and what they have applied.
-    pub has_status: bool,
-    /// Whether a power loss may destroy everything that the man pages allow.
-    pub has_strict_disks: bool,
-}
-
 impl Default for Declaration {
     fn default() -> Self {
         Self {
@@ -82,6 +74,7 @@ impl Default for Declaration {
             moments: &[],
             vocabulary: Vocabulary::default(),
             is_program: false,
+            spawns_each_process: false,
             is_preemptible: false,
             is_asked_only_as_leader: false,
             untold_settings: Vec::new(),
@@ -145,6 +138,7 @@ impl Declaration {
             moments,
             vocabulary,
             is_program: _,
+            spawns_each_process: _,
             is_preemptible: _,
             is_asked_only_as_leader: _,
             untold_settings: _,

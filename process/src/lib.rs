@@ -25,6 +25,8 @@ pub mod waiting;
 pub mod preemption;
 #[doc(hidden)] // Internal.
 pub mod service_branches;
+#[doc(hidden)] // Internal.
+pub mod service;
 mod state_hasher;
 mod message_kind;
 mod observation;
@@ -54,9 +56,9 @@ pub use bytes::Bytes;
 #[doc(hidden)]
 pub use compat::Chance;
 pub use database::{Database, OnDisk};
-pub use declaration::{Declaration, DeclarationSyntax, Vocabulary};
 #[doc(hidden)] // Internal.
-pub use declaration::{DeclaredFields, Service};
+pub use declaration::DeclaredFields;
+pub use declaration::{Declaration, DeclarationSyntax, Vocabulary};
 pub use log_store::{DiskQueue, LogStore, StoreError, StoreEvent};
 pub use message_kind::MessageKind;
 pub use observation::{Description, Observation, Promise, Role};
@@ -79,3 +81,5 @@ pub use state_machine::{RestoreError, SnapshotSteps, StateMachine};
 pub use storage::{Blocking, NoStorage, Storage};
 pub use wal_store::WalStore;
 pub use wavetank_fs as fs;
+#[doc(hidden)] // Internal.
+pub use {server::BlackBox, service::Service};

@@ -58,3 +58,24 @@ pub trait Server: Process + Sized + 'static {
     /// Renders a command from the log as a string.
     fn render_command(command: &[u8]) -> String;
 }
+
+/// Starts the processes of a [service](crate::service). The simulator adds the clients and the checks.
+#[doc(hidden)] // Internal.
+pub trait BlackBox: Send + Sync {
+    /// Returns the name used in reports and on the command line.
+    fn name(&self) -> &str;
+
+    /// Returns what the service declares, and sets the properties that any implementation may have.
+    fn declare(&self, declaration: &mut Declaration) -> crate::service::Service;
+
+    /// Starts a process.
+    fn boot(&self, boot: Boot) -> Box<dyn Process>;
+
+    /// Formats a message as a single line.
+    fn render(&self, bytes: &[u8]) -> String;
+
+    /// Returns a warning that applies to every run.
+    fn warning(&self) -> Option<String> {
+        None
+    }
+}

@@ -23,6 +23,8 @@ pub mod random;
 pub mod failure;
 mod compat;
 
+#[doc(hidden)] // Internal.
+pub use wavetank_engine::black_box;
 pub use wavetank_engine::{checking, environment, exhaustive, limits, script};
 
 // Short paths for users. Code in this crate and in `wavetank` names the module's real place.

@@ -69,11 +69,6 @@ impl Declared {
         self.cluster_sizes.iter().flatten().map(|size| size.unsigned_abs()).collect()
     }
 
-    /// Whether the history of the clients must be linearizable as it is.
-    pub(crate) fn is_linearizable(&self) -> bool {
-        !self.stale_reads && !self.early_writes
-    }
-
     fn problem(&self) -> Option<String> {
         if self.version != VERSION {
             return Some("it was built with another version of wavetank. Build it again".to_owned());

@@ -6,7 +6,6 @@
 //!
 //! Only the `wavetank` command uses this crate, and its interface may change in any version.
 
-// A process and its connection to the simulator.
 mod record;
 mod child;
 mod files;
@@ -14,10 +13,6 @@ mod frame;
 mod link;
 mod declaration;
 mod process;
-
-// The runs of a service.
-mod writes;
-mod clients;
 mod service;
 
 #[doc(hidden)] // Internal.

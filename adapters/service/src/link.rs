@@ -210,15 +210,16 @@ impl Link {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_engine::environment::choices::{Choices, Random, Site};
+    use xxhash_rust::xxh3::xxh3_64;
 
     use super::*;
 
-    struct Seeded(Choices);
+    struct Seeded(u64);
 
     impl Choose for Seeded {
-        fn choose(&mut self, label: Label, bound: u64) -> u64 {
-            self.0.choose(Site::global(label), bound)
+        fn choose(&mut self, _: Label, bound: u64) -> u64 {
+            self.0 = xxh3_64(&self.0.to_le_bytes());
+            self.0 % bound
         }
     }
 
@@ -255,7 +256,7 @@ mod tests {
         const ANY: Label = Label(0);
         let mut breaks = 0;
         for seed in 0..50 {
-            let choices = &mut Seeded(Choices::new(Random::new(seed)));
+            let choices = &mut Seeded(seed);
             let mut sides =
                 [(); 2].map(|()| Side { link: Link::new(0), sent: 0, last: 0, has_broken: false, breaks: 0 });
             let mut in_flight = Vec::<(u64, usize, Vec<u8>)>::new();

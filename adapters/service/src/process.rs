@@ -4,7 +4,6 @@ use std::{collections::BTreeMap, iter, mem, panic::panic_any};
 
 use litemap::LiteMap;
 use serde::Deserialize;
-use wavetank_engine::environment::kv::{self, Command, Reply};
 use wavetank_process::{
     Boot, Choose, ClientId, Complaint, Context, Control, CrashInfo, Input, Label, LocalTime, Observation,
     Outcome, Output, Process, RequestId, Role, Unsupported, branches,
@@ -13,6 +12,7 @@ use wavetank_process::{
     raft_core::{EntryId, LogIndex, MemberChange, NodeId},
     service_branches,
 };
+use wavetank_store::{self as kv, Command, Reply};
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
 
 use crate::{

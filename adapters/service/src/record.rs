@@ -195,7 +195,7 @@ pub(crate) fn take_part<'b>(bytes: &mut &'b [u8]) -> Option<&'b [u8]> {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_engine::environment::choices::{Choices, Random, Site, labels};
+    use xxhash_rust::xxh3::xxh3_64;
 
     use super::*;
 
@@ -213,12 +213,12 @@ mod tests {
 
     #[test]
     fn random_bytes_give_a_record_or_an_error() {
-        let choices = &mut Choices::new(Random::new(1));
-        let site = Site::global(labels::SWARM);
+        const BYTES: [u8; 6] = [0, 0, 0, 0, 3, 200];
+        let mut random = (0_u64..).map(|count| BYTES[xxh3_64(&count.to_le_bytes()) as usize % BYTES.len()]);
         let mut outcomes = [0; 3];
         for _ in 0..5_000 {
             // Mostly zeros, so that some lengths are small.
-            let bytes = (0..30).map(|_| *choices.pick(site, &[0, 0, 0, 0, 3, 200])).collect::<Vec<u8>>();
+            let bytes = random.by_ref().take(30).collect::<Vec<u8>>();
             let mut rest = &bytes[..];
             match Record::take(&mut rest) {
                 Ok(record) => {

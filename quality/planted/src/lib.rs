@@ -15,5 +15,6 @@ pub mod state_machines;
 mod implementation;
 pub mod formats;
 pub mod witness;
+pub mod black_box;
 
 pub use implementation::{adapter, store, without_auditor};

@@ -19,6 +19,7 @@
 //! 6. [Scripts](script), which drive a cluster step by step.
 //! 7. A [`random`] run, from its seed to its verdict.
 //! 8. [Model checking](exhaustive), which explores every possible run within a small scope.
+//! 9. `black_box`, which turns a service into an implementation, and brings its clients.
 
 pub mod environment;
 pub mod checking;
@@ -28,6 +29,8 @@ pub mod cluster;
 pub mod script;
 pub mod random;
 pub mod exhaustive;
+#[doc(hidden)] // Internal.
+pub mod black_box;
 mod compat;
 
 // Short paths for the documentation. Code names the module's real place.

@@ -26,7 +26,7 @@ use kept::ExplorationJournal;
 use runner::Runner;
 use wavetank_sim::{
     checking::names,
-    cluster::implementation::Implementation,
+    cluster::implementation::{Capability, Implementation},
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     random::{
         explore::{Outcome, Summary, explore_listed},
@@ -297,7 +297,7 @@ fn run_seeds<'a>(
 
     let elapsed = || before + stopwatch.elapsed();
     let cutoff = interrupt.cutoff(until.map(|until| until.saturating_sub(elapsed())));
-    let has_short_terms = known.model.has_short_terms() && program.declaration().service.is_none();
+    let has_short_terms = known.model.has_short_terms() && program.offers(Capability::VisibleState);
     let leaves_out = arguments.prefers_short_terms && has_short_terms;
     let is_run = |seed: &u64| {
         !leaves_out

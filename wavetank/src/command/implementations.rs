@@ -7,6 +7,7 @@ use linearizability::printable::printable;
 use wavetank_process::Declaration;
 use wavetank_service::GoService;
 use wavetank_sim::{
+    black_box,
     checking::{checks::MakeCheck, invariants},
     cluster::{
         Keep, Subject,
@@ -172,7 +173,7 @@ impl Implementations {
         let mut programs = implementation::find_among(&self.programs, names)?;
         for program in &mut programs {
             if self.is_foreign(program.name()) && wavetank_pipe::is_service(program.name()) {
-                *program = GoService::named(program.name()).map_err(Mistake::new)?;
+                *program = black_box::implementation(GoService::named(program.name()).map_err(Mistake::new)?);
                 continue;
             }
             if !self.has(program.name())
@@ -199,21 +200,14 @@ impl Implementations {
     /// The configuration that belongs to a seed.
     pub(crate) fn options(&self, program: &dyn Implementation, seed: u64) -> RunOptions {
         let choices = &mut Choices::new(Random::new(seed));
-        let mut options = match GoService::of(program) {
-            Some(service) => service.options(&self.model, choices),
-            None => RunOptions::choose_from(&self.model, program, choices),
-        };
+        let mut options = RunOptions::choose_from(&self.model, program, choices);
         options.tank.disk.strict = self.has_strict_disks.then(Default::default);
         options
     }
 
     /// These implementations with all checks.
     pub(super) fn subject<'p>(&self, programs: &'p [Arc<dyn Implementation>]) -> Subject<'p> {
-        let subject = Subject::of(programs, &self.recorder, &self.checks);
-        match GoService::of(&*programs[0]) {
-            Some(service) => Subject { recorder: service.recorder(), ..subject },
-            None => subject,
-        }
+        Subject::of(programs, &self.recorder, &self.checks)
     }
 
     /// Runs a seed.

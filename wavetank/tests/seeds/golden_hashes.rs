@@ -2,11 +2,11 @@
 //!
 //! `golden/hashes.txt` has a line for each run: implementation, seed, hash and number of events.
 
-use std::{env, fs, path::PathBuf};
+use std::{env, fs, path::PathBuf, sync::Arc};
 
 use wavetank::{
-    implementation,
-    run::{Keep, Verdict, run_seed},
+    implementation::{self, Implementation},
+    run::{Keep, Verdict, run_seed_of},
 };
 
 /// How many seeds of each implementation.
@@ -32,7 +32,7 @@ fn the_golden_hashes_hold() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(FILE);
     let golden = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{FILE} cannot be read: {error}"));
     // An implementation that is not in this build keeps its lines.
-    let programs = implementation::built_in();
+    let programs = programs();
     let is_here =
         |line: &&str| programs.iter().any(|program| line.starts_with(&format!("{} ", program.name())));
     let (here, elsewhere): (Vec<&str>, Vec<&str>) = golden.split_inclusive('\n').partition(is_here);
@@ -45,12 +45,17 @@ fn the_golden_hashes_hold() {
     assert!(differences.is_empty(), "{FILE} differs:\n{}\n{EXPLANATION}", differences.concat());
 }
 
+fn programs() -> Vec<Arc<dyn Implementation>> {
+    [implementation::built_in(), vec![planted::black_box::with(&[])]].concat()
+}
+
 /// The lines as they should be now.
 fn lines() -> Vec<String> {
-    let programs = implementation::built_in();
-    let runs = programs.iter().flat_map(|program| (0..SEEDS).map(move |seed| (program.name(), seed)));
+    let programs = programs();
+    let runs = programs.iter().flat_map(|program| (0..SEEDS).map(move |seed| (program, seed)));
     runs.map(|(program, seed)| {
-        let report = run_seed(program, seed, Keep::default()).expect("it is built in");
+        let report = run_seed_of(program, seed, Keep::default());
+        let program = program.name();
         // A run that is cut short at a violation would say little.
         assert_eq!(report.verdict, Verdict::Pass, "{program} {seed}");
         format!("{program} {seed} {} {}\n", report.hash, report.events)

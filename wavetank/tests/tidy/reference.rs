@@ -36,7 +36,12 @@ const TABLES: &[Table] = &[
         block: "faults {",
         rows: amount,
     },
-    Table { head: "| rate | default | meaning |", path: MODEL, block: "rates {", rows: amount },
+    Table {
+        head: "| rate | name in reports | default | meaning |",
+        path: MODEL,
+        block: "rates {",
+        rows: amount,
+    },
     Table { head: "| setting | default | meaning |", path: MODEL, block: "settings {", rows: amount },
     Table {
         head: "| lasting fault | meaning |",

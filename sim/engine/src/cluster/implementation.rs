@@ -1,6 +1,8 @@
 //! Defines how the simulator starts an implementation under test and reads its messages and its
 //! disk.
 
+mod capability;
+mod evidence;
 mod past;
 mod derived;
 
@@ -12,19 +14,24 @@ use std::{
 };
 
 use wavetank_process::{
-    Adapter, Blocking, Boot, Database, Declaration, Description, LastingFault, LogStore, NoStorage, OnDisk,
-    Process, Recovered, Replica, Semantics, Server, Setup, StateMachine, Storage, WalStore, disk::FileName,
-    unframe_command,
+    Adapter, Blocking, Boot, Database, Declaration, Description, LastingFault, Links, LogStore, NoStorage,
+    OnDisk, Process, Recovered, Replica, Semantics, Server, Setup, StateMachine, Storage, WalStore, Writes,
+    disk::FileName, unframe_command,
 };
 use wavetank_raft_core::RaftCore;
 
 use crate::{
     checking::audit::{Auditor, LogAudit},
-    environment::{kv::Kv, time::Span},
+    environment::{client::Recorder, kv::Kv, time::Span},
 };
 
 pub use derived::{Upgrade, deviating, enforcing, upgrade};
 pub(super) use past::with_founding_entry;
+#[doc(hidden)] // Internal.
+pub use {
+    capability::Capability,
+    evidence::{Counts, Evidence},
+};
 
 #[doc(hidden)]
 pub use crate::compat::implementation::*;
@@ -147,6 +154,40 @@ pub trait Implementation: Send + Sync {
     /// Returns the given version of the implementation, which is also used to read that version's
     /// disk and messages. Returns `None` if there is only one version.
     fn version(&self, _version: u64) -> Option<Arc<dyn Implementation>> {
+        None
+    }
+
+    /// Returns `true` if random runs may inject the faults that need this capability.
+    #[doc(hidden)] // Internal.
+    fn offers(&self, capability: Capability) -> bool {
+        match capability {
+            Capability::VisibleState
+            | Capability::VisibleMessages
+            | Capability::Datagrams
+            | Capability::Transfers
+            | Capability::AnyFileSystem => true,
+            Capability::Restarts => !self.setup().lacks_persistence,
+            Capability::StateOnDisk => self.keeps_state(),
+            Capability::UnorderedLinks => self.semantics().links != Links::Ordered,
+            Capability::MembershipChanges => self.members_change(),
+            Capability::AllRequests => self.takes_requests(),
+            Capability::OperatorErrors => !self.semantics().notices.is_empty(),
+            Capability::DiskErrors => self.handles_disk_errors(),
+            Capability::FailedSyncs => self.hears_of_failed_syncs(),
+            Capability::ConcurrentWrites => self.semantics().writes != Writes::BeforeNextInput,
+            Capability::Preemption => self.declaration().is_preemptible,
+        }
+    }
+
+    /// Returns a recorder for one run, if the implementation brings its own workload.
+    #[doc(hidden)] // Internal.
+    fn recorder(&self) -> Option<Box<dyn Recorder>> {
+        None
+    }
+
+    /// Returns what these runs have tested, if the implementation brings its own checks.
+    #[doc(hidden)] // Internal.
+    fn evidence(&self, _counts: Counts<'_>) -> Option<Evidence> {
         None
     }
 }

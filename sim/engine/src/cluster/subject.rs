@@ -23,7 +23,8 @@ pub struct Subject<'a> {
 impl<'a> Subject<'a> {
     /// Creates a subject that uses the key-value store workload and all built-in checks.
     pub fn new(programs: &'a [Arc<dyn Implementation>]) -> Self {
-        Self { programs, recorder: recorder(KvWorkload::default()), checks: checks::built_in() }
+        let recorder = own_recorder(programs).unwrap_or_else(|| recorder(KvWorkload::default()));
+        Self { programs, recorder, checks: checks::built_in() }
     }
 
     /// Creates a subject with a custom client workload. The checks in `others` run in addition to
@@ -35,7 +36,7 @@ impl<'a> Subject<'a> {
     ) -> Self {
         let others = others.iter().map(|make| make());
         let checks = checks::built_in().into_iter().chain(others).collect();
-        Self { programs, recorder: recorder(), checks }
+        Self { programs, recorder: own_recorder(programs).unwrap_or_else(|| recorder()), checks }
     }
 
     /// Reports incorrect responses without an explanation. Generating an explanation takes as long
@@ -45,4 +46,9 @@ impl<'a> Subject<'a> {
         self.recorder.be_brief();
         self
     }
+}
+
+/// An implementation that brings a workload accepts no other one.
+fn own_recorder(programs: &[Arc<dyn Implementation>]) -> Option<Box<dyn Recorder>> {
+    programs.first()?.recorder()
 }

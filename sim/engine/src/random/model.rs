@@ -22,8 +22,8 @@
 //!   must be added to `wavetank/tests/seeds/random.rs`.
 //!
 //! `ClusterOptions::disk` applies to all servers. To change one server's disk temporarily, use
-//! `Action::SetDisk`. If some implementations do not support a fault, exclude it in
-//! `RunOptions::choose_from` in `swarm.rs`.
+//! `Action::SetDisk`. After `needs`, list the capabilities without which the fault does not apply.
+//! They are defined in `cluster/implementation/capability.rs`.
 //!
 //! After such a change, each seed produces a different run. Record the new runs with
 //! `UPDATE_GOLDEN=1 cargo test --test seeds golden`.
@@ -33,7 +33,10 @@ use std::ops::RangeInclusive;
 use serde::{Deserialize, Serialize};
 use wavetank_process::LastingFault;
 
-use crate::environment::choices::{Choices, Site, labels};
+use crate::{
+    cluster::implementation::{Capability, Implementation},
+    environment::choices::{Choices, Site, labels},
+};
 
 /// Specifies how the value of a parameter is chosen for each run. For a boolean parameter, 1 means
 /// on and 0 means off.
@@ -115,8 +118,10 @@ impl Amount {
 macro_rules! table {
     (
         settings { $($(#[$about:meta])+ $setting:ident[$address:expr] = $usual:expr;)+ }
-        rates { $($(#[$rate_about:meta])+ $rate:ident[$rate_address:expr] = $rate_usual:expr;)+ }
-        faults { $($(#[$fault_about:meta])+ $fault:ident[$fault_address:expr] = $fault_usual:expr, $kind:ident $name:literal;)+ }
+        rates { $($(#[$rate_about:meta])+ $rate:ident[$rate_address:expr] = $rate_usual:expr,
+            $rate_name:literal, needs [$($rate_need:ident),*];)+ }
+        faults { $($(#[$fault_about:meta])+ $fault:ident[$fault_address:expr] = $fault_usual:expr,
+            $kind:ident $name:literal, needs [$($fault_need:ident),*];)+ }
     ) => {
         /// The range of settings and faults from which each run's configuration is chosen.
         ///
@@ -168,6 +173,25 @@ macro_rules! table {
                 }
             }
 
+            /// The name of each fault in reports, and the name of its field.
+            #[doc(hidden)] // Internal.
+            pub const FAULT_NAMES: &[(&str, &str)] =
+                &[$(($name, stringify!($fault)),)+ $(($rate_name, stringify!($rate)),)+];
+
+            /// Returns this model without the faults that have these names in reports.
+            #[doc(hidden)] // Internal.
+            #[must_use]
+            pub fn without(mut self, names: &[String]) -> Self {
+                for name in names {
+                    match name.as_str() {
+                        $($name => self.$fault = Amount::NONE,)+
+                        $($rate_name => self.$rate = Amount::NONE,)+
+                        _ => (),
+                    }
+                }
+                self
+            }
+
             /// Returns every amount along with its name.
             #[doc(hidden)] // Internal.
             pub fn amounts(&self) -> Vec<(&'static str, &Amount)> {
@@ -200,6 +224,19 @@ macro_rules! table {
         }
 
         impl ChosenAmounts {
+            /// Removes the faults that need a capability which the implementation does not offer.
+            pub(crate) fn keep_offered(&mut self, program: &dyn Implementation) {
+                let faults: &mut [(&mut u64, &[Capability])] = &mut [
+                    $((&mut self.$rate, &[$(Capability::$rate_need),*]),)+
+                    $((&mut self.$fault, &[$(Capability::$fault_need),*]),)+
+                ];
+                for (amount, needs) in faults {
+                    if !needs.iter().all(|need| program.offers(*need)) {
+                        **amount = 0;
+                    }
+                }
+            }
+
             /// The faults among these amounts.
             pub(crate) fn budget(&self) -> Budget {
                 Budget { events: self.storm_events, $($fault: self.$fault,)+ }
@@ -329,94 +366,94 @@ table! {
     }
     rates {
         /// The maximum clock drift in either direction, in parts per million.
-        drift_ppm[DRIFT] = Sometimes(1..=50_000);
+        drift_ppm[DRIFT] = Sometimes(1..=50_000), "clock_drift", needs [];
         /// The number of messages per thousand that take much longer than usual to arrive.
-        tail_permille[11] = Sometimes(1..=10);
+        tail_permille[11] = Sometimes(1..=10), "slow_message", needs [];
         /// The number of messages per thousand that are lost.
-        loss_permille[12] = Sometimes(1..=100);
+        loss_permille[12] = Sometimes(1..=100), "loss", needs [];
         /// The number of messages per thousand that are delivered twice.
-        duplicate_permille[13] = Sometimes(1..=200);
+        duplicate_permille[13] = Sometimes(1..=200), "duplicate", needs [Datagrams, UnorderedLinks];
         /// The number of messages that can be in flight on a link, in addition to a minimum of
         /// four. A value of 0 means no limit.
-        link_capacity[14] = Sometimes(1..=30);
+        link_capacity[14] = Sometimes(1..=30), "full_queue", needs [Datagrams];
         /// Whether a power loss may tear a sector.
-        torn_sectors[16] = OneOf(vec![0, 1]);
+        torn_sectors[16] = OneOf(vec![0, 1]), "torn_sector", needs [AnyFileSystem];
         /// Whether a disk may reorder requests to the same file.
-        reordered_requests[47] = OneOf(vec![0, 1]);
+        reordered_requests[47] = OneOf(vec![0, 1]), "reordered_request", needs [DiskErrors, ConcurrentWrites];
         /// What happens to data after a failed sync: 0 means that the next sync writes it, 1 that
         /// it is marked as written, and 2 that it reverts to the old contents.
-        failed_syncs[55] = OneOf(vec![0, 1, 2]);
+        failed_syncs[55] = OneOf(vec![0, 1, 2]), "forgotten_write", needs [];
         /// Whether a power loss keeps or loses unsynced data in blocks of 4 KiB.
-        large_blocks[56] = OneOf(vec![0, 1]);
+        large_blocks[56] = OneOf(vec![0, 1]), "large_block", needs [];
         /// Whether overwriting existing data in a file also fails when the disk is full. In
         /// scenarios, this setting is named `copies_on_write`.
-        copied_writes[57] = OneOf(vec![0, 1]);
+        copied_writes[57] = OneOf(vec![0, 1]), "copied_write", needs [AnyFileSystem];
         /// Whether in-flight messages are still delivered after their link is cut.
-        spared_messages[48] = OneOf(vec![0, 0, 0, 1]);
+        spared_messages[48] = OneOf(vec![0, 0, 0, 1]), "spared_message", needs [Datagrams];
         /// Whether messages have [priorities](crate::network::Priorities): 0 for none, 1 for a
         /// priority per link, and 2 for a priority per message.
-        priorities[63] = OneOf(vec![0, 0, 0, 1, 0, 0, 0, 0, 0, 2, 0, 0]);
+        priorities[63] = OneOf(vec![0, 0, 0, 1, 0, 0, 0, 0, 0, 2, 0, 0]), "priority", needs [Datagrams];
         /// The fault that persists on a minority of servers at the end of a run, given as its
         /// 1-based position in [`LastingFault::ALL`], or 0 for none. Only applies to
         /// implementations that [tolerate](wavetank_process::Adapter::endures) the fault.
-        lasting_fault[62] = Sometimes(1..=LastingFault::ALL.len() as u64);
+        lasting_fault[62] = Sometimes(1..=LastingFault::ALL.len() as u64), "lasting_fault", needs [VisibleState];
     }
     faults {
         /// A process is killed. Any data it has written remains in the page cache.
-        crashes[22] = Sometimes(1..=4), Crash "crash";
+        crashes[22] = Sometimes(1..=4), Crash "crash", needs [Restarts];
         /// A server loses power, along with its unsynced data. In some runs, one of these faults
         /// hits a follower that has received a snapshot but not yet made it durable. Reports also
         /// count that case as `lost_snapshot`.
-        power_losses[23] = Within(2..=6), PowerLoss "power_loss";
+        power_losses[23] = Within(2..=6), PowerLoss "power_loss", needs [Restarts];
         /// The network is partitioned.
-        partitions[24] = Within(0..=5), Partition "partition";
+        partitions[24] = Within(0..=5), Partition "partition", needs [];
         /// A server's links are cut in one direction, so that it can send but not receive, or vice
         /// versa.
-        one_way_cuts[25] = Sometimes(1..=3), OneWayCut "one_way_cut";
+        one_way_cuts[25] = Sometimes(1..=3), OneWayCut "one_way_cut", needs [];
         /// A process is paused for a while.
-        pauses[26] = Sometimes(1..=3), Pause "pause";
+        pauses[26] = Sometimes(1..=3), Pause "pause", needs [];
         /// A leader is asked to transfer its leadership.
-        transfers[27] = Sometimes(1..=3), Transfer "transfer";
+        transfers[27] = Sometimes(1..=3), Transfer "transfer", needs [Transfers];
         /// Messages of one kind are held back until a new leader is elected.
-        holds[29] = Sometimes(1..=6), Hold "hold";
+        holds[29] = Sometimes(1..=6), Hold "hold", needs [VisibleMessages, UnorderedLinks];
         /// An operator requests a membership change that adds, removes, promotes or demotes
         /// servers, either one at a time or through joint consensus. Unless removed servers are
         /// shut down, this requires PreVote or CheckQuorum to keep them from disrupting the cluster
         /// indefinitely. It is skipped for implementations that do not support membership changes.
-        changes[33] = OneOf(vec![8, 0, 4, 16]), Change "change";
+        changes[33] = OneOf(vec![8, 0, 4, 16]), Change "change", needs [MembershipChanges, Restarts];
         /// A single disk operation fails: a read, a write, a sync, or a background write-back by
         /// the operating system. The server halts and is restarted after a while. For code that
         /// uses blocking I/O, only syncs fail.
-        failing_disks[44] = Sometimes(1..=3), FailingDisk "failing_disk";
+        failing_disks[44] = Sometimes(1..=3), FailingDisk "failing_disk", needs [FailedSyncs, Restarts];
         /// A disk is temporarily full. This does not apply to code that uses blocking I/O.
-        full_disks[45] = Sometimes(1..=2), FullDisk "full_disk";
+        full_disks[45] = Sometimes(1..=2), FullDisk "full_disk", needs [DiskErrors, Restarts];
         /// One disk is temporarily much slower than the others.
-        slow_disks[46] = Sometimes(1..=2), SlowDisk "slow_disk";
+        slow_disks[46] = Sometimes(1..=2), SlowDisk "slow_disk", needs [];
         /// A quiet period begins: all faults are healed, and no new ones are injected until the
         /// cluster has recovered. If it does not recover, the run enters its recovery phase.
-        lulls[50] = OneOf(vec![0, 1, 2, 4]), Lull "lull";
+        lulls[50] = OneOf(vec![0, 1, 2, 4]), Lull "lull", needs [];
         /// One server is permanently lost before the recovery phase, provided that the others form
         /// a quorum. The lost server may be a newly elected leader, in which case the previous
         /// leader comes back. This only occurs in runs without membership changes.
-        lost_servers[51] = Sometimes(1..=1), LostServer "lost_server";
+        lost_servers[51] = Sometimes(1..=1), LostServer "lost_server", needs [VisibleState, Restarts];
         /// Durable data is corrupted by a flipped bit or a lost sector, and the server restarts. If
         /// its log and current snapshot are intact, it continues. Otherwise it halts permanently
         /// and is replaced by another server. Without membership changes, this fault only occurs in
         /// runs that are allowed to lose a server. It requires a log that can distinguish
         /// corruption from a torn tail, and does not apply to code that uses blocking I/O.
-        rotten_disks[53] = Sometimes(1..=2), RottenDisk "rotten_disk";
+        rotten_disks[53] = Sometimes(1..=2), RottenDisk "rotten_disk", needs [DiskErrors, Restarts];
         /// An operator starts a server with the wrong disk or the wrong initial members. This only
         /// applies to implementations that [detect](wavetank_process::Semantics::notices) such
         /// errors.
-        mistakes[58] = Sometimes(1..=3), Mistake "mistake";
+        mistakes[58] = Sometimes(1..=3), Mistake "mistake", needs [OperatorErrors, Restarts];
         /// A leader transfers its leadership or is partitioned off, and later becomes leader again.
         /// Only then does it receive the replies from its earlier term. This requires an
         /// implementation that supports leadership transfers.
-        returns[59] = Sometimes(1..=2), Return "return";
+        returns[59] = Sometimes(1..=2), Return "return", needs [Transfers, VisibleMessages, UnorderedLinks];
         /// An operator shuts a server down cleanly, so that it closes its files, and then restarts
         /// it. This only applies to state machines that [keep their state on
         /// disk](wavetank_process::Database).
-        stops[61] = Sometimes(1..=3), Stop "stop";
+        stops[61] = Sometimes(1..=3), Stop "stop", needs [StateOnDisk, Restarts];
         /// If nonzero, the run consists of this many short terms during which no time passes. In
         /// each term, a few servers elect a leader, which takes a few steps and is then cut off.
         /// The other fault settings only determine which faults can occur, and one in 12 such runs
@@ -427,24 +464,24 @@ table! {
         /// disabled if `partitions`, `pauses`, `holds` or `drift_ppm` is `NONE`. They are also
         /// disabled if the model requires every run to have a feature that they omit, such as
         /// message loss, clock drift, a lasting fault or a custom disk latency.
-        short_terms[64] = OneOf(vec![0, 0, 0, 4, 0, 0, 0, 8, 0, 0, 0, 16]), ShortTerm "short_term";
+        short_terms[64] = OneOf(vec![0, 0, 0, 4, 0, 0, 0, 8, 0, 0, 0, 16]), ShortTerm "short_term", needs [VisibleState];
         /// Each server repeatedly suspends the next goroutine that reaches one of this many lock or
         /// send operations, while its other goroutines keep running. This only applies to Rafts
         /// written in Go.
-        preemptions[65] = Sometimes(1..=6), Preemption "preemption";
+        preemptions[65] = Sometimes(1..=6), Preemption "preemption", needs [Preemption];
         /// An operator sends a request to a server in any role, preferably to a candidate. It asks
         /// for a leadership transfer, a membership change or a snapshot only in runs that have
         /// those anyway. The implementation must
         /// take all operator requests, as adapters and programs do.
-        stray_requests[66] = Sometimes(1..=6), StrayRequest "stray_request";
+        stray_requests[66] = Sometimes(1..=6), StrayRequest "stray_request", needs [AllRequests];
         /// The answer to a read is lost, and the remaining replies to the leader are held back.
         /// They arrive just after another client's read and the repeated read. This is disabled if
         /// `holds` is `NONE` or links are ordered.
-        repeated_reads[67] = Sometimes(1..=2), RepeatedRead "repeated_read";
+        repeated_reads[67] = Sometimes(1..=2), RepeatedRead "repeated_read", needs [VisibleMessages, UnorderedLinks];
         /// A follower's rejection is held back while the leader takes a snapshot and compacts its
         /// log, so that the rejection points below the snapshot. This is disabled if `holds` is
         /// `NONE` or links are ordered. The implementation must take all operator requests.
-        late_rejections[68] = Sometimes(1..=2), LateRejection "late_rejection";
+        late_rejections[68] = Sometimes(1..=2), LateRejection "late_rejection", needs [VisibleMessages, UnorderedLinks, AllRequests];
     }
 }
 

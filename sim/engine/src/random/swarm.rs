@@ -6,13 +6,12 @@
 //! chosen for the others.
 
 mod validate;
+mod black_box;
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use wavetank_process::{
-    Declaration, LastingFault, Links, RaftOptions, Semantics, SnapshotOptions, Tuning, Writes,
-};
+use wavetank_process::{LastingFault, RaftOptions, SnapshotOptions, Tuning};
 
 use crate::{
     cluster::{ClusterOptions, implementation::Implementation},
@@ -83,8 +82,14 @@ impl RunOptions {
     /// # Panics
     /// Panics if the model is not [valid](FaultModel::validate).
     pub fn choose_from(model: &FaultModel, program: &dyn Implementation, choices: &mut Choices) -> Self {
-        let chosen = model.choose(&mut |address, amount| amount.choose(address, choices));
-        Self::supported(chosen, model, program, choices)
+        let mut choose = |model: &FaultModel| {
+            let chosen = model.choose(&mut |address, amount| amount.choose(address, choices));
+            Self::supported(chosen, model, program, choices)
+        };
+        let Some(service) = program.declaration().service else { return choose(model) };
+        let mut options = choose(&black_box::model(model, service, &program.setup()));
+        black_box::adapt(&mut options.tank, service);
+        options
     }
 
     /// Builds a configuration from the chosen amounts, omitting anything the implementation does
@@ -96,56 +101,27 @@ impl RunOptions {
         program: &dyn Implementation,
         choices: &mut Choices,
     ) -> Self {
-        let Declaration { setup, semantics, members_change, endures, is_preemptible, .. } =
-            program.declared();
+        let setup = program.setup();
         chosen.voters = setup.nearest_size(chosen.voters);
         if setup.lacks_learners {
             chosen.learners = 0;
         }
-        if !members_change {
-            chosen.changes = 0;
-        }
-        if !program.handles_disk_errors() {
-            (chosen.full_disks, chosen.rotten_disks, chosen.reordered_requests) = (0, 0, 0);
-        }
+        chosen.keep_offered(program);
         // The fault `returns` hands leaderships over and holds messages.
         if [&model.transfers, &model.holds].iter().any(|amount| amount.bounds() == Some((0, 0))) {
             chosen.returns = 0;
         }
-        if model.holds.bounds() == Some((0, 0)) || semantics.links == Links::Ordered {
+        if model.holds.bounds() == Some((0, 0)) {
             (chosen.repeated_reads, chosen.late_rejections) = (0, 0);
-        }
-        if !program.takes_requests() {
-            (chosen.stray_requests, chosen.late_rejections) = (0, 0);
         }
         if !model.allows_short_terms() {
             chosen.short_terms = 0;
         }
-        let Semantics { notices, links, writes, .. } = semantics;
-        if writes == Writes::BeforeNextInput {
-            // There is one write at a time.
-            chosen.reordered_requests = 0;
-        }
-        if !program.keeps_state() {
-            chosen.stops = 0;
-        }
-        if !is_preemptible {
-            chosen.preemptions = 0;
-        }
-        if notices.is_empty() {
-            chosen.mistakes = 0;
-        }
-        if lasting_fault(&chosen).is_some_and(|fault| !endures.contains(&fault)) {
-            chosen.lasting_fault = 0;
-        }
-        if links == Links::Ordered {
-            (chosen.holds, chosen.returns, chosen.duplicate_permille) = (0, 0, 0);
-        }
-        if !program.hears_of_failed_syncs() {
-            chosen.failing_disks = 0;
-        }
-        if setup.lacks_persistence {
-            chosen = without_restarts(chosen);
+        if let Some(fault) = lasting_fault(&chosen) {
+            let needs_restart = fault == LastingFault::Load;
+            if !program.endures().contains(&fault) || needs_restart && setup.lacks_persistence {
+                chosen.lasting_fault = 0;
+            }
         }
         Self::of(&chosen, program.name(), choices)
     }
@@ -212,24 +188,6 @@ impl FaultModel {
         let has_own_latency = is_always(latency) && *latency != Self::default().disk_latency_micros;
         let has_needed = needed.iter().all(|amount| amount.bounds() != Some((0, 0)));
         has_needed && !has_own_latency && !left_out.into_iter().any(is_always)
-    }
-}
-
-/// The amounts without the faults after which a server may have to restart.
-fn without_restarts(chosen: ChosenAmounts) -> ChosenAmounts {
-    let restarts_at_the_end = lasting_fault(&chosen) == Some(LastingFault::Load);
-    ChosenAmounts {
-        crashes: 0,
-        power_losses: 0,
-        stops: 0,
-        failing_disks: 0,
-        full_disks: 0,
-        rotten_disks: 0,
-        mistakes: 0,
-        lost_servers: 0,
-        changes: 0,
-        lasting_fault: if restarts_at_the_end { 0 } else { chosen.lasting_fault },
-        ..chosen
     }
 }
 

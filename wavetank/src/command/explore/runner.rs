@@ -65,10 +65,10 @@ impl<'a> Runner<'a> {
     /// The run of a seed; `None` if it is cut off.
     pub(super) fn run(&self, seed: u64) -> Option<Report> {
         let run = || self.cutoff.apply(|| self.known.run(self.program, seed));
-        let (report, has_hung) = match self.program.declaration().service {
-            // Each run of a service has its own processes, so a hang says nothing about other seeds.
-            Some(_) => hangs::noticed(run),
-            None => self.hangs.watch(|| format!("seed {seed}"), run),
+        let (report, has_hung) = match self.program.declaration().spawns_each_process {
+            // Each run has its own processes, so a hang says nothing about other seeds.
+            true => hangs::noticed(run),
+            false => self.hangs.watch(|| format!("seed {seed}"), run),
         };
         let mut report = report?;
         let is_first = self.repeated.contains(&seed);

@@ -2,10 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use wavetank_service::GoService;
 use wavetank_sim::{
     checking::{checks::CheckCounters, invariants, names},
-    cluster::implementation::{Audit, Implementation},
+    cluster::implementation::{Audit, Counts, Evidence, Implementation},
     random::{
         explore::{Outcome, Richness, Summary},
         fault_injector::FaultCounters,
@@ -66,8 +65,8 @@ pub(super) fn print_json(
         .with("changes", summary.changes)
         .with("branches", &summary.branches)
         .with("reads_its_own_disks", reads_its_own_disks(found))
-        .with_any("service_checks", service(found).map(|service| service_checks(&service, found)))
-        .with_any("service_warning", service(found).and_then(|service| service.warning()));
+        .with_any("service_checks", service(found).map(|service| service.paragraph()))
+        .with_any("service_warning", service(found).and_then(|service| service.own_warning.clone()));
     output.json(&match found.questions {
         Some(questions) => questions.add_to(line, found.exit()),
         None => line.with("blind_spots", blind_spots),
@@ -78,12 +77,9 @@ fn programs(found: &Exploration<'_>) -> Vec<Arc<dyn Implementation>> {
     implementations::known().find(&[found.implementation.to_owned()]).unwrap_or_default()
 }
 
-fn service(found: &Exploration<'_>) -> Option<Arc<GoService>> {
-    GoService::of(&**programs(found).first()?)
-}
-
-fn service_checks(service: &GoService, found: &Exploration<'_>) -> String {
-    service.checks(!found.summary.idle_checks().contains(&names::STATE_MACHINE_SAFETY))
+fn service(found: &Exploration<'_>) -> Option<Evidence> {
+    let Summary { passed, checks, branches, .. } = found.summary;
+    programs(found).first()?.evidence(Counts { passed: *passed, checks, branches })
 }
 
 fn reads_its_own_disks(found: &Exploration<'_>) -> bool {
@@ -122,10 +118,10 @@ pub(super) fn print(found: &Exploration<'_>, groups: &[Group], warnings: &[Warni
 /// Says which checks apply to a service.
 fn print_service(found: &Exploration<'_>, output: &mut Output) {
     let Some(service) = service(found) else { return };
-    if let Some(warning) = service.warning() {
+    if let Some(warning) = service.own_warning.clone() {
         output.report(&report::fitting(&Line::new(Tone::Open, "warning", format!(": {warning}"))));
     }
-    output.report(&report::paragraph(&service_checks(&service, found)));
+    output.report(&report::paragraph(&service.paragraph()));
 }
 
 fn print_faults(summary: &Summary, output: &mut Output) {

@@ -9,8 +9,11 @@ use std::{
 
 use wavetank_process::{Boot, Declaration, Description, Process, Recovered, disk::FileName};
 
-use super::{Audit, Implementation};
-use crate::{checking::invariants, environment::time::Span};
+use super::{Audit, Capability, Counts, Evidence, Implementation};
+use crate::{
+    checking::invariants,
+    environment::{client::Recorder, time::Span},
+};
 
 /// The directions in which servers may change versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -136,6 +139,26 @@ impl Implementation for Derived {
 
     fn takes_requests(&self) -> bool {
         self.versions.iter().all(|version| version.takes_requests())
+    }
+
+    fn offers(&self, capability: Capability) -> bool {
+        match capability {
+            Capability::MembershipChanges
+            | Capability::StateOnDisk
+            | Capability::AllRequests
+            | Capability::DiskErrors
+            | Capability::FailedSyncs => self.versions.iter().all(|version| version.offers(capability)),
+            // The others follow from the declaration, which is that of the old version.
+            _ => self.versions[0].offers(capability),
+        }
+    }
+
+    fn recorder(&self) -> Option<Box<dyn Recorder>> {
+        self.versions[0].recorder()
+    }
+
+    fn evidence(&self, counts: Counts<'_>) -> Option<Evidence> {
+        self.versions[0].evidence(counts)
     }
 
     fn declaration(&self) -> &Declaration {

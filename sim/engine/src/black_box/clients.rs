@@ -11,15 +11,15 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use linearizability::{OperationId, OutcomeCounts, Verdict, Violation};
 use litemap::LiteMap;
-use wavetank_engine::environment::{
+use wavetank_process::{ClientId, Service, raft_core::NodeId};
+
+use super::writes::Writes;
+use crate::environment::{
     choices::labels,
     client::{KvWorkload, Recorder, Retries, Turn, Unsettled, recorder},
     kv::{self, Command, Reply},
     time::Time,
 };
-use wavetank_process::{ClientId, raft_core::NodeId};
-
-use crate::{declaration::Declared, writes::Writes};
 
 /// Most requests go to a run's few busy keys, where they race. One in this many goes to any of [`KEYS`]
 /// keys. Those are rarely overwritten, so what a snapshot or a restart has done to them stays visible.
@@ -35,7 +35,7 @@ const PROBE: &str = "probe";
 
 /// See the [module documentation](self).
 pub(crate) struct Clients {
-    declared: Declared,
+    declared: Service,
     history: Box<dyn Recorder>,
     /// The number of invocations and answers so far.
     events: u64,
@@ -59,7 +59,7 @@ struct Seen {
 }
 
 /// Why a prober has to read a key again.
-enum Doubt<'d> {
+enum Reread<'d> {
     /// An acknowledged write has this value.
     Lost(Option<&'d str>),
     /// This prober has read another value.
@@ -76,7 +76,7 @@ fn shown(value: Option<&str>) -> String {
 }
 
 impl Clients {
-    pub(crate) fn new(declared: Declared) -> Self {
+    pub(crate) fn new(declared: Service) -> Self {
         Self {
             declared,
             history: recorder(KvWorkload::default()),
@@ -123,8 +123,8 @@ impl Clients {
                 false => Command::Put { key, value: format!("c{}.{sequence}", client.0) },
             };
         }
-        let doubtful = self.keys().find(|key| self.doubt(*client, key, &self.probers).is_some());
-        Command::Get { key: doubtful.map_or(key, str::to_owned) }
+        let pending = self.keys().find(|key| self.reread(*client, key, &self.probers).is_some());
+        Command::Get { key: pending.map_or(key, str::to_owned) }
     }
 
     /// The keys that other clients than probers have written.
@@ -142,15 +142,15 @@ impl Clients {
         self.last_read(prober, &probe_key(prober)).flatten().is_some()
     }
 
-    fn doubt(&self, prober: ClientId, key: &str, probers: &[ClientId]) -> Option<Doubt<'_>> {
-        let Some(value) = self.last_read(prober, key) else { return Some(Doubt::Unread) };
+    fn reread(&self, prober: ClientId, key: &str, probers: &[ClientId]) -> Option<Reread<'_>> {
+        let Some(value) = self.last_read(prober, key) else { return Some(Reread::Unread) };
         // The history has this answer, and is checked.
         if self.declared.is_linearizable() {
             return None;
         }
-        let lost = self.writes.get(key)?.lost_with(value).map(Doubt::Lost);
+        let lost = self.writes.get(key)?.lost_with(value).map(Reread::Lost);
         let differs = |other: &&ClientId| self.last_read(**other, key).is_some_and(|theirs| theirs != value);
-        lost.or_else(|| probers.iter().find(differs).copied().map(Doubt::Differs))
+        lost.or_else(|| probers.iter().find(differs).copied().map(Reread::Differs))
     }
 
     fn note_read(&mut self, client: ClientId, key: String, value: Option<String>) {
@@ -298,32 +298,32 @@ impl Recorder for Clients {
             return unserved(*server);
         }
         let clients = probers.iter().map(|(client, _)| *client).collect::<Vec<_>>();
-        let mut doubts = Vec::new();
+        let mut rereads = Vec::new();
         for (client, server) in probers {
-            // A prober does not get past its first doubtful key.
-            let first = self.keys().find_map(|key| Some((self.doubt(*client, key, &clients)?, key)));
-            doubts.extend(first.map(|(doubt, key)| (doubt, key, *client, *server)));
+            // A prober does not get past the first key that it has to read again.
+            let first = self.keys().find_map(|key| Some((self.reread(*client, key, &clients)?, key)));
+            rereads.extend(first.map(|(reread, key)| (reread, key, *client, *server)));
         }
-        let rank = |doubt: &Doubt<'_>| match doubt {
-            Doubt::Lost(_) => 0,
-            Doubt::Differs(_) => 1,
-            Doubt::Unread => 2,
+        let rank = |reread: &Reread<'_>| match reread {
+            Reread::Lost(_) => 0,
+            Reread::Differs(_) => 1,
+            Reread::Unread => 2,
         };
-        let (doubt, key, client, server) = doubts.into_iter().min_by_key(|(doubt, ..)| rank(doubt))?;
+        let (reread, key, client, server) = rereads.into_iter().min_by_key(|(reread, ..)| rank(reread))?;
         let read_by = |client| shown(self.last_read(client, key).flatten());
         let found = format!("{server} returns {} for {key}", read_by(client));
-        match doubt {
-            Doubt::Lost(written) => {
+        match reread {
+            Reread::Lost(written) => {
                 let words =
                     format!("{found}, and has lost the acknowledged write that left {}", shown(written));
                 Some(Unsettled { kind: "write-lost", servers: vec![server], words })
             }
-            Doubt::Differs(other) => {
+            Reread::Differs(other) => {
                 let (_, theirs) = probers.iter().find(|(client, _)| *client == other)?;
                 let words = format!("{found}, but {theirs} returns {}", read_by(other));
                 Some(Unsettled { kind: "members-disagree", servers: vec![server, *theirs], words })
             }
-            Doubt::Unread => unserved(server),
+            Reread::Unread => unserved(server),
         }
     }
 }

@@ -1,0 +1,28 @@
+//! What the simulator can know about a service: an implementation whose terms, log and messages it cannot read.
+
+/// What a service declares about itself.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Service {
+    /// In nanoseconds. The settings of a run cannot change it.
+    pub election_timeout: u64,
+    /// Whether its processes report if they lead, and what they have applied.
+    pub has_status: bool,
+    /// Whether a power loss may destroy everything that the man pages allow.
+    pub has_strict_disks: bool,
+    pub has_failing_syncs: bool,
+    pub has_delete: bool,
+    pub has_append: bool,
+    /// Whether a read may return an old value.
+    pub stale_reads: bool,
+    /// Whether a write may be answered before it is committed.
+    pub early_writes: bool,
+    /// Whether a request that is sent again takes effect at most once.
+    pub retries: bool,
+}
+
+impl Service {
+    /// Returns `true` if the history of the clients must be linearizable as it is.
+    pub fn is_linearizable(&self) -> bool {
+        !self.stale_reads && !self.early_writes
+    }
+}

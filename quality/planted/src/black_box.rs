@@ -1,0 +1,231 @@
+//! A service in Rust, which tests the simulator's side of services without Go.
+//!
+//! It is the reference Raft with its state hidden: the simulator sees only its files, its answers, its
+//! status and the membership changes that it confirms.
+
+use std::{collections::BTreeMap, io::Write as _, sync::Arc};
+
+use wavetank_process::{
+    BlackBox, Boot, Choose, Context, Control, Declaration, Input, Label, LocalTime, Observation, Outcome,
+    Output, Process, Role, Service, branches, fs,
+    raft_core::{LogIndex, MemberChange},
+};
+use wavetank_sim::{
+    black_box,
+    implementation::{self, Implementation},
+    kv::{self, Command},
+    time::Span,
+};
+
+const ELECTION_TIMEOUT: Span = Span::from_millis(100);
+const FOUNDERS: u64 = 3;
+
+/// Each start writes the server's name to this file, by way of the next one.
+const IDENTITY: &str = "identity";
+const NEXT_IDENTITY: &str = "identity.new";
+
+/// A bug that can be switched on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Bug {
+    /// Every request is refused.
+    RefusesAll,
+    /// Every request but a read is refused.
+    RefusesWrites,
+    /// Every delete is refused.
+    RefusesDeletes,
+    /// A server refuses every request once it has been restarted.
+    RefusesAfterRestart,
+    /// A server refuses every request for this many election timeouts after each start.
+    StartsSlowly(u64),
+    /// The status never changes.
+    ConstantStatus,
+    /// The identity is not synced, and a server panics if a power loss has destroyed it.
+    UnsyncedIdentity,
+    /// A server panics when it is restarted for this time.
+    PanicsAtRestart(u64),
+    /// An added server panics when it gets a write to an ordinary key.
+    AddedServerPanics,
+    /// The state contains the server's name.
+    StateHasName,
+    /// The state contains the number of restarts.
+    StateHasRestarts,
+}
+
+/// Returns a service of three servers with these bugs.
+pub fn with(bugs: &[Bug]) -> Arc<dyn Implementation> {
+    black_box::implementation(Arc::new(Hidden {
+        raft: implementation::built_in().remove(0),
+        bugs: bugs.to_vec(),
+    }))
+}
+
+struct Hidden {
+    raft: Arc<dyn Implementation>,
+    bugs: Vec<Bug>,
+}
+
+impl BlackBox for Hidden {
+    fn name(&self) -> &str {
+        "black-box"
+    }
+
+    fn declare(&self, declaration: &mut Declaration) -> Service {
+        declaration.setup.cluster_sizes = [FOUNDERS].into();
+        Service {
+            election_timeout: ELECTION_TIMEOUT.0,
+            has_status: true,
+            has_delete: true,
+            has_append: true,
+            retries: true,
+            ..Service::default()
+        }
+    }
+
+    fn boot(&self, boot: Boot) -> Box<dyn Process> {
+        let tick = ELECTION_TIMEOUT / boot.options.election_timeout_ticks;
+        let replica = self.raft.boot(boot.clone(), tick);
+        Box::new(HiddenProcess {
+            replica,
+            boot,
+            bugs: self.bugs.clone(),
+            started: LocalTime(0),
+            requested: None,
+        })
+    }
+
+    fn render(&self, bytes: &[u8]) -> String {
+        format!("{} bytes", bytes.len())
+    }
+}
+
+struct HiddenProcess {
+    replica: Box<dyn Process>,
+    boot: Boot,
+    bugs: Vec<Bug>,
+    started: LocalTime,
+    /// The membership change that the operator waits for.
+    requested: Option<MemberChange>,
+}
+
+/// Lets the replica make its choices through the context of an input.
+struct Choices<'a, 'c>(&'a mut Context<'c>);
+
+impl Choose for Choices<'_, '_> {
+    fn choose(&mut self, label: Label, bound: u64) -> u64 {
+        self.0.choose(label, bound)
+    }
+}
+
+impl HiddenProcess {
+    fn has(&self, bug: Bug) -> bool {
+        self.bugs.contains(&bug)
+    }
+
+    fn start(&self) -> std::io::Result<()> {
+        assert!(!self.has(Bug::PanicsAtRestart(self.boot.incarnation)), "restarted too often");
+        let name = self.boot.id.to_string();
+        if let Ok(stored) = fs::read(IDENTITY) {
+            assert!(stored == name.as_bytes(), "the identity is damaged");
+        }
+        let mut file = fs::File::create(NEXT_IDENTITY)?;
+        file.write_all(name.as_bytes())?;
+        if !self.has(Bug::UnsyncedIdentity) {
+            file.sync_all()?;
+        }
+        fs::rename(NEXT_IDENTITY, IDENTITY)
+    }
+
+    fn refuses(&self, command: &Command, now: LocalTime) -> bool {
+        self.bugs.iter().any(|bug| match *bug {
+            Bug::RefusesAll => true,
+            Bug::RefusesWrites => !matches!(command, Command::Get { .. }),
+            Bug::RefusesDeletes => matches!(command, Command::Delete { .. }),
+            Bug::RefusesAfterRestart => 0 < self.boot.incarnation,
+            Bug::StartsSlowly(timeouts) => now < self.started.after(timeouts * ELECTION_TIMEOUT.0),
+            _ => false,
+        })
+    }
+
+    /// Lets the replica handle an input, and hides what a service would not show.
+    fn pass_on(&mut self, input: Input, context: &mut Context<'_>) {
+        let mut outputs = Vec::new();
+        self.replica.handle(input, &mut Context::new(context.now(), &mut outputs, &mut Choices(context)));
+        for output in outputs {
+            match output {
+                Output::Reached { .. } | Output::ControlRefused { .. } => (),
+                output => context.emit(output),
+            }
+        }
+    }
+
+    fn is_applied(&self, change: MemberChange) -> bool {
+        let Some(members) = self.replica.configuration() else { return false };
+        match change {
+            MemberChange::AddVoter(id) => members.is_voter(id),
+            MemberChange::Remove(id) => !members.is_voter(id),
+            _ => false,
+        }
+    }
+
+    /// A number in the state that a bug lets differ between servers.
+    fn stray_number(&self) -> u64 {
+        let number = |bug: &Bug| match bug {
+            Bug::StateHasName => self.boot.id.number(),
+            Bug::StateHasRestarts => self.boot.incarnation,
+            _ => 0,
+        };
+        self.bugs.iter().map(number).sum()
+    }
+}
+
+impl Process for HiddenProcess {
+    fn handle(&mut self, input: Input, context: &mut Context<'_>) {
+        match &input {
+            Input::Start => {
+                self.started = context.now();
+                self.start().expect("the disk does not fail");
+            }
+            Input::Request { id, bytes } => {
+                let command = kv::decode(bytes).expect("clients send commands");
+                let is_ordinary = matches!(&command, Command::Put { key, .. } if key.starts_with('k'));
+                let is_added = FOUNDERS < self.boot.id.number();
+                assert!(
+                    !(is_ordinary && is_added && self.has(Bug::AddedServerPanics)),
+                    "a new member got a write"
+                );
+                if self.refuses(&command, context.now()) {
+                    return context
+                        .emit(Output::Reply { id: *id, outcome: Outcome::Refused { leader: None } });
+                }
+            }
+            Input::Control(Control::Change(change)) => self.requested = change.changes.first().copied(),
+            _ => (),
+        }
+        self.pass_on(input, context);
+        if let Some(change) = self.requested.filter(|change| self.is_applied(*change)) {
+            self.requested = None;
+            let branch = if matches!(change, MemberChange::Remove(_)) {
+                branches::MEMBER_REMOVED
+            } else {
+                branches::VOTER_ADDED
+            };
+            context.emit(Output::Reached { branch });
+        }
+    }
+
+    fn deadline(&self) -> Option<LocalTime> {
+        self.replica.deadline()
+    }
+
+    fn observe(&self) -> Option<Observation> {
+        let now = self.replica.observe()?;
+        let role = if now.role == Role::Leader { Role::Leader } else { Role::Follower };
+        let applied = if self.has(Bug::ConstantStatus) { LogIndex(1) } else { now.applied };
+        let machine_digest = now.machine_digest ^ u128::from(self.stray_number());
+        Some(Observation { role, commit: applied, applied, machine_digest, ..Observation::default() })
+    }
+
+    fn contents(&self) -> BTreeMap<String, String> {
+        [("stray".to_owned(), self.stray_number().to_string())].into()
+    }
+}

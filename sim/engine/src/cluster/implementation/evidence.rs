@@ -1,0 +1,39 @@
+//! What a number of runs has shown about an implementation.
+
+use std::collections::BTreeMap;
+
+use crate::checking::checks::CheckCounters;
+
+/// The counters of a number of runs.
+#[derive(Clone, Copy, Debug)]
+pub struct Counts<'a> {
+    /// The number of runs that passed.
+    pub passed: u64,
+    /// How often each check was exercised.
+    pub checks: &'a BTreeMap<String, CheckCounters>,
+    /// How often each coverage point was reached.
+    pub branches: &'a BTreeMap<String, u64>,
+}
+
+/// The properties that the runs have tested, and those that they have not.
+#[derive(Clone, Debug, Default)]
+pub struct Evidence {
+    /// The properties that the runs could have disproved.
+    pub checked: Vec<String>,
+    /// The other properties, each with the reason.
+    pub unchecked: Vec<String>,
+    /// What the user has described, but no run has seen working.
+    pub warnings: Vec<String>,
+    /// The names of the checks that these lists account for.
+    pub explained_checks: Vec<&'static str>,
+    /// A warning about the implementation itself, which does not depend on the runs.
+    pub own_warning: Option<String>,
+}
+
+impl Evidence {
+    /// Returns the two lists of properties as a paragraph.
+    pub fn paragraph(&self) -> String {
+        let checked = if self.checked.is_empty() { "nothing".to_owned() } else { self.checked.join("; ") };
+        format!("checked: {checked}. Not checked: {}", self.unchecked.join("; "))
+    }
+}
