@@ -68,7 +68,7 @@ pub use process::{
     RequestId, Unsupported, handle,
 };
 #[doc(hidden)] // Internal.
-pub use process::{Complaint, CrashCause, CrashInfo};
+pub use process::{CrashCause, CrashInfo, LastError};
 pub use raft_core;
 pub use raft_wal::{Values, disk};
 pub use replica::{LOST_ENTRIES, Replica, WRITE_UNDER_WAY, branches, frame_command, unframe_command};

@@ -5,7 +5,7 @@
 use std::{cell::RefCell, collections::BTreeMap, fmt, rc::Rc};
 
 use bytes::Bytes;
-use raft_core::{ConfChange, Configuration, EntryId, LogIndex, LogSlice, NodeId, SnapshotMeta};
+use raft_core::{ConfChange, Configuration, EntryId, LogIndex, LogSlice, MemberChange, NodeId, SnapshotMeta};
 use raft_wal::disk;
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +13,7 @@ use crate::{
     fs::{self, disk::Operation, simulated::disk::Files},
     observation::Observation,
     preemption::Preemption,
+    service::{Confirmation, Status},
     state_hasher::StateHasher,
 };
 
@@ -260,6 +261,14 @@ impl<'a> Context<'a> {
         self.outputs.push(output);
     }
 
+    /// Returns a confirmation that takes effect after the file operations so far.
+    #[doc(hidden)] // Internal.
+    pub fn confirmation(&mut self, change: MemberChange) -> Confirmation {
+        self.file_operations(u64::MAX);
+        let file_operations = self.outputs.iter().filter(|output| matches!(output, Output::File(_))).count();
+        Confirmation { change, file_operations }
+    }
+
     /// Lets everything overtake the operations on files so far, except replies to clients.
     pub(crate) fn postpone_files(&mut self) {
         self.file_operations(u64::MAX);
@@ -350,11 +359,11 @@ pub enum CrashCause {
 /// Something that does not fail a run, but may explain why a service does not recover.
 #[doc(hidden)] // Internal.
 #[derive(Clone, Debug)]
-pub enum Complaint {
+pub enum LastError {
     /// The process has exited as expected, after this log line.
     Exit(String),
     /// A function in the user's file has returned an error.
-    Error(String),
+    Call(String),
 }
 
 /// The panic payload for a feature that wavetank cannot simulate. The message states which feature
@@ -475,9 +484,22 @@ pub trait Process {
         None
     }
 
+    /// Returns the last status that a service has reported.
+    #[doc(hidden)] // Internal.
+    fn service_status(&self) -> Option<Status> {
+        None
+    }
+
+    /// Returns the membership changes that a service has [confirmed](Context::confirmation) during the last
+    /// input.
+    #[doc(hidden)] // Internal.
+    fn take_confirmations(&mut self) -> Vec<Confirmation> {
+        Vec::new()
+    }
+
     /// Returns what has gone wrong in a service since it last answered a request.
     #[doc(hidden)] // Internal.
-    fn complaint(&self) -> Option<&Complaint> {
+    fn last_error(&self) -> Option<&LastError> {
         None
     }
 }

@@ -1,5 +1,7 @@
 //! What the simulator can know about a service: an implementation whose terms, log and messages it cannot read.
 
+use raft_core::{LogIndex, MemberChange};
+
 /// What a service declares about itself.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Service {
@@ -25,4 +27,22 @@ impl Service {
     pub fn is_linearizable(&self) -> bool {
         !self.stale_reads && !self.early_writes
     }
+}
+
+/// What a server of a service has last reported about itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Status {
+    pub is_leader: bool,
+    pub applied: LogIndex,
+    /// A digest of the state at that index, if the server has reported one.
+    pub state: Option<u128>,
+}
+
+/// A server's report that a membership change is committed.
+#[derive(Clone, Copy, Debug)]
+pub struct Confirmation {
+    pub change: MemberChange,
+    /// The number of file operations of the same input that came first. The report counts only once they
+    /// are done.
+    pub file_operations: usize,
 }

@@ -7,3 +7,5 @@ pub const SNAPSHOT_TAKEN: &str = "has_taken_a_snapshot";
 pub const SNAPSHOT_RESTORED: &str = "has_restored_a_snapshot";
 /// The service has exited, and its `ExpectedExits` excuse that.
 pub const EXPECTED_EXIT: &str = "exits_as_expected";
+/// A server has begun to report that it leads.
+pub const BECOMES_LEADER: &str = "becomes_leader";

@@ -259,6 +259,8 @@ pub struct Harness {
     checks: Vec<MakeCheck>,
     /// Accepted reasons for inconclusive runs; a part of the reason is enough.
     inconclusive: Vec<String>,
+    /// Whether a run is accepted in which the linearizability checker has used up its budget.
+    may_exceed_budget: bool,
     /// Checks that need not be exercised, and faults that need not take effect.
     idle: BTreeSet<String>,
     /// Where files about failed runs are written, if not to the usual places.
@@ -380,6 +382,7 @@ impl Harness {
             seeds: 0..SEEDS,
             checks: Vec::new(),
             inconclusive: Vec::new(),
+            may_exceed_budget: false,
             idle: BTreeSet::new(),
             directory: None,
             known_failures: None,
@@ -542,7 +545,7 @@ impl Harness {
         let mistaken = |mistake| Failure::Mistake(Box::new(mistake));
         let scenario = scenario::load(path).map_err(mistaken)?;
         let breakpoint = shows_trace.then(Breakpoint::from_environment).transpose()?;
-        let (Outcome { verdict, trace, events, .. }, warnings) = play::play_warned(&scenario, self.subject());
+        let (Outcome { verdict, trace, events, .. }, tally) = play::play_warned(&scenario, self.subject());
         if shows_trace {
             print_trace(&trace);
         }
@@ -552,9 +555,9 @@ impl Harness {
         let violation = match verdict {
             Verdict::Fail(violation) if gate.admits(&violation, Source::Scenario(&name)) => return Ok(()),
             Verdict::Fail(violation) => violation,
-            accepted if self.is_accepted(&accepted) => {
+            accepted if self.is_accepted(&accepted, tally.is_over_budget) => {
                 gate.note_clean(Source::Scenario(&name));
-                self.warn_briefly(warnings, &scenario.cluster().cluster_options());
+                self.warn_briefly(tally.warnings, &scenario.cluster().cluster_options());
                 return Ok(());
             }
             unjudged => {
@@ -644,14 +647,19 @@ impl Harness {
     /// The run to report: among the runs that fail like the first failure, the shortest. If none
     /// failed, it is the first inconclusive run that is not allowed.
     fn problem<'s>(&self, summary: &'s Summary) -> Option<&'s explore::Outcome> {
-        let unjudged = || summary.inconclusive.iter().find(|outcome| !self.is_accepted(&outcome.verdict));
+        let unjudged = || {
+            summary.inconclusive.iter().find(|outcome| {
+                !self.is_accepted(&outcome.verdict, summary.over_budget.contains(&outcome.seed))
+            })
+        };
         summary.shortest_failures().first().copied().or_else(unjudged)
     }
 
-    fn is_accepted(&self, verdict: &Verdict) -> bool {
+    fn is_accepted(&self, verdict: &Verdict, is_over_budget: bool) -> bool {
         match verdict {
             Verdict::Pass => true,
             Verdict::Fail(_) => false,
+            Verdict::Inconclusive(_) if is_over_budget && self.may_exceed_budget => true,
             Verdict::Inconclusive(reason) => self.inconclusive.iter().any(|words| reason.contains(words)),
         }
     }
@@ -672,7 +680,7 @@ impl Harness {
             println!("seed {seed}: {}", report::describe(&options, &report).join("; "));
             print_trace(&report.trace);
         }
-        if !self.is_accepted(&report.verdict) {
+        if !self.is_accepted(&report.verdict, report.tally.is_over_budget) {
             return Err(self.failure(options, seed, report, Origin::Replayed, place, kept));
         }
         println!("seed {seed} of {}: {}, {} events", self.program.name(), report.verdict, report.events);

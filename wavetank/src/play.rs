@@ -6,7 +6,7 @@ use std::cell::{Cell, RefCell};
 use wavetank_sim::{
     checking::{invariants::Warnings, names},
     cluster::{
-        Cluster, Keep, Subject,
+        Cluster, Keep, Subject, Tally,
         event::{Event, Fingerprint, What},
     },
     random::run::{self, Report, Verdict},
@@ -56,10 +56,10 @@ pub fn play(scenario: &Scenario, subject: Subject<'_>) -> Outcome {
     play_with(scenario, subject, &as_written).0
 }
 
-/// Like [`play`], and also returns the rules that were broken without failing the run.
-pub(crate) fn play_warned(scenario: &Scenario, subject: Subject<'_>) -> (Outcome, Warnings) {
+/// Like [`play`], and also returns the counters of the run, which include its warnings.
+pub(crate) fn play_warned(scenario: &Scenario, subject: Subject<'_>) -> (Outcome, Tally) {
     let (outcome, watched) = play_with(scenario, subject, &as_written);
-    (outcome, watched.warnings)
+    (outcome, watched.tally)
 }
 
 /// Runs a scenario that is meant to work with any implementation, as `wavetank exam` does.
@@ -194,7 +194,7 @@ pub(crate) fn ask(question: &Scenario, subject: Subject<'_>) -> Asked {
             outcome.verdict = Err(question.mistake(place, "this precondition was not met", why));
         }
     }
-    Asked { outcome, warnings: watched.warnings, was_decisive: script_end.get().is_some() }
+    Asked { outcome, warnings: watched.tally.warnings, was_decisive: script_end.get().is_some() }
 }
 
 fn awaits_convergence(step: &Step) -> bool {
@@ -330,7 +330,7 @@ fn as_written(player: &mut Player, _: usize, scripted: &Scripted) -> Played {
 struct Watched {
     /// Whether a message has said what it promises.
     has_promises: bool,
-    warnings: Warnings,
+    tally: Tally,
 }
 
 impl Watched {
@@ -353,7 +353,7 @@ fn play_with(scenario: &Scenario, subject: Subject<'_>, take: Take<'_>) -> (Outc
     let Report { verdict, trace, events, hash, checks, tally, .. } = report;
     let has_promises = checks.get(names::PROMISES).is_none_or(|counters| 0 < counters.evaluations);
     let outcome = Outcome { verdict: played.map(|()| verdict), passed_over, trace, events, hash };
-    (outcome, Watched { has_promises, warnings: tally.warnings })
+    (outcome, Watched { has_promises, tally })
 }
 
 impl Scenario {

@@ -5,11 +5,12 @@ use std::{collections::BTreeMap, iter, mem, panic::panic_any};
 use litemap::LiteMap;
 use serde::Deserialize;
 use wavetank_process::{
-    Boot, Choose, ClientId, Complaint, Context, Control, CrashInfo, Input, Label, LocalTime, Observation,
-    Outcome, Output, Process, RequestId, Role, Unsupported, branches,
+    Boot, Choose, ClientId, Context, Control, CrashInfo, Input, Label, LastError, LocalTime, Observation,
+    Outcome, Output, Process, RequestId, Unsupported,
     logging::{self, Level},
     preemption::{Preempted, Preemption, PreemptionOrder},
-    raft_core::{EntryId, LogIndex, MemberChange, NodeId},
+    raft_core::{LogIndex, MemberChange, NodeId},
+    service::{Confirmation, Status},
     service_branches,
 };
 use wavetank_store::{self as kv, Command, Reply};
@@ -53,10 +54,14 @@ pub(crate) struct ServiceProcess {
     last_log: Vec<u8>,
     /// `Some` once the child has announced its exit, with whether the user's file expects it.
     exit: Option<bool>,
-    complaint: Option<Complaint>,
+    last_error: Option<LastError>,
     /// A digest of all file operations. Messages and replies are in the run's hash anyway.
     digest: u64,
     preemption: Preemption,
+    /// The servers that the child was last asked to add and to remove. Its reports do not repeat them.
+    joining: Option<NodeId>,
+    leaving: Option<NodeId>,
+    confirmations: Vec<Confirmation>,
 }
 
 /// The data of [`Report::Preemption`].
@@ -98,9 +103,12 @@ impl ServiceProcess {
             status: None,
             last_log: Vec::new(),
             exit: None,
-            complaint: None,
+            last_error: None,
             digest: 0,
             preemption: Preemption::default(),
+            joining: None,
+            leaving: None,
+            confirmations: Vec::new(),
         }
     }
 
@@ -143,7 +151,7 @@ impl ServiceProcess {
     }
 
     /// Gives the child an input, if there is a child.
-    fn tell(&mut self, kind: Order, number: u64, data: impl Into<Vec<u8>>, context: &mut Context<'_>) {
+    fn send_input(&mut self, kind: Order, number: u64, data: impl Into<Vec<u8>>, context: &mut Context<'_>) {
         self.deliver(&Record::new(kind, context.now().0, number, data), context);
     }
 
@@ -174,7 +182,7 @@ impl ServiceProcess {
                 return Ok(());
             }
             if !record.kind.is_file_operation() {
-                self.hear(record, context);
+                self.handle_report(record, context);
                 continue;
             }
             if record.kind.changes_disk() {
@@ -188,11 +196,11 @@ impl ServiceProcess {
         }
     }
 
-    fn hear(&mut self, record: Record<Report>, context: &mut Context<'_>) {
+    fn handle_report(&mut self, record: Record<Report>, context: &mut Context<'_>) {
         let id = RequestId { client: ClientId(record.first), sequence: record.second };
         let reply = |reply: Reply| Output::Reply { id, outcome: Outcome::Done(kv::encode(&reply)) };
         if matches!(record.kind, Report::Value | Report::Written | Report::Appended | Report::Refused) {
-            self.complaint = None;
+            self.last_error = None;
         }
         match record.kind {
             Report::Send => {
@@ -206,8 +214,8 @@ impl ServiceProcess {
             Report::Written => context.emit(reply(Reply::Written)),
             Report::Appended => context.emit(reply(Reply::Appended)),
             Report::Refused => context.emit(Output::Reply { id, outcome: Outcome::Refused { leader: None } }),
-            Report::MemberAdded => context.emit(Output::Reached { branch: branches::VOTER_ADDED }),
-            Report::MemberRemoved => context.emit(Output::Reached { branch: branches::MEMBER_REMOVED }),
+            Report::MemberAdded => self.confirm(self.joining.map(MemberChange::AddVoter), context),
+            Report::MemberRemoved => self.confirm(self.leaving.map(MemberChange::Remove), context),
             Report::Status => {
                 if self.status.as_ref().is_none_or(|before| before.first != record.first) {
                     logging::write(Level::Info, "status", format_args!("applied {}", record.first));
@@ -222,12 +230,16 @@ impl ServiceProcess {
             Report::Log => self.log(record, context),
             Report::Exit => {
                 self.exit = Some(record.second != 0);
-                self.complaint = quoted(&record.data).map(Complaint::Exit);
+                self.last_error = quoted(&record.data).map(LastError::Exit);
             }
             Report::Unsupported => panic_any(Unsupported(record.text())),
             // The others only matter before the runs.
             _ => (),
         }
+    }
+
+    fn confirm(&mut self, change: Option<MemberChange>, context: &mut Context<'_>) {
+        self.confirmations.extend(change.map(|change| context.confirmation(change)));
     }
 
     fn count_logged_branches(&self, text: &[u8], context: &mut Context<'_>) {
@@ -249,13 +261,13 @@ impl ServiceProcess {
             }
         }
         // After an exit, requests fail because the service is starting again.
-        let has_exited = matches!(self.complaint, Some(Complaint::Exit(_)));
+        let has_exited = matches!(self.last_error, Some(LastError::Exit(_)));
         let matters = record.first == source::REQUEST || self.status.is_none();
         if is_of_service {
             self.count_logged_branches(&record.data, context);
             self.last_log = record.data;
         } else if matters && !has_exited {
-            self.complaint = quoted(&record.data).map(Complaint::Error);
+            self.last_error = quoted(&record.data).map(LastError::Call);
         }
     }
 
@@ -273,7 +285,7 @@ impl ServiceProcess {
         let mut report = format!("{}: {}", self.boot.program, crash.report);
         // The report of an exit has the last log line already.
         if exit.is_some() {
-            if let Some(Complaint::Exit(line)) = self.complaint.take() {
+            if let Some(LastError::Exit(line)) = self.last_error.take() {
                 report += &format!(
                     "\n  this line matches ExpectedExits, but came too long before the exit: {line}"
                 );
@@ -303,11 +315,11 @@ impl ServiceProcess {
         for peer in self.links.keys().copied().collect::<Vec<_>>() {
             if let Some(frames) = self.link(peer).wake(now, &mut LinkChoices(context)) {
                 logging::write(Level::Info, "wavetank", format_args!("the connections to {peer} time out"));
-                self.tell(Order::Frames, peer.number(), frames, context);
+                self.send_input(Order::Frames, peer.number(), frames, context);
             }
         }
         match (self.timer.is_some_and(|timer| timer <= now), &self.child) {
-            (true, Some(_)) => self.tell(Order::Timer, 0, [], context),
+            (true, Some(_)) => self.send_input(Order::Timer, 0, [], context),
             (true, None) => self.start(context),
             (false, _) => (),
         }
@@ -325,7 +337,7 @@ impl ServiceProcess {
         let request = serde_json::json!({
             "Client": id.client.0, "Sequence": id.sequence, "Operation": operation, "Key": key, "Value": value,
         });
-        self.tell(Order::Request, 0, request.to_string(), context);
+        self.send_input(Order::Request, 0, request.to_string(), context);
     }
 }
 
@@ -333,8 +345,8 @@ impl Process for ServiceProcess {
     fn handle(&mut self, input: Input, context: &mut Context<'_>) {
         for order in mem::take(&mut self.preemption.orders) {
             match order {
-                PreemptionOrder::HoldAt(place) => self.tell(Order::Hold, 0, place, context),
-                PreemptionOrder::Resume => self.tell(Order::Resume, 0, [], context),
+                PreemptionOrder::HoldAt(place) => self.send_input(Order::Hold, 0, place, context),
+                PreemptionOrder::Resume => self.send_input(Order::Resume, 0, [], context),
             }
         }
         match input {
@@ -348,14 +360,20 @@ impl Process for ServiceProcess {
             Input::Message { from, bytes } if self.child.is_some() => {
                 let frames = self.link(from).receive(context.now().0, &bytes);
                 if !frames.is_empty() {
-                    self.tell(Order::Frames, from.number(), frames, context);
+                    self.send_input(Order::Frames, from.number(), frames, context);
                 }
             }
             Input::Request { id, bytes } => self.request(id, &bytes, context),
             // The simulator refuses all other requests of an operator.
             Input::Control(Control::Change(change)) => match change.changes[..] {
-                [MemberChange::AddVoter(id)] => self.tell(Order::AddMember, id.number(), [], context),
-                [MemberChange::Remove(id)] => self.tell(Order::RemoveMember, id.number(), [], context),
+                [MemberChange::AddVoter(id)] => {
+                    self.joining = Some(id);
+                    self.send_input(Order::AddMember, id.number(), [], context);
+                }
+                [MemberChange::Remove(id)] => {
+                    self.leaving = Some(id);
+                    self.send_input(Order::RemoveMember, id.number(), [], context);
+                }
                 _ => (),
             },
             Input::Timer => self.wake(context),
@@ -369,17 +387,20 @@ impl Process for ServiceProcess {
     }
 
     fn observe(&self) -> Option<Observation> {
+        None
+    }
+
+    fn service_status(&self) -> Option<Status> {
         let Record { first: applied, second: flags, data: state, .. } = self.status.as_ref()?;
-        let applied = LogIndex(*applied);
-        let is_leader = flags & IS_LEADER != 0 && self.child.is_some();
-        Some(Observation {
-            role: if is_leader { Role::Leader } else { Role::Follower },
-            last: EntryId { index: applied, ..EntryId::default() },
-            commit: applied,
-            applied,
-            machine_digest: if flags & HAS_STATE == 0 { Observation::NOT_RESTORED } else { xxh3_128(state) },
-            ..Observation::default()
+        Some(Status {
+            is_leader: flags & IS_LEADER != 0 && self.child.is_some(),
+            applied: LogIndex(*applied),
+            state: (flags & HAS_STATE != 0).then(|| xxh3_128(state)),
         })
+    }
+
+    fn take_confirmations(&mut self) -> Vec<Confirmation> {
+        mem::take(&mut self.confirmations)
     }
 
     fn digest(&self) -> u128 {
@@ -396,7 +417,7 @@ impl Process for ServiceProcess {
         Some(&mut self.preemption)
     }
 
-    fn complaint(&self) -> Option<&Complaint> {
-        self.complaint.as_ref()
+    fn last_error(&self) -> Option<&LastError> {
+        self.last_error.as_ref()
     }
 }

@@ -21,17 +21,21 @@ pub struct GoService {
 }
 
 impl GoService {
-    /// Returns the service with this command line. It is started once, to read its declaration.
+    /// Returns the service with this command line, or `None` if the executable speaks another protocol.
+    /// A service is started once, to read its declaration.
     ///
     /// # Errors
     /// Returns an error if its init functions fail, or register something invalid.
-    pub fn named(command: &str) -> Result<Arc<Self>, String> {
+    pub fn named(command: &str) -> Result<Option<Arc<Self>>, String> {
+        if !wavetank_pipe::is_service(command) {
+            return Ok(None);
+        }
         let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
         let read = || match Declared::read(command) {
             Ok(declared) => Ok(Arc::new(Self { command: command.to_owned(), declared })),
             Err(problem) => Err(format!("cannot run the service {command}: {problem}")),
         };
-        known.entry(command.to_owned()).or_insert_with(read).clone()
+        known.entry(command.to_owned()).or_insert_with(read).clone().map(Some)
     }
 }
 

@@ -7,8 +7,9 @@ use std::{collections::BTreeMap, io::Write as _, sync::Arc};
 
 use wavetank_process::{
     BlackBox, Boot, Choose, Context, Control, Declaration, Input, Label, LocalTime, Observation, Outcome,
-    Output, Process, Role, Service, branches, fs,
+    Output, Process, Role, Service, fs,
     raft_core::{LogIndex, MemberChange},
+    service::{Confirmation, Status},
 };
 use wavetank_sim::{
     black_box,
@@ -90,6 +91,7 @@ impl BlackBox for Hidden {
             bugs: self.bugs.clone(),
             started: LocalTime(0),
             requested: None,
+            confirmations: Vec::new(),
         })
     }
 
@@ -105,6 +107,7 @@ struct HiddenProcess {
     started: LocalTime,
     /// The membership change that the operator waits for.
     requested: Option<MemberChange>,
+    confirmations: Vec<Confirmation>,
 }
 
 /// Lets the replica make its choices through the context of an input.
@@ -204,12 +207,7 @@ impl Process for HiddenProcess {
         self.pass_on(input, context);
         if let Some(change) = self.requested.filter(|change| self.is_applied(*change)) {
             self.requested = None;
-            let branch = if matches!(change, MemberChange::Remove(_)) {
-                branches::MEMBER_REMOVED
-            } else {
-                branches::VOTER_ADDED
-            };
-            context.emit(Output::Reached { branch });
+            self.confirmations.push(context.confirmation(change));
         }
     }
 
@@ -218,11 +216,20 @@ impl Process for HiddenProcess {
     }
 
     fn observe(&self) -> Option<Observation> {
+        None
+    }
+
+    fn service_status(&self) -> Option<Status> {
+        if self.has(Bug::ConstantStatus) {
+            return Some(Status { is_leader: false, applied: LogIndex(1), state: Some(0) });
+        }
         let now = self.replica.observe()?;
-        let role = if now.role == Role::Leader { Role::Leader } else { Role::Follower };
-        let applied = if self.has(Bug::ConstantStatus) { LogIndex(1) } else { now.applied };
-        let machine_digest = now.machine_digest ^ u128::from(self.stray_number());
-        Some(Observation { role, commit: applied, applied, machine_digest, ..Observation::default() })
+        let state = now.machine_digest ^ u128::from(self.stray_number());
+        Some(Status { is_leader: now.role == Role::Leader, applied: now.applied, state: Some(state) })
+    }
+
+    fn take_confirmations(&mut self) -> Vec<Confirmation> {
+        std::mem::take(&mut self.confirmations)
     }
 
     fn contents(&self) -> BTreeMap<String, String> {

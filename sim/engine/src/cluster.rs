@@ -10,6 +10,7 @@
 //! | `Cluster` | owns the servers, the clients and the `World`, and picks the next event |
 //! | `SimulatedServer` | a single server with its process, disk and clock |
 //! | `World` | the state shared by all servers: time, network, checks and trace |
+//! | `View` | what the engine can see of the servers: the state of a Raft, or the status of a black box |
 //!
 //! `SimulatedServer::handle` processes an input. It has access to the `World`, but never modifies
 //! another server.
@@ -36,18 +37,20 @@ mod packet;
 mod answers;
 mod contents;
 mod exchange;
-mod standing;
+mod state_lines;
 mod campaigns;
 mod timeline;
+mod view;
 mod world;
 mod refusals;
 mod server;
 mod membership;
 mod messages;
 mod clients;
-mod service;
 mod demand;
 mod stuck;
+mod raft_view;
+mod black_box;
 mod apply;
 mod recording;
 mod copy;
@@ -55,19 +58,19 @@ mod state;
 mod manual;
 mod steering;
 
-use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
+use std::{collections::BTreeMap, ops::RangeInclusive, rc::Rc, sync::Arc};
 
 use serde::Serialize;
 use wavetank_process::{Input, Links, RemovedServer, disk::FileName, raft_core::NodeId};
 
 use crate::{
     checking::{
-        checks::{self, Check, CheckCounters, CheckSet, ObservedServer, Violation},
+        checks::{Check, CheckCounters, CheckSet, ObservedServer, Violation},
         rules::Warnings,
     },
     environment::{
         choices::Choices,
-        client::{self, KvWorkload, Recorder, recorder},
+        client::{KvWorkload, Recorder, recorder},
         disk::{DiskCounters, DiskFault, DiskOptions},
         network::{InFlight, Network, NetworkCounters},
         shared::Shared,
@@ -76,6 +79,7 @@ use crate::{
 };
 
 use action::{Action, Applied, DiskRequestId, Effect};
+use black_box::BlackBoxView;
 pub use copy::Uncopied;
 pub use entry::{Entry, FIRST_ADDED, MAX_EVENT};
 use event::{Event, Fingerprint, What};
@@ -86,6 +90,7 @@ use per_server::PerServer;
 #[doc(hidden)] // Internal.
 pub use per_server::position;
 use queue::Scheduled;
+use raft_view::RaftView;
 use server::SimulatedServer;
 pub use server::Status;
 pub use server::Unrecognised;
@@ -94,6 +99,7 @@ pub(crate) use steering::Among;
 pub use subject::Subject;
 #[doc(hidden)] // Internal.
 pub use timeline::Moment;
+use view::{Activity, View};
 use world::World;
 
 #[doc(hidden)]
@@ -105,6 +111,8 @@ pub use crate::limits::{cutoff, debugger};
 pub struct Cluster {
     simulated: PerServer<Shared<SimulatedServer>>,
     clients: Vec<clients::Port>,
+    /// What was done to the cluster, if its view keeps a timeline.
+    timeline: Vec<Moment>,
     world: World,
 }
 
@@ -204,6 +212,10 @@ pub struct Tally {
     /// as warnings.
     #[serde(skip)]
     pub warnings: Warnings,
+    /// Whether the run is inconclusive because the linearizability checker has used up its budget.
+    #[doc(hidden)] // Internal.
+    #[serde(skip)]
+    pub is_over_budget: bool,
 }
 
 impl std::fmt::Debug for Cluster {
@@ -282,10 +294,13 @@ impl Cluster {
             Some(ticks) => options.with_election_ticks(ticks),
             None => options,
         };
-        let service = programs[0].declaration().service;
-        let (options, checks) = match service {
-            Some(service) => (options.for_service(service), service::checks_for(service, checks)),
-            None => (options, checks),
+        let declaration = programs[0].declaration();
+        let (view, options, checks): (Rc<dyn View>, _, _) = match declaration.service {
+            Some(service) => {
+                let view = BlackBoxView::new(service, &options, &checks);
+                (Rc::new(view), black_box::adapted(options, service), Vec::new())
+            }
+            None => (Rc::new(RaftView::new(declaration)), options, checks),
         };
         let founding = Arc::new(options.founding_members());
         let implementations = programs.iter().cycle();
@@ -300,9 +315,7 @@ impl Cluster {
             choices.note_choices();
         }
         let checks = CheckSet::new(checks);
-        let mut world = World::new(options, observed, founding, recorder, checks, choices, keep);
-        world.service = service;
-        world.first_index_is_zero = programs[0].declaration().vocabulary.first_index_is_zero;
+        let mut world = World::new(options, observed, founding, recorder, (view, checks), choices, keep);
         let election_timeout = world.options.tick * world.options.raft.election_timeout_ticks;
         world.note(None, || {
             let vocabulary = programs[0].declaration().vocabulary.clone();
@@ -310,7 +323,7 @@ impl Cluster {
                 servers: simulated.len() as u64,
                 election_timeout,
                 vocabulary,
-                end: None,
+                ..Default::default()
             };
             What::Opened { backdrop: Arc::new(backdrop) }
         });
@@ -318,6 +331,7 @@ impl Cluster {
             world.network.keep_order();
         }
         for server in simulated.iter_mut() {
+            server.show(Activity::Created, &mut world);
             if server.declared.setup.founding_entry
                 && world.founding.contains(server.id())
                 && let Some(files) = server.program.files(&implementation::with_founding_entry())
@@ -325,7 +339,7 @@ impl Cluster {
                 server.install(&mut world, &files);
             }
         }
-        Self { simulated, clients: Vec::new(), world }
+        Self { simulated, clients: Vec::new(), timeline: Vec::new(), world }
     }
 
     /// Returns the options that the cluster was created with.
@@ -411,35 +425,9 @@ impl Cluster {
         let mut trace = self.world.trace.as_mut().map(std::mem::take).unwrap_or_default();
         if let Some(Event { what: What::Opened { backdrop }, .. }) = trace.first_mut() {
             // With manual scheduling, something may fail to happen only because no step has allowed it.
-            // The stalls of a service cannot be diagnosed, since its messages are opaque.
-            let is_telling = !self.world.is_manual && self.world.service.is_none();
-            Arc::make_mut(backdrop).end = is_telling.then(|| self.end());
+            Arc::make_mut(backdrop).end = self.world.view.end(self).filter(|_| !self.world.is_manual);
         }
         trace
-    }
-
-    /// The present moment, as the end of the run.
-    fn end(&self) -> backdrop::End {
-        let healthy = |server: &ObservedServer| {
-            if self.is_faulty(server.id) || !self.simulated[server.id].is_unhindered() {
-                return None;
-            }
-            Some(backdrop::HealthyServer {
-                id: server.id,
-                state: server.observation?,
-                members: server.members().clone(),
-                durable: server.durable().cloned(),
-            })
-        };
-        let clients = self.clients.iter().map(|port| &port.client);
-        let refused =
-            clients.filter(|client| matches!(client.status(), Some(client::Status::Refused { .. })));
-        backdrop::End {
-            time: self.now(),
-            next_event: self.next_event(),
-            healthy: self.servers().iter().filter_map(healthy).collect(),
-            refused: refused.map(client::Client::id).collect(),
-        }
     }
 
     /// Returns the recorder that tracks client operations.
@@ -477,7 +465,7 @@ impl Cluster {
 
     /// Returns how often each check ran and how often it was exercised.
     pub fn check_counters(&self) -> BTreeMap<String, CheckCounters> {
-        self.world.checks.counters()
+        self.world.view.check_counters(&self.world)
     }
 
     /// Returns how often each [rule](crate::invariants) was broken by an implementation that is
@@ -529,7 +517,7 @@ impl Cluster {
     }
 
     /// Tells the processes that no more threads will be held.
-    pub(crate) fn end_preemption(&mut self) {
+    pub(crate) fn stop_preempting(&mut self) {
         self.world.is_preemption_over = true;
     }
 
@@ -580,7 +568,7 @@ impl Cluster {
     /// Returns the position of the leader with the highest term. Another server may still act as
     /// leader of an earlier term if it has not noticed that it was deposed.
     pub fn leader(&self) -> Option<usize> {
-        checks::leader(self.servers()).map(|leader| position(leader.id))
+        self.world.view.leader(&self.world).map(position)
     }
 
     /// What the servers of a run that does not end send each other, as the end of a sentence.

@@ -36,12 +36,13 @@ mod walk;
 mod recovery;
 mod renumber;
 #[cfg(feature = "services")]
-mod timeline;
-#[cfg(feature = "services")]
-mod service;
+mod black_box;
 
 use std::{ops::ControlFlow, time::Duration};
 
+#[cfg(feature = "services")]
+#[doc(hidden)] // Internal.
+pub use black_box::timeline::script_of_seed;
 pub(crate) use budget::{BATCH, Budget};
 pub use budget::{Progress, Work, first};
 pub(crate) use delta::without_needless_inputs;
@@ -52,9 +53,6 @@ use oracle::{Attempt, Failing};
 pub use oracle::{Shrunk, signature_of, violates};
 use outline::Outline;
 use sketch::Model;
-#[cfg(feature = "services")]
-#[doc(hidden)] // Internal.
-pub use timeline::script_of_seed;
 use wavetank_engine::{
     checking::{checks::Violation, names},
     cluster::{Entry, MAX_EVENT, Subject},
@@ -174,7 +172,8 @@ pub(crate) fn search(
     let has_leases = oracle.needs_equal_clocks(&oracle.options.tank);
     // The search for a sketch may use up the time in which this could be played.
     let played = (whole.is_none() && has_leases).then(|| failing_recording(recording, oracle)).flatten();
-    let may_fail_otherwise = (played.is_some() || oracle.check == names::LIVENESS) && !oracle.has_service();
+    let may_fail_otherwise =
+        (played.is_some() || oracle.check == names::LIVENESS) && Method::of(oracle).builds_other_runs;
     let whole = match whole {
         None if may_fail_otherwise => match another_beginning(recording, oracle, budget) {
             ControlFlow::Continue(found) => found,
@@ -277,11 +276,27 @@ fn failing_recording(recording: &[Entry], oracle: &Oracle<'_, '_>) -> Option<Shr
 
 /// The simplest script that is found from this one, made pleasant to read.
 fn simplified(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
-    #[cfg(feature = "services")]
-    if oracle.has_service() {
-        let simplest = service::simplest(whole, oracle, budget);
-        return Failing { script: with_low_numbers(simplest.script, oracle), ..simplest };
+    (Method::of(oracle).simplify)(whole, oracle, budget)
+}
+
+/// The parts of shrinking that depend on what an implementation shows.
+struct Method {
+    simplify: fn(&Failing, &Oracle<'_, '_>, &mut Budget<'_>) -> Failing,
+    /// Whether to search for another run with the same failure, if the recording cannot be replayed.
+    builds_other_runs: bool,
+}
+
+impl Method {
+    fn of(oracle: &Oracle<'_, '_>) -> Self {
+        match (oracle.subject)().programs[0].declaration().service {
+            #[cfg(feature = "services")]
+            Some(_) => black_box::METHOD,
+            _ => Self { simplify: simplify_raft, builds_other_runs: true },
+        }
     }
+}
+
+fn simplify_raft(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
     let simplest = walk::simplest(whole, oracle, budget);
     let script = with_low_numbers(simplest.script, oracle);
     // If the failure needs what `recover` orders, these orders become steps.

@@ -2,7 +2,7 @@
 //! not depend on the number of threads.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     ops::{Bound, ControlFlow, RangeBounds},
     sync::Arc,
 };
@@ -96,6 +96,10 @@ pub struct Summary {
     pub known: u64,
     /// The inconclusive runs, ordered by seed.
     pub inconclusive: Vec<Outcome>,
+    /// The seeds of those in which the linearizability checker has used up its budget.
+    #[doc(hidden)] // Internal.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub over_budget: BTreeSet<u64>,
     /// The total number of events in all runs.
     pub events: u64,
     /// The total duration of all runs, in nanoseconds of virtual time.
@@ -289,6 +293,7 @@ impl Summary {
         self.known += later.known;
         self.failed.append(&mut later.failed);
         self.inconclusive.append(&mut later.inconclusive);
+        self.over_budget.extend(later.over_budget);
         self.events += later.events;
         self.virtual_nanoseconds += later.virtual_nanoseconds;
         for (name, counters) in later.faults {
@@ -337,6 +342,7 @@ impl Summary {
             warnings: tally.warnings.rules().map(warning).collect(),
             changes: tally.changes,
             branches: report.branches.into_iter().map(|(branch, count)| (branch.to_owned(), count)).collect(),
+            over_budget: tally.is_over_budget.then_some(seed).into_iter().collect(),
             richness: vec![richness],
             ..Self::default()
         };

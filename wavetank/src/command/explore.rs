@@ -26,10 +26,11 @@ use kept::ExplorationJournal;
 use runner::Runner;
 use wavetank_sim::{
     checking::names,
-    cluster::implementation::{Capability, Implementation},
+    cluster::implementation::Implementation,
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     random::{
         explore::{Outcome, Summary, explore_listed},
+        fault_injector::FaultKind,
         run::Verdict,
     },
 };
@@ -297,7 +298,7 @@ fn run_seeds<'a>(
 
     let elapsed = || before + stopwatch.elapsed();
     let cutoff = interrupt.cutoff(until.map(|until| until.saturating_sub(elapsed())));
-    let has_short_terms = known.model.has_short_terms() && program.offers(Capability::VisibleState);
+    let has_short_terms = known.model.has_short_terms() && FaultKind::ShortTerm.applies_to(&**program);
     let leaves_out = arguments.prefers_short_terms && has_short_terms;
     let is_run = |seed: &u64| {
         !leaves_out

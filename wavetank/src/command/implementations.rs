@@ -172,8 +172,10 @@ impl Implementations {
         let hangs = wavetank_pipe::hangs();
         let mut programs = implementation::find_among(&self.programs, names)?;
         for program in &mut programs {
-            if self.is_foreign(program.name()) && wavetank_pipe::is_service(program.name()) {
-                *program = black_box::implementation(GoService::named(program.name()).map_err(Mistake::new)?);
+            if self.is_foreign(program.name())
+                && let Some(service) = GoService::named(program.name()).map_err(Mistake::new)?
+            {
+                *program = black_box::implementation(service);
                 continue;
             }
             if !self.has(program.name())

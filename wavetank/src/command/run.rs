@@ -254,16 +254,16 @@ impl PlayedFile {
             if let Some(seed) = timer_seed {
                 target.seed_timers(seed);
             }
-            let (outcome, broken) = match target.scenario() {
+            let (outcome, tally) = match target.scenario() {
                 Some(scenario) => play::play_warned(scenario, target.subject()),
                 None => {
                     let report = target.play(Keep { trace: true, ..Keep::default() })?;
                     let verdict = Ok(replay::verdict_of(&target, &report, None));
                     let Report { trace, events, hash, tally, .. } = report;
-                    (Outcome { verdict, passed_over: Vec::new(), trace, events, hash }, tally.warnings)
+                    (Outcome { verdict, passed_over: Vec::new(), trace, events, hash }, tally)
                 }
             };
-            let warnings = target.warnings(broken);
+            let warnings = target.warnings(tally.warnings);
             Ok((Some(target), outcome, warnings))
         });
         let (target, outcome, warnings) = played.unwrap_or_else(|mistake| {

@@ -15,12 +15,7 @@ use wavetank_sim::{
     signature::Signature,
 };
 
-use super::grading::Answer;
-
-/// Whether two violations probably have one cause.
-pub(super) fn is_same_failure(one: &Violation, other: &Violation) -> bool {
-    Signature::of(one) == Signature::of(other)
-}
+use super::grading::{Answer, is_same_failure};
 
 /// Puts together what has failed in the same way. The order stays, within groups and of their first members.
 pub(crate) fn grouped<'v, T>(failed: impl IntoIterator<Item = (&'v Violation, T)>) -> Vec<Vec<T>> {

@@ -15,6 +15,7 @@ use wavetank_sim::{
         swarm::{Amount, FaultModel},
     },
     script::{ScenarioCluster, Step},
+    signature::Signature,
 };
 
 use super::catalogue::{self, Question};
@@ -27,6 +28,11 @@ use crate::{
     report::Tone,
     warning::{Warning, blind_spot::BlindSpots},
 };
+
+/// Whether two violations probably have one cause.
+pub(super) fn is_same_failure(one: &Violation, other: &Violation) -> bool {
+    Signature::of(one) == Signature::of(other)
+}
 
 /// The result of a question.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -303,7 +309,7 @@ impl UnderTest<'_, '_> {
         )?;
         let fails_alike = |scenario: &Scenario| {
             let verdict = Cutoff::current().apply(|| play::play(scenario, (self.subject)()).verdict);
-            matches!(verdict, Some(Ok(Verdict::Fail(again))) if super::blame::is_same_failure(&again, violation))
+            matches!(verdict, Some(Ok(Verdict::Fail(again))) if is_same_failure(&again, violation))
         };
         if fails_alike(&scenario) {
             return Some(scenario);

@@ -11,9 +11,6 @@ use wavetank_sim::{
 use super::Harness;
 use crate::commands::Commands;
 
-/// Part of the reason for a run whose history exceeds the checker's budget of states or memory.
-const SEARCH_TOO_LONG: &str = "the budget of";
-
 impl Harness {
     /// Creates a test for your own state machine and its commands. `S` is the Raft that replicates it:
     /// `wavetank_openraft_tokio::Openraft<YourApp>`, or `wavetank_tokio::Tokio<YourRaft>` for any other Raft
@@ -29,7 +26,7 @@ impl Harness {
     #[inline(never)]
     fn commands(self, commands: Commands) -> Self {
         let harness = if commands.has_specification() {
-            self.allow_inconclusive(SEARCH_TOO_LONG)
+            Self { may_exceed_budget: true, ..self }
         } else {
             self.allow_idle(names::LINEARIZABILITY)
         };
@@ -42,19 +39,5 @@ impl Harness {
     pub fn workload(self, workload: impl Workload) -> Self {
         // The built-in implementations only accept the operations of the key-value store.
         Self { others: Vec::new(), recorder: Arc::new(move || recorder(workload.clone())), ..self }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use linearizability::UnknownReason;
-
-    use super::*;
-
-    #[test]
-    fn both_budgets_of_the_checker_may_run_out() {
-        for reason in [UnknownReason::Nodes { budget: 1 }, UnknownReason::Bytes { budget: 1 }] {
-            assert!(reason.to_string().contains(SEARCH_TOO_LONG), "{reason}");
-        }
     }
 }

@@ -148,7 +148,7 @@ impl Harness {
             options.tank.drift_ppm.truncate(options.tank.voters as usize);
         }
         let report = self.report(&options, seed, Keep::default());
-        if self.is_accepted(&report.verdict) {
+        if self.is_accepted(&report.verdict, report.tally.is_over_budget) {
             self.warn_briefly(report.tally.warnings, &options.tank);
             return Ok(report);
         }
@@ -191,7 +191,7 @@ impl Harness {
                 let account = Account::of(violation, report.trace, report.events);
                 Err(self.broken(&scenario, script.skipping, account, place))
             }
-            accepted if self.is_accepted(&accepted) => {
+            accepted if self.is_accepted(&accepted, report.tally.is_over_budget) => {
                 self.warn_briefly(report.tally.warnings, &scenario.cluster().cluster_options());
                 if script.skipping == Skipping::Impossible
                     && let Some(warning) = skipped::count(self.program.name(), &scenario, &skipped)

@@ -90,6 +90,7 @@ pub use recovery::Recovery;
 pub(crate) use set::{CheckSet, Found};
 pub use snapshots::SnapshotDurability;
 pub use state_machine_safety::StateMachineSafety;
+pub(crate) use state_machine_safety::{STATES_DIFFER, states_differ};
 pub use step_down::StepDown;
 pub use term_origin::TermOrigin;
 pub(crate) use unwritten::with_unwritten_changes;

@@ -1,5 +1,7 @@
 //! Executes actions. All faults and operator requests go through this module.
 
+use std::rc::Rc;
+
 use wavetank_process::{Control, Input, Role, branches, raft_core::NodeId};
 
 use super::{Cluster, server::SimulatedServer, world::World};
@@ -43,18 +45,19 @@ impl Cluster {
             Action::Retry { client, to } => return self.retry(client, to),
             Action::GiveUp(client) => return self.time_out_client(client),
             Action::Claim(demand) => {
-                self.check_demand(demand);
+                self.record(|| Action::Claim(demand));
+                Rc::clone(&self.world.view).check_demand(demand, self);
                 return Ok(Effect::Done);
             }
             _ => (),
         }
         if let Action::Start(server) = action {
             self.server(server)?;
-            possible(self.may_run(server), Impossible::NoMember)?;
+            possible(self.world.view.may_run(server), Impossible::NoMember)?;
         }
-        let moment = self.moment(|| action.clone());
+        let moment = self.world.view.moment(&|| action.clone(), self);
         let effect = self.change(&action)?;
-        self.world.timeline.extend(moment);
+        self.timeline.extend(moment);
         if action.is_recorded() {
             self.record(|| action.clone());
         }
@@ -161,7 +164,7 @@ impl Cluster {
             return Ok(Effect::Refused(format!("{retired} was removed, and ids are never reused")));
         }
         if let Action::Order { control, .. } = &action
-            && let Some(reason) = self.refusal_of_service(id, control)
+            && let Err(reason) = self.world.view.admit(control, &self.simulated[id])
         {
             return Ok(Effect::Refused(reason.to_owned()));
         }

@@ -1,11 +1,11 @@
 //! Information about a cluster that reports need but that events do not contain. It is stored in
 //! the first event of a trace, so that a report can be generated from the trace alone.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_process::{
-    ClientId, Observation, Vocabulary,
-    raft_core::{LogIndex, NodeId},
+    Bytes, ClientId, Observation, Vocabulary,
+    raft_core::{EntryId, LogIndex, NodeId},
 };
 
 use crate::{
@@ -23,6 +23,8 @@ pub struct Backdrop {
     pub election_timeout: Span,
     /// The vocabulary of the first implementation.
     pub vocabulary: Vocabulary,
+    /// The command in each entry that a leader has appended, if its implementation can describe it.
+    pub commands: BTreeMap<EntryId, Bytes>,
     /// The final state of the run. `None` if the run is still in progress or its last events were
     /// scheduled manually.
     pub end: Option<End>,

@@ -28,16 +28,10 @@ pub(super) struct Port {
 }
 
 impl Cluster {
-    /// Adds a client. It knows all servers. If members have changed, it knows only the present
-    /// members, as its operator would configure it.
+    /// Adds a client.
     pub(super) fn add_client(&mut self, options: ClientOptions) {
         let place = self.clients.len();
-        let members = self.world.latest_members();
-        let has_changed = *members != *self.world.founding;
-        let servers = match self.world.service {
-            Some(_) => self.service_members().collect(),
-            None => self.ids().filter(|id| !has_changed || members.contains(*id)).collect(),
-        };
+        let servers = self.world.view.contacts(&self.world);
         let client = Client::new(ClientId(place as u64 + 1), servers, options);
         self.clients.push(Port { client, wake: None, was_refused_late: false });
         self.reschedule_client(place);
@@ -104,7 +98,7 @@ impl Cluster {
             false => Action::Retry { client, to },
         };
         self.record(action);
-        self.world.timeline.extend(self.moment(action));
+        self.timeline.extend(self.world.view.moment(&action, self));
         if is_new {
             let World { answers, now, observed, .. } = &mut self.world;
             answers.note_asked(*now, id, &bytes, observed);
@@ -123,11 +117,7 @@ impl Cluster {
         }
         port.wake = None;
         // A server that joined after the client was created may have become the leader.
-        let members = self.world.latest_members();
-        let servers = self.world.observed.iter().map(|server| server.id);
-        if self.world.service.is_none() {
-            port.client.learn_of(servers.filter(|id| members.contains(*id)));
-        }
+        port.client.learn_of(|| self.world.view.members(&self.world));
         let mut open = self.open_operation(place);
         while let Some(request) = self.clients[place].client.poll(
             self.world.now,
@@ -143,7 +133,7 @@ impl Cluster {
     }
 
     /// A client receives an answer.
-    pub(super) fn client_hears(&mut self, id: RequestId, outcome: Outcome) {
+    pub(super) fn client_receives(&mut self, id: RequestId, outcome: Outcome) {
         let Ok(place) = self.find_client(id.client) else { return };
         let said = match &outcome {
             Outcome::Done(bytes) => xxh3_64(bytes),

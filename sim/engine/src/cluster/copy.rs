@@ -60,13 +60,18 @@ impl Cluster {
     }
 
     fn copy(&self, copied: Copied) -> Result<Self, Uncopied> {
-        let Self { simulated, clients, world } = self;
+        let Self { simulated, clients, timeline, world } = self;
         let simulated = simulated.iter().map(|server| match copied {
             Copied::Process(changing) if changing != Some(server.id()) => Ok(server.share()),
             _ => server.fork().ok_or(Uncopied::Process(server.id())),
         });
         let simulated = simulated.collect::<Result<PerServer<_>, _>>()?;
-        Ok(Self { simulated, clients: clients.clone(), world: world.copy(copied)? })
+        Ok(Self {
+            simulated,
+            clients: clients.clone(),
+            timeline: timeline.clone(),
+            world: world.copy(copied)?,
+        })
     }
 }
 
@@ -105,7 +110,7 @@ impl World {
             recording: self.recording.clone(),
             branches: self.branches.clone(),
             places: self.places.clone(),
-            timeline: self.timeline.clone(),
+            view: self.view.fork(),
             outputs: Vec::new(),
             arrivals: Default::default(),
             ..*self

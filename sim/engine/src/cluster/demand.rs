@@ -7,55 +7,51 @@ use wavetank_process::{
     raft_core::{NodeId, Term},
 };
 
-use super::{Cluster, Status, clients::Port, position};
+use super::{Cluster, Status, campaigns::Campaigns, clients::Port, position};
 use crate::{
     checking::{
         checks::{self, About, ObservedServer, Violation},
         names,
     },
-    cluster::action::{Action, Demand},
+    cluster::action::Demand,
     environment::{client::Client, order::sorted_by_key},
 };
 
-/// Says in some form what is missing.
-type Tell<'a, T> = &'a dyn Fn(fmt::Arguments<'_>) -> T;
+/// Formats the description of what is missing, or ignores it.
+type Describe<'a, T> = &'a dyn Fn(fmt::Arguments<'_>) -> T;
 
 impl Cluster {
     /// Describes why the cluster does not meet a requirement yet, or returns `None` if it does.
     pub fn missing(&self, demand: Demand) -> Option<String> {
-        self.lacks(demand, &|words| words.to_string())
+        self.world.view.missing(demand, self)
     }
 
     /// Whether the cluster meets a demand.
     pub(crate) fn meets(&self, demand: Demand) -> bool {
-        self.lacks(demand, &|_| ()).is_none()
+        self.world.view.meets(demand, self)
     }
 
-    /// What the cluster still lacks to meet a demand, as `tell` puts it. The words are put together only
-    /// if `tell` wants them.
-    fn lacks<T>(&self, demand: Demand, tell: Tell<'_, T>) -> Option<T> {
-        if self.world.service.is_some() {
-            return Some(tell(format_args!("{}", self.unsettled(demand)?.words)));
-        }
+    /// Returns what a Raft still lacks to meet a demand. Only `describe` allocates a string for that.
+    pub(super) fn lacks<T>(&self, demand: Demand, describe: Describe<'_, T>) -> Option<T> {
         match demand {
-            Demand::Answers => self.unanswered(tell).or_else(|| self.no_leader(tell)),
-            Demand::Agreement => self.disagreement(false, tell),
+            Demand::Answers => self.unanswered(describe).or_else(|| self.no_leader(describe)),
+            Demand::Agreement => self.disagreement(false, describe),
             Demand::Settlement => {
                 let joint = self.stays_joint();
-                let joint = joint.then(|| tell(format_args!("the configuration is still joint")));
+                let joint = joint.then(|| describe(format_args!("the configuration is still joint")));
                 let lost = || {
                     let server = self.lost_member()?;
-                    Some(tell(format_args!("{server} is permanently lost but is still a member")))
+                    Some(describe(format_args!("{server} is permanently lost but is still a member")))
                 };
-                joint.or_else(lost).or_else(|| self.disagreement(false, tell))
+                joint.or_else(lost).or_else(|| self.disagreement(false, describe))
             }
-            Demand::Service => self.unserved(tell).or_else(|| self.disagreement(true, tell)),
+            Demand::Service => self.unserved(describe).or_else(|| self.disagreement(true, describe)),
             Demand::Membership { server, belongs } => {
                 let wanted = if belongs { "added" } else { "removed" };
                 let unchanged = (!self.is_changed(server, belongs)).then(|| {
-                    tell(format_args!("the leader's configuration does not show {server} as {wanted}"))
+                    describe(format_args!("the leader's configuration does not show {server} as {wanted}"))
                 });
-                unchanged.or_else(|| self.disagreement(false, tell))
+                unchanged.or_else(|| self.disagreement(false, describe))
             }
             Demand::Applied(index) => {
                 let members = checks::leader(self.servers()).map(ObservedServer::members);
@@ -65,26 +61,27 @@ impl Cluster {
                         && server.observation.is_none_or(|shown| shown.applied < index)
                 })?;
                 let applied = late.observation.map_or_else(Default::default, |shown| shown.applied);
-                Some(tell(format_args!(
+                Some(describe(format_args!(
                     "{} has only applied up to index {applied}, but must reach index {index}",
                     late.id
                 )))
             }
             Demand::Leadership(server) => {
                 let leads = checks::leader(self.servers()).is_some_and(|leader| leader.id == server);
-                (!leads).then(|| tell(format_args!("the leadership transfer to {server} has not completed")))
+                (!leads)
+                    .then(|| describe(format_args!("the leadership transfer to {server} has not completed")))
             }
-            Demand::Leader => self.no_leader(tell),
+            Demand::Leader => self.no_leader(describe),
             Demand::Replies(term) => {
                 let leader = checks::leader(self.servers())?.observation?;
-                unreplied(self.unreplied_client().filter(|_| leader.term == term)?, tell)
+                unreplied(self.unreplied_client().filter(|_| leader.term == term)?, describe)
             }
             Demand::Rest { elections } => {
                 (elections < self.world.tally.elections).then(|| match self.last_leaders() {
-                    Some([(before, lost), (now, won)]) => tell(format_args!(
+                    Some([(before, lost), (now, won)]) => describe(format_args!(
                         "leaders keep being deposed: {lost} was leader in {before}, then {won} in {now}"
                     )),
-                    None => tell(format_args!("new leaders keep being elected")),
+                    None => describe(format_args!("new leaders keep being elected")),
                 })
             }
         }
@@ -105,11 +102,7 @@ impl Cluster {
     }
 
     /// Reports a violation of liveness unless a demand is met.
-    pub(super) fn check_demand(&mut self, demand: Demand) {
-        self.record(|| Action::Claim(demand));
-        if self.world.service.is_some() {
-            return self.check_service(demand);
-        }
+    pub(super) fn report_unmet(&mut self, demand: Demand, campaigns: &Campaigns) {
         if let Some(missing) = self.missing(demand) {
             let rule = matches!(demand, Demand::Replies(_)).then_some("request-answered");
             if let Some((rule, leader)) = rule.zip(checks::leader(&self.world.observed))
@@ -130,7 +123,7 @@ impl Cluster {
                 rule: rule.map(str::to_owned),
                 clause: Some(clause(demand).into()),
                 kind: Some(kind.into()),
-                detail: self.stuck_detail(kind).map(Box::from),
+                detail: self.stuck_detail(kind, campaigns).map(Box::from),
                 ..self.concerned_by(demand)
             };
             let message = format!("{missing}, although {excuse}{}", self.halts());
@@ -160,7 +153,7 @@ impl Cluster {
         about = about.servers(leader.map(|leader| leader.id));
         let terms = servers.iter().filter_map(|server| self.servers()[position(*server)].observation);
         about = about.terms(terms.map(|now| now.term));
-        about.state = self.world.standing(names::EXPECTATION, &about);
+        about.state = self.world.view.describe(names::EXPECTATION, &about, &self.world);
         Violation { about, ..Violation::new(names::EXPECTATION, self.events(), message) }
     }
 
@@ -254,16 +247,16 @@ impl Cluster {
         (now.last.term < now.term).then_some((leader, now))
     }
 
-    fn unanswered<T>(&self, tell: Tell<'_, T>) -> Option<T> {
-        Some(tell(format_args!("{} is still waiting for a response", self.waiting_client()?.id())))
+    fn unanswered<T>(&self, describe: Describe<'_, T>) -> Option<T> {
+        Some(describe(format_args!("{} is still waiting for a response", self.waiting_client()?.id())))
     }
 
     fn waiting_client(&self) -> Option<&Client> {
         self.clients.iter().map(|port| &port.client).find(|client| !client.is_idle())
     }
 
-    fn no_leader<T>(&self, tell: Tell<'_, T>) -> Option<T> {
-        self.leader().is_none().then(|| tell(format_args!("there is no leader")))
+    fn no_leader<T>(&self, describe: Describe<'_, T>) -> Option<T> {
+        self.leader().is_none().then(|| describe(format_args!("there is no leader")))
     }
 
     /// The last client that may ask any server, or one of the later clients, which ask only one server,
@@ -281,35 +274,43 @@ impl Cluster {
         once.find(|client| unreplied(client, &|_| ()).is_some())
     }
 
-    fn unserved<T>(&self, tell: Tell<'_, T>) -> Option<T> {
-        unserved(self.unserved_port()?, tell)
+    fn unserved<T>(&self, describe: Describe<'_, T>) -> Option<T> {
+        unserved(self.unserved_port()?, describe)
     }
 
     /// What the members still disagree about. Removed servers do not count, and neither do those with a
     /// lasting fault. `some_off` says whether members may be switched off.
-    fn disagreement<T>(&self, some_off: bool, tell: Tell<'_, T>) -> Option<T> {
+    fn disagreement<T>(&self, some_off: bool, describe: Describe<'_, T>) -> Option<T> {
         let leader = checks::leader(self.servers());
         let Some((leader, target)) = leader.and_then(|leader| Some((leader, leader.observation?))) else {
-            return self.no_leader(tell).or_else(|| Some(tell(format_args!("the leader reports no state"))));
+            return self
+                .no_leader(describe)
+                .or_else(|| Some(describe(format_args!("the leader reports no state"))));
         };
         let members = leader.members();
         if members.is_joint() && members.leaves_by_itself {
-            return Some(tell(format_args!("the cluster is still in the joint configuration ({members})")));
+            return Some(describe(format_args!(
+                "the cluster is still in the joint configuration ({members})"
+            )));
         }
         let server = self.behind(some_off)?;
         let id = server.id;
-        let Some(now) = server.observation else { return Some(tell(format_args!("{id} is not running"))) };
+        let Some(now) = server.observation else {
+            return Some(describe(format_args!("{id} is not running")));
+        };
         let Observation { last, commit, applied, .. } = now;
         Some(if last != target.last {
             let leader = leader.id;
-            tell(format_args!(
+            describe(format_args!(
                 "{id}'s log ends at {last}, but the log of leader {leader} ends at {}",
                 target.last
             ))
         } else if commit < last.index {
-            tell(format_args!("{id} has the entire log up to {last}, but its commit index is only {commit}"))
+            describe(format_args!(
+                "{id} has the entire log up to {last}, but its commit index is only {commit}"
+            ))
         } else {
-            tell(format_args!("{id} has commit index {commit}, but its applied index is only {applied}"))
+            describe(format_args!("{id} has commit index {commit}, but its applied index is only {applied}"))
         })
     }
 
@@ -354,26 +355,26 @@ fn clause(demand: Demand) -> &'static str {
 }
 
 /// What is still missing for a client that was added to see whether the cluster serves it.
-fn unserved<T>(Port { client, was_refused_late, .. }: &Port, tell: Tell<'_, T>) -> Option<T> {
+fn unserved<T>(Port { client, was_refused_late, .. }: &Port, describe: Describe<'_, T>) -> Option<T> {
     let id = client.id();
     if let Some(server) = client.only() {
         if *was_refused_late {
-            return Some(tell(format_args!(
+            return Some(describe(format_args!(
                 "{server} took an election timeout to reject a request from {id}"
             )));
         }
-        return unreplied(client, tell);
+        return unreplied(client, describe);
     }
     let counts = client.counts();
     if !client.is_done() {
         let ended = counts.acknowledged + counts.abandoned + counts.refused;
         return Some(match ended {
-            0 => tell(format_args!("{id} has not completed any of its operations")),
-            _ => tell(format_args!("{id} has completed only {ended} of its operations")),
+            0 => describe(format_args!("{id} has not completed any of its operations")),
+            _ => describe(format_args!("{id} has completed only {ended} of its operations")),
         });
     }
     (0 < counts.abandoned + counts.refused).then(|| {
-        tell(format_args!(
+        describe(format_args!(
             "{id} received no response to {} requests and was rejected {} times",
             counts.abandoned, counts.refused
         ))
@@ -381,11 +382,11 @@ fn unserved<T>(Port { client, was_refused_late, .. }: &Port, tell: Tell<'_, T>) 
 }
 
 /// What is missing for a client that asks one server, and does not retry.
-fn unreplied<T>(client: &Client, tell: Tell<'_, T>) -> Option<T> {
+fn unreplied<T>(client: &Client, describe: Describe<'_, T>) -> Option<T> {
     let server = client.only()?;
     let is_unanswered = !client.is_done() || 0 < client.counts().abandoned;
     is_unanswered.then(|| {
-        tell(format_args!(
+        describe(format_args!(
             "{server} neither answered nor rejected a request that {} sent without retrying",
             client.id()
         ))

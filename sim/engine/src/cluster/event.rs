@@ -234,22 +234,10 @@ pub struct EntryWords {
     pub words: String,
 }
 
-impl EntryWords {
-    /// Returns `true` if the description shows that the entry contains a client command.
-    #[doc(hidden)] // Internal.
-    pub fn is_command(&self) -> bool {
-        command(&self.words).is_some()
-    }
-}
-
-/// The command in the words of an entry. Only commands have quotes.
-fn command(words: &str) -> Option<&str> {
-    words.strip_prefix('"')?.strip_suffix('"')
-}
-
 /// JSON shows commands without their quotes, as it has since the first version.
 fn without_quotes<S: Serializer>(words: &str, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_str(command(words).unwrap_or(words))
+    let unquoted = words.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+    serializer.serialize_str(unquoted.unwrap_or(words))
 }
 
 /// A message between servers, or between a client and a server.

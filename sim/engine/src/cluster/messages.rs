@@ -111,7 +111,7 @@ impl Cluster {
             (Endpoint::Server(to), Parcel::Request { id, bytes }) => {
                 self.simulated[to].handle(&mut self.world, Input::Request { id, bytes });
             }
-            (Endpoint::Client(_), Parcel::Reply { id, outcome }) => self.client_hears(id, outcome),
+            (Endpoint::Client(_), Parcel::Reply { id, outcome }) => self.client_receives(id, outcome),
             (Endpoint::Server(_), Parcel::Reply { .. })
             | (Endpoint::Client(_), Parcel::Peer(_) | Parcel::Request { .. }) => {
                 unreachable!("parcels go to endpoints of their kind")

@@ -1,7 +1,7 @@
 //! Configuration for a simulated cluster.
 
 use serde::{Deserialize, Serialize};
-use wavetank_process::{LastingFault, RaftOptions, Service, raft_core::NodeId};
+use wavetank_process::{LastingFault, RaftOptions, raft_core::NodeId};
 
 use crate::{
     checking::{members::Members, names},
@@ -71,22 +71,6 @@ impl ClusterOptions {
         self.tick = self.tick * before / ticks;
         self.raft.election_timeout_ticks = ticks;
         self.raft.heartbeat_ticks = (self.raft.heartbeat_ticks * ticks / before).max(1);
-        self
-    }
-
-    /// The same cluster with the time scale and the disks of a service.
-    pub(super) fn for_service(mut self, service: Service) -> Self {
-        /// With instant disks, no crash could come between two file operations.
-        const USUAL_LATENCY: Span = Span::from_millis(1);
-
-        self.tick = Span::from_nanos(service.election_timeout) / self.raft.election_timeout_ticks;
-        let disk = &mut self.disk;
-        if disk.latency_mean == Span::ZERO {
-            (disk.latency_min, disk.latency_mean) = (USUAL_LATENCY, USUAL_LATENCY);
-        }
-        disk.strict = disk.strict.or(service.has_strict_disks.then(Default::default));
-        // bbolt and etcd's log rely on it that a sector is written entirely or not at all.
-        disk.tear = disk.strict.is_some();
         self
     }
 

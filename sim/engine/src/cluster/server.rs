@@ -6,7 +6,6 @@ mod logs;
 mod log_limit;
 mod preemption;
 mod observe;
-mod service;
 mod inputs;
 pub(super) mod mistakes;
 mod parked;
@@ -29,15 +28,18 @@ use wavetank_process::{
     disk::{FileName, RequestId},
     fs::simulated::{self, disk::Files},
     raft_core::NodeId,
+    service::Confirmation,
 };
 
 use logs::TracedLogs;
 use mistakes::BeforeMistake;
+pub(super) use observe::{RaftProgress, halves};
 use preemption::Preemptions;
 pub use state::Unrecognised;
 
 use super::{
     ClusterOptions, panics,
+    view::Activity,
     world::{World, excuses},
 };
 use crate::{
@@ -115,6 +117,10 @@ pub(super) struct SimulatedServer {
     log_limit: log_limit::LogLimit,
     /// Whether an operator has asked to remove this server, and its implementation never reuses ids.
     pub(super) is_retired: bool,
+    /// Whether the process may exit once it is retired.
+    pub(super) exits_when_retired: bool,
+    /// The membership changes that the process has confirmed after a file operation that is not done yet.
+    confirmations: Vec<Confirmation>,
     /// The files of the process. The process may read these files whenever it is called.
     files: Rc<RefCell<Files>>,
     /// An input that the process has not finished.
@@ -144,7 +150,7 @@ pub(super) struct SimulatedServer {
     pub(super) refusal: Option<String>,
     /// The server's Raft log in memory and on the disk, as the trace last showed them.
     logs: TracedLogs,
-    /// For a service, the name of each file operation that its processes have begun.
+    /// The name of each file operation that its processes have begun, if the view records them.
     pub(super) file_operations: Vec<String>,
 }
 
@@ -187,9 +193,6 @@ impl SimulatedServer {
                 panic!("{} declares an invalid deviation: {unknown}", program.name());
             }
         }
-        let mut disk = SectorDisk::new(options.disk.clone());
-        // etcd and HashiCorp's Raft rely on this.
-        disk.keeps_new_names = declared.service.is_some();
         Self {
             id,
             boot: Boot {
@@ -210,7 +213,7 @@ impl SimulatedServer {
             is_lost: false,
             lasting_fault: None,
             process: None,
-            disk,
+            disk: SectorDisk::new(options.disk.clone()),
             asked: LiteMap::new(),
             clock: Clock::drifting(drift_ppm),
             is_skewed: false,
@@ -218,6 +221,8 @@ impl SimulatedServer {
             inputs_at_clock: (LocalTime(0), 0),
             log_limit: log_limit::LogLimit::default(),
             is_retired: false,
+            exits_when_retired: false,
+            confirmations: Vec::new(),
             files: Rc::default(),
             unfinished: None,
             interrupted: None,
@@ -266,6 +271,19 @@ impl SimulatedServer {
         self.status = status;
     }
 
+    /// Passes an activity of this server to the view.
+    pub(super) fn show(&mut self, activity: Activity<'_>, world: &mut World) {
+        Rc::clone(&world.view).observe(activity, self, world);
+    }
+
+    fn may_exit(&self) -> bool {
+        self.is_retired && self.exits_when_retired
+    }
+
+    pub(super) fn waits_for_file_operation(&self) -> bool {
+        self.unfinished.as_ref().is_some_and(|unfinished| unfinished.waits_for.is_some())
+    }
+
     /// Reports a violation by this server.
     fn violate(&self, world: &mut World, check: &str, message: String) {
         world.violate(check, message, About::default().servers([self.id]));
@@ -278,7 +296,7 @@ impl SimulatedServer {
     }
 
     /// What the process shows, if there is one and it can show it.
-    fn shown<T>(&self, show: impl FnOnce(&dyn Process) -> Option<T>) -> Option<T> {
+    pub(super) fn shown<T>(&self, show: impl FnOnce(&dyn Process) -> Option<T>) -> Option<T> {
         self.process.as_deref().and_then(|process| self.with_files(|| show(process)))
     }
 

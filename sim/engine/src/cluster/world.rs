@@ -6,34 +6,30 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    rc::Rc,
     sync::Arc,
 };
 
 use litemap::LiteMap;
 
-use wavetank_process::{
-    Description, OperatorMistake, Output, Service,
-    raft_core::{LogIndex, NodeId, Term},
-};
+use wavetank_process::{Description, OperatorMistake, Output, raft_core::NodeId};
 
 use super::{
     ClusterOptions, Keep, Packet, Parcel, Tally,
     answers::Answers,
-    campaigns::Campaigns,
     contents::Contents,
     entry::{Entry, FIRST_ADDED},
     exchange::Arrivals,
     implementation::Implementation,
     per_server::PerServer,
     queue::{Queue, Scheduled},
-    standing,
-    timeline::Moment,
+    view::View,
 };
 
 use crate::limits::debugger;
 use crate::{
     checking::{
-        checks::{self, About, CheckSet, ObservedServer, Violation},
+        checks::{About, CheckSet, ObservedServer, Violation},
         invariants,
         members::Members,
         names,
@@ -67,8 +63,7 @@ pub(super) struct World {
     pub(super) observed: PerServer<ObservedServer>,
     /// The members when the cluster began.
     pub(super) founding: Arc<Members>,
-    /// Whether the implementation counts its log from 0, so that reports add its own indexes.
-    pub(super) first_index_is_zero: bool,
+    pub(super) view: Rc<dyn View>,
     pub(super) checks: CheckSet,
     pub(super) answers: Answers,
     pub(super) refusals: Refusals,
@@ -78,7 +73,6 @@ pub(super) struct World {
     /// Earlier states of the state machines, so that the trace can say how two servers differ.
     pub(super) contents: Contents,
     pub(super) arrivals: Arrivals,
-    pub(super) campaigns: Campaigns,
     pub(super) violation: Option<Violation>,
     pub(super) events: u64,
     /// The number of the last event, as traces show it. Events that shrinking has
@@ -100,31 +94,14 @@ pub(super) struct World {
     pub(super) most_events_at_once: u64,
     pub(super) is_spinning: bool,
     pub(super) tally: Tally,
-    /// The log index up to which [`Tally::changes`] has been counted.
-    pub(super) changes_counted: LogIndex,
     /// How often the processes have reached each rare branch of their code.
     pub(super) branches: BTreeMap<&'static str, u64>,
     /// The places at which threads can be held, in the order in which any server has come to them.
     pub(super) places: Vec<String>,
     /// Whether no more threads will be held in this run.
     pub(super) is_preemption_over: bool,
-    /// Set if the servers run a service.
-    pub(super) service: Option<Service>,
-    /// The server that the operator of a service adds, and the one that it removes.
-    pub(super) joining: Option<ServiceChange>,
-    pub(super) leaving: Option<ServiceChange>,
-    /// What was done to a service, if a recording is kept.
-    pub(super) timeline: Vec<Moment>,
     /// A buffer, reused from event to event.
     pub(super) outputs: Vec<Output>,
-}
-
-/// A membership change that the operator of a service has asked for.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct ServiceChange {
-    pub(super) server: NodeId,
-    /// Whether a server has reported that it is committed.
-    pub(super) is_confirmed: bool,
 }
 
 /// What an operator has done wrong with a server.
@@ -147,7 +124,7 @@ impl World {
         observed: PerServer<ObservedServer>,
         founding: Arc<Members>,
         recorder: Box<dyn Recorder>,
-        checks: CheckSet,
+        (view, checks): (Rc<dyn View>, CheckSet),
         choices: Choices,
         keep: Keep,
     ) -> Self {
@@ -160,7 +137,7 @@ impl World {
             messages: keep.messages.then(Vec::new),
             recorder: recorder.into(),
             founding,
-            first_index_is_zero: false,
+            view,
             checks,
             answers: Answers::of(observed.len()),
             refusals: Refusals::default(),
@@ -168,7 +145,6 @@ impl World {
             mistakes: LiteMap::new(),
             contents: Contents::default(),
             arrivals: Arrivals::default(),
-            campaigns: Campaigns::default(),
             violation: None,
             events: 0,
             shown_events: 0,
@@ -181,14 +157,9 @@ impl World {
             most_events_at_once: u64::MAX,
             is_spinning: false,
             tally: Tally::default(),
-            changes_counted: LogIndex(0),
             branches: BTreeMap::new(),
             places: Vec::new(),
             is_preemption_over: false,
-            service: None,
-            joining: None,
-            leaving: None,
-            timeline: Vec::new(),
             outputs: Vec::new(),
             options: Arc::new(options),
         }
@@ -227,40 +198,20 @@ impl World {
         }
     }
 
+    /// Counts a coverage point, and adds it to the trace.
+    pub(super) fn reach(&mut self, server: NodeId, branch: &'static str) {
+        *self.branches.entry(branch).or_default() += 1;
+        self.note(None, || What::Reached { server, branch });
+    }
+
     /// Records a violation. Only the first one counts.
     pub(super) fn violate(&mut self, check: &str, message: String, mut about: About) {
         if self.violation.is_none() && !excuses(&self.mistakes, check) {
-            about.state = self.standing(check, &about);
+            about.state = self.view.describe(check, &about, self);
             self.note(None, || What::Violation { check: check.to_owned(), message: message.clone() });
             self.violation =
                 Some(Violation { check: check.to_owned(), event: self.shown_events, message, about });
         }
-    }
-
-    /// The state of the servers that explains a violation: of those that it names, and of the leader. If it
-    /// names none, or says that something has not happened, the other servers follow. If a quorum is
-    /// missing, the other voters follow.
-    pub(super) fn standing(&self, check: &str, about: &About) -> Vec<String> {
-        if let Some(service) = self.service {
-            // Without a status, only the reader's own steps say which servers run.
-            return if service.has_status { standing::of_service(&self.observed) } else { Vec::new() };
-        }
-        let leader = checks::leader(&self.observed).map(|leader| leader.id);
-        let is_concerned =
-            |server: &&ObservedServer| about.servers.contains(&server.id) || Some(server.id) == leader;
-        let (mut shown, others): (Vec<_>, Vec<_>) = self.observed.iter().partition(is_concerned);
-        if about.servers.is_empty() || names::is_about_inaction(check) {
-            let is_spare = |server: &ObservedServer| {
-                let is_untouched = server.observation.is_some_and(|now| now.term == Term(0));
-                is_untouched && !self.latest_members().contains(server.id)
-            };
-            shown.extend(others.into_iter().filter(|server| !is_spare(server)));
-        } else if names::counted_reply(check).is_some() {
-            let counts = |id| shown.iter().any(|server| server.members().votes(id));
-            let uncounted = others.into_iter().filter(|server| counts(server.id)).collect::<Vec<_>>();
-            shown.extend(uncounted);
-        }
-        standing::of(&shown, &self.founding, self.first_index_is_zero)
     }
 
     /// Checks the answers that clients have got since the last call. An answer that is not

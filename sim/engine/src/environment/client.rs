@@ -502,11 +502,11 @@ impl Client {
     }
 
     /// Makes a client that retries in rounds try these servers too, from its next round on.
-    pub(crate) fn learn_of(&mut self, members: impl Iterator<Item = NodeId>) {
+    pub(crate) fn learn_of(&mut self, members: impl FnOnce() -> Vec<NodeId>) {
         if !self.options.tries_every_server {
             return;
         }
-        for member in members {
+        for member in members() {
             if !self.servers.contains(&member) {
                 self.servers.push(member);
             }

@@ -32,10 +32,14 @@ mod quiet_period;
 mod losses;
 mod snapshots;
 mod terms;
-mod service;
+mod tactics;
+mod black_box;
 mod summing;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    sync::Arc,
+};
 
 use litemap::LiteMap;
 
@@ -56,6 +60,7 @@ use crate::{
         time::{Span, Time},
     },
 };
+use black_box::BlackBoxTactics;
 use counters::Proof;
 use late_replies::Awaited;
 use losses::Predecessor;
@@ -63,7 +68,7 @@ use phases::Phase;
 use preemptions::{PreemptionTurn, Preemptions};
 use quiet_period::QuietPeriod;
 use returns::Returning;
-use service::ServiceFaults;
+use tactics::{RaftTactics, Tactics};
 use terms::Terms;
 
 pub use crate::random::model::{Budget, FaultKind};
@@ -155,7 +160,7 @@ pub struct FaultInjector {
     terms: Option<Terms>,
     /// In a run in which threads are held: where, and for how long.
     preemptions: Option<Preemptions>,
-    service: ServiceFaults,
+    tactics: Arc<dyn Tactics>,
     /// Whether the recovery phase has begun.
     is_over: bool,
     /// Whether the operator lets a joint configuration last, so that clients are judged in it.
@@ -200,6 +205,10 @@ impl FaultInjector {
             },
             None => budget,
         };
+        let tactics: Arc<dyn Tactics> = match cluster.service() {
+            Some(service) => Arc::new(BlackBoxTactics::new(service)),
+            None => Arc::new(RaftTactics),
+        };
         let mut planned = Vec::new();
         let mut has_unsynced_start = false;
         let mut counters = LiteMap::new();
@@ -231,10 +240,7 @@ impl FaultInjector {
                 let waits = 0 < changes && choices.chance(Site::of(labels::FAULT_CHANGE, kind as u64), 1, 4);
                 let is_fault = !matches!(kind, FaultKind::Change | FaultKind::Lull | FaultKind::RottenDisk);
                 let phase = if waits && is_fault && phase != Phase::Leader { Phase::Joint } else { phase };
-                let Planned { event, phase, .. } = match cluster.service() {
-                    Some(service) => Planned { kind, event, phase }.for_service(service, &mut choices),
-                    None => Planned { kind, event, phase },
-                };
+                let Planned { event, phase, .. } = tactics.aim(Planned { kind, event, phase }, &mut choices);
                 has_unsynced_start |= phase == Phase::UnsyncedStart;
                 let times = if phase == Phase::UnsyncedStart { left.min(IN_A_ROW) } else { 1 };
                 planned.extend((0..times).map(|_| Planned { kind, event, phase }));
@@ -268,7 +274,7 @@ impl FaultInjector {
             quiet_period: None,
             terms,
             preemptions,
-            service: ServiceFaults::default(),
+            tactics,
             is_over: false,
             lets_joint_last: false,
         };
@@ -345,7 +351,7 @@ impl FaultInjector {
             return goes_on;
         }
         if let Some(quiet_period) = &self.quiet_period {
-            if quiet_period.has_recovered(cluster) {
+            if self.tactics.has_recovered(quiet_period, cluster) {
                 self.quiet_period = None;
                 self.counter(FaultKind::Lull).effective += 1;
             } else if quiet_period.until < cluster.now() {
@@ -365,13 +371,17 @@ impl FaultInjector {
         }
         self.watch_elections(cluster);
         self.switch_removed(cluster);
-        self.service.watch_file_operations(cluster);
+        self.tactics.watch(cluster);
         if self.quiet_period.is_none() && !self.strike_at_snapshot(cluster) {
             self.watch_held_replies(cluster);
             self.preempt(cluster);
             self.strike_due(cluster);
         }
         true
+    }
+
+    fn see_to_members(&mut self, cluster: &mut Cluster) {
+        Arc::clone(&self.tactics).operate(self, cluster);
     }
 
     fn preempt(&mut self, cluster: &mut Cluster) {
@@ -386,7 +396,7 @@ impl FaultInjector {
         self.planned.clear();
         self.terms = None;
         self.preemptions = None;
-        cluster.end_preemption();
+        cluster.stop_preempting();
         self.quiet_period = None;
         self.is_over = true;
         self.mend(cluster);
@@ -471,7 +481,7 @@ impl FaultInjector {
             }
             let kind = fault.kind;
             if let Some(victim) = self.victim(fault.phase, cluster)
-                && let Some(fault) = self.strike(kind, victim, cluster)
+                && let Some(fault) = Arc::clone(&self.tactics).strike(self, kind, victim, cluster)
             {
                 let requests = requests::choose(kind, victim, &fault, cluster, &mut self.choices);
                 if self.carry_out(kind, fault, cluster) {
@@ -491,8 +501,6 @@ impl FaultInjector {
             |action, end, proof| Some(Fault { actions: vec![action], end: vec![end], within: 4, proof });
         let down = |action| lasting(action, Action::Start(server), Proof::AtOnce);
         match kind {
-            FaultKind::PowerLoss if cluster.service().is_some() => Some(self.lose_power(server, cluster)),
-            FaultKind::Change if cluster.service().is_some() => self.change_service(victim, cluster),
             FaultKind::Crash => down(Action::Crash(server)),
             FaultKind::PowerLoss => down(Action::LosePower { server, fate: None }),
             FaultKind::Stop => down(Action::Stop(server)),

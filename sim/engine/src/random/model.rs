@@ -114,6 +114,10 @@ impl Amount {
     }
 }
 
+fn offers_all(program: &dyn Implementation, needs: &[Capability]) -> bool {
+    needs.iter().all(|need| program.offers(*need))
+}
+
 /// Makes the types of the table below.
 macro_rules! table {
     (
@@ -226,15 +230,12 @@ macro_rules! table {
         impl ChosenAmounts {
             /// Removes the faults that need a capability which the implementation does not offer.
             pub(crate) fn keep_offered(&mut self, program: &dyn Implementation) {
-                let faults: &mut [(&mut u64, &[Capability])] = &mut [
-                    $((&mut self.$rate, &[$(Capability::$rate_need),*]),)+
-                    $((&mut self.$fault, &[$(Capability::$fault_need),*]),)+
-                ];
-                for (amount, needs) in faults {
-                    if !needs.iter().all(|need| program.offers(*need)) {
-                        **amount = 0;
-                    }
-                }
+                $(if !offers_all(program, &[$(Capability::$rate_need),*]) {
+                    self.$rate = 0;
+                })+
+                $(if !FaultKind::$kind.applies_to(program) {
+                    self.$fault = 0;
+                })+
             }
 
             /// The faults among these amounts.
@@ -252,6 +253,14 @@ macro_rules! table {
         impl FaultKind {
             /// All fault kinds.
             pub const ALL: &[Self] = &[$(Self::$kind),+];
+
+            /// Returns `true` if the implementation offers everything that this fault needs.
+            #[doc(hidden)] // Internal.
+            pub fn applies_to(self, program: &dyn Implementation) -> bool {
+                match self {
+                    $(Self::$kind => offers_all(program, &[$(Capability::$fault_need),*]),)+
+                }
+            }
 
             /// Returns the name used in reports.
             pub const fn name(self) -> &'static str {

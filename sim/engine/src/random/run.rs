@@ -7,7 +7,7 @@
 
 mod recovery;
 mod lasting;
-mod service;
+mod black_box;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -48,7 +48,7 @@ pub use crate::limits::watchdog::is_any_under_way;
 use lasting::KeptFault;
 use recovery::RecoveryProgress;
 #[doc(hidden)] // Internal.
-pub use recovery::STEPS_UNTIL_SERVICE;
+pub use recovery::STEPS_UNTIL_CLIENTS_ARE_SERVED;
 
 #[doc(hidden)]
 pub use crate::compat::run::*;
@@ -311,15 +311,15 @@ impl Run {
         let [choices, faults] = [(); 2].map(|()| Choices::new(Random::new(seed)));
         let mut cluster = Cluster::of(recorder, options.tank.clone(), &[], programs, checks, choices, keep);
         if options.faults.preemptions == 0 {
-            cluster.end_preemption();
+            cluster.stop_preempting();
         }
         let injector = FaultInjector::plan(&options.faults, &cluster, faults);
         Self::of(options, cluster, injector, RECOVERY_LIMIT)
     }
 
     fn of(options: RunOptions, cluster: Cluster, injector: FaultInjector, limit: u64) -> Self {
-        let steps = if cluster.service().is_some() { &service::STEPS[..] } else { &recovery::STEPS };
-        let recovery = RecoveryProgress::before(steps);
+        let plan = if cluster.service().is_some() { black_box::PLAN } else { recovery::PLAN };
+        let recovery = RecoveryProgress::before(plan);
         Self { options, cluster, injector, limit, stage: Stage::Faults, recovery, lasting: None }
     }
 
@@ -398,10 +398,7 @@ impl Run {
                     self.begin_recovery();
                 }
             }
-            Stage::Demand { demand, until } if self.cluster.service().is_some() => {
-                self.wait_for_service(demand, until);
-            }
-            Stage::Demand { demand, until } => self.wait_for(demand, until),
+            Stage::Demand { demand, until } => (self.recovery.wait)(self, demand, until),
             Stage::Rest { until, .. } if self.is_due(until) => _ = self.cluster.step(),
             Stage::Rest { demand, .. } => {
                 demand.into_iter().for_each(|demand| self.check_demand(demand));
@@ -506,6 +503,14 @@ pub fn check_history(cluster: &Cluster) -> Verdict {
     }
 }
 
+/// Returns `true` if the verdict is that of a linearizability checker which has used up its budget.
+fn is_over_budget(verdict: &Verdict, cluster: &Cluster) -> bool {
+    let Verdict::Inconclusive(_) = verdict else { return false };
+    let linearizability::Verdict::Unknown { reason, .. } = cluster.recorder().verdict() else { return false };
+    matches!(reason, UnknownReason::Nodes { .. } | UnknownReason::Bytes { .. })
+        && *verdict == check_history(cluster)
+}
+
 fn report(
     verdict: Verdict,
     is_checked_for_liveness: bool,
@@ -519,12 +524,13 @@ fn report(
     };
     let has_committed =
         |server: &ObservedServer| server.observation.is_some_and(|now| LogIndex(1) < now.commit);
-    let moved = cluster.service().is_some() || cluster.servers().iter().any(has_committed);
+    let moved = 0 < cluster.recorder().outcomes().completed || cluster.servers().iter().any(has_committed);
     checks.insert(names::LIVENESS.to_owned(), count(is_checked_for_liveness, moved));
     checks.extend(cluster.moments().map(|(moment, is_reached)| (moment.to_owned(), count(true, is_reached))));
     let (evaluations, non_trivial) = cluster.recorder().judged();
     let linearizability = CheckCounters { evaluations, non_trivial };
     checks.insert(names::LINEARIZABILITY.to_owned(), linearizability);
+    let tally = Tally { is_over_budget: is_over_budget(&verdict, cluster), ..cluster.tally() };
     let trace = cluster.take_trace();
     let history = if trace.is_empty() { None } else { cluster.recorder().write() };
     Report {
@@ -532,7 +538,7 @@ fn report(
         hash: cluster.fingerprint(),
         events: cluster.shown_events(),
         virtual_time: cluster.now().since(Time::ZERO),
-        tally: cluster.tally(),
+        tally,
         operations: cluster.recorder().outcomes(),
         faults,
         checks,

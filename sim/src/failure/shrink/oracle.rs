@@ -158,10 +158,6 @@ impl<'s, 'a> Oracle<'s, 'a> {
         (self.subject)().programs.iter().any(|program| program.declared().is_program)
     }
 
-    pub(super) fn has_service(&self) -> bool {
-        (self.subject)().programs[0].declaration().service.is_some()
-    }
-
     /// Whether the servers run on this thread, and can be copied. Their events take little time.
     pub(super) fn has_quick_events(&self) -> bool {
         if self.has_program() {
@@ -289,8 +285,8 @@ impl Oracle<'_, '_> {
     /// What a run that ends with this violation costs beside its events.
     fn events_beside(&self, violation: Option<&Violation>) -> u64 {
         let has_crashed = violation.is_some_and(Violation::ends_process) && self.has_program();
-        // Each server of a service is a new process.
-        EVENTS_TO_START + if has_crashed || self.has_service() { EVENTS_TO_RESTART } else { 0 }
+        let spawns = (self.subject)().programs[0].declaration().spawns_each_process;
+        EVENTS_TO_START + if has_crashed || spawns { EVENTS_TO_RESTART } else { 0 }
     }
 
     /// Whether a correct Raft may fail in this script. Without PreVote and CheckQuorum, a removed server

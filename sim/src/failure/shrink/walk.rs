@@ -23,7 +23,7 @@
 
 use std::{mem, ops::ControlFlow};
 
-use wavetank_engine::{random::run::STEPS_UNTIL_SERVICE, script::Script};
+use wavetank_engine::{random::run::STEPS_UNTIL_CLIENTS_ARE_SERVED, script::Script};
 
 use super::{
     best::Best,
@@ -321,7 +321,7 @@ impl Walk<'_, '_, '_> {
     /// How many steps of the recovery phase an edited script gets. If it passes the one in which the present
     /// script fails, it seldom fails in a later one.
     fn recovery_steps(&self) -> usize {
-        self.here.recovery_steps.max(STEPS_UNTIL_SERVICE)
+        self.here.recovery_steps.max(STEPS_UNTIL_CLIENTS_ARE_SERVED)
     }
 
     /// Goes on to the first of these scripts that fails, and returns its position.

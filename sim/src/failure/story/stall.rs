@@ -12,7 +12,7 @@
 mod period;
 mod election;
 mod replication;
-mod service;
+mod requests;
 
 use period::Period;
 use wavetank_engine::{
@@ -55,7 +55,7 @@ const FOR_MEMBERS: [FindingForMember; 6] = [
 
 /// What is looked for in a leader whose members follow.
 const FOR_LEADER: [Finding; 3] =
-    [service::entry_is_not_committed, service::entries_are_not_applied, service::stays_joint];
+    [requests::entry_is_not_committed, requests::entries_are_not_applied, requests::stays_joint];
 
 /// A diagnosis of where progress stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,7 +82,7 @@ impl Stall {
         let steady = period.after_last(changes_leadership);
         election::leaders_are_deposed(&period)
             .or_else(|| steady.is_long().then(|| Self::in_steady(&steady, violation))?)
-            .or_else(|| service::transfer_fails(&period))
+            .or_else(|| requests::transfer_fails(&period))
     }
 
     /// The stall in a period in which no server begins or ceases to lead.
@@ -102,7 +102,7 @@ impl Stall {
             .find_map(|find| members.iter().find_map(|member| find(period, leader, member)));
         of_members
             .or_else(|| FOR_LEADER.iter().find_map(|find| find(period, leader)))
-            .or_else(|| service::request_is_not_served(period, leader, violation.about.client?))
+            .or_else(|| requests::request_is_not_served(period, leader, violation.about.client?))
     }
 
     /// What was seen throughout a period.

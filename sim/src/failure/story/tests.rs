@@ -293,7 +293,11 @@ fn what_happened_to_an_entry_is_told_however_long_ago() {
 
 #[test]
 fn a_request_that_is_in_the_log_twice_is_named() {
+    let mut backdrop = wavetank_engine::cluster::backdrop::Backdrop::default();
+    backdrop.commands =
+        [(1, 2), (2, 4)].map(|(term, index)| (EntryId::new(term, index), "put".into())).into();
     let trace = [
+        event(0, What::Opened { backdrop: backdrop.into() }),
         event(1, entries(1, 0, 1, &["no-op", "\"c1 #1 put x=1\""], true)),
         event(2, entries(2, 2, 2, &["no-op"], true)),
         event(3, entries(2, 3, 2, &["\"c1 #1 put x=1\""], true)),

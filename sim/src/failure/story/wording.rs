@@ -32,9 +32,9 @@ pub(super) fn texts(
         let text = match (&event.what, changes.get(&place)) {
             (What::State { server, before, now, .. }, _) => Some(past.state(*server, *before, now)),
             (What::Message(message), _) => past.arrival(message, event, early.contains_key(&place)),
-            (What::Entries { entries, is_own: true, .. }, Some(change)) => {
-                past.twin(change, entries).map(|twin| format!("{} (same request as {twin})", event.what))
-            }
+            (What::Entries { entries, is_own: true, .. }, Some(change)) => past
+                .twin(change, entries, trace)
+                .map(|twin| format!("{} (same request as {twin})", event.what)),
             (What::Entries { entries, .. }, Some(change)) => Some(changed(change, entries)),
             (What::Members { server, members }, _) => {
                 past.members.insert(*server, Arc::clone(members));
@@ -71,7 +71,7 @@ struct Past<'t> {
     /// On each link, the newest message that has arrived, and the event that sent it.
     newest: BTreeMap<(NodeId, NodeId), (u64, &'t Message)>,
     /// The first entry with each command.
-    appended: BTreeMap<&'t str, EntryId>,
+    appended: BTreeMap<&'t [u8], EntryId>,
 }
 
 impl<'t> Past<'t> {
@@ -110,11 +110,13 @@ impl<'t> Past<'t> {
     }
 
     /// An earlier entry with the same command as one of these.
-    fn twin(&mut self, change: &LogChange, entries: &'t [EntryWords]) -> Option<EntryId> {
+    fn twin(&mut self, change: &LogChange, entries: &[EntryWords], trace: &'t [Event]) -> Option<EntryId> {
+        let commands = &Event::backdrop(trace)?.commands;
         let mut twin = None;
-        for (index, entry) in change.added.clone().zip(entries).filter(|(_, entry)| entry.is_command()) {
+        for (index, entry) in change.added.clone().zip(entries) {
             let id = EntryId { term: entry.term, index: LogIndex(index) };
-            let first = *self.appended.entry(&entry.words).or_insert(id);
+            let Some(command) = commands.get(&id) else { continue };
+            let first = *self.appended.entry(command).or_insert(id);
             twin = twin.or((first != id).then_some(first));
         }
         twin

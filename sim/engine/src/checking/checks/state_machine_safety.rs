@@ -117,17 +117,26 @@ impl StateMachineSafety {
                 let held =
                     held.map_or("an unknown state".to_owned(), |held| format!("the state from index {held}"));
                 format!("{id}'s disk records applied index {index}, but contains {held}")
-            } else if first == id {
-                format!(
-                    "{id} applied up to index {index}, but its state differs from its earlier state at that \
-                     index"
-                )
             } else {
-                format!("{first} and {id} both applied up to index {index}, but their state machines differ")
+                states_differ(first, id, index)
             };
-            return Finding::violated(differ).of_kind("states-differ").with([first]).at([now.applied]);
+            return Finding::violated(differ).of_kind(STATES_DIFFER).with([first]).at([now.applied]);
         }
         if first == id { Finding::Trivial } else { Finding::Holds }
+    }
+}
+
+/// The [kind](super::About::kind) of a violation in which two states at one index differ.
+pub(crate) const STATES_DIFFER: &str = "states-differ";
+
+/// Returns the message for that violation.
+pub(crate) fn states_differ(first: NodeId, second: NodeId, index: LogIndex) -> String {
+    if first == second {
+        format!(
+            "{first} applied up to index {index}, but its state differs from its earlier state at that index"
+        )
+    } else {
+        format!("{first} and {second} both applied up to index {index}, but their state machines differ")
     }
 }
 

@@ -33,6 +33,7 @@ impl Fork for SimulatedServer {
             refusal: self.refusal.clone(),
             logs: self.logs.clone(),
             file_operations: self.file_operations.clone(),
+            confirmations: self.confirmations.clone(),
             ..*self
         }))
     }

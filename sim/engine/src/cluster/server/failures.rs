@@ -79,8 +79,7 @@ impl SimulatedServer {
     /// The panic counts as a halt, after everything that the process did before. Any other panic is
     /// returned.
     pub(super) fn excuse(&mut self, panic: Panic, outputs: &mut Vec<Output>) -> Result<(), Panic> {
-        let has_left =
-            self.is_leaving_service() && matches!(&panic, Panic::Crashed(crash) if crash.has_exited);
+        let has_left = self.may_exit() && matches!(&panic, Panic::Crashed(crash) if crash.has_exited);
         let may_end = match &panic {
             Panic::Unsupported(_) | Panic::OfHost(_) => false,
             // An endless loop is no way to stop. But after an operator's error, nothing is promised.

@@ -1,6 +1,6 @@
 //! Adds the new entries to the trace whenever a server's log changes.
 
-use std::mem;
+use std::{mem, sync::Arc};
 
 use wavetank_process::{
     Role,
@@ -11,7 +11,7 @@ use super::SimulatedServer;
 use crate::{
     checking::audit::{AuditEntry, DurableState},
     cluster::{
-        event::{EntryWords, What},
+        event::{EntryWords, Event, What},
         implementation::Implementation,
         world::World,
     },
@@ -126,7 +126,26 @@ impl SimulatedServer {
         let leads = observed.observation.is_some_and(|now| now.role == Role::Leader);
         // A broken leader may replace entries instead. A check reports this.
         let is_own = leads && !recovered && end <= kept.0 && !entries.is_empty();
+        if is_own {
+            self.trace_commands(world, kept);
+        }
         world.note(None, || What::Entries { server: self.id, durable: false, base, kept, entries, is_own });
+    }
+
+    /// Adds the commands after this index to the backdrop of the trace.
+    fn trace_commands(&self, world: &mut World, kept: LogIndex) {
+        let Some((_, appended)) = self.shown(|process| process.log_behind(kept)) else { return };
+        let Some([Event { what: What::Opened { backdrop }, .. }, ..]) = world.trace.as_deref_mut() else {
+            return;
+        };
+        for (id, entry) in appended.iter() {
+            // Some adapters show only a placeholder for each command, which has no description.
+            if let Payload::Command(command) = &entry.payload
+                && !self.program.render_command(command).is_empty()
+            {
+                Arc::make_mut(backdrop).commands.insert(id, command.clone());
+            }
+        }
     }
 
     /// Updates `told` to the log that the process shows, and returns the changes.

@@ -17,6 +17,7 @@ use crate::{
         names,
     },
     cluster::{
+        campaigns::Campaigns,
         event::{self, What},
         panics,
         per_server::position,
@@ -30,10 +31,18 @@ use crate::{
 /// fingerprint anyway.
 const DIGEST_EVERY: u64 = 64;
 
+/// What the states of all servers have shown so far.
+#[derive(Clone, Default)]
+pub(in crate::cluster) struct RaftProgress {
+    pub(in crate::cluster) campaigns: Campaigns,
+    /// The log index up to which membership changes have been counted.
+    changes_counted: LogIndex,
+}
+
 impl SimulatedServer {
     /// Looks at the state of the process, and passes it to the fingerprint, the trace and the
     /// checks.
-    pub(super) fn observe(&mut self, world: &mut World) {
+    pub(in crate::cluster) fn observe(&mut self, world: &mut World, progress: &mut RaftProgress) {
         if !self.status.hears() {
             return;
         }
@@ -44,7 +53,7 @@ impl SimulatedServer {
         let has_changed = observed.log_changed || before != Some(now);
         world.contents.difference = None;
         if has_changed {
-            self.note_change(world, before, now);
+            self.note_change(world, progress, before, now);
         }
         self.look_at_log(world, now.last);
         if world.events.is_multiple_of(DIGEST_EVERY) {
@@ -78,14 +87,20 @@ impl SimulatedServer {
     }
 
     /// The state of the process or its log on the disk has changed.
-    fn note_change(&mut self, world: &mut World, before: Option<Observation>, now: Observation) {
+    fn note_change(
+        &mut self,
+        world: &mut World,
+        progress: &mut RaftProgress,
+        before: Option<Observation>,
+        now: Observation,
+    ) {
         world.observed[self.id].claimed_in_force = self.shown(|process| process.configuration_in_force());
         let mut new_members = None;
         let is_restored = |shown: Observation| shown.machine_digest != Observation::NOT_RESTORED;
         let has_applied =
             |before: Observation| before.applied != now.applied || is_restored(before) != is_restored(now);
         if before.is_none_or(has_applied) {
-            new_members = self.look_at_members(world, before.is_none(), &now);
+            new_members = self.look_at_members(world, progress, before.is_none(), &now);
             if world.keeps_trace() && world.contents.has_room() && is_restored(now) {
                 // A process may panic when it shows its state machine.
                 let contents = self.shown(|process| panics::catch(|| process.contents()).ok());
@@ -97,9 +112,7 @@ impl SimulatedServer {
             world.fingerprint.absorb([self.id.number() - 1, a, b, now.commit.0, now.applied.0]);
         }
         if before.is_some_and(|before| (before.term, before.vote) != (now.term, now.vote)) {
-            let mut campaigns = world.campaigns;
-            campaigns.note(&now, &world.observed, world.latest_members(), world.now);
-            world.campaigns = campaigns;
+            progress.campaigns.note(&now, &world.observed, world.latest_members(), world.now);
         }
         let led = before.is_some_and(|before| before.role == Role::Leader && before.term == now.term);
         if now.role == Role::Leader && !led {
@@ -146,8 +159,7 @@ impl SimulatedServer {
             }
         }
         if check == names::STATE_MACHINE_SAFETY {
-            // Most files of a service are not those of its state machine.
-            let interrupted = self.interrupted.as_ref().filter(|_| self.declared.service.is_none());
+            let interrupted = self.interrupted.as_ref();
             message.extend(interrupted.map(|words| format!("; {} crashed before it {words}", self.id)));
             message.extend(world.contents.difference.take().map(|difference| format!(": {difference}")));
         }
@@ -172,12 +184,8 @@ impl SimulatedServer {
     }
 
     /// The process answers a client, so its state machine must have restored what the disk holds.
-    pub(super) fn expect_restored(&self, world: &mut World) {
+    pub(in crate::cluster) fn expect_restored(&self, world: &mut World) {
         let is_late = |shown: &Observation| shown.machine_digest == Observation::NOT_RESTORED;
-        // A service need not show its state.
-        if self.declared.service.is_some() {
-            return;
-        }
         // It may have done so in this very event.
         if world.observed[self.id].observation.as_ref().is_some_and(is_late)
             && let Some(now) = self.shown(|process| process.observe()).filter(is_late)
@@ -225,7 +233,13 @@ impl SimulatedServer {
     }
 
     /// Updates the members after more entries were applied. Returns them if they have changed.
-    fn look_at_members(&self, world: &mut World, recovered: bool, now: &Observation) -> Option<Arc<Members>> {
+    fn look_at_members(
+        &self,
+        world: &mut World,
+        progress: &mut RaftProgress,
+        recovered: bool,
+        now: &Observation,
+    ) -> Option<Arc<Members>> {
         let applied = now.applied;
         let observed = &mut world.observed[self.id];
         if recovered {
@@ -254,7 +268,7 @@ impl SimulatedServer {
             // unknown until that one is applied.
             (None, _) => (),
         }
-        let counted_to = world.changes_counted;
+        let counted_to = progress.changes_counted;
         // A joint configuration and its end count as one change.
         let changes = observed.configurations.iter().zip(observed.configurations.iter().skip(1));
         let counted = changes.filter(|((_, left), (from, entered))| {
@@ -269,14 +283,14 @@ impl SimulatedServer {
                 *world.branches.entry(branches::MEMBER_UPDATED).or_default() += updates;
             }
         }
-        world.changes_counted = counted_to.max(applied);
+        progress.changes_counted = counted_to.max(applied);
         let now = observed.configurations.at(applied);
         (**now != *before).then(|| Arc::clone(now))
     }
 }
 
 /// A digest as two words, the lower one first.
-pub(super) fn halves(digest: u128) -> [u64; 2] {
+pub(in crate::cluster) fn halves(digest: u128) -> [u64; 2] {
     let word = |shift: u32| u64::try_from(digest >> shift & u128::from(u64::MAX)).unwrap_or(0);
     [word(0), word(64)]
 }

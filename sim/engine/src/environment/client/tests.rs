@@ -169,7 +169,7 @@ fn a_client_that_retries_in_rounds_reaches_every_server_whatever_the_hints() {
     assert_eq!(rounds(&mut bench(), 4, each_other), [(0, 1), (0, 3), (0, 2), (100, 1)]);
 
     let mut joined = bench();
-    joined.client.learn_of([3, 4].map(node).into_iter());
+    joined.client.learn_of(|| vec![node(3), node(4)]);
     assert_eq!(rounds(&mut joined, 5, |_| None), [(0, 1), (0, 2), (0, 3), (0, 4), (100, 1)]);
 }
 

@@ -81,9 +81,7 @@ pub(super) fn slow(server: NodeId, cluster: &Cluster, choices: &mut Choices) -> 
     let most = cluster.options().longest_election_timeout() / 4;
     let slow = usual.latency_mean.max(Span::from_micros(500)) * choices.range(SITE, 4, 40);
     let latency_mean = slow.min(most);
-    // The faults of a service become steps, and the step `slow` sets a constant latency.
-    let latency_min = if cluster.service().is_some() { latency_mean } else { usual.latency_min };
-    let options = DiskOptions { latency_min, latency_mean, ..usual.clone() };
+    let options = DiskOptions { latency_mean, ..usual.clone() };
     (usual.latency_mean < latency_mean).then(|| Fault {
         actions: vec![Action::SetDisk { server, options }],
         end: vec![Action::SetDisk { server, options: usual }],

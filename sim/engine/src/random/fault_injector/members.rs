@@ -151,13 +151,7 @@ impl FaultInjector {
     /// - replaces a member that is permanently lost.
     ///
     /// In the recovery phase the operator returns regularly.
-    pub(super) fn see_to_members(&mut self, cluster: &mut Cluster) {
-        if cluster.service().is_some() {
-            if self.service.operate(cluster) || self.is_over {
-                self.return_later(cluster);
-            }
-            return;
-        }
+    pub(super) fn operate_raft(&mut self, cluster: &mut Cluster) {
         if self.is_over {
             self.abandon_damaged(cluster);
         }
@@ -190,7 +184,7 @@ impl FaultInjector {
     }
 
     /// Makes the operator [see to the members](Self::see_to_members) again after a while.
-    fn return_later(&mut self, cluster: &Cluster) {
+    pub(super) fn return_later(&mut self, cluster: &Cluster) {
         let until = cluster.now() + self.length(cluster, FaultKind::Change, 2);
         self.keep(OngoingFault {
             kind: FaultKind::Change,

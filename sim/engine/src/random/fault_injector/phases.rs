@@ -71,7 +71,7 @@ impl FaultInjector {
                     && *cluster.status(place) == Status::Up
             }),
             Phase::Leader => cluster.leader(),
-            Phase::RareOperation => self.service.victim(&mut self.choices),
+            Phase::RareOperation => self.tactics.victim_at_file_operation(&mut self.choices),
         }
     }
 

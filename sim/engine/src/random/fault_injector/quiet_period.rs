@@ -13,16 +13,13 @@ use crate::{cluster::Cluster, environment::time::Time};
 /// Most clusters recover within this many of the longest election timeouts.
 const LONG: u64 = 8;
 
-/// A service may answer reads without a leader, so a single answer would show little.
-const SERVICE_ANSWERS: u64 = 30;
-
 /// The state of the cluster when the period began.
 #[derive(Debug)]
 pub(super) struct QuietPeriod {
     /// The period must not last longer.
     pub(super) until: Time,
     /// The highest commit index of any server.
-    committed: LogIndex,
+    pub(super) committed: LogIndex,
     /// How many operations had been answered.
     answered: u64,
 }
@@ -40,18 +37,18 @@ impl QuietPeriod {
     /// Whether there is a leader, clients get answers, every member that is not permanently lost
     /// has caught up, and no joint configuration is left that ends by itself.
     pub(super) fn has_recovered(&self, cluster: &Cluster) -> bool {
-        if let Some(service) = cluster.service() {
-            let has_caught_up = |id| cluster.shown(id).is_some_and(|shown| self.committed <= shown.applied);
-            return self.answered + SERVICE_ANSWERS <= answered(cluster)
-                && (!service.has_status || cluster.service_members().all(has_caught_up));
-        }
         let Some(leader) = cluster.leader().map(|leader| &cluster.servers()[leader]) else { return false };
         let members = leader.members();
         let is_expected = |id| members.contains(id) && !cluster.is_lost(id);
         let mut servers = cluster.servers().iter().filter(|server| is_expected(server.id));
         !(members.is_joint() && members.leaves_by_itself)
             && servers.all(|server| server.observation.is_some_and(|shown| self.committed <= shown.applied))
-            && self.answered < answered(cluster)
+            && 0 < self.answers(cluster)
+    }
+
+    /// Returns the number of operations that were answered during this period.
+    pub(super) fn answers(&self, cluster: &Cluster) -> u64 {
+        answered(cluster) - self.answered
     }
 }
 

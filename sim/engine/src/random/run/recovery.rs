@@ -27,8 +27,20 @@ use crate::{
 /// does not apply to this run.
 pub(super) type RecoveryStep = fn(&mut Run) -> Option<Stage>;
 
+/// How a run checks that its cluster recovers.
+pub(super) struct RecoveryPlan {
+    pub(super) steps: &'static [RecoveryStep],
+    pub(super) wait: Wait,
+}
+
+/// Advances a run that has to meet this demand by this time.
+type Wait = fn(&mut Run, Demand, Time);
+
+/// The plan for a Raft that shows its state.
+pub(super) const PLAN: RecoveryPlan = RecoveryPlan { steps: &STEPS, wait: Run::wait_for };
+
 /// The recovery phase. Each step begins when the one before it is complete.
-pub(super) const STEPS: [RecoveryStep; 22] = [
+const STEPS: [RecoveryStep; 22] = [
     // Elect a leader, and answer every client.
     Run::answer_clients,
     // If a joint configuration has lasted until now, serve new clients in it.
@@ -68,7 +80,7 @@ pub(super) const STEPS: [RecoveryStep; 22] = [
 ];
 
 /// The number of recovery steps up to and including the one that serves new clients.
-pub const STEPS_UNTIL_SERVICE: usize = 5;
+pub const STEPS_UNTIL_CLIENTS_ARE_SERVED: usize = 5;
 
 /// How long a working leader must keep leading after the recovery, in multiples of the longest
 /// election timeout.
@@ -87,6 +99,7 @@ const SINGLE_REQUESTS: u64 = 3;
 /// How far the recovery phase has come.
 #[derive(Debug)]
 pub(super) struct RecoveryProgress {
+    pub(super) wait: Wait,
     /// The number of all steps.
     steps: usize,
     /// The steps that have not begun.
@@ -102,8 +115,9 @@ pub(super) struct RecoveryProgress {
 }
 
 impl RecoveryProgress {
-    pub(super) fn before(steps: &'static [RecoveryStep]) -> Self {
+    pub(super) fn before(RecoveryPlan { steps, wait }: RecoveryPlan) -> Self {
         Self {
+            wait,
             steps: steps.len(),
             left: steps.iter(),
             removed: None,
@@ -156,7 +170,7 @@ impl Run {
 
     /// Runs the next event. If the demand is met, begins the next step instead. If the time for the
     /// demand is over, checks the demand, or gives the cluster a second chance.
-    pub(super) fn wait_for(&mut self, demand: Demand, until: Time) {
+    fn wait_for(&mut self, demand: Demand, until: Time) {
         let is_void = demand != Demand::Answers && self.injector.has_given_up_joint(&self.cluster);
         if is_void || self.cluster.meets(demand) {
             return self.begin_next_step();

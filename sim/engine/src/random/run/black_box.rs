@@ -1,13 +1,15 @@
 //! The recovery phase of a service. It relies on what clients see, since the status is optional.
 
-use super::{Run, Stage, recovery::RecoveryStep};
+use super::{Run, Stage, recovery::RecoveryPlan};
 use crate::{
     cluster::action::{Action, Demand},
     environment::{client::ClientOptions, time::Time},
 };
 
-pub(super) const STEPS: [RecoveryStep; 4] =
-    [Run::finish_changes, Run::probe_members, Run::apply_everywhere, Run::compare_states];
+pub(super) const PLAN: RecoveryPlan = RecoveryPlan {
+    steps: &[Run::finish_changes, Run::probe_members, Run::apply_everywhere, Run::compare_states],
+    wait: Run::wait_without_second_chance,
+};
 
 /// A service gets this part of the usual time limit. Its timeouts are long, so each costs many events.
 const LIMIT_DIVISOR: u64 = 3;
@@ -17,7 +19,7 @@ const PAUSE_DIVISOR: u64 = 20;
 
 impl Run {
     /// Runs the next event, begins the next step if the demand is met, or checks it if the time is over.
-    pub(super) fn wait_for_service(&mut self, demand: Demand, until: Time) {
+    fn wait_without_second_chance(&mut self, demand: Demand, until: Time) {
         if self.cluster.meets(demand) {
             self.begin_next_step();
         } else if self.is_due(until) {
@@ -39,7 +41,8 @@ impl Run {
     fn probe_members(&mut self) -> Option<Stage> {
         let until = self.service_deadline();
         let election_timeout = self.cluster.election_timeout();
-        for member in self.cluster.service_members().collect::<Vec<_>>() {
+        let members = self.cluster.roster().members();
+        for member in members {
             let prober = ClientOptions {
                 only: Some(member),
                 operations: u64::MAX,

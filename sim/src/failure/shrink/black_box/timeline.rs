@@ -24,7 +24,7 @@ use wavetank_engine::{
 };
 use wavetank_process::{ClientId, raft_core::NodeId};
 
-use super::{
+use crate::failure::shrink::{
     oracle::{FailingRun, Oracle},
     transcript::{ask, order},
 };

@@ -4,6 +4,8 @@
 //! And an event of a service is slow, so there is time for only a few hundred runs. This search therefore
 //! works from large parts to small ones, and tries every kind of step before it tries smaller parts.
 
+pub(super) mod timeline;
+
 use std::ops::ControlFlow;
 
 use wavetank_engine::{
@@ -12,9 +14,18 @@ use wavetank_engine::{
 };
 
 use super::{
+    Method,
     budget::{BATCH, Budget, Progress},
     oracle::{Failing, Oracle},
+    with_low_numbers,
 };
+
+pub(super) const METHOD: Method = Method { simplify, builds_other_runs: false };
+
+fn simplify(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
+    let simplest = simplest(whole, oracle, budget);
+    Failing { script: with_low_numbers(simplest.script, oracle), ..simplest }
+}
 
 /// The steps of a kind are split into at most this many parts, in the first rounds.
 const PARTS: [usize; 3] = [2, 8, 32];
@@ -63,7 +74,7 @@ fn is_wait(step: &Step) -> bool {
 }
 
 /// Returns the simplest script that is found within the budget.
-pub(super) fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
+fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
     let mut search = Search { best: whole.clone(), oracle, budget };
     _ = search.run();
     search.best

@@ -39,17 +39,6 @@ pub(super) fn of(servers: &[&ObservedServer], founding: &Members, first_index_is
     groups.iter().map(|(ids, state)| format!("{}: {state}", listed(ids))).collect()
 }
 
-/// The last status that each server of a service has reported.
-pub(super) fn of_service(servers: &[ObservedServer]) -> Vec<String> {
-    let line = |server: &ObservedServer| match server.observation {
-        Some(now) if now.role == Role::Leader => format!("{}: leader, applied {}", server.id, now.applied),
-        Some(now) => format!("{}: applied {}", server.id, now.applied),
-        None if server.hears => format!("{}: has reported no status", server.id),
-        None => format!("{}: not running", server.id),
-    };
-    servers.iter().map(line).collect()
-}
-
 /// The main indexes of a server whose log begins at 0, as its code sees them.
 fn own_indexes(server: &ObservedServer) -> Option<String> {
     let own = match server.observation {

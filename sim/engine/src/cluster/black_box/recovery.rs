@@ -1,0 +1,73 @@
+//! Decides whether a service has recovered, from its clients' answers and its statuses.
+
+use wavetank_process::{
+    LastError,
+    raft_core::{LogIndex, MemberChange, NodeId},
+};
+
+use crate::{
+    checking::{checks::About, names},
+    cluster::{Cluster, action::Demand},
+    environment::client::Unsettled,
+};
+
+const INVARIANT: &str =
+    "once all faults are healed, every member serves clients and has all acknowledged writes";
+
+/// Returns what a service still lacks to meet a demand.
+pub(super) fn unsettled(cluster: &Cluster, demand: Demand) -> Option<Unsettled> {
+    let lacks = |kind, words| Some(Unsettled { kind, servers: Vec::new(), words });
+    match demand {
+        Demand::Settlement => match cluster.roster().unconfirmed()? {
+            MemberChange::Remove(id) => {
+                lacks("change-unfinished", format!("RemoveMember keeps failing for {id}"))
+            }
+            _ => lacks("change-unfinished", "AddMember keeps failing".to_owned()),
+        },
+        Demand::Service => {
+            let clients = cluster.clients.iter().map(|port| &port.client);
+            let probers = clients.filter_map(|client| Some((client.id(), client.only()?)));
+            cluster.recorder().unsettled(&probers.collect::<Vec<_>>())
+        }
+        Demand::Applied(index) => lagging_member(cluster, index),
+        // Only scenarios ask for others.
+        _ => lagging_member(cluster, cluster.highest_applied()),
+    }
+}
+
+fn lagging_member(cluster: &Cluster, index: LogIndex) -> Option<Unsettled> {
+    cluster.roster().members().into_iter().find_map(|id| {
+        let (kind, words) = match cluster.shown(id) {
+            Some(shown) if index <= shown.applied => return None,
+            Some(shown) => (
+                "members-disagree",
+                format!("{id} has only applied index {}, and not {index}", shown.applied),
+            ),
+            None => ("no-status", format!("{id} reports no status")),
+        };
+        Some(Unsettled { kind, servers: vec![id], words })
+    })
+}
+
+/// Reports a violation of liveness unless a service meets a demand.
+pub(super) fn check(cluster: &mut Cluster, demand: Demand) {
+    let Some(Unsettled { kind, servers, words }) = unsettled(cluster, demand) else { return };
+    let mut about = About { clause: Some(INVARIANT.into()), kind: Some(kind.into()), ..About::default() };
+    let mut message = format!("{words}, although all faults were healed long ago");
+    for id in cluster.ids() {
+        match last_error(cluster, id) {
+            Some(LastError::Call(error)) => message += &format!("\n  {id} last failed with: {error}"),
+            Some(LastError::Exit(line)) => {
+                message += &format!("\n  {id} last exited with: {line}");
+                // A known failure with this exit must not hide every other outage.
+                about.reason.get_or_insert(line.into());
+            }
+            None => (),
+        }
+    }
+    cluster.world.violate(names::LIVENESS, message, about.servers(servers));
+}
+
+fn last_error(cluster: &Cluster, server: NodeId) -> Option<LastError> {
+    cluster.simulated[server].shown(|process| process.last_error().cloned())
+}

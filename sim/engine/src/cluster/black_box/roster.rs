@@ -1,0 +1,89 @@
+//! Tracks the members of a service.
+//!
+//! The simulator cannot read a service's configuration. It only knows what the operator has asked for, and
+//! what a server has confirmed.
+
+use std::mem::discriminant;
+
+use wavetank_process::raft_core::{MemberChange, NodeId};
+
+use crate::{checking::members::Members, cluster::ClusterOptions};
+
+/// A membership change that the operator has asked for.
+#[derive(Clone, Copy, Debug)]
+struct RequestedChange {
+    change: MemberChange,
+    /// Whether a server has reported that it is committed.
+    is_confirmed: bool,
+}
+
+#[derive(Clone)]
+pub(crate) struct Roster {
+    servers: u64,
+    founders: Members,
+    /// Additions come first, so that the operator completes them before a removal.
+    changes: Vec<RequestedChange>,
+}
+
+impl Roster {
+    pub(super) fn new(options: &ClusterOptions) -> Self {
+        Self { servers: options.servers(), founders: options.founding_members(), changes: Vec::new() }
+    }
+
+    fn is_requested(&self, change: MemberChange) -> bool {
+        self.changes.iter().any(|requested| requested.change == change)
+    }
+
+    fn is_confirmed(&self, change: MemberChange) -> bool {
+        self.changes.iter().any(|requested| requested.change == change && requested.is_confirmed)
+    }
+
+    /// Returns the servers that are certainly members, and are to stay.
+    pub(crate) fn members(&self) -> Vec<NodeId> {
+        let has_joined = |id| self.founders.contains(id) || self.is_confirmed(MemberChange::AddVoter(id));
+        let servers = (1..=self.servers).filter_map(NodeId::new);
+        servers.filter(|&id| has_joined(id) && !self.is_requested(MemberChange::Remove(id))).collect()
+    }
+
+    /// A service cannot be told to wait until it is added, so a spare starts only then.
+    pub(crate) fn may_run(&self, id: NodeId) -> bool {
+        let is_invited = self.founders.contains(id) || self.is_requested(MemberChange::AddVoter(id));
+        is_invited && !self.is_confirmed(MemberChange::Remove(id))
+    }
+
+    pub(crate) fn unconfirmed(&self) -> Option<MemberChange> {
+        self.changes.iter().find(|requested| !requested.is_confirmed).map(|requested| requested.change)
+    }
+
+    /// Returns `true` if the run has had an addition or a removal like this one.
+    pub(crate) fn has_change_like(&self, change: MemberChange) -> bool {
+        self.changes.iter().any(|requested| discriminant(&requested.change) == discriminant(&change))
+    }
+
+    /// Records a request, or returns why it is refused.
+    pub(super) fn request(&mut self, changes: &[MemberChange]) -> Result<(), &'static str> {
+        let (change, position) = match *changes {
+            [MemberChange::Remove(id)] if self.members() == [id] => {
+                return Err("the only member of a service cannot be removed");
+            }
+            [change @ MemberChange::AddVoter(id)] if !self.founders.contains(id) => (change, 0),
+            [change @ MemberChange::Remove(id)] if self.founders.contains(id) => (change, self.changes.len()),
+            _ => return Err("a change of a service either adds a spare as a voter, or removes a founder"),
+        };
+        if self.is_requested(change) {
+            return Ok(());
+        }
+        // A joining server is only told the number of founders, so services rely on this limit.
+        if self.has_change_like(change) {
+            return Err("a run of a service adds at most one server, and removes at most one");
+        }
+        self.changes.insert(position, RequestedChange { change, is_confirmed: false });
+        Ok(())
+    }
+
+    /// Records a confirmation. Returns `true` if it is the first one of this change.
+    pub(super) fn confirm(&mut self, change: MemberChange) -> bool {
+        let requested = self.changes.iter_mut().find(|requested| requested.change == change);
+        requested.is_some_and(|requested| !std::mem::replace(&mut requested.is_confirmed, true))
+    }
+}

@@ -1,0 +1,211 @@
+//! Aims faults at a service, and operates it.
+//!
+//! The simulator cannot tell when a service takes a snapshot or recovers its log. But such moments show as
+//! file operations that are rare: a crash that waits for one hits them far more often than a crash at a
+//! random time, which nearly always meets an idle server or an append to its log.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use litemap::LiteMap;
+use wavetank_process::{
+    Control, Service,
+    raft_core::{ConfChange, MemberChange, NodeId},
+};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::{Fault, FaultInjector, FaultKind, Phase, Planned, Proof, QuietPeriod, Tactics};
+use crate::{
+    cluster::{Cluster, Status, action::Action, position},
+    environment::choices::{Choices, Site, labels},
+};
+
+const SITE: Site = Site::global(labels::FAULT_SERVICE);
+
+/// One in this many crashes at a file operation comes while the cluster first starts.
+const BOOTSTRAP_ODDS: u64 = 16;
+
+/// The first starts take about this many events.
+const BOOTSTRAP_EVENTS: u64 = 100;
+
+/// A waiting crash strikes at one in this many operations that were never seen before. With even odds,
+/// it would seldom get to the last operation of a snapshot.
+const NEW_OPERATION_ODDS: u64 = 4;
+
+/// One in this many power losses strikes all servers. Nothing else destroys every copy of a write that
+/// was acknowledged before it was synced.
+const OUTAGE_ODDS: u64 = 5;
+
+/// A founder is removed only from a cluster of at least this size.
+const LEAST_TO_SHRINK: u64 = 3;
+
+/// A service may answer reads without a leader, so a single answer would not show that it has recovered.
+const RECOVERED_ANSWERS: u64 = 30;
+
+#[derive(Debug)]
+pub(super) struct BlackBoxTactics {
+    service: Service,
+    memory: Mutex<Memory>,
+}
+
+impl BlackBoxTactics {
+    pub(super) fn new(service: Service) -> Self {
+        Self { service, memory: Mutex::default() }
+    }
+
+    fn memory(&self) -> MutexGuard<'_, Memory> {
+        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Tactics for BlackBoxTactics {
+    fn aim(&self, planned: Planned, choices: &mut Choices) -> Planned {
+        let is_crash = matches!(planned.kind, FaultKind::Crash | FaultKind::PowerLoss);
+        if is_crash && choices.chance(SITE, 1, 2) {
+            let is_early = choices.chance(SITE, 1, BOOTSTRAP_ODDS);
+            let event = if is_early { choices.choose(SITE, BOOTSTRAP_EVENTS) } else { planned.event };
+            return Planned { event, phase: Phase::RareOperation, ..planned };
+        }
+        match planned.phase {
+            Phase::UnsyncedWrite => planned,
+            Phase::FreshLeader if self.service.has_status => planned,
+            _ => Planned { phase: Phase::Any, ..planned },
+        }
+    }
+
+    fn watch(&self, cluster: &Cluster) {
+        self.memory().watch_file_operations(cluster);
+    }
+
+    fn victim_at_file_operation(&self, choices: &mut Choices) -> Option<usize> {
+        let (server, count) = self.memory().begun?;
+        choices.chance(SITE, 1, NEW_OPERATION_ODDS * count).then(|| position(server))
+    }
+
+    fn strike(
+        &self,
+        injector: &mut FaultInjector,
+        kind: FaultKind,
+        victim: usize,
+        cluster: &Cluster,
+    ) -> Option<Fault> {
+        match kind {
+            FaultKind::PowerLoss => {
+                Some(lose_power(&mut injector.choices, cluster.servers()[victim].id, cluster))
+            }
+            FaultKind::Change => change_members(&mut injector.choices, victim, cluster),
+            FaultKind::SlowDisk => injector.strike(kind, victim, cluster).map(with_constant_latency),
+            _ => injector.strike(kind, victim, cluster),
+        }
+    }
+
+    fn operate(&self, injector: &mut FaultInjector, cluster: &mut Cluster) {
+        if self.memory().operate(cluster) || injector.is_over {
+            injector.return_later(cluster);
+        }
+    }
+
+    fn has_recovered(&self, period: &QuietPeriod, cluster: &Cluster) -> bool {
+        let has_caught_up = |id| cluster.shown(id).is_some_and(|shown| period.committed <= shown.applied);
+        RECOVERED_ANSWERS <= period.answers(cluster)
+            && (!self.service.has_status || cluster.roster().members().into_iter().all(has_caught_up))
+    }
+}
+
+/// What the injector remembers about a service.
+#[derive(Debug, Default)]
+struct Memory {
+    /// How often each file operation has followed each other one, by a hash of both names.
+    counts: LiteMap<u64, u64>,
+    /// The number of file operations that have been counted for each server.
+    counted: LiteMap<NodeId, usize>,
+    /// The server that has begun a file operation in the last event, and the count of that operation.
+    begun: Option<(NodeId, u64)>,
+    /// How often the operator has repeated a request. Without a known leader, it asks the members in turn.
+    repetitions: usize,
+}
+
+impl Memory {
+    /// Counts the file operation that the last event has begun, if there is one.
+    fn watch_file_operations(&mut self, cluster: &Cluster) {
+        self.begun = None;
+        for server in cluster.ids() {
+            let operations = cluster.file_operations(server);
+            if self.counted.insert(server, operations.len()) == Some(operations.len()) {
+                continue;
+            }
+            let last_two = operations.iter().rev().take(2);
+            let pair = last_two.fold(0, |hash, name| xxh3_64_with_seed(name.as_bytes(), hash));
+            let count = self.counts.entry(pair).or_default();
+            *count += 1;
+            self.begun = cluster.pending_file_operation(server).map(|_| (server, *count));
+        }
+    }
+
+    /// Restarts servers that have halted, switches off one that was removed, and repeats a request for a
+    /// change that is not confirmed. Returns whether the operator has to return.
+    fn operate(&mut self, cluster: &mut Cluster) -> bool {
+        for server in cluster.ids() {
+            let action = match cluster.status(position(server)) {
+                Status::Up if !cluster.roster().may_run(server) => Action::Crash(server),
+                Status::Halted { .. } => Action::Start(server),
+                _ => continue,
+            };
+            // A server that was removed is not started.
+            _ = cluster.apply(action);
+        }
+        let Some(change) = cluster.roster().unconfirmed() else {
+            return false;
+        };
+        let members = cluster.roster().members();
+        self.repetitions += 1;
+        let in_turn = members[self.repetitions % members.len()];
+        let server = cluster.leader().map_or(in_turn, |leader| cluster.servers()[leader].id);
+        // That server may be down.
+        _ = cluster.apply(request(server, change));
+        true
+    }
+}
+
+/// The faults of a service become steps, and the step `slow` sets a constant latency.
+fn with_constant_latency(mut fault: Fault) -> Fault {
+    for action in &mut fault.actions {
+        if let Action::SetDisk { options, .. } = action {
+            options.latency_min = options.latency_mean;
+        }
+    }
+    fault
+}
+
+/// Cuts the power of this server, or of all.
+fn lose_power(choices: &mut Choices, victim: NodeId, cluster: &Cluster) -> Fault {
+    let is_outage = choices.chance(SITE, 1, OUTAGE_ODDS);
+    let others = cluster.ids().filter(|id| is_outage && *id != victim);
+    let servers = [victim].into_iter().chain(others).collect::<Vec<_>>();
+    Fault {
+        actions: servers.iter().map(|&server| Action::LosePower { server, fate: None }).collect(),
+        end: servers.into_iter().map(Action::Start).collect(),
+        within: 4,
+        proof: Proof::AtOnce,
+    }
+}
+
+/// Asks a server to add the spare, or to remove a founder. `None` if the run has had both changes.
+fn change_members(choices: &mut Choices, asked: usize, cluster: &Cluster) -> Option<Fault> {
+    let founders = cluster.options().voters;
+    let spare = cluster.ids().nth(founders as usize);
+    let founder = NodeId::new(choices.range(SITE, 1, founders)).filter(|_| LEAST_TO_SHRINK <= founders);
+    let mut changes = Vec::from_iter(spare.map(MemberChange::AddVoter));
+    changes.extend(founder.map(MemberChange::Remove));
+    changes.retain(|change| !cluster.roster().has_change_like(*change));
+    let change = *changes.get(choices.choose(SITE, changes.len().max(1) as u64) as usize)?;
+    let mut actions = vec![request(cluster.servers()[asked].id, change)];
+    if let MemberChange::AddVoter(spare) = change {
+        actions.push(Action::Start(spare));
+    }
+    Some(Fault { actions, end: Vec::new(), within: 2, proof: Proof::AtOnce })
+}
+
+fn request(server: NodeId, change: MemberChange) -> Action {
+    let control = Control::Change(ConfChange { changes: vec![change], ..ConfChange::default() });
+    Action::Order { server, control }
+}

@@ -1,0 +1,21 @@
+//! The steps that only a service can take.
+
+use super::{Cluster, Played, Player, Server, Span, possible};
+
+impl Player {
+    pub(super) fn run_until_disk(&mut self, server: Server, name: &str, nth: usize, within: Span) -> Played {
+        possible(self.cluster.service().is_some(), "this step needs a service")?;
+        let server = self.scene().id(server)?;
+        let first = self.cluster.next_file_operation(server);
+        let has_begun = |cluster: &Cluster| {
+            let mut alike = cluster.file_operations(server)[first..].iter().filter(|other| *other == name);
+            alike.nth(nth - 1).is_some()
+        };
+        let until = self.cluster.now() + within;
+        self.pass(until, |scene| has_begun(scene.cluster))?;
+        if !has_begun(&self.cluster) {
+            self.cluster.run_to(until);
+        }
+        Ok(())
+    }
+}
