@@ -121,6 +121,8 @@ type Program struct {
 	NeverReusesIDs bool `json:"never_reuses_ids,omitempty"`
 	// CommitQuorum is "half" if a leader commits with half of the voters, such as two of four.
 	CommitQuorum string `json:"commit_quorum,omitempty"`
+	// RecoveryFactor multiplies the time that a cluster has to recover after its faults.
+	RecoveryFactor uint64 `json:"recovery_factor,omitempty"`
 	// ClusterSizes lists the supported numbers of founding voters. If nil, all sizes are supported.
 	ClusterSizes []int `json:"cluster_sizes,omitempty"`
 	// Moments lists the coverage points that can be passed to [Server.Reached].

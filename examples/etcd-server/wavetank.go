@@ -18,7 +18,11 @@ import (
 )
 
 func init() {
-	service.Register(service.Service{Args: args, Get: get, Put: put, Delete: remove, Status: status})
+	service.Register(service.Service{
+		Args: args, Get: get, Put: put, Delete: remove, Status: status,
+		SnapshotLogs: []string{"saved snapshot"},
+		RestoreLogs:  []string{"applied snapshot"},
+	})
 }
 
 // The small quota keeps etcd from growing its database by 16 MB.

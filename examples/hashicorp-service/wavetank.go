@@ -29,6 +29,8 @@ func init() {
 		RemoveMember: func(ctx context.Context, id int) error {
 			return write(ctx, "DELETE", "/members/"+service.Host(id), "")
 		},
+		SnapshotLogs: []string{"snapshot complete"},
+		RestoreLogs:  []string{"restored from snapshot", "Installed remote snapshot"},
 	})
 }
 

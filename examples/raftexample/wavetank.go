@@ -20,7 +20,11 @@ import (
 
 func init() {
 	// A GET reads the server's own copy of the data, which may be behind.
-	service.Register(service.Service{Args: args, Get: get, Put: put, StaleReads: true})
+	service.Register(service.Service{
+		Args: args, Get: get, Put: put, StaleReads: true,
+		SnapshotLogs: []string{"compacted log"},
+		RestoreLogs:  []string{"loading snapshot"},
+	})
 }
 
 func args(s service.Server) []string {

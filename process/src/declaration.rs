@@ -100,6 +100,8 @@ pub struct Vocabulary {
     pub words: BTreeMap<String, String>,
     /// How the authors of an external program write their declarations. Reports use this for their advice.
     pub declarations: DeclarationSyntax,
+    /// Where the adapter lists the known failures of its library. Reports of a failure point there.
+    pub known_failures: Option<String>,
 }
 
 /// How the authors of an external program write their declarations.
@@ -153,6 +155,7 @@ impl Declaration {
             lacks_persistence,
             never_reuses_ids,
             commit_quorum,
+            recovery_factor,
         } = setup;
         fields.field("members_change", members_change);
         fields.field("semantics", semantics);
@@ -167,5 +170,6 @@ impl Declaration {
         fields.field("lacks_persistence", lacks_persistence);
         fields.field("never_reuses_ids", never_reuses_ids);
         fields.field("commit_quorum", commit_quorum);
+        fields.field("recovery_factor", recovery_factor);
     }
 }

@@ -151,6 +151,8 @@ pub struct Setup {
     pub never_reuses_ids: bool,
     /// Specifies how many voters a leader needs to commit an entry or to confirm a read.
     pub commit_quorum: CommitQuorum,
+    /// Multiplies the time that a cluster has to recover after its faults, by at most 1,000.
+    pub recovery_factor: Option<u64>,
 }
 
 /// Specifies how many voters a leader needs to commit an entry or to confirm a read. Elections always

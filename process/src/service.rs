@@ -20,6 +20,9 @@ pub struct Service {
     pub early_writes: bool,
     /// Whether a request that is sent again takes effect at most once.
     pub retries: bool,
+    /// Whether its processes report when they take a snapshot, and when they restore one.
+    pub reports_snapshots: bool,
+    pub reports_restores: bool,
 }
 
 impl Service {

@@ -9,3 +9,20 @@ pub const SNAPSHOT_RESTORED: &str = "has_restored_a_snapshot";
 pub const EXPECTED_EXIT: &str = "exits_as_expected";
 /// A server has begun to report that it leads.
 pub const BECOMES_LEADER: &str = "becomes_leader";
+
+// The simulator counts the following ones without adding them to the trace.
+
+/// A server has reported a status that differs from its last one.
+pub const STATUS_REPORTED: &str = "status_reported";
+/// Its applied index has grown.
+pub const APPLIED_GREW: &str = "status_applied_grew";
+/// The status has a state.
+pub const STATE_REPORTED: &str = "status_has_state";
+/// That state differs from the first one of the run.
+pub const STATE_CHANGED: &str = "status_state_changed";
+/// A read was answered with a value.
+pub const VALUE_READ: &str = "get_returned_a_value";
+/// A write of this kind was acknowledged.
+pub const PUT_SUCCEEDED: &str = "put_succeeded";
+pub const DELETE_SUCCEEDED: &str = "delete_succeeded";
+pub const APPEND_SUCCEEDED: &str = "append_succeeded";

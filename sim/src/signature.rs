@@ -7,11 +7,18 @@
 //! Neither proves that two violations have the same cause. Two bugs can break the same invariant in the
 //! same way.
 
+mod error_words;
+
 use serde::{Deserialize, Serialize};
 use wavetank_engine::checking::{
     checks::{Panicked, Violation},
     names,
 };
+
+/// In an entry of a file, this value of a narrowing field matches any value.
+const ANY: &str = "*";
+
+const OUT_OF_MEMORY: &str = "out-of-memory";
 
 /// Only the first words of a message count. Later ones are often a dump of the state.
 const MESSAGE_WORDS: usize = 12;
@@ -26,7 +33,8 @@ pub struct Signature {
 impl Signature {
     /// Returns the signature of a violation.
     pub fn of(violation: &Violation) -> Self {
-        let stable = StableSignature::of(violation);
+        // A shorter run may reach the same bug in other circumstances.
+        let stable = StableSignature { symptom: None, error: None, ..StableSignature::of(violation) };
         // Within one build, the line identifies a crash better than its message does.
         let base = match &violation.about.panic {
             Some(panic) => StableSignature { at: Some(panic.place.clone()), message: None, ..stable },
@@ -68,6 +76,17 @@ pub struct StableSignature {
     /// The implementation's own words for a crash or a failed assertion, without numbers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
+    /// The function that called the one in `at`. This field and the next two narrow a signature: an entry
+    /// without one of them [covers](Self::covers) all its values.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub caller: Option<String>,
+    /// The circumstances, for a check or a kind that covers many bugs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub symptom: Option<String>,
+    /// The words of the implementation's error. Unlike `message`, they include file names and the text of a
+    /// log line in JSON.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
 }
 
 impl StableSignature {
@@ -81,23 +100,69 @@ impl StableSignature {
             (None, _) if about.is_self_reported || check == names::PANIC => message.lines().next(),
             (None, _) => None,
         };
+        let whole_error =
+            about.panic.as_ref().map(|panic| &*panic.whole_error).filter(|error| !error.is_empty());
+        let error = whole_error.or(about.error.as_deref()).or(own_words);
         Self {
             check: check.clone(),
             rule: about.rule.clone(),
             kind: about.kind.as_deref().map(str::to_owned),
-            at: about.panic.as_ref().map(|panic| file_and_function(panic)),
+            at: about.panic.as_ref().map(|panic| without_registers(&file_and_function(panic))),
             message: own_words.map(constant_words).filter(|words| !words.is_empty()),
+            caller: about.panic.as_ref().and_then(|panic| panic.caller.clone()),
+            symptom: about.symptom.as_deref().map(str::to_owned),
+            // Without a value, an entry for this symptom would cover the same symptom with any error.
+            error: error.map(error_words::of).or(about.symptom.as_ref().map(|_| String::new())),
         }
+    }
+
+    /// Returns `true` if an entry with this signature applies to a violation with that one.
+    pub fn covers(&self, seen: &Self) -> bool {
+        // In files of version 1, exceeding the memory limit is a crash at the allocation that happened to fail.
+        if seen.kind.as_deref() == Some(OUT_OF_MEMORY) && self.is_old_crash_without_memory() {
+            return true;
+        }
+        let is_covered =
+            |(own, seen): (Option<&str>, Option<&str>)| own.is_none_or(|own| own == ANY || Some(own) == seen);
+        (&self.check, &self.rule, &self.kind) == (&seen.check, &seen.rule, &seen.kind)
+            && self.message == seen.message
+            && self.at.as_deref().map(without_registers) == seen.at
+            && self.narrowing_fields(seen).all(is_covered)
+    }
+
+    fn is_old_crash_without_memory(&self) -> bool {
+        let says_so = |message: &String| {
+            message.contains("out of memory") || message.contains("cannot allocate memory")
+        };
+        self.check == names::PANIC && self.error.is_none() && self.message.as_ref().is_some_and(says_so)
+    }
+
+    /// Returns `true` if this signature lacks a field that would narrow it to that one. Files of version 1
+    /// have such entries.
+    pub fn omits_fields_of(&self, seen: &Self) -> bool {
+        self.narrowing_fields(seen).any(|(own, seen)| own.is_none() && seen.is_some())
+    }
+
+    fn narrowing_fields<'s>(
+        &'s self,
+        other: &'s Self,
+    ) -> impl Iterator<Item = (Option<&'s str>, Option<&'s str>)> {
+        let fields = |it: &'s Self| [&it.caller, &it.symptom, &it.error].map(Option::as_deref);
+        fields(self).into_iter().zip(fields(other))
     }
 }
 
 impl std::fmt::Display for StableSignature {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { check, rule, kind, at, message } = self;
+        let Self { check, rule, kind, at, message, caller, symptom, error } = self;
         f.write_str(check)?;
-        rule.iter().chain(kind).try_for_each(|name| write!(f, "/{name}"))?;
+        rule.iter().chain(kind).chain(symptom).try_for_each(|name| write!(f, "/{name}"))?;
         at.iter().try_for_each(|at| write!(f, " in {at}"))?;
-        message.iter().try_for_each(|message| write!(f, " \"{message}\""))
+        caller.iter().try_for_each(|caller| write!(f, " from {caller}"))?;
+        // The message reads better, since it has its punctuation.
+        let in_message = message.as_deref().map(error_words::of).unwrap_or_default();
+        let longer = error.as_ref().filter(|error| ![&in_message, "", ANY].contains(&error.as_str()));
+        longer.or(message.as_ref()).iter().try_for_each(|words| write!(f, " \"{words}\""))
     }
 }
 
@@ -110,6 +175,12 @@ fn constant_words(message: &str) -> String {
     let is_constant =
         |word: &&str| word.contains(char::is_alphabetic) && !has_digit(word) && !word.contains('/');
     message.split_whitespace().filter(is_constant).take(MESSAGE_WORDS).collect::<Vec<_>>().join(" ")
+}
+
+/// Removes the addresses that Go adds to each frame after a fatal error. Files of version 1 may contain them.
+fn without_registers(at: &str) -> String {
+    let is_register = |word: &&str| ["fp=", "sp=", "pc="].iter().any(|name| word.starts_with(name));
+    at.split(' ').filter(|word| !is_register(word)).collect::<Vec<_>>().join(" ")
 }
 
 /// Reduces a stack frame to the names in it. Folders differ between machines, and lines between edits.
@@ -179,6 +250,7 @@ mod tests {
         for (frame, expected) in [
             ("/my/raft-0.7.0/src/log/mod.rs:3:5", "log/mod.rs"),
             ("/my code/raft@v1.7/raft.go:1412 +0x1d", "raft.go"),
+            ("/my/raft.go:14 +0x1d fp=0xc1 sp=0xc0 pc=0x4a", "raft.go"),
             ("Server.step (/my code/raft.js:12:3)", "Server.step raft.js"),
             ("File \"/my code/raft.py\", line 12, in on_vote", "raft.py on_vote"),
             ("io.raft.Node.handle(Node.java:64)", "io.raft.Node.handle Node.java"),
@@ -191,6 +263,38 @@ mod tests {
         let of = |error, place| StableSignature::of(&crash(error, place));
         assert_eq!(of("index 4 is not in [1 2]", "a.rs:3:5"), of("index 17 is not in []", "a.rs:9:5"));
         assert_ne!(of("no key", "a.rs:3:5"), of("no value", "a.rs:3:5"));
+    }
+
+    #[test]
+    fn a_shared_helper_is_told_apart_by_its_caller_and_error_unless_the_entry_is_broad() {
+        let of = |error, caller: &str| {
+            let mut violation = crash(error, "/my/must.go:3 +0x1d");
+            violation.about.panic.as_mut().unwrap().caller = Some(caller.to_owned());
+            StableSignature::of(&violation)
+        };
+        let entry = of("open data/wal: no such file", "load");
+        let other_file = of("open data/snapshot: no such file", "load");
+        let other_caller = of("open data/wal: no such file", "compact");
+        assert!(entry.covers(&entry) && !entry.covers(&other_file) && !entry.covers(&other_caller));
+
+        let of_version_1 = StableSignature { caller: None, error: None, ..entry.clone() };
+        assert_eq!(of_version_1.message.as_deref(), Some("open no such file"));
+        assert!(of_version_1.covers(&other_file) && of_version_1.covers(&other_caller));
+        assert!(of_version_1.omits_fields_of(&other_file));
+
+        let any_error = StableSignature { error: Some(ANY.to_owned()), ..entry };
+        assert!(any_error.covers(&other_file) && !any_error.covers(&other_caller));
+        assert!(!any_error.omits_fields_of(&other_file));
+    }
+
+    #[test]
+    fn an_old_entry_for_the_memory_limit_still_matches() {
+        let seen =
+            StableSignature::of(&violation(names::PANIC, "", json!({"kind": OUT_OF_MEMORY, "reason": ""})));
+        let old =
+            |error| StableSignature { error: None, ..StableSignature::of(&crash(error, "/my/main.go:3")) };
+        assert!(old("fatal error: runtime: out of memory").covers(&seen));
+        assert!(!old("fatal error: concurrent map writes").covers(&seen));
     }
 
     #[test]

@@ -95,6 +95,9 @@ struct Arguments {
     /// Number of threads to use [default: one per core]
     #[arg(long, global = true, display_order = 100, value_name = "N", value_parser = value_parser!(u64).range(1..=MAX_THREADS))]
     threads: Option<u64>,
+    /// Kinds of faults to leave out of random runs (e.g. power_loss,pause)
+    #[arg(long, global = true, display_order = 99, value_name = "FAULTS", value_delimiter = ',', value_parser = input::parse_fault)]
+    without: Vec<String>,
 }
 
 /// The subcommands that `--help` lists first, in this order.
@@ -192,7 +195,8 @@ fn usage_mistake(error: &clap::Error) -> Object {
 }
 
 /// Runs a subcommand. With `json`, it writes its results as JSON.
-fn answer(Arguments { subcommand, threads }: &Arguments, json: bool) -> ExitCode {
+fn answer(Arguments { subcommand, threads, without }: &Arguments, json: bool) -> ExitCode {
+    implementations::turn_off(without);
     let mut output = Output::stdout();
     let result = limit_threads(*threads).and_then(|()| do_as_asked(subcommand, json, &mut output));
     let exit = result.unwrap_or_else(|mistake| {

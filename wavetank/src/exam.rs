@@ -12,7 +12,7 @@ mod table;
 mod ending;
 
 #[cfg(feature = "cli")]
-pub(crate) use blame::{Directness, grouped};
+pub(crate) use blame::{Directness, grouped_by};
 pub(crate) use ending::Ending;
 #[cfg(feature = "cli")]
 pub(crate) use ending::{Explanation, RandomRuns};

@@ -4,6 +4,7 @@
 
 pub(crate) mod text;
 pub(crate) mod io;
+pub(crate) mod lock;
 pub(crate) mod generated;
 pub mod mistake;
 pub(crate) mod scenario;

@@ -92,6 +92,8 @@
 //!   an enabled fault never took effect. Use [`allow_idle`](Harness::allow_idle) to accept this for
 //!   a specific check or fault. If the check or fault requires a feature that the implementation
 //!   lacks, such as snapshots, the test detects this automatically and prints a one-line note.
+//! - [Known failures](Harness::known_failures) end nine in ten runs before their first successful
+//!   operation, or one of them has become far more frequent.
 //! - The same seed produces two different runs. This means that the implementation depends on
 //!   something outside the simulator's control, such as the system clock.
 //!
@@ -170,6 +172,7 @@ mod failure;
 mod known;
 mod reduce;
 mod coverage;
+mod exploration;
 mod skipped;
 mod run;
 mod playable;
@@ -184,7 +187,7 @@ use std::{
     collections::BTreeSet,
     env,
     io::{self, Write as _},
-    ops::{ControlFlow, Range},
+    ops::Range,
     path::{Path, PathBuf},
     slice,
     sync::{Arc, OnceLock},
@@ -205,9 +208,9 @@ use wavetank_sim::{
         choices::{Choices, Random},
         client::{KvWorkload, MakeRecorder, Workload, recorder},
     },
-    limits::{cutoff::Cutoff, debugger::Breakpoint, stopwatch::Stopwatch},
+    limits::{cutoff::Cutoff, debugger::Breakpoint},
     random::{
-        explore::{self, Summary},
+        explore::Summary,
         run::{Report, Verdict},
         swarm::{Amount, FaultModel, RunOptions},
     },
@@ -219,7 +222,7 @@ use crate::{
     minimize::Account,
     play::{self, Outcome},
     report,
-    warning::{Tested, Warning, blind_spot::BlindSpots},
+    warning::{Tested, Warning},
 };
 
 pub use cluster::TestCluster;
@@ -306,7 +309,7 @@ fn announce_warning(warning: &Warning) {
 /// Prints a trace with the numbers of its events.
 fn print_trace(trace: &[Event]) {
     for event in trace.iter().filter(|event| event.what.has_line()) {
-        println!("{}", event.numbered());
+        println!("{}", report::inert(&event.numbered()));
     }
 }
 
@@ -464,6 +467,13 @@ impl Harness {
         self
     }
 
+    /// Multiplies the time that a cluster has to recover after its faults. Use this if a correct but slow
+    /// implementation violates `Liveness`.
+    pub fn recovery_factor(mut self, factor: u64) -> Self {
+        self.program = implementation::with_recovery_factor(self.program, factor);
+        self
+    }
+
     /// Sets the output directory for the text traces, HTML traces and scenarios of failed runs. By
     /// default, scenarios are saved next to the test's source file, and all other files go to the
     /// build directory.
@@ -566,93 +576,6 @@ impl Harness {
         };
         let account = Account::of(violation, trace, events);
         Err(self.broken_scenario(path.to_owned(), account, place))
-    }
-
-    fn explore(
-        &self,
-        seeds: Range<u64>,
-        place: Place,
-        kept: Option<&Path>,
-        gate: &Gate,
-    ) -> Result<Summary, Failure> {
-        if seeds.is_empty() {
-            return Err(Failure::NoSeeds { seeds });
-        }
-        self.assert_repeatable(seeds.start)?;
-        // Before the runs, since a blind spot may be why they fail.
-        let blind_spots = BlindSpots::of(self.subject(), &self.options(seeds.start).tank);
-        announce_lines(&blind_spots.lines());
-        let mut summary = self.explore_once(seeds.clone(), place.clone(), kept, gate)?;
-        if summary.passed + summary.known == 0 {
-            return Err(Failure::NothingJudged { runs: summary.runs() });
-        }
-        // Something rare may need more runs.
-        if !self.coverage(&summary, &blind_spots).is_enough() {
-            let more = seeds.end..seeds.end.saturating_add(seeds.end - seeds.start);
-            summary.append(self.explore_once(more, place, kept, gate)?);
-        }
-        known::conclude(gate)?;
-        self.warn(&mut summary);
-        self.check_coverage(&summary, &blind_spots)?;
-        let Summary { passed, events, changes, allowed, .. } = &summary;
-        println!(
-            "{}: {passed} seeds passed, {events} events, {changes} membership changes",
-            self.program.name()
-        );
-        if let Some(first) = summary.inconclusive.first() {
-            println!("{} more were allowed to end as {}", summary.inconclusive.len(), first.verdict);
-        }
-        for (rule, reason) in self.program.declared().semantics.deviations {
-            let times = allowed.get(&rule).copied().unwrap_or(0);
-            println!("rule {rule} was broken {times} times, which is allowed: {reason}");
-        }
-        Ok(summary)
-    }
-
-    /// Runs these seeds, and fails if one of them does.
-    fn explore_once(
-        &self,
-        seeds: Range<u64>,
-        place: Place,
-        kept: Option<&Path>,
-        gate: &Gate,
-    ) -> Result<Summary, Failure> {
-        let stopwatch = Stopwatch::start();
-        let all = seeds.end - seeds.start;
-        let mut told = 0;
-        let mut summary = explore::explore_runs(
-            |seed| self.report(&self.options(seed), seed, Keep::default()),
-            seeds,
-            // Inconclusive runs do not end the exploration.
-            |summary| {
-                let summary = gate.preview(summary);
-                let periods = stopwatch.elapsed().as_secs() / PROGRESS_SECONDS;
-                if told < periods {
-                    told = periods;
-                    let name = self.program.name();
-                    let runs = summary.runs();
-                    let failed = summary.failed.len();
-                    announce(&format!("{name}: ran {runs} of {all} seeds, {failed} failed"));
-                }
-                if summary.has_seen_enough() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-            },
-        );
-        gate.set_aside(&mut summary);
-        match self.problem(&summary) {
-            Some(outcome) => Err(self.rerun_with_trace(outcome, &summary, place, kept)),
-            None => Ok(summary),
-        }
-    }
-
-    /// The run to report: among the runs that fail like the first failure, the shortest. If none
-    /// failed, it is the first inconclusive run that is not allowed.
-    fn problem<'s>(&self, summary: &'s Summary) -> Option<&'s explore::Outcome> {
-        let unjudged = || {
-            summary.inconclusive.iter().find(|outcome| {
-                !self.is_accepted(&outcome.verdict, summary.over_budget.contains(&outcome.seed))
-            })
-        };
-        summary.shortest_failures().first().copied().or_else(unjudged)
     }
 
     fn is_accepted(&self, verdict: &Verdict, is_over_budget: bool) -> bool {

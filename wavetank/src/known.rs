@@ -4,7 +4,9 @@
 //! holds that file while one command or test runs. It decides which violations are known, counts them
 //! for the summary, and updates the file if the user accepts the results (`accept.rs`).
 //!
-//! A known failure ends its own run, but is not shrunk, explained or counted as a failure.
+//! A known failure ends its own run, but is not shrunk, explained or counted as a failure. Two rules
+//! keep it from hiding everything else (`conclusion.rs`): the runs must get as far as a successful
+//! operation, and the failure must not become far more frequent (`rate.rs`).
 //!
 //! What a signature excuses depends on where the violation occurs:
 //!
@@ -16,28 +18,31 @@
 //! The second rule would break every file when an update of wavetank adds or edits a question. So the
 //! file records a fingerprint of the questions. While that differs, the signature is enough there too.
 
+mod rate;
+mod needs;
 mod file;
+mod seen;
 mod accept;
+mod conclusion;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
     path::Path,
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use serde::Serialize;
 use wavetank_sim::{
     checking::{checks::Violation, names},
-    random::{explore::Summary, run::Verdict},
+    random::{explore::Summary, run::Verdict, swarm::FaultModel},
     signature::StableSignature,
 };
 
-use crate::{
-    files::mistake::Mistake,
-    report::{self, Line, Tone},
-};
+use crate::files::mistake::Mistake;
+pub(crate) use conclusion::{Conclusion, Objection};
+use file::KnownFile;
 pub use file::rewrite_known_failures;
-use file::{Entry, KnownFile};
+use needs::RunWithout;
+pub(crate) use rate::fingerprint;
+use seen::Seen;
 
 /// Where a violation occurred.
 #[derive(Clone, Copy, Debug)]
@@ -63,41 +68,6 @@ pub(crate) struct Gate {
     /// Whether every violation counts as known, and is added to the file at the end.
     accepts: bool,
     seen: Mutex<Seen>,
-}
-
-/// What one command or test has observed.
-#[derive(Debug, Default)]
-struct Seen {
-    failures: BTreeMap<StableSignature, Occurrences>,
-    /// The questions that passed.
-    clean_questions: BTreeSet<String>,
-    clean_scenarios: BTreeSet<String>,
-    /// Whether all questions of the exam have run.
-    has_whole_exam: bool,
-    runs: u64,
-}
-
-/// Where one known failure has occurred.
-#[derive(Clone, Debug, Default, Serialize)]
-struct Occurrences {
-    questions: BTreeSet<String>,
-    scenarios: BTreeSet<String>,
-    seeds: u64,
-    first_seed: Option<u64>,
-    /// The first line of one violation's message.
-    #[serde(skip)]
-    example: String,
-}
-
-/// One entry of the file, and what became of it.
-#[derive(Clone, Debug, Serialize)]
-pub(crate) struct Standing {
-    signature: StableSignature,
-    reason: String,
-    #[serde(flatten)]
-    occurrences: Occurrences,
-    /// Whether the entry's questions and scenarios no longer fail, and no seed has failed this way.
-    is_fixed: bool,
 }
 
 impl Gate {
@@ -141,6 +111,8 @@ impl Gate {
             Source::Seed(seed) => {
                 occurrences.seeds += 1;
                 occurrences.first_seed.get_or_insert(seed);
+                occurrences.first_seeds.push(seed);
+                occurrences.first_seeds.truncate(needs::TRIED_SEEDS);
             }
         }
         true
@@ -164,7 +136,13 @@ impl Gate {
     /// each run.
     pub(crate) fn set_aside(&self, summary: &mut Summary) {
         self.seen().runs += summary.runs();
+        let unserved = |summary: &Summary| {
+            summary.failed.iter().filter(|outcome| summary.failed_unserved.contains(&outcome.seed)).count()
+                as u64
+        };
+        let known_or_new = unserved(summary);
         retain_new(summary, |violation, source| self.admits(violation, source));
+        self.seen().unserved += known_or_new - unserved(summary);
     }
 
     /// Like [`set_aside`](Self::set_aside), for a copy of a summary that is still growing.
@@ -185,41 +163,44 @@ impl Gate {
     pub(crate) fn finish(&self) -> Result<Conclusion, Mistake> {
         let Some(file) = &self.file else { return Ok(Conclusion::default()) };
         let seen = self.seen();
-        let change = self.accepts.then(|| accept::update(file, &seen)).transpose()?;
-        let standing = |signature: &StableSignature, entry: Option<&Entry>| Standing {
-            signature: signature.clone(),
-            reason: entry.map(|entry| entry.reason.clone()).unwrap_or_default(),
-            occurrences: seen.failures.get(signature).cloned().unwrap_or_default(),
-            is_fixed: entry.is_some_and(|entry| seen.shows_fix(entry)),
-        };
-        let listed = file.entries.iter().map(|entry| standing(&entry.signature, Some(entry)));
-        let is_unlisted =
-            |seen: &&StableSignature| file.entries.iter().all(|entry| entry.signature != **seen);
-        let standings = listed.chain(seen.failures.keys().filter(is_unlisted).map(|new| standing(new, None)));
-        let standings = standings.collect::<Vec<_>>();
+        // Accepting these failures would give a gate that tests nothing.
+        let updates = self.accepts && !seen.has_tested_nothing();
+        let update = updates.then(|| accept::update(file, &seen)).transpose()?;
+        Ok(Conclusion::of(file, &seen, update, self.accepts))
+    }
 
-        let path = file.path.display();
-        let mut remarks = Vec::new();
-        let ended_early = standings.iter().map(|standing| standing.occurrences.seeds).sum::<u64>();
-        if 0 < ended_early {
-            let runs = seen.runs;
-            let percent = 100 * ended_early / runs.max(ended_early);
-            remarks
-                .push(format!("known failures ended {ended_early} of {runs} random runs early ({percent}%)"));
+    /// Returns why the runs so far do not pass, even if all their failures are known.
+    pub(crate) fn objection(&self) -> Option<Objection> {
+        Objection::of(self.file.as_ref()?, &self.seen(), self.accepts)
+    }
+
+    /// Records the [`fingerprint`] of the search whose runs follow.
+    pub(crate) fn note_search(&self, fingerprint: &str) {
+        fingerprint.clone_into(&mut self.seen().search);
+    }
+
+    /// If the results are accepted, finds out which faults the frequent failures need. `announce` is called
+    /// before each search.
+    pub(crate) fn find_needs(&self, summary: &Summary, run: RunWithout<'_>, announce: &dyn Fn(&str)) {
+        let seen = &mut *self.seen();
+        if !self.accepts || seen.has_tested_nothing() {
+            return;
         }
-        if let Some(change) = change {
-            remarks.push(format!("{path}: {change}"));
-        } else if standings.iter().any(|standing| standing.is_fixed) {
-            remarks
-                .push(format!("{path} has entries that are no longer needed: `--accept`, or WAVETANK_ACCEPT=1 in a test, removes them"));
+        let names = FaultModel::FAULT_NAMES.iter().map(|(name, _)| (*name).to_owned());
+        let injected =
+            names.filter(|name| summary.faults.get(name).is_some_and(|it| 0 < it.fired)).collect::<Vec<_>>();
+        for (signature, occurrences) in &seen.failures {
+            if needs::is_frequent(occurrences.seeds, seen.runs) {
+                announce(&format!(
+                    "looking for the fault that a frequent failure needs: {}",
+                    signature.check
+                ));
+                seen.needs.insert(
+                    signature.clone(),
+                    needs::find(signature, &occurrences.first_seeds, &injected, run),
+                );
+            }
         }
-        if !self.accepts && file.has_other_questions() && !seen.clean_questions.is_empty() {
-            remarks.push(format!(
-                "{path} was accepted for other questions than those of this version, so its entries match any \
-                 question: accept again to update it"
-            ));
-        }
-        Ok(Conclusion { standings, remarks })
     }
 
     fn seen(&self) -> MutexGuard<'_, Seen> {
@@ -234,54 +215,4 @@ fn retain_new(summary: &mut Summary, is_known: impl Fn(&Violation, Source<'_>) -
         Verdict::Pass | Verdict::Inconclusive(_) => true,
     });
     summary.known += (all - summary.failed.len()) as u64;
-}
-
-impl Seen {
-    /// Returns `true` if all questions and scenarios of an entry have run, and its failure has not
-    /// occurred. Passing seeds prove nothing, since a failure may be rare.
-    fn shows_fix(&self, entry: &Entry) -> bool {
-        let has_tests = !entry.questions.is_empty() || !entry.scenarios.is_empty();
-        has_tests
-            && entry.questions.is_subset(&self.clean_questions)
-            && entry.scenarios.is_subset(&self.clean_scenarios)
-            && !self.failures.contains_key(&entry.signature)
-    }
-}
-
-/// The summary of the known failures of one command or test.
-#[derive(Debug, Default)]
-pub(crate) struct Conclusion {
-    pub(crate) standings: Vec<Standing>,
-    pub(crate) remarks: Vec<String>,
-}
-
-impl Conclusion {
-    /// Returns one line for each known failure, and remarks about the file.
-    pub(crate) fn lines(&self) -> Vec<Line> {
-        let mut lines = Vec::new();
-        if !self.standings.is_empty() {
-            lines.push(Line::strong("known failures:"));
-        }
-        lines.extend(self.standings.iter().flat_map(|standing| report::fitting(&standing.line())));
-        lines.extend(self.remarks.iter().flat_map(|remark| report::paragraph(remark)));
-        lines
-    }
-}
-
-impl Standing {
-    fn line(&self) -> Line {
-        let Occurrences { questions, scenarios, seeds, first_seed, .. } = &self.occurrences;
-        let count = |number: u64, thing: &str| (0 < number).then(|| report::counted(number, thing));
-        let seeds =
-            count(*seeds, "seed").zip(*first_seed).map(|(seeds, first)| format!("{seeds} (first: {first})"));
-        let places =
-            [count(questions.len() as u64, "question"), count(scenarios.len() as u64, "scenario"), seeds];
-        let places = places.into_iter().flatten().collect::<Vec<_>>().join(", ");
-        let (tone, word, details) = match (self.is_fixed, places.is_empty()) {
-            (true, _) => (Tone::Passed, "fixed", "no longer needed"),
-            (false, true) => (Tone::Plain, "not seen", "did not occur this time"),
-            (false, false) => (Tone::Open, "known", &*places),
-        };
-        Line::new(tone, format!("  {word:<15}"), format!("{}: {details}", self.signature))
-    }
 }

@@ -8,7 +8,7 @@ mod line;
 mod legend;
 mod run;
 
-pub(crate) use line::{Line, Tone};
+pub(crate) use line::{Line, Tone, inert};
 pub(crate) use run::{counted, describe};
 
 use std::mem;
@@ -97,7 +97,30 @@ pub(crate) fn steps(account: &Account, settings: Option<String>) -> Vec<Line> {
 /// The beginning of a report: what happened, and which invariant forbids it.
 fn cause(violation: &Violation, trace: &[Event]) -> Vec<Line> {
     let invariant = invariants::broken_by(violation).map(|text| paragraph(&format!("invariant: {text}")));
-    [message(violation), invariant.unwrap_or_default(), stall(violation, trace)].concat()
+    let limit = time_limit(trace).map(paragraph).unwrap_or_default();
+    [message(violation), limit, invariant.unwrap_or_default(), stall(violation, trace), known_bugs(trace)]
+        .concat()
+}
+
+/// Returns the sentence on the time limit that a run has missed.
+pub(crate) fn time_limit(trace: &[Event]) -> Option<&str> {
+    Event::backdrop(trace)?.time_limit.as_deref()
+}
+
+/// Points to the known failures of the library, if its adapter lists them.
+fn known_bugs(trace: &[Event]) -> Vec<Line> {
+    let Some(file) = Event::backdrop(trace).and_then(|it| it.vocabulary.known_failures.as_ref()) else {
+        return Vec::new();
+    };
+    paragraph(&format!(
+        "note: this library has known bugs. To accept them, copy {file}, and pass it to \
+         `Harness::known_failures` or `--known`"
+    ))
+}
+
+/// Wraps a warning.
+pub(crate) fn warning(text: &str) -> Vec<Line> {
+    fitting(&Line::new(Tone::Open, "warning", format!(": {text}")))
 }
 
 /// Where progress stops, if the violation is that a cluster is stuck.

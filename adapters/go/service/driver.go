@@ -163,6 +163,7 @@ type declaration struct {
 	Problem string
 
 	ElectionTimeout time.Duration
+	RecoveryFactor  uint64 `json:",omitempty"`
 	ClusterSizes    []int
 
 	SnapshotLogs, RestoreLogs []string `json:",omitempty"`
@@ -190,6 +191,7 @@ func declare(s *Service) declaration {
 	return declaration{
 		Version:         kernel.Version,
 		ElectionTimeout: s.electionTimeout(),
+		RecoveryFactor:  s.RecoveryFactor,
 		ClusterSizes:    s.ClusterSizes,
 		SnapshotLogs:    s.SnapshotLogs,
 		RestoreLogs:     s.RestoreLogs,

@@ -53,6 +53,8 @@ type Service struct {
 	// ElectionTimeout is the service's shortest election timeout. Faults and time limits are scaled
 	// to it. The default is one second.
 	ElectionTimeout time.Duration
+	// RecoveryFactor multiplies the 40 election timeouts that each step of the recovery may take.
+	RecoveryFactor uint64
 	// ClusterSizes lists the supported numbers of founders. The default is 1, 3 and 5.
 	ClusterSizes []int
 	// ExpectedExits lists parts of log lines, such as "failed to join". If the service exits soon

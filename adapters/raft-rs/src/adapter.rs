@@ -8,8 +8,8 @@ use raft_core::{
     ConfChange, Configuration, EntryId, LogIndex, LogSlice, NodeId, SnapshotMeta, SnapshotOutcome,
 };
 use wavetank_process::{
-    Adapter, Boot, Description, LastingFault, Observation, Outputs, ReadOutcome, Recovered, Refusal,
-    RequestId, Semantics,
+    Adapter, Boot, Declaration, Description, LastingFault, Observation, Outputs, ReadOutcome, Recovered,
+    Refusal, RequestId, Semantics,
 };
 
 use crate::{
@@ -55,6 +55,10 @@ impl Adapter for RaftRs {
     // `semantics` says this too. Adapters of earlier releases that wrap this one read it here.
     const REMOVED_LEADER_STAYS: bool = true;
     const GIVES_UP_AS_ETCD: bool = true;
+
+    fn declare(_program: &str, declaration: &mut Declaration) {
+        declaration.vocabulary.known_failures = Some("known.ron in the package wavetank-raft-rs".to_owned());
+    }
 
     fn semantics(_program: &str) -> Semantics {
         Semantics {

@@ -51,6 +51,7 @@ impl BlackBox for GoService {
         declaration.spawns_each_process = true;
         declaration.is_preemptible = true;
         declaration.setup.cluster_sizes = declared.cluster_sizes();
+        declaration.setup.recovery_factor = declared.recovery_factor;
         Service {
             election_timeout: declared.election_timeout(),
             has_status: declared.has_status,
@@ -61,6 +62,8 @@ impl BlackBox for GoService {
             stale_reads: declared.stale_reads,
             early_writes: declared.early_writes,
             retries: declared.retries,
+            reports_snapshots: !declared.snapshot_logs.is_empty(),
+            reports_restores: !declared.restore_logs.is_empty(),
         }
     }
 

@@ -7,9 +7,10 @@ use std::{collections::BTreeMap, io::Write as _, sync::Arc};
 
 use wavetank_process::{
     BlackBox, Boot, Choose, Context, Control, Declaration, Input, Label, LocalTime, Observation, Outcome,
-    Output, Process, Role, Service, fs,
+    Output, Process, Role, Service, branches, fs,
     raft_core::{LogIndex, MemberChange},
     service::{Confirmation, Status},
+    service_branches,
 };
 use wavetank_sim::{
     black_box,
@@ -40,6 +41,8 @@ pub enum Bug {
     StartsSlowly(u64),
     /// The status never changes.
     ConstantStatus,
+    /// No snapshot is taken.
+    NoSnapshots,
     /// The identity is not synced, and a server panics if a power loss has destroyed it.
     UnsyncedIdentity,
     /// A server panics when it is restarted for this time.
@@ -78,11 +81,16 @@ impl BlackBox for Hidden {
             has_delete: true,
             has_append: true,
             retries: true,
+            reports_snapshots: true,
+            reports_restores: true,
             ..Service::default()
         }
     }
 
-    fn boot(&self, boot: Boot) -> Box<dyn Process> {
+    fn boot(&self, mut boot: Boot) -> Box<dyn Process> {
+        if self.bugs.contains(&Bug::NoSnapshots) {
+            boot.options.snapshots.snapshot_every_entries = None;
+        }
         let tick = ELECTION_TIMEOUT / boot.options.election_timeout_ticks;
         let replica = self.raft.boot(boot.clone(), tick);
         Box::new(HiddenProcess {
@@ -155,6 +163,12 @@ impl HiddenProcess {
         self.replica.handle(input, &mut Context::new(context.now(), &mut outputs, &mut Choices(context)));
         for output in outputs {
             match output {
+                Output::Reached { branch: branches::TAKEN } => {
+                    context.emit(Output::Reached { branch: service_branches::SNAPSHOT_TAKEN });
+                }
+                Output::Reached { branch: branches::INSTALLED } => {
+                    context.emit(Output::Reached { branch: service_branches::SNAPSHOT_RESTORED });
+                }
                 Output::Reached { .. } | Output::ControlRefused { .. } => (),
                 output => context.emit(output),
             }

@@ -5,6 +5,7 @@
 
 mod writes;
 mod clients;
+mod evidence;
 
 use std::sync::Arc;
 
@@ -78,38 +79,8 @@ impl Implementation for ServiceImplementation {
     }
 
     fn evidence(&self, counts: Counts<'_>) -> Option<Evidence> {
-        let name = crate::checking::names::STATE_MACHINE_SAFETY;
-        let have_compared_states = counts.checks.get(name).is_some_and(|check| 0 < check.non_trivial);
-        let Service { stale_reads, early_writes, has_status, .. } = self.service;
-        let mut checked = vec!["no crash", "every member recovers"];
-        let mut unchecked = Vec::new();
-        match (stale_reads, early_writes) {
-            (false, false) => checked.push("the history is linearizable"),
-            (true, _) => {
-                checked.push("reads return written values, and agree in the end");
-                unchecked.push("linearizability (StaleReads)");
-            }
-            (false, true) => checked.push("reads are linearizable"),
-        }
-        match early_writes {
-            true => unchecked.push("lost writes (EarlyWrites)"),
-            false => checked.push("no acknowledged write is lost"),
-        }
-        match (has_status, have_compared_states) {
-            (true, true) => checked.push("the states in Status are equal at equal indexes"),
-            (true, false) => unchecked.push("equal states (no two servers reported a State for one index)"),
-            (false, _) => unchecked.push("equal states (no Status)"),
-        }
-        unchecked.push("Raft's own invariants, which a service does not show");
-        let [checked, unchecked] =
-            [checked, unchecked].map(|list| list.into_iter().map(String::from).collect());
-        Some(Evidence {
-            checked,
-            unchecked,
-            warnings: Vec::new(),
-            explained_checks: vec![name],
-            own_warning: self.black_box.warning(),
-        })
+        let evidence = evidence::of(self.service, self.declaration.members_change, counts);
+        Some(Evidence { own_warning: self.black_box.warning(), ..evidence })
     }
 
     fn recorder(&self) -> Option<Box<dyn Recorder>> {

@@ -216,6 +216,10 @@ pub struct Tally {
     #[doc(hidden)] // Internal.
     #[serde(skip)]
     pub is_over_budget: bool,
+    /// Whether clients have had a successful operation. Only the report of a run has this.
+    #[doc(hidden)] // Internal.
+    #[serde(skip)]
+    pub has_served: bool,
 }
 
 impl std::fmt::Debug for Cluster {
@@ -391,6 +395,13 @@ impl Cluster {
             server.declared.semantics.removed_server == RemovedServer::SwitchedOff
         };
         self.simulated.iter().any(is_off)
+    }
+
+    /// See [`Setup::recovery_factor`](wavetank_process::Setup::recovery_factor).
+    pub(crate) fn recovery_factor(&self) -> u64 {
+        const MAX_FACTOR: u64 = 1_000;
+        let declared = self.simulated.iter().filter_map(|server| server.declared.setup.recovery_factor);
+        declared.max().unwrap_or(1).clamp(1, MAX_FACTOR)
     }
 
     /// Whether all servers [take every request](Implementation::takes_requests).

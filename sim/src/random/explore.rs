@@ -14,7 +14,7 @@ use wavetank_engine::{
     cluster::{
         Keep,
         event::Fingerprint,
-        implementation::{self, Implementation, UnknownImplementation},
+        implementation::{self, Counts, Evidence, Implementation, UnknownImplementation},
     },
     limits::cutoff::Cutoff,
     random::{
@@ -91,6 +91,10 @@ pub struct Summary {
     pub passed: u64,
     /// The failed runs, ordered by seed.
     pub failed: Vec<Outcome>,
+    /// The seeds of those that have failed before their first successful operation.
+    #[doc(hidden)] // Internal.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub failed_unserved: BTreeSet<u64>,
     /// The number of runs that ended with a known failure. These are not in `failed`.
     #[serde(skip_serializing_if = "is_zero")]
     pub known: u64,
@@ -185,6 +189,12 @@ impl Summary {
             acknowledged: median(|run| run.acknowledged),
             lossy_crashes: median(|run| run.lossy_crashes),
         })
+    }
+
+    /// Returns what these runs have tested, if the implementation brings its own checks.
+    #[doc(hidden)] // Internal.
+    pub fn evidence(&self, program: &dyn Implementation) -> Option<Evidence> {
+        program.evidence(Counts { passed: self.passed, checks: &self.checks, branches: &self.branches })
     }
 
     /// Returns the faults that were planned but never took effect, and therefore tested nothing.
@@ -294,6 +304,7 @@ impl Summary {
         self.failed.append(&mut later.failed);
         self.inconclusive.append(&mut later.inconclusive);
         self.over_budget.extend(later.over_budget);
+        self.failed_unserved.extend(later.failed_unserved);
         self.events += later.events;
         self.virtual_nanoseconds += later.virtual_nanoseconds;
         for (name, counters) in later.faults {
@@ -349,7 +360,10 @@ impl Summary {
         let outcome = Outcome { seed, verdict, hash, events };
         match &outcome.verdict {
             Verdict::Pass => summary.passed = 1,
-            Verdict::Fail(_) => summary.failed.push(outcome),
+            Verdict::Fail(_) => {
+                summary.failed.push(outcome);
+                summary.failed_unserved.extend((!tally.has_served).then_some(seed));
+            }
             Verdict::Inconclusive(_) => summary.inconclusive.push(outcome),
         }
         summary

@@ -3,6 +3,7 @@
 pub(super) mod groups;
 pub(super) mod kept;
 mod runner;
+mod gaps;
 mod summary;
 pub(super) mod for_exam;
 
@@ -16,14 +17,14 @@ use std::{
 
 use crate::{
     exam::Counts,
-    known::{Conclusion, Gate},
+    known::{self, Conclusion, Gate, Objection},
     minimize::Effort,
     warning::{Tested, Warning, blind_spot::BlindSpots},
 };
 use clap::Args;
 use groups::{First, ShrinkTime};
 use kept::ExplorationJournal;
-use runner::Runner;
+use runner::{Runner, Unfinished};
 use wavetank_sim::{
     checking::names,
     cluster::implementation::Implementation,
@@ -244,6 +245,7 @@ struct Explored<'a> {
     wall: Duration,
     /// Whether everything could be written to the output folder.
     kept: Result<(), Mistake>,
+    unfinished: Vec<Unfinished>,
 }
 
 impl Explored<'_> {
@@ -257,6 +259,7 @@ impl Explored<'_> {
             wall: self.wall,
             questions,
             gate: self.gate,
+            unfinished: &self.unfinished,
         }
     }
 
@@ -291,7 +294,15 @@ fn run_seeds<'a>(
     let known = implementations::known();
     let stopwatch = Stopwatch::start();
     let run = |seed| interrupt.cutoff(*until).apply(|| known.run(program, seed));
-    let open = |folder| ExplorationJournal::open(folder, program.name(), seeds, until.is_some(), run);
+    // The exam leaves out most seeds of one kind, so its failures have other rates.
+    let name = if arguments.prefers_short_terms && FaultKind::ShortTerm.applies_to(&**program) {
+        "exam"
+    } else {
+        "explore"
+    };
+    let search = &known::fingerprint(name, &**program, &|seed| known.options(&**program, seed));
+    gate.note_search(search);
+    let open = |folder| ExplorationJournal::open(folder, program.name(), seeds, until.is_some(), search, run);
     let (mut journal, so_far) = arguments.output.as_deref().map(open).transpose()?.unzip();
     let (mut summary, before) = so_far.unwrap_or_default();
     gate.set_aside(&mut summary);
@@ -371,7 +382,23 @@ fn run_seeds<'a>(
             summary.append(alone);
         }
     }
-    Ok(Explored { implementation: program.name(), gate, seeds: wanted, summary, wall: elapsed(), kept })
+    let wall = elapsed();
+    let until_signal = interrupt.cutoff(None);
+    let run_without = |faults: &[String], seed| {
+        until_signal.apply(|| known.clone().without(faults).run(program, seed).verdict)
+    };
+    progress.aside(|| {
+        gate.find_needs(&summary, &run_without, &|line| _ = writeln!(anstream::stderr(), "{line}"));
+    });
+    Ok(Explored {
+        implementation: program.name(),
+        gate,
+        seeds: wanted,
+        summary,
+        wall,
+        kept,
+        unfinished: runner.unfinished(),
+    })
 }
 
 /// The results of an exploration.
@@ -390,6 +417,7 @@ pub(super) struct Exploration<'a> {
     pub(super) questions: Option<&'a Questions>,
     /// It has already set the known failures of `summary` aside.
     pub(super) gate: &'a Gate,
+    pub(super) unfinished: &'a [Unfinished],
 }
 
 impl Exploration<'_> {
@@ -428,8 +456,11 @@ impl Exploration<'_> {
         let blind_spots = blind_spots.unwrap_or_default();
         // In an exam's text, the known failures follow the random runs.
         let concludes = json || self.questions.is_none();
-        let known =
-            if concludes { self.gate.finish().map_err(Mistake::Known)? } else { Conclusion::default() };
+        // The results are printed even if the file cannot be updated.
+        let (known, updated) = match concludes.then(|| self.gate.finish()).transpose() {
+            Ok(known) => (known.unwrap_or_default(), Ok(())),
+            Err(error) => (Conclusion::default(), Err(Mistake::Known(error))),
+        };
         if json {
             summary::print_json(self, &groups, &warnings, &blind_spots, &known, output);
         } else {
@@ -437,7 +468,8 @@ impl Exploration<'_> {
             output.report(&known.lines());
             summary::print(self, &groups, &warnings, output);
         }
-        Ok(output.written(self.exit(), groups.into_iter().filter_map(|group| group.unwritten).map(Err)))
+        let unwritten = groups.into_iter().filter_map(|group| group.unwritten).map(Err);
+        Ok(output.written(self.exit(), unwritten.chain([updated])))
     }
 
     /// The warnings that apply to the implementation, with the steps that are found with this effort, and whether
@@ -482,9 +514,14 @@ impl Exploration<'_> {
     }
 
     fn exit(&self) -> Exit {
-        if !self.summary.failed.is_empty() {
+        let objection = self.gate.objection();
+        if !self.summary.failed.is_empty() || matches!(objection, Some(Objection::TooFrequent(_))) {
             Exit::Violation
-        } else if !self.summary.inconclusive.is_empty() || self.is_interrupted || self.has_run_nothing() {
+        } else if objection.is_some()
+            || !self.summary.inconclusive.is_empty()
+            || self.is_interrupted
+            || self.has_run_nothing()
+        {
             Exit::Inconclusive
         } else {
             Exit::Passed

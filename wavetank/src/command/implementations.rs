@@ -37,6 +37,8 @@ pub(crate) struct Implementations {
     /// Makes a recorder for each run, which chooses the clients' operations and checks the answers.
     pub(crate) recorder: MakeRecorder,
     pub(crate) model: FaultModel,
+    /// The names of the faults that `--without` has removed from the model.
+    pub(crate) without: Vec<String>,
     pub(crate) has_strict_disks: bool,
     /// The default for `--known`, which a harness can set.
     pub(crate) known_failures: Option<std::path::PathBuf>,
@@ -61,6 +63,7 @@ thread_local! {
         programs: implementation::built_in(),
         recorder: Arc::new(|| recorder(KvWorkload::default())),
         model: FaultModel::default(),
+        without: Vec::new(),
         has_strict_disks: false,
         known_failures: None,
         checks: Vec::new(),
@@ -83,9 +86,20 @@ pub(super) fn usual() -> String {
     KNOWN.with_borrow(|known| known.programs[0].name().to_owned())
 }
 
-/// The argument that selects an implementation.
+/// Turns these faults off for the rest of the command.
+pub(super) fn turn_off(faults: &[String]) {
+    KNOWN.set(known().without(faults));
+}
+
+/// The argument that turns the same faults off again, after a space. Empty if all are on.
+pub(super) fn without_flag() -> String {
+    let faults = KNOWN.with_borrow(|known| known.without.join(","));
+    if faults.is_empty() { faults } else { format!(" --without {faults}") }
+}
+
+/// The arguments that select an implementation, and give its seeds the same runs as in this command.
 pub(super) fn flag(implementation: &str) -> String {
-    format!("--implementation {}", quoted(implementation))
+    format!("--implementation {}{}", quoted(implementation), without_flag())
 }
 
 /// The command that plays a file on the implementation that it names, event by event.
@@ -102,6 +116,15 @@ pub(super) fn command() -> String {
 }
 
 impl Implementations {
+    /// The same implementations, whose random runs do not have these faults.
+    pub(super) fn without(mut self, faults: &[String]) -> Self {
+        self.model = self.model.without(faults);
+        self.without.extend_from_slice(faults);
+        self.without.sort();
+        self.without.dedup();
+        self
+    }
+
     /// Whether this is the name of one of these implementations.
     pub(super) fn has(&self, name: &str) -> bool {
         self.programs.iter().any(|known| known.name() == name)

@@ -10,7 +10,7 @@ use clap::{
     builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
     error::ErrorKind,
 };
-use wavetank_sim::cluster::implementation;
+use wavetank_sim::{cluster::implementation, random::swarm::FaultModel};
 
 use super::{files::OutputFileParser, implementations, programs, shell::quoted};
 
@@ -149,6 +149,16 @@ pub(super) fn parse_shard(text: &str) -> Result<(u64, u64), String> {
         text.split_once('/').and_then(|(number, of)| Some((number.parse().ok()?, of.parse().ok()?)));
     let shard = numbers.filter(|(number, of)| 1 <= *number && number <= of);
     shard.ok_or_else(|| "expected a shard number and a shard count, such as 3/16".to_owned())
+}
+
+/// Parses a fault's name in reports or in the fault model, and returns the former.
+pub(super) fn parse_fault(text: &str) -> Result<String, String> {
+    let text = text.trim().to_lowercase().replace('-', "_");
+    let found = FaultModel::FAULT_NAMES.iter().find(|(name, field)| text == *name || text == *field);
+    found.map(|(name, _)| (*name).to_owned()).ok_or_else(|| {
+        let names = FaultModel::FAULT_NAMES.iter().map(|(name, _)| *name).collect::<Vec<_>>();
+        format!("expected one of these faults: {}", names.join(", "))
+    })
 }
 
 /// Parses a positive number.

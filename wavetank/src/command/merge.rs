@@ -81,10 +81,23 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
     }
     stretches.sort_by_key(|(_, stretch)| stretch.summary.first_seed);
     let implementation = stretches[0].1.implementation.clone();
+    // The seeds of the failures must give the same runs again.
+    implementations::turn_off(&stretches[0].1.without);
+    let without = implementations::known().without;
+    let search = &stretches[0].1.search;
+    if stretches.iter().all(|(_, stretch)| stretch.search == *search) {
+        gate.note_search(search);
+    }
     let (mut summary, mut wall, mut next) = (Summary::default(), Duration::ZERO, 0);
     for (folder, stretch) in stretches {
         if stretch.implementation != implementation {
             return Err(problem(folder, "these results are for a different implementation"));
+        }
+        if stretch.without != without {
+            return Err(problem(
+                folder,
+                "these results are for other faults: merge only folders with the same --without",
+            ));
         }
         if stretch.summary.first_seed < next {
             return Err(problem(folder, "the seeds in this folder overlap with another folder"));
@@ -110,6 +123,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
         wall,
         questions: None,
         gate,
+        unfinished: &[],
     };
     let effort = arguments.until.map_or(arguments.shrink_time.effort(), Effort::For);
     found.print(Path::new(FOLDER), effort, &Interrupt::watch()?, arguments.json, output)

@@ -22,7 +22,10 @@ use super::{
     mistake::Mistake,
     style::{HINT, write_styled},
 };
-use crate::{files::mistake::plainly, report::Line};
+use crate::{
+    files::mistake::plainly,
+    report::{Line, inert},
+};
 
 /// Standard output.
 pub(super) struct Output {
@@ -36,6 +39,8 @@ struct Printable;
 
 impl Formatter for Printable {
     fn write_string_fragment<W: ?Sized + Write>(&mut self, out: &mut W, fragment: &str) -> io::Result<()> {
+        // The runner of a CI job obeys `##[` anywhere in a line.
+        let fragment = fragment.replace("##", "#\\u0023");
         fragment.split_inclusive(is_obeyed).try_for_each(|part| {
             let shown = part.trim_end_matches(is_obeyed);
             out.write_all(shown.as_bytes())?;
@@ -57,7 +62,7 @@ impl Output {
 
     /// Writes a line.
     pub(super) fn line(&mut self, line: impl fmt::Display) {
-        self.attempt(|sink| writeln!(sink, "{}", printable(&line.to_string())));
+        self.attempt(|sink| writeln!(sink, "{}", inert(&printable(&line.to_string()))));
     }
 
     /// Writes a text of several lines.

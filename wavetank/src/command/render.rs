@@ -54,7 +54,10 @@ impl Object {
 
     /// Adds the summary of the known failures, if there is a file of them.
     pub(super) fn with_known(self, known: &Conclusion) -> Self {
-        self.with_list("known_failures", &known.standings).with_list("known_remarks", &known.remarks)
+        self.with_list("known_failures", &known.entries)
+            .with_list("known_remarks", &known.remarks)
+            .with_list("known_warnings", &known.warnings)
+            .with_any("known_objection", known.objection.as_ref().map(|objection| objection.text()))
     }
 
     /// Adds the fields of a verdict.

@@ -365,7 +365,8 @@ impl PlayedFile {
         };
         let mut why = why.lines();
         output.styled(style, word, format_args!("  {}{}", self.name, why.next().unwrap_or_default()));
-        why.for_each(|line| output.line(line));
+        why.chain(crate::report::time_limit(trace).filter(|_| !self.is_known))
+            .for_each(|line| output.line(line));
         if let Verdict::Fail(violation) = verdict
             && !self.is_known
             && let Some(translation) = crate::report::in_their_code(violation, trace)

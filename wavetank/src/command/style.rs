@@ -8,7 +8,7 @@ use std::{
 use clap::builder::styling::{AnsiColor, Style};
 use linearizability::printable::printable;
 
-use crate::report::Tone;
+use crate::report::{Tone, inert};
 
 /// A check passed.
 pub(super) const PASSED: Style = AnsiColor::Green.on_default().bold();
@@ -44,5 +44,6 @@ pub(super) fn write_styled(
     marked: impl fmt::Display,
     rest: impl fmt::Display,
 ) -> io::Result<()> {
-    writeln!(out, "{style}{}{style:#}{}", printable(&marked.to_string()), printable(&rest.to_string()))
+    let [marked, rest] = [marked.to_string(), rest.to_string()].map(|text| inert(&printable(&text)));
+    writeln!(out, "{style}{marked}{style:#}{rest}")
 }

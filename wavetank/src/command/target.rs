@@ -57,7 +57,7 @@ impl GivenRun {
     pub(super) fn command(&self, subcommand: &str) -> String {
         let Self { target, implementation } = self;
         let flag = |name: &str| format!(" {}", implementations::flag(name));
-        let flag = implementation.given().map(flag).unwrap_or_default();
+        let flag = implementation.given().map_or_else(implementations::without_flag, flag);
         format!("{} {subcommand} {target}{flag}", implementations::command())
     }
 }

@@ -19,10 +19,18 @@ use super::grading::{Answer, is_same_failure};
 
 /// Puts together what has failed in the same way. The order stays, within groups and of their first members.
 pub(crate) fn grouped<'v, T>(failed: impl IntoIterator<Item = (&'v Violation, T)>) -> Vec<Vec<T>> {
+    grouped_by(failed, Signature::of)
+}
+
+/// Like [`grouped`], with another key than the signature.
+pub(crate) fn grouped_by<'v, T, K: Ord>(
+    failed: impl IntoIterator<Item = (&'v Violation, T)>,
+    key: fn(&Violation) -> K,
+) -> Vec<Vec<T>> {
     let mut groups = Vec::new();
     let mut places = BTreeMap::new();
     for (violation, item) in failed {
-        let place = *places.entry(Signature::of(violation)).or_insert_with(|| {
+        let place = *places.entry(key(violation)).or_insert_with(|| {
             groups.push(Vec::new());
             groups.len() - 1
         });

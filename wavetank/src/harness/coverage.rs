@@ -6,7 +6,7 @@
 
 use wavetank_process::LastingFault;
 use wavetank_sim::{
-    checking::invariants,
+    checking::{invariants, names},
     random::{
         explore::Summary,
         fault_injector::FaultKind,
@@ -15,8 +15,8 @@ use wavetank_sim::{
     },
 };
 
-use super::{Failure, Harness, announce};
-use crate::{files::mistake, warning::blind_spot::BlindSpots};
+use super::{Failure, Harness, announce, announce_lines};
+use crate::{files::mistake, report, warning::blind_spot::BlindSpots};
 
 /// The idle checks and faults that a test does not allow, by their reason.
 #[derive(Default)]
@@ -94,6 +94,7 @@ impl Harness {
     /// Says what these runs could not test. Fails if something else was idle.
     pub(super) fn check_coverage(&self, summary: &Summary, blind_spots: &BlindSpots) -> Result<(), Failure> {
         self.unknown_names(summary).iter().for_each(|warning| announce(warning));
+        self.announce_evidence(summary);
         let coverage = self.coverage(summary, blind_spots);
         if let Some(left_out) = coverage.left_out() {
             announce(&format!("not tested in {}: {left_out}", self.program.name()));
@@ -115,6 +116,23 @@ impl Harness {
             faults: coverage.idle_faults,
             runs: summary.runs(),
         })
+    }
+
+    /// Prints what a pass leaves open, although the test allows it.
+    fn announce_evidence(&self, summary: &Summary) {
+        let name = self.program.name();
+        if summary.passed == 0 {
+            announce(&format!("warning: no run of {name} passed: each ended early"));
+        }
+        if self.idle.contains(names::LINEARIZABILITY)
+            && summary.idle_checks().contains(&names::LINEARIZABILITY)
+        {
+            announce(&format!("not tested in {name}: the replies, which needs a specification"));
+        }
+        if let Some(evidence) = summary.evidence(&*self.program) {
+            let warnings = evidence.warnings.iter().flat_map(|warning| report::warning(warning));
+            announce_lines(&warnings.chain(report::paragraph(&evidence.paragraph())).collect::<Vec<_>>());
+        }
     }
 
     /// A warning for each name in [`allow_idle`](Self::allow_idle) that is neither a check nor a fault.

@@ -154,6 +154,18 @@ pub enum Failure {
     /// The file of [known failures](super::Harness::known_failures) is invalid, or cannot be written.
     #[error("{0}")]
     KnownFailures(Box<Mistake>),
+    /// Known failures ended nearly all runs before their first successful operation.
+    #[error("inconclusive: {reason}")]
+    NothingTested {
+        /// The numbers of runs, and what to do next.
+        reason: String,
+    },
+    /// A known failure is far more frequent than it was when it was accepted.
+    #[error("{reason}")]
+    TooFrequent {
+        /// The failure, both rates, and what to do next.
+        reason: String,
+    },
 }
 
 impl fmt::Debug for Failure {

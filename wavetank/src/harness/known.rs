@@ -2,8 +2,13 @@
 
 use std::{env, path::PathBuf};
 
-use super::{Failure, Harness, announce_lines};
-use crate::{exam::catalogue, known::Gate};
+use wavetank_sim::{cluster::Keep, random::explore::Summary};
+
+use super::{Failure, Harness, announce, announce_lines};
+use crate::{
+    exam::catalogue,
+    known::{Gate, Objection},
+};
 
 /// The environment variable that makes a test update its file of known failures.
 const ACCEPT: &str = "WAVETANK_ACCEPT";
@@ -25,12 +30,22 @@ impl Harness {
         let accepts = env::var_os(ACCEPT).is_some_and(|value| !value.is_empty() && value != "0");
         Gate::open(path, accepts, catalogue::for_known_failures()).map_err(invalid_file)
     }
-}
 
-/// Updates the file if the results are accepted, and prints the known failures.
-pub(super) fn conclude(gate: &Gate) -> Result<(), Failure> {
-    announce_lines(&gate.finish().map_err(invalid_file)?.lines());
-    Ok(())
+    /// Updates the file if the results are accepted, and prints the known failures. Fails if they hide too much.
+    pub(super) fn conclude(&self, gate: &Gate, summary: &Summary) -> Result<(), Failure> {
+        let run_without = |faults: &[String], seed| {
+            let options = self.options_from(&self.supported_model().without(faults), seed);
+            Some(self.report(&options, seed, Keep::default()).verdict)
+        };
+        gate.find_needs(summary, &run_without, &announce);
+        let conclusion = gate.finish().map_err(invalid_file)?;
+        announce_lines(&conclusion.lines());
+        match conclusion.objection {
+            None => Ok(()),
+            Some(Objection::NothingTested(reason)) => Err(Failure::NothingTested { reason }),
+            Some(Objection::TooFrequent(reason)) => Err(Failure::TooFrequent { reason }),
+        }
+    }
 }
 
 pub(super) fn invalid_file(error: crate::files::mistake::Mistake) -> Failure {

@@ -28,6 +28,7 @@ impl Harness {
             programs: std::iter::once(&self.program).chain(&self.others).cloned().collect(),
             recorder: Arc::clone(&self.recorder),
             model: self.supported_model(),
+            without: Vec::new(),
             has_strict_disks: self.has_strict_disks,
             known_failures: self.known_failures.clone(),
             checks: self.checks.clone(),

@@ -7,20 +7,23 @@
 use std::{
     fmt,
     fs::{self, File},
-    io::ErrorKind,
-    path::{Path, PathBuf},
+    path::Path,
     sync::Arc,
     thread,
     time::Duration,
 };
 
+use wavetank_sim::signature::StableSignature;
+
 use super::{
-    Seen,
     file::{Entry, KnownFile},
+    rate::Rate,
+    seen::Seen,
 };
 use crate::{
     files::{
         io,
+        lock::try_lock,
         mistake::{Mistake, Place, plainly},
     },
     report,
@@ -29,6 +32,9 @@ use crate::{
 /// How often, and how many times, a locked file is tried again.
 const LOCK_PAUSE: Duration = Duration::from_millis(20);
 const LOCK_TRIES: u32 = 250;
+
+/// The most searches for which an entry keeps a rate. Several tests may share a file.
+const MAX_RATES: usize = 16;
 
 /// How many entries an update has added and removed.
 #[derive(Clone, Copy, Debug)]
@@ -48,14 +54,14 @@ impl fmt::Display for Change {
     }
 }
 
-/// Applies what was seen to the file on disk.
-pub(super) fn update(opened: &KnownFile, seen: &Seen) -> Result<Change, Mistake> {
+/// Applies what was seen to the file on disk, and returns the file as it is now.
+pub(super) fn update(opened: &KnownFile, seen: &Seen) -> Result<(KnownFile, Change), Mistake> {
     let path = &opened.path;
     let unwritable = |reason: String| {
         let title = format!("cannot write {}: {reason}", path.display());
         Mistake::new(&path.display().to_string(), "", Place::whole(""), title, "")
     };
-    let _lock = Lock::acquire(path).map_err(unwritable)?;
+    let _lock = lock(path).map_err(unwritable)?;
     // Another test, or the user, may have changed the file during the runs.
     let before = KnownFile::load(path, true, Arc::clone(&opened.questions))?;
     let mut file = before.clone();
@@ -65,7 +71,7 @@ pub(super) fn update(opened: &KnownFile, seen: &Seen) -> Result<Change, Mistake>
     if is_new || (&file.entries, &file.exam) != (&before.entries, &before.exam) {
         io::write(path, &file.to_text()).map_err(|error| unwritable(plainly(&error)))?;
     }
-    Ok(change)
+    Ok((file, change))
 }
 
 fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
@@ -92,20 +98,21 @@ fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
 
     let kept = file.entries.len();
     for (signature, occurrences) in &seen.failures {
-        let position =
-            file.entries.iter().position(|entry| entry.signature == *signature).unwrap_or_else(|| {
-                file.entries.push(Entry {
-                    signature: signature.clone(),
-                    reason: String::new(),
-                    questions: Default::default(),
-                    scenarios: Default::default(),
-                    example: report::shortened(&occurrences.example),
-                    comments: Vec::new(),
-                });
-                file.entries.len() - 1
-            });
+        let position = file.entries.iter().position(|entry| entry.fits(signature)).unwrap_or_else(|| {
+            file.entries.push(new_entry(signature, &occurrences.example, &file.entries));
+            file.entries.len() - 1
+        });
+        if let Some(needs) = seen.needs.get(signature) {
+            file.entries[position].needs.clone_from(needs);
+        }
         file.entries[position].questions.extend(occurrences.questions.iter().cloned());
         file.entries[position].scenarios.extend(occurrences.scenarios.iter().cloned());
+    }
+
+    if seen.can_record_rates() {
+        for entry in &mut file.entries {
+            record_rate(entry, seen.rate(&entry.signature));
+        }
     }
 
     // After only some questions, the others may still be listed as an earlier version had them.
@@ -116,29 +123,37 @@ fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
     Change { added: file.entries.len() - kept, removed }
 }
 
-/// Keeps other tests from updating the same file. They may run in other processes.
-struct Lock(PathBuf);
-
-impl Lock {
-    #[expect(clippy::disallowed_methods, reason = "this waits for another process, outside any run")]
-    fn acquire(file: &Path) -> Result<Self, String> {
-        let mut path = file.as_os_str().to_owned();
-        path.push(".lock");
-        let path = PathBuf::from(path);
-        for _ in 0..LOCK_TRIES {
-            match File::create_new(&path) {
-                Ok(_) => return Ok(Self(path)),
-                Err(error) if error.kind() == ErrorKind::AlreadyExists => thread::sleep(LOCK_PAUSE),
-                Err(error) => return Err(plainly(&error)),
-            }
-        }
-        Err(format!("{} exists. If no other wavetank is running, delete it", path.display()))
+/// Returns the entry for a new signature. It takes over the reason of a broader entry.
+fn new_entry(signature: &StableSignature, example: &str, entries: &[Entry]) -> Entry {
+    let broader = entries.iter().find(|entry| entry.signature.covers(signature));
+    Entry {
+        reason: broader.map(|entry| entry.reason.clone()).unwrap_or_default(),
+        example: report::shortened(example),
+        ..Entry::new(signature.clone())
     }
 }
 
-impl Drop for Lock {
-    fn drop(&mut self) {
-        // If this fails, the next update reports the file.
-        _ = fs::remove_file(&self.0);
+fn record_rate(entry: &mut Entry, rate: Rate) {
+    // A few seeds must not replace a better measurement, unless they contradict it.
+    let is_better = |old: &Rate| rate.runs < old.runs && !rate.exceeds(old, 1) && !old.exceeds(&rate, 1);
+    if entry.rates.iter().any(|old| old.search == rate.search && is_better(old)) {
+        return;
     }
+    entry.rates.retain(|old| old.search != rate.search);
+    entry.rates.push(rate);
+    entry.rates.drain(..entry.rates.len().saturating_sub(MAX_RATES));
+}
+
+/// Keeps other tests from updating the same file. The folder is locked, because an update replaces the file.
+#[expect(clippy::disallowed_methods, reason = "this waits for another process, outside any run")]
+fn lock(file: &Path) -> Result<File, String> {
+    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty());
+    let folder = File::open(folder.unwrap_or(Path::new("."))).map_err(|error| plainly(&error))?;
+    for _ in 0..LOCK_TRIES {
+        if try_lock(&folder) {
+            return Ok(folder);
+        }
+        thread::sleep(LOCK_PAUSE);
+    }
+    Err("another process keeps its folder locked. Try again when that has ended".to_owned())
 }

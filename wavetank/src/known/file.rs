@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! KnownFailures(
-//!     version: 1,
+//!     version: 2,
 //!     exam: "5be1a9c07d3f4e21",
 //!     failures: [
 //!         (
@@ -15,7 +15,7 @@
 //! ```
 //!
 //! People edit this file, so every comment is kept when it is written again. A comment within an
-//! entry, or directly above it, stays with that entry. The file names no program, and starts none.
+//! entry, above it or at the end of its last line stays with that entry. The file names no program.
 
 use std::{
     collections::BTreeSet,
@@ -33,14 +33,14 @@ use wavetank_sim::{
     signature::StableSignature,
 };
 
-use super::{Questions, Source};
+use super::{Questions, Source, rate::Rate};
 use crate::files::{
     io,
     mistake::{self, Mistake, Place},
 };
 
-/// The only version of the format so far.
-const VERSION: u64 = 1;
+/// Version 1 has no rates, needs or narrowing fields, and is read in the same way.
+const VERSION: u64 = 2;
 
 /// A file for a Raft that fails every question has a hundredth of this size.
 const MAX_BYTES: u64 = 1 << 22;
@@ -77,6 +77,12 @@ pub(super) struct Entry {
     pub(super) questions: BTreeSet<String>,
     #[serde(default)]
     pub(super) scenarios: BTreeSet<String>,
+    /// How often it occurred when it was accepted, for each search. The newest is last.
+    #[serde(default)]
+    pub(super) rates: Vec<Rate>,
+    /// The faults without which it did not occur.
+    #[serde(default)]
+    pub(super) needs: Vec<String>,
     /// The message of one violation, for the reader. It is not compared.
     #[serde(default)]
     pub(super) example: String,
@@ -145,9 +151,9 @@ impl KnownFile {
         let whole = Place::whole(source);
         let syntax = |part, error| Mistake::syntax(name, source, part, TITLE, &error);
         let Versioned { version } = language().from_str(source).map_err(|error| syntax(whole, error))?;
-        if version != VERSION {
+        if !(1..=VERSION).contains(&version) {
             let advice = if VERSION < version { "update wavetank" } else { "move it away, and accept again" };
-            let label = format!("this wavetank reads version {VERSION}, not {version}: {advice}");
+            let label = format!("this wavetank reads versions 1 and {VERSION}, not {version}: {advice}");
             return Err(Mistake::new(name, source, Place::find(source, whole, "version"), TITLE, label));
         }
         let Fields { exam, failures, .. } =
@@ -161,28 +167,33 @@ impl KnownFile {
         };
         self.header = comments_before(Place::find(source, whole, "failures").start);
         let mut signatures = BTreeSet::new();
-        for raw in failures {
-            let (place, _) = Place::of(source, raw.get_ron());
+        let mut places = failures.iter().map(|raw| Place::of(source, raw.get_ron()).0).peekable();
+        while let Some(place) = places.next() {
             let entry: Entry =
                 language().from_str(place.text(source)).map_err(|error| syntax(place, error))?;
             let repeated = !signatures.insert(entry.signature.clone());
             let repeated = repeated
                 .then(|| ("signature", "an earlier entry has this signature: merge the two".to_owned()));
-            if let Some((word, label)) = repeated.or_else(|| self.unknown_name(&entry)) {
+            if let Some((word, label)) = repeated.or_else(|| self.invalid_word(&entry)) {
                 return Err(Mistake::new(name, source, Place::find(source, place, word), TITLE, label));
             }
-            self.entries.push(Entry { comments: comments_before(place.end), ..entry });
+            let next = places.peek().map_or(source.len(), |next| next.start);
+            let end_of_line = source[place.end..next].find('\n').map_or(next, |length| place.end + length);
+            self.entries.push(Entry { comments: comments_before(end_of_line), ..entry });
         }
         self.trailer = comments_before(source.len());
         Ok(self)
     }
 
-    /// Returns a name in an entry that nothing can match, and a label for it.
-    fn unknown_name<'e>(&self, entry: &'e Entry) -> Option<(&'e str, String)> {
+    /// Returns a word at which an entry is invalid, and a label for it.
+    fn invalid_word<'e>(&self, entry: &'e Entry) -> Option<(&'e str, String)> {
         if let Some(rule) = &entry.signature.rule
             && invariants::find(rule).is_err()
         {
             return Some((rule, "there is no such rule: correct it, or remove the entry".to_owned()));
+        }
+        if !entry.rates.iter().all(Rate::is_valid) {
+            return Some(("rates", "a rate needs at least one run, and no more hits than runs".to_owned()));
         }
         // Another version of wavetank may have had other questions.
         let is_unknown =
@@ -198,7 +209,7 @@ impl KnownFile {
 
     /// Returns `true` if the entry excuses a violation with this signature.
     pub(super) fn matches(&self, entry: &Entry, signature: &StableSignature, source: Source<'_>) -> bool {
-        let is_same = entry.signature == *signature;
+        let is_same = entry.signature.covers(signature);
         let is_expectation = signature.check == names::EXPECTATION;
         match source {
             Source::Seed(_) => is_same,
@@ -237,9 +248,35 @@ pub fn rewrite_known_failures(source: &str) -> Result<String, String> {
 }
 
 impl Entry {
+    pub(super) fn new(signature: StableSignature) -> Self {
+        Self {
+            signature,
+            reason: String::new(),
+            questions: BTreeSet::new(),
+            scenarios: BTreeSet::new(),
+            rates: Vec::new(),
+            needs: Vec::new(),
+            example: String::new(),
+            comments: Vec::new(),
+        }
+    }
+
+    /// Returns `true` if no narrower entry is needed for a violation with this signature.
+    pub(super) fn fits(&self, signature: &StableSignature) -> bool {
+        self.signature.covers(signature) && !self.signature.omits_fields_of(signature)
+    }
+
     fn to_text(&self) -> String {
-        let StableSignature { check, rule, kind, at, message, .. } = &self.signature;
-        let optional = [("rule", rule), ("kind", kind), ("at", at), ("message", message)];
+        let StableSignature { check, rule, kind, at, message, caller, symptom, error, .. } = &self.signature;
+        let optional = [
+            ("rule", rule),
+            ("kind", kind),
+            ("symptom", symptom),
+            ("at", at),
+            ("caller", caller),
+            ("message", message),
+            ("error", error),
+        ];
         let optional =
             optional.iter().filter_map(|(name, value)| Some(format!(", {name}: {:?}", value.as_ref()?)));
         let mut fields = vec![
@@ -247,11 +284,21 @@ impl Entry {
             format!("reason: {:?},", self.reason),
         ];
         fields.extend((!self.example.is_empty()).then(|| format!("example: {:?},", self.example)));
-        // One name on each line keeps diffs small.
-        for (field, names) in [("questions", &self.questions), ("scenarios", &self.scenarios)] {
-            if !names.is_empty() {
+        fields.extend((!self.needs.is_empty()).then(|| format!("needs: {:?},", self.needs)));
+        let rate =
+            |Rate { hits, runs, search }: &Rate| format!("(hits: {hits}, runs: {runs}, search: {search:?})");
+        let quoted =
+            |names: &BTreeSet<String>| names.iter().map(|name| format!("{name:?}")).collect::<Vec<_>>();
+        let lists = [
+            ("rates", self.rates.iter().map(rate).collect()),
+            ("questions", quoted(&self.questions)),
+            ("scenarios", quoted(&self.scenarios)),
+        ];
+        // One item on each line keeps diffs small.
+        for (field, items) in lists {
+            if !items.is_empty() {
                 fields.push(format!("{field}: ["));
-                fields.extend(names.iter().map(|name| format!("    {name:?},")));
+                fields.extend(items.iter().map(|item| format!("    {item},")));
                 fields.push("],".to_owned());
             }
         }

@@ -47,6 +47,34 @@ impl Line {
 
 impl fmt::Display for Line {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", self.marked, self.rest)
+        f.write_str(&inert(&format!("{}{}", self.marked, self.rest)))
+    }
+}
+
+/// Escapes what the runner of a CI job would take for a command: `::` at the start of a line, and `##[` or
+/// `##vso[` anywhere. Reports quote the values and log lines of the code under test.
+pub(crate) fn inert(text: &str) -> String {
+    let escaped = |line: &str| match line.trim_start().starts_with("::") {
+        true => line.replacen("::", "\\::", 1),
+        false => line.to_owned(),
+    };
+    let lines = text.split_inclusive(['\n', '\r']).map(escaped).collect::<String>();
+    lines.replace("##[", "##\\[").replace("##vso[", "##vso\\[")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_line_is_a_workflow_command() {
+        for (text, shown) in [
+            ("  ::error::x", "  \\::error::x"),
+            ("a\r::stop-commands::x", "a\r\\::stop-commands::x"),
+            ("got ##[error]x", "got ##\\[error]x"),
+            ("Harness::run", "Harness::run"),
+        ] {
+            assert_eq!(Line::plain(text).to_string(), shown);
+        }
     }
 }

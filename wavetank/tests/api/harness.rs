@@ -1,6 +1,7 @@
 //! What a test says when it fails: what happened, where, and what to do next.
 
 mod known;
+mod service;
 mod single;
 mod warnings;
 

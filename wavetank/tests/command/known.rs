@@ -128,12 +128,19 @@ fn a_broken_outdated_or_empty_file_is_refused_and_kept() {
     let entry = r#"(signature: (check: "Panic")),"#;
     for (text, complaint) in [
         ("KnownFailures(version: 1, failures: [".to_owned(), "is never closed"),
-        ("KnownFailures(version: 2, entries: [])".to_owned(), "reads version 1, not 2: update wavetank"),
-        ("KnownFailures(version: 0, failures: [])".to_owned(), "reads version 1, not 0"),
+        (
+            "KnownFailures(version: 3, entries: [])".to_owned(),
+            "reads versions 1 and 2, not 3: update wavetank",
+        ),
+        ("KnownFailures(version: 0, failures: [])".to_owned(), "reads versions 1 and 2, not 0"),
         ("# My notes".to_owned(), "invalid file of known failures"),
         (with_entries(r#"(signature: (check: "Panic"), reasn: "x")"#), "reasn"),
         (with_entries(r#"(signature: (check: "Votes", rule: "gone"))"#), "there is no such rule"),
         (with_entries(r#"(signature: (check: "Votes"), questions: ["gone"])"#), "no such question"),
+        (
+            with_entries(r#"(signature: (check: "Votes"), rates: [(hits: 2, runs: 1, search: "")])"#),
+            "no more hits than runs",
+        ),
         (with_entries(&entry.repeat(2)), "an earlier entry has this signature"),
     ] {
         sandbox.write("known.ron", &text);
@@ -204,4 +211,30 @@ fn a_question_that_never_settles_can_be_accepted() {
     sandbox.wavetank(&exam).exited(3);
     with_known(&sandbox, &[&exam, &["--accept"]]).exited(0);
     with_known(&sandbox, &[&exam]).exited(0).says("Livelock: 1 question");
+}
+
+#[test]
+fn accepting_keeps_a_comment_with_its_entry_and_ignores_a_stale_lock() {
+    let sandbox = Sandbox::new("known-comment");
+    let entries = "(signature: (check: \"Votes\")), // harmless\n(signature: (check: \"Halt\")),\n";
+    sandbox.write("known.ron", &format!("KnownFailures(version: 1, failures: [\n{entries}])"));
+    sandbox.write("known.ron.lock", "");
+    with_known(&sandbox, &[&["explore", "--seeds", "2", "--accept"]]).exited(0);
+    let file = sandbox.read("known.ron");
+    assert!(file.contains("hits: 0, runs: 2"), "{file}");
+    assert!(file.find("// harmless").unwrap() < file.find("Votes").unwrap(), "{file}");
+}
+
+#[test]
+fn faults_stay_off_when_an_exploration_is_resumed_or_merged() {
+    let sandbox = Sandbox::new("known-without");
+    let explore = ["explore", "--seeds", "3", "--json", "--output", "night"];
+    let summary =
+        sandbox.wavetank(&[&explore[..], &["--without", "power-losses,loss"]].concat()).exited(0).last_json();
+    assert_eq!(summary["faults"]["power_loss"]["fired"], 0, "{summary}");
+    assert_eq!(summary["faults"]["loss"]["fired"], 0, "{summary}");
+    assert!(summary["coverage_warnings"].to_string().contains("never took effect"), "{summary}");
+    sandbox.wavetank(&explore).exited(2).complains("use the same --without");
+    sandbox.wavetank(&["merge", "night"]).exited(0).says("loss, power_loss: turned off");
+    sandbox.wavetank(&["explore", "--without", "power"]).exited(2).complains("power_loss");
 }

@@ -13,6 +13,9 @@ import (
 
 const atRemoveFolder = 0x200
 
+// temporaryFolder is the name of that folder in the root.
+const temporaryFolder = "tmp"
+
 // The flags of an openPath record.
 const (
 	mayCreate = 1 << iota
@@ -31,6 +34,10 @@ func (k *Kernel) servePath(c call) (int, syscall.Errno) {
 	// Libraries look for these to learn about the computer, and do without them.
 	if !hasAnyPrefix(name, "/proc", "/sys/", "/etc/", "/usr/share/", "/usr/lib/locale/") {
 		k.warnDuringInit("uses the file " + name)
+	}
+	// Programs assume that this folder exists. It is created on demand, and the error says if it is there.
+	if top, _, _ := strings.Cut(name[1:], "/"); top == temporaryFolder {
+		_, _ = k.ask(createFolder, 0, 0, []byte("/"+top))
 	}
 	switch c.Number {
 	case syscall.SYS_OPENAT:

@@ -20,7 +20,11 @@ import (
 )
 
 func init() {
-	service.Register(service.Service{Args: args, Get: get, Put: put, Delete: remove, Status: status})
+	service.Register(service.Service{
+		Args: args, Get: get, Put: put, Delete: remove, Status: status,
+		SnapshotLogs: []string{"saved snapshot"},
+		RestoreLogs:  []string{"finished applying incoming snapshot"},
+	})
 }
 
 // SnapshotCatchUpEntries has no flag. The small quota keeps etcd from growing its database by 16 MB.

@@ -11,7 +11,11 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use linearizability::{OperationId, OutcomeCounts, Verdict, Violation};
 use litemap::LiteMap;
-use wavetank_process::{ClientId, Service, raft_core::NodeId};
+use wavetank_process::{
+    ClientId, Service,
+    raft_core::NodeId,
+    service_branches::{APPEND_SUCCEEDED, DELETE_SUCCEEDED, PUT_SUCCEEDED, VALUE_READ},
+};
 
 use super::writes::Writes;
 use crate::environment::{
@@ -47,6 +51,8 @@ pub(crate) struct Clients {
     probers: Vec<ClientId>,
     /// A read that has returned a value that was never written.
     invented: Option<String>,
+    /// How many operations of each kind have succeeded.
+    successes: LiteMap<&'static str, u64>,
 }
 
 /// What one client has learned.
@@ -65,6 +71,17 @@ enum Reread<'d> {
     /// This prober has read another value.
     Differs(ClientId),
     Unread,
+}
+
+/// Returns the counter for an answer. A read without a value shows nothing, since a stub returns that too.
+fn success(command: &Command, reply: Option<&Reply>) -> Option<&'static str> {
+    match (command, reply?) {
+        (Command::Get { .. }, Reply::Value(Some(_))) => Some(VALUE_READ),
+        (Command::Put { .. }, _) => Some(PUT_SUCCEEDED),
+        (Command::Delete { .. }, _) => Some(DELETE_SUCCEEDED),
+        (Command::Append { .. }, _) => Some(APPEND_SUCCEEDED),
+        _ => None,
+    }
 }
 
 fn probe_key(client: ClientId) -> String {
@@ -87,6 +104,7 @@ impl Clients {
             seen: LiteMap::new(),
             probers: Vec::new(),
             invented: None,
+            successes: LiteMap::new(),
         }
     }
 
@@ -191,7 +209,11 @@ impl Recorder for Clients {
         let is_read = matches!(command, Command::Get { .. });
         let is_weak = if is_read { self.declared.stale_reads } else { self.declared.early_writes };
         self.seen.entry(client).or_default().has_just_written = !is_read;
-        match (command, kv::decode(answer)) {
+        let reply = kv::decode(answer);
+        if let Some(success) = success(&command, reply.as_ref().ok()) {
+            *self.successes.entry(success).or_default() += 1;
+        }
+        match (command, reply) {
             (Command::Get { key }, Ok(Reply::Value(value))) => self.note_read(client, key, value),
             (Command::Put { key, .. } | Command::Delete { key }, _) if !is_weak => {
                 self.writes.entry(key).or_default().acknowledge(operation, self.events);
@@ -283,6 +305,15 @@ impl Recorder for Clients {
             .strip_prefix("delete ")
             .ok_or("expected `delete KEY`; other requests have their own steps")?;
         Ok(kv::encode(&Command::Delete { key: key.to_owned() }))
+    }
+
+    fn has_served(&self) -> bool {
+        self.successes.contains_key(PUT_SUCCEEDED) && self.successes.contains_key(VALUE_READ)
+    }
+
+    fn counters(&self) -> Vec<(&'static str, u64)> {
+        let counter = |name| (name, self.successes.get(name).copied().unwrap_or(0));
+        [VALUE_READ, PUT_SUCCEEDED, DELETE_SUCCEEDED, APPEND_SUCCEEDED].map(counter).to_vec()
     }
 
     fn unsettled(&self, probers: &[(ClientId, NodeId)]) -> Option<Unsettled> {

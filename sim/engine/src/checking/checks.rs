@@ -326,6 +326,13 @@ pub struct About {
     /// it. It may differ between two failures caused by the same bug, and between versions of wavetank.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub detail: Option<Box<str>>,
+    /// The circumstances of a violation whose `kind` covers many bugs, such as `after-restart`. Files of known
+    /// failures store this too, but shrinking may change it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub symptom: Option<Box<str>>,
+    /// An error that the implementation has returned, and that tells this violation from others of its kind.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<Box<str>>,
     /// The implementation's own explanation, if it exited, halted or rejected a message as impossible.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<Box<str>>,

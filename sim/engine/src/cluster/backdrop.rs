@@ -25,6 +25,9 @@ pub struct Backdrop {
     pub vocabulary: Vocabulary,
     /// The command in each entry that a leader has appended, if its implementation can describe it.
     pub commands: BTreeMap<EntryId, Bytes>,
+    /// Names the time limit that the cluster has missed, and how to raise it. It is not part of the violation,
+    /// because a recording has the same violation without waiting.
+    pub time_limit: Option<String>,
     /// The final state of the run. `None` if the run is still in progress or its last events were
     /// scheduled manually.
     pub end: Option<End>,

@@ -1,6 +1,7 @@
 //! The view of a service, which shows its answers, its file operations and at most a status.
 
 mod roster;
+mod past;
 mod statuses;
 mod files;
 mod recovery;
@@ -15,6 +16,7 @@ use std::{
 use wavetank_process::{
     Control, Service, branches,
     raft_core::{LogIndex, MemberChange, NodeId},
+    service_branches,
 };
 
 use super::{
@@ -31,6 +33,7 @@ use crate::{
     },
     environment::{order::inserted, time::Span},
 };
+use past::Pasts;
 use roster::Roster;
 use statuses::Statuses;
 
@@ -41,6 +44,7 @@ pub(super) struct BlackBoxView {
     idle_checks: Vec<&'static str>,
     roster: RefCell<Roster>,
     statuses: RefCell<Statuses>,
+    pasts: RefCell<Pasts>,
 }
 
 /// The same cluster with the time scale and the disks of a service.
@@ -68,6 +72,7 @@ impl BlackBoxView {
             idle_checks: checks.iter().map(|check| check.name()).filter(is_own).collect(),
             roster: RefCell::new(Roster::new(options)),
             statuses: RefCell::default(),
+            pasts: RefCell::default(),
         }
     }
 
@@ -76,7 +81,7 @@ impl BlackBoxView {
         let Some((digest, status)) = shown.filter(|_| server.status().hears()) else { return };
         world.fingerprint.absorb(halves(digest));
         if let Some(status) = status {
-            self.statuses.borrow_mut().record(status, server, world);
+            self.statuses.borrow_mut().record(status, server, &mut self.pasts.borrow_mut(), world);
         }
     }
 }
@@ -128,7 +133,13 @@ impl View for BlackBoxView {
                 );
                 world.tally.changes += u64::from(self.roster.borrow_mut().confirm(change));
             }
-            Activity::AnsweredClient => (),
+            Activity::SwitchedOff { has_lost_power } => {
+                self.pasts.borrow_mut().switched_off(server.id(), has_lost_power);
+            }
+            Activity::Reached(service_branches::SNAPSHOT_RESTORED) => {
+                self.pasts.borrow_mut().restored(server.id());
+            }
+            Activity::AnsweredClient | Activity::Reached(_) => (),
         }
     }
 
@@ -156,7 +167,7 @@ impl View for BlackBoxView {
     }
 
     fn check_demand(&self, demand: Demand, cluster: &mut Cluster) {
-        recovery::check(cluster, demand);
+        recovery::check(cluster, demand, self.service.has_status);
     }
 
     fn describe(&self, _check: &str, _about: &About, world: &World) -> Vec<String> {

@@ -7,7 +7,7 @@ use wavetank_process::{
     raft_core::{NodeId, Term},
 };
 
-use super::{Cluster, Status, campaigns::Campaigns, clients::Port, position};
+use super::{Cluster, Status, campaigns::Campaigns, clients::Port, position, stuck::CLIENT_NOT_SERVED};
 use crate::{
     checking::{
         checks::{self, About, ObservedServer, Violation},
@@ -124,10 +124,20 @@ impl Cluster {
                 clause: Some(clause(demand).into()),
                 kind: Some(kind.into()),
                 detail: self.stuck_detail(kind, campaigns).map(Box::from),
+                symptom: (kind == CLIENT_NOT_SERVED).then(|| self.outage().into()),
                 ..self.concerned_by(demand)
             };
             let message = format!("{missing}, although {excuse}{}", self.halts());
             self.world.violate(names::LIVENESS, message, about);
+        }
+    }
+
+    /// Tells reports which time limit the violation rests on, if there is a violation.
+    pub(crate) fn note_time_limit(&mut self, words: String) {
+        if self.world.violation.is_some()
+            && let Some(backdrop) = self.world.backdrop()
+        {
+            backdrop.time_limit = Some(words);
         }
     }
 

@@ -25,7 +25,7 @@ use crate::{
     environment::{client::Recorder, kv::Kv, time::Span},
 };
 
-pub use derived::{Upgrade, deviating, enforcing, upgrade};
+pub use derived::{Upgrade, deviating, enforcing, upgrade, with_recovery_factor};
 pub(super) use past::with_founding_entry;
 #[doc(hidden)] // Internal.
 pub use {

@@ -88,6 +88,7 @@ impl Panic {
             Self::Crashed(crash) if crash.place.is_none() => About {
                 kind: Some(exceeded_limit(crash).unwrap_or("exited").into()),
                 detail: (crash.cause == CrashCause::EndlessOutput).then(|| "endless-output".into()),
+                error: Some(crash.whole_error.as_str().into()).filter(|_| !crash.whole_error.is_empty()),
                 reason: Some(crash.error.as_str().into()),
                 ..About::default()
             },

@@ -16,6 +16,7 @@ use crate::{
     environment::time::Time,
 };
 
+pub(super) const CLIENT_NOT_SERVED: &str = "client-not-served";
 const NO_LEADER: &str = "no-leader";
 
 /// An election is recent for this many of the longest election timeouts. That is less than the shortest
@@ -31,7 +32,7 @@ impl Cluster {
             Demand::Leadership(_) => return "transfer-fails",
             Demand::Replies(_) => return "request-dropped",
             Demand::Membership { .. } | Demand::Settlement => "change-unfinished",
-            Demand::Answers | Demand::Service => "client-not-served",
+            Demand::Answers | Demand::Service => CLIENT_NOT_SERVED,
             Demand::Leader | Demand::Agreement | Demand::Applied(_) => "members-disagree",
         };
         self.broken_link().unwrap_or(otherwise)
@@ -46,6 +47,11 @@ impl Cluster {
         let recent = self.options().longest_election_timeout() * RECENT_TIMEOUTS;
         let since = Time(self.now().0.saturating_sub(recent.as_nanos()));
         (kind == NO_LEADER).then(|| campaigns.furthest_stage(since, self.servers()))
+    }
+
+    /// Returns the [`symptom`](crate::checks::About::symptom) of a cluster that does not serve a client.
+    pub(super) fn outage(&self) -> &'static str {
+        if self.recorder().has_served() { "stopped-serving" } else { "never-served" }
     }
 
     /// Returns the first thing that keeps the members from applying the leader's whole log.

@@ -32,6 +32,11 @@ pub(super) enum Activity<'a> {
     AnsweredClient,
     BeganFileOperation(&'a Operation),
     Confirmed(MemberChange),
+    /// The process has reached this coverage point.
+    Reached(&'static str),
+    SwitchedOff {
+        has_lost_power: bool,
+    },
 }
 
 /// See the [module documentation](self).

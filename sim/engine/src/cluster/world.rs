@@ -17,6 +17,7 @@ use wavetank_process::{Description, OperatorMistake, Output, raft_core::NodeId};
 use super::{
     ClusterOptions, Keep, Packet, Parcel, Tally,
     answers::Answers,
+    backdrop::Backdrop,
     contents::Contents,
     entry::{Entry, FIRST_ADDED},
     exchange::Arrivals,
@@ -195,6 +196,14 @@ impl World {
         if let Some(trace) = &mut self.trace {
             let cause = cause.map(|cause| self.shown_numbers.get(&cause).copied().unwrap_or(cause));
             trace.push(Event { event: self.shown_events, time: self.now, cause, what: what() });
+        }
+    }
+
+    /// Returns what the trace says about the run as a whole, if a trace is kept.
+    pub(super) fn backdrop(&mut self) -> Option<&mut Backdrop> {
+        match &mut self.trace.as_mut()?.first_mut()?.what {
+            What::Opened { backdrop } => Some(Arc::make_mut(backdrop)),
+            _ => None,
         }
     }
 

@@ -276,6 +276,8 @@ pub struct Run {
     injector: FaultInjector,
     /// The time limit for most steps of the recovery phase, in the unit of [`RECOVERY_LIMIT`].
     limit: u64,
+    /// By how much the implementation has raised the limits. It is included in `limit`.
+    factor: u64,
     stage: Stage,
     recovery: RecoveryProgress,
     /// The fault that a minority of the servers keeps, once it has begun.
@@ -320,7 +322,17 @@ impl Run {
     fn of(options: RunOptions, cluster: Cluster, injector: FaultInjector, limit: u64) -> Self {
         let plan = if cluster.service().is_some() { black_box::PLAN } else { recovery::PLAN };
         let recovery = RecoveryProgress::before(plan);
-        Self { options, cluster, injector, limit, stage: Stage::Faults, recovery, lasting: None }
+        let factor = cluster.recovery_factor();
+        Self {
+            options,
+            cluster,
+            injector,
+            limit: limit.saturating_mul(factor),
+            factor,
+            stage: Stage::Faults,
+            recovery,
+            lasting: None,
+        }
     }
 
     /// Creates a run that continues after `done`, the first part of a recording. Messages that are
@@ -422,7 +434,7 @@ impl Run {
 
     /// After this many events, a run ends without a verdict.
     fn event_limit(&self) -> u64 {
-        self.options.faults.events.saturating_mul(EVENT_LIMIT)
+        self.options.faults.events.saturating_mul(EVENT_LIMIT * self.factor)
     }
 
     /// Why it is no violation if the cluster has not recovered.
@@ -524,13 +536,16 @@ fn report(
     };
     let has_committed =
         |server: &ObservedServer| server.observation.is_some_and(|now| LogIndex(1) < now.commit);
-    let moved = 0 < cluster.recorder().outcomes().completed || cluster.servers().iter().any(has_committed);
+    let has_served = cluster.recorder().has_served();
+    let moved = has_served || cluster.servers().iter().any(has_committed);
     checks.insert(names::LIVENESS.to_owned(), count(is_checked_for_liveness, moved));
     checks.extend(cluster.moments().map(|(moment, is_reached)| (moment.to_owned(), count(true, is_reached))));
     let (evaluations, non_trivial) = cluster.recorder().judged();
     let linearizability = CheckCounters { evaluations, non_trivial };
     checks.insert(names::LINEARIZABILITY.to_owned(), linearizability);
-    let tally = Tally { is_over_budget: is_over_budget(&verdict, cluster), ..cluster.tally() };
+    let tally = Tally { has_served, is_over_budget: is_over_budget(&verdict, cluster), ..cluster.tally() };
+    let mut branches = cluster.branches().clone();
+    branches.extend(cluster.recorder().counters());
     let trace = cluster.take_trace();
     let history = if trace.is_empty() { None } else { cluster.recorder().write() };
     Report {
@@ -543,7 +558,7 @@ fn report(
         faults,
         checks,
         allowed: cluster.allowed().clone(),
-        branches: cluster.branches().clone(),
+        branches,
         trace,
         history,
         recording: cluster.take_recording(),

@@ -8,7 +8,7 @@ use wavetank_sim::{
     random::explore::{Outcome, Summary},
 };
 
-use super::{Arguments, Exploration, Questions, TIME_FOR_TRIALS, first_line, groups, run_seeds};
+use super::{Arguments, Exploration, Questions, TIME_FOR_TRIALS, first_line, gaps, groups, run_seeds};
 use crate::{
     command::{
         exit::Exit,
@@ -116,8 +116,10 @@ fn summarize(
     let runs = RandomRuns {
         outcome,
         row: row(tone, word, &format!("random runs: {}", counts(found))),
-        failed: (0 < failed)
-            .then(|| format!("{} of {} failed", number(failed), count(summary.runs(), "seed"))),
+        failed: (outcome == ExamOutcome::Failed).then(|| match failed {
+            0 => "a known failure has become far more frequent".to_owned(),
+            _ => format!("{} of {} failed", number(failed), count(summary.runs(), "seed")),
+        }),
         others: kinds
             .iter()
             .map(|alike| other_failure(alike, program.name()))
@@ -127,7 +129,7 @@ fn summarize(
             .work_left(found)
             .map(Line::plain)
             .into_iter()
-            .chain(remarks(&**program, summary))
+            .chain(remarks(&**program, found))
             .collect(),
         explanation,
     };
@@ -213,8 +215,11 @@ fn counts(found: &Exploration<'_>) -> String {
 }
 
 /// What a pass rests on.
-fn remarks(program: &dyn Implementation, summary: &Summary) -> Vec<Line> {
-    let mut remarks = Vec::from_iter(super::summary::no_preemption(summary));
+fn remarks(program: &dyn Implementation, found: &Exploration<'_>) -> Vec<Line> {
+    let summary = found.summary;
+    let mut remarks =
+        Vec::from_iter(gaps::about_runs(found).iter().flat_map(|warning| report::warning(warning)));
+    remarks.extend(found.gate.objection().iter().flat_map(|objection| report::paragraph(objection.text())));
     if matches!(program.audit(), Audit::ByItself) {
         remarks
             .push(Line::plain("disks were checked with your own reader, so bugs in that reader are missed"));

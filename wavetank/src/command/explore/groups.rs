@@ -16,7 +16,7 @@ use crate::{
         target::Target,
     },
     determinism,
-    exam::{Directness, grouped},
+    exam::{Directness, grouped_by},
     minimize::{Effort, Limit, ShrunkFailure},
     report::{self, Line},
 };
@@ -31,7 +31,7 @@ use wavetank_sim::{
         run::{Report, Verdict},
         swarm::RunOptions,
     },
-    signature::Signature,
+    signature::{Signature, StableSignature},
 };
 
 use super::first_line;
@@ -125,7 +125,9 @@ pub(super) fn kinds(outcomes: &[Outcome]) -> Vec<Vec<&Outcome>> {
         }
     }
     failed.sort_by_key(|(_, outcome)| (outcome.events, outcome.seed));
-    let mut kinds = grouped(failed);
+    // Each entry that `--accept` would add gets its own report.
+    let mut kinds =
+        grouped_by(failed, |violation| (Signature::of(violation), StableSignature::of(violation)));
     kinds.sort_by_key(|alike| {
         let check = alike[0].check().unwrap_or_default();
         // A run that cannot be repeated makes all other failures doubtful. A crash often follows from a

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use wavetank_sim::random::{explore::Summary, run::Report};
 
 use crate::command::{
+    implementations,
     journal::{self, CHANGED, problem},
     mistake::Mistake,
 };
@@ -32,6 +33,12 @@ pub(in crate::command) struct Stretch {
     /// A digest of the programs that ran; empty in files of the first versions.
     #[serde(default)]
     build: String,
+    /// The faults that were turned off.
+    #[serde(default)]
+    pub(in crate::command) without: Vec<String>,
+    /// The fingerprint under which known failures have their rates; empty in files of earlier versions.
+    #[serde(default)]
+    pub(in crate::command) search: String,
     pub(in crate::command) wall: Duration,
     pub(in crate::command) summary: Summary,
 }
@@ -99,18 +106,35 @@ impl ExplorationJournal {
         implementation: &str,
         seeds: &RangeInclusive<u64>,
         is_timed: bool,
+        search: &str,
         run: impl Fn(u64) -> Option<Report>,
     ) -> Result<(Self, (Summary, Duration)), Mistake> {
         let implementation = implementation.to_owned();
         let build = journal::build(slice::from_ref(&implementation))?;
         let (seeds, wall, summary) = ((*seeds.start(), *seeds.end()), Duration::ZERO, Summary::default());
-        let next = Stretch { implementation, seeds, is_timed, build, wall, summary };
+        let without = implementations::known().without;
+        let next = Stretch {
+            implementation,
+            seeds,
+            is_timed,
+            build,
+            without,
+            search: search.to_owned(),
+            wall,
+            summary,
+        };
         let mut stretches = Vec::new();
         let file = journal::Journal::open(folder, FILE, |kept: Stretch| {
             if kept.implementation != next.implementation || kept.seeds != seeds {
                 return Err("these results are for different seeds or a different implementation: rerun \
                             the original command, or use a different folder"
                     .to_owned());
+            }
+            if kept.without != next.without {
+                return Err(
+                    "these results are for other faults: use the same --without, or a different folder"
+                        .to_owned(),
+                );
             }
             if !kept.build.is_empty() && kept.build != next.build {
                 return Err(CHANGED.to_owned());

@@ -8,11 +8,12 @@ use std::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 use wavetank_sim::{
     cluster::{Keep, implementation::Implementation},
-    limits::cutoff::Cutoff,
+    limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     random::run::{self, Report, Verdict},
 };
 
@@ -26,6 +27,42 @@ use crate::{
 /// This many seeds of a user's implementation are run twice at the beginning. So is every seed that fails.
 const REPEATED_SEEDS: usize = 3;
 
+/// A seed that is cut off is reported if it has run for this many times the average, and at least this long.
+const LONG_RUN_FACTOR: u32 = 10;
+const LONG_RUN: Duration = Duration::from_secs(2);
+
+/// A seed that was cut off after it had run far longer than the others. It may be in an endless loop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::command) struct Unfinished {
+    pub(super) seed: u64,
+    pub(super) time: Duration,
+}
+
+/// How long the runs have taken.
+#[derive(Default)]
+struct Times {
+    finished: u32,
+    total: Duration,
+    cut_off: Vec<Unfinished>,
+}
+
+impl Times {
+    fn record(&mut self, seed: u64, time: Duration, has_finished: bool) {
+        if has_finished {
+            self.finished = self.finished.saturating_add(1);
+            self.total += time;
+        } else {
+            self.cut_off.push(Unfinished { seed, time });
+        }
+    }
+
+    fn unfinished(&self) -> Vec<Unfinished> {
+        let average = self.total.checked_div(self.finished).unwrap_or_default();
+        let long = LONG_RUN.max(average * LONG_RUN_FACTOR);
+        self.cut_off.iter().copied().filter(|run| long <= run.time).collect()
+    }
+}
+
 /// Runs seeds, on any thread.
 pub(super) struct Runner<'a> {
     known: &'a Implementations,
@@ -37,6 +74,7 @@ pub(super) struct Runner<'a> {
     is_unrepeatable: Arc<AtomicBool>,
     /// The runs that have failed, until they are [taken](Self::take_failures).
     failures: Mutex<BTreeMap<u64, Report>>,
+    times: Mutex<Times>,
 }
 
 impl<'a> Runner<'a> {
@@ -54,7 +92,17 @@ impl<'a> Runner<'a> {
         // The tests of wavetank show that its own implementations are deterministic.
         let is_built_in = known.is_program && known.has(program.name());
         let repeated = seeds.take(if is_built_in { 0 } else { REPEATED_SEEDS }).collect();
-        Self { known, program, gate, repeated, cutoff, hangs, is_unrepeatable, failures: Mutex::default() }
+        Self {
+            known,
+            program,
+            gate,
+            repeated,
+            cutoff,
+            hangs,
+            is_unrepeatable,
+            failures: Mutex::default(),
+            times: Mutex::default(),
+        }
     }
 
     /// Whether further seeds are to be run.
@@ -65,11 +113,17 @@ impl<'a> Runner<'a> {
     /// The run of a seed; `None` if it is cut off.
     pub(super) fn run(&self, seed: u64) -> Option<Report> {
         let run = || self.cutoff.apply(|| self.known.run(self.program, seed));
+        let stopwatch = Stopwatch::start();
         let (report, has_hung) = match self.program.declaration().spawns_each_process {
             // Each run has its own processes, so a hang says nothing about other seeds.
             true => hangs::noticed(run),
             false => self.hangs.watch(|| format!("seed {seed}"), run),
         };
+        self.times.lock().unwrap_or_else(PoisonError::into_inner).record(
+            seed,
+            stopwatch.elapsed(),
+            report.is_some(),
+        );
         let mut report = report?;
         let is_first = self.repeated.contains(&seed);
         let is_new_failure = |verdict: &Verdict| matches!(verdict, Verdict::Fail(violation) if !self.gate.excuses(violation, Source::Seed(seed)));
@@ -100,8 +154,26 @@ impl<'a> Runner<'a> {
         Some((report.verdict, report.trace))
     }
 
+    pub(super) fn unfinished(&self) -> Vec<Unfinished> {
+        self.times.lock().unwrap_or_else(PoisonError::into_inner).unfinished()
+    }
+
     /// The runs that have failed since the last call.
     pub(super) fn take_failures(&self) -> BTreeMap<u64, Report> {
         std::mem::take(&mut self.failures.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_seed_that_ran_far_longer_than_the_others_is_reported() {
+        let mut times = Times::default();
+        for (seed, seconds, has_finished) in [(0, 1, true), (1, 3, true), (2, 5, false), (3, 120, false)] {
+            times.record(seed, Duration::from_secs(seconds), has_finished);
+        }
+        assert_eq!(times.unfinished(), [Unfinished { seed: 3, time: Duration::from_secs(120) }]);
     }
 }

@@ -3,8 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use wavetank_sim::{
-    checking::{checks::CheckCounters, invariants, names},
-    cluster::implementation::{Audit, Counts, Evidence, Implementation},
+    checking::checks::CheckCounters,
+    cluster::implementation::{Audit, Evidence, Implementation},
     random::{
         explore::{Outcome, Richness, Summary},
         fault_injector::FaultCounters,
@@ -13,18 +13,20 @@ use wavetank_sim::{
 
 use crate::{
     command::{
+        exit::Exit,
         implementations,
         output::Output,
         render::{self, Object, count, number},
         style::{FAILED, HEADING, OPEN, PASSED},
     },
     known::Conclusion,
-    report::{self, Line, Tone},
+    report,
     warning::{Warning, blind_spot::BlindSpots},
 };
 
 use super::{
     Exploration, first_line,
+    gaps::Gaps,
     groups::{self, Group},
 };
 
@@ -42,6 +44,7 @@ pub(super) fn print_json(
 ) {
     let Exploration { implementation, summary, wall, .. } = found;
     groups.iter().for_each(|group| output.json(group));
+    let gaps = gaps(found);
     let line = Object::default()
         .with("seeds", summary.runs())
         .with("interrupted", found.is_interrupted)
@@ -65,8 +68,11 @@ pub(super) fn print_json(
         .with("changes", summary.changes)
         .with("branches", &summary.branches)
         .with("reads_its_own_disks", reads_its_own_disks(found))
-        .with_any("service_checks", service(found).map(|service| service.paragraph()))
-        .with_any("service_warning", service(found).and_then(|service| service.own_warning.clone()));
+        .with_list("without", &implementations::known().without)
+        .with("coverage_warnings", &gaps.warnings)
+        .with_list("unsupported", &gaps.unsupported)
+        .with_any("service_checks", gaps.evidence.as_ref().map(Evidence::paragraph))
+        .with_any("service_warning", gaps.evidence.and_then(|evidence| evidence.own_warning));
     output.json(&match found.questions {
         Some(questions) => questions.add_to(line, found.exit()),
         None => line.with("blind_spots", blind_spots),
@@ -77,9 +83,8 @@ fn programs(found: &Exploration<'_>) -> Vec<Arc<dyn Implementation>> {
     implementations::known().find(&[found.implementation.to_owned()]).unwrap_or_default()
 }
 
-fn service(found: &Exploration<'_>) -> Option<Evidence> {
-    let Summary { passed, checks, branches, .. } = found.summary;
-    programs(found).first()?.evidence(Counts { passed: *passed, checks, branches })
+fn gaps(found: &Exploration<'_>) -> Gaps {
+    Gaps::of(found, programs(found).first().map(|program| &**program))
 }
 
 fn reads_its_own_disks(found: &Exploration<'_>) -> bool {
@@ -100,9 +105,7 @@ pub(super) fn print(found: &Exploration<'_>, groups: &[Group], warnings: &[Warni
     render::warnings(output, warnings);
     groups::print(found.implementation, groups, output);
     print_inconclusive(found, output);
-    print_idle(found, output);
-    output.report(no_preemption(found.summary).as_slice());
-    print_service(found, output);
+    print_gaps(found, output);
     print_figures(found, output);
     if reads_its_own_disks(found) {
         // The durability checks relied on what the implementation itself read from its disks.
@@ -115,13 +118,17 @@ pub(super) fn print(found: &Exploration<'_>, groups: &[Group], warnings: &[Warni
     print_verdict(found, output);
 }
 
-/// Says which checks apply to a service.
-fn print_service(found: &Exploration<'_>, output: &mut Output) {
-    let Some(service) = service(found) else { return };
-    if let Some(warning) = service.own_warning.clone() {
-        output.report(&report::fitting(&Line::new(Tone::Open, "warning", format!(": {warning}"))));
+fn print_gaps(found: &Exploration<'_>, output: &mut Output) {
+    let Gaps { warnings, unsupported, evidence } = gaps(found);
+    for warning in warnings {
+        output.styled(OPEN, "warning", format_args!(": {warning}"));
     }
-    output.report(&report::paragraph(&service.paragraph()));
+    if !unsupported.is_empty() {
+        output.line(format_args!("not seen in any run, possibly unsupported: {}", unsupported.join(", ")));
+    }
+    if let Some(evidence) = evidence {
+        output.report(&report::paragraph(&evidence.paragraph()));
+    }
 }
 
 fn print_faults(summary: &Summary, output: &mut Output) {
@@ -158,61 +165,6 @@ fn print_median(summary: &Summary, output: &mut Output) {
         if lossy_crashes == 1 { "1 crash".to_owned() } else { format!("{} crashes", number(lossy_crashes)) },
     ));
     output.line("");
-}
-
-/// Warns of faults that never took effect and checks that were never exercised.
-fn print_idle(found: &Exploration<'_>, output: &mut Output) {
-    // Failing runs end early, before most faults and checks.
-    if found.summary.runs() < 2 * (found.summary.failed.len() as u64 + found.summary.known) {
-        return;
-    }
-    let more = match (found.is_interrupted, found.wanted) {
-        (true, _) => ": this exploration was interrupted".to_owned(),
-        (false, None) => ", with a longer --until".to_owned(),
-        (false, Some(_)) => format!(": --seeds {}", found.summary.runs().saturating_mul(10)),
-    };
-    let mut warn = |names: &[&str], what: &str| {
-        if !names.is_empty() {
-            let names = names.join(", ");
-            let advice = "if the implementation supports this, run more seeds";
-            output.styled(OPEN, "warning", format_args!(": {names}: {what} ({advice}{more})"));
-        }
-    };
-    let lacks = |name: &&str| lacks(found.summary, name);
-    let (unsupported, faults) = found.summary.idle_faults().into_iter().partition::<Vec<_>, _>(lacks);
-    let (unchecked, mut checks) = found.summary.idle_checks().into_iter().partition::<Vec<_>, _>(lacks);
-    if service(found).is_some() {
-        // The list of its checks says so, and more seeds rarely help.
-        checks.retain(|check| *check != names::STATE_MACHINE_SAFETY);
-    }
-    warn(&faults, "never took effect, and therefore not tested");
-    warn(&checks, "never exercised, and therefore not verified");
-    let unsupported = [unsupported, unchecked].concat();
-    if !unsupported.is_empty() {
-        output.line(format_args!("not seen in any run, possibly unsupported: {}", unsupported.join(", ")));
-    }
-}
-
-/// The warning that runs were to preempt goroutines, but the implementation has offered no place for it.
-pub(super) fn no_preemption(summary: &Summary) -> Option<Line> {
-    const WARNING: &str = ": no goroutine was preempted, so races between critical sections were not tested. \
-        Only packages other than `main` that lock or send in their own goroutines have preemption points";
-    // Failing runs may end before any goroutine is held.
-    let is_idle = summary.faults.get("preemption").is_some_and(|counters| counters.fired == 0);
-    (is_idle && summary.failed.is_empty()).then(|| Line::new(Tone::Open, "warning", WARNING))
-}
-
-/// Whether the feature that this fault or check is about was seen in no run.
-fn lacks(summary: &Summary, name: &str) -> bool {
-    let Summary { faults, checks, branches, changes, .. } = summary;
-    match name {
-        // All orders to hand over were refused.
-        "transfer" => 0 < faults[name].fired && !branches.contains_key("transfer_accepted"),
-        names::PRE_VOTE_QUORUM => checks[name].evaluations == 0,
-        names::CONFIGURATION_SAFETY => *changes == 0,
-        names::SNAPSHOT_DURABILITY => !branches.contains_key("snapshot_taken"),
-        _ => invariants::depends_on_design(name),
-    }
 }
 
 /// Lists the first inconclusive runs, each with the command that shows it.
@@ -275,12 +227,15 @@ fn print_verdict(found: &Exploration<'_>, output: &mut Output) {
         return output.styled(OPEN, "inconclusive", why);
     }
     let (failed, inconclusive) = (summary.failed.len() as u64, summary.inconclusive.len() as u64);
-    let (style, word) = match (failed, inconclusive) {
-        (0, _) if found.is_interrupted => (OPEN, "interrupted"),
-        (0, 0) => (PASSED, "passed"),
-        (0, _) => (OPEN, "inconclusive"),
-        _ => (FAILED, "FAILED"),
+    let (style, word) = match found.exit() {
+        Exit::Passed => (PASSED, "passed"),
+        Exit::Violation => (FAILED, "FAILED"),
+        _ if found.is_interrupted => (OPEN, "interrupted"),
+        _ => (OPEN, "inconclusive"),
     };
+    if let Some(objection) = found.gate.objection() {
+        output.report(&report::paragraph(objection.text()));
+    }
     let seeds = match found.wanted.filter(|_| found.is_interrupted) {
         Some(wanted) => format!("{} of {}", number(summary.runs()), count(wanted, "seed")),
         None => count(summary.runs(), "seed"),

@@ -1,5 +1,4 @@
-//! A file lock that ensures only one process writes to a folder. The operating system releases the
-//! lock when the process exits, even if it crashes.
+//! Ensures that only one process writes to a folder, and names that process to the others.
 
 use std::{
     fs::{self, File},
@@ -8,9 +7,7 @@ use std::{
     process,
 };
 
-use fs4::fs_std::FileExt;
-
-use crate::command::mistake::Mistake;
+use crate::{command::mistake::Mistake, files::lock::try_lock};
 
 /// The name of the locked file. The file stays, and names the last process that held the lock.
 const FILE: &str = "explored.lock";
@@ -26,21 +23,14 @@ pub(super) fn lock(folder: &Path) -> Result<File, Mistake> {
     let unwritable = |source: io::Error| Mistake::unwritable(&path, &source);
     let opened = File::options().read(true).write(true).create(true).truncate(false).open(&path);
     let mut file = opened.map_err(unwritable)?;
-    // The full path avoids a conflict with a method that later versions of the standard library
-    // have.
-    match FileExt::try_lock_exclusive(&file) {
-        Ok(true) => (),
-        Ok(false) => {
-            let owner = fs::read_to_string(&path).unwrap_or_default();
-            let owner = if owner.trim().is_empty() { "another process" } else { owner.trim() }.to_owned();
-            return Err(Mistake::with_advice(
-                format!("{} is in use: {owner} is writing to it", folder.display()),
-                "wait for that process to exit and rerun this command to resume, or pass a different folder \
+    if !try_lock(&file) {
+        let owner = fs::read_to_string(&path).unwrap_or_default();
+        let owner = if owner.trim().is_empty() { "another process" } else { owner.trim() }.to_owned();
+        return Err(Mistake::with_advice(
+            format!("{} is in use: {owner} is writing to it", folder.display()),
+            "wait for that process to exit and rerun this command to resume, or pass a different folder \
                  to --output",
-            ));
-        }
-        // Some shared file systems support no locks. They can still be used.
-        Err(_) => return Ok(file),
+        ));
     }
     let machine = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let machine = machine.trim();

@@ -7,7 +7,7 @@ use wavetank_process::{
     raft_core::{LogIndex, NodeId, Term},
 };
 
-use super::{BuiltIn, Fact, FactKind, Finding, Mentioned, ObservedServer};
+use super::{About, BuiltIn, Fact, FactKind, Finding, Mentioned, ObservedServer};
 use crate::checking::{audit::AuditEntry, names};
 
 /// Checks that committed entries are identical on all servers throughout the run, and that servers
@@ -126,7 +126,18 @@ impl StateMachineSafety {
     }
 }
 
-/// The [kind](super::About::kind) of a violation in which two states at one index differ.
+/// Returns how a server has come to its state, as the [symptom](About::symptom) of a wrong one.
+fn origin_of_state(fact: &Fact<'_>, server: &ObservedServer) -> &'static str {
+    match fact {
+        Fact::Observed { before, .. } if before.machine_digest != Observation::NOT_RESTORED => {
+            let has_skipped_entries = server.written().is_some_and(|log| before.applied < log.base.index);
+            if has_skipped_entries { "after-snapshot" } else { "while-running" }
+        }
+        _ => "after-restart",
+    }
+}
+
+/// The [kind](About::kind) of a violation in which two states at one index differ.
 pub(crate) const STATES_DIFFER: &str = "states-differ";
 
 /// Returns the message for that violation.
@@ -161,7 +172,9 @@ impl BuiltIn for StateMachineSafety {
             _ => return Finding::Unconcerned,
         };
         let committed = self.compare_committed(server, now);
-        let state_machines = self.compare_state_machines(server.id, now, opened);
+        let state_machines = self
+            .compare_state_machines(server.id, now, opened)
+            .about(|about| About { symptom: Some(origin_of_state(fact, server).into()), ..about });
         match (committed, state_machines) {
             (violated @ Finding::Violated(_), _) | (_, violated @ Finding::Violated(_)) => violated,
             (Finding::Holds, _) | (_, Finding::Holds) => Finding::Holds,

@@ -50,9 +50,16 @@ fn lagging_member(cluster: &Cluster, index: LogIndex) -> Option<Unsettled> {
 }
 
 /// Reports a violation of liveness unless a service meets a demand.
-pub(super) fn check(cluster: &mut Cluster, demand: Demand) {
+pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
     let Some(Unsettled { kind, servers, words }) = unsettled(cluster, demand) else { return };
     let mut about = About { clause: Some(INVARIANT.into()), kind: Some(kind.into()), ..About::default() };
+    let leader = match cluster.leader() {
+        _ if !has_status => "",
+        Some(_) => "-with-leader",
+        None => "-without-leader",
+    };
+    about.symptom = Some(format!("{}{leader}", cluster.outage()).into());
+    about.error = root_error(cluster, &servers).map(Box::from);
     let mut message = format!("{words}, although all faults were healed long ago");
     for id in cluster.ids() {
         match last_error(cluster, id) {
@@ -66,6 +73,18 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand) {
         }
     }
     cluster.world.violate(names::LIVENESS, message, about.servers(servers));
+}
+
+/// Returns the cause with which calls fail on the blamed servers, or on all members if none is blamed.
+fn root_error(cluster: &Cluster, blamed: &[NodeId]) -> Option<String> {
+    let servers = if blamed.is_empty() { cluster.roster().members() } else { blamed.to_vec() };
+    let root = |server| match last_error(cluster, server)? {
+        // By convention, each caller puts its own words and a colon before an error.
+        LastError::Call(error) => error.rsplit(": ").next().map(str::to_owned),
+        LastError::Exit(_) => None,
+    };
+    // The result must not depend on which server has which error.
+    servers.into_iter().filter_map(root).min()
 }
 
 fn last_error(cluster: &Cluster, server: NodeId) -> Option<LastError> {

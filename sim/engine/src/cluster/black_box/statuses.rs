@@ -8,6 +8,7 @@ use wavetank_process::{
     service_branches,
 };
 
+use super::past::{Past, Pasts};
 use crate::{
     checking::{
         checks::{About, CheckCounters, ObservedServer, STATES_DIFFER, states_differ},
@@ -29,6 +30,8 @@ pub(super) struct Statuses {
 struct ReportedState {
     digest: u128,
     server: NodeId,
+    /// What may have made this state wrong. It is empty once another server has reported the same state.
+    past: Past,
 }
 
 /// Returns a status in the form that the conditions of scenarios read.
@@ -43,6 +46,11 @@ fn observation(Status { is_leader, applied, state }: Status) -> Observation {
     }
 }
 
+/// Counts something that is too frequent for the trace.
+fn count(name: &'static str, world: &mut World) {
+    *world.branches.entry(name).or_default() += 1;
+}
+
 fn leads(observation: Option<Observation>) -> bool {
     observation.is_some_and(|now| now.role == Role::Leader)
 }
@@ -52,12 +60,22 @@ impl Statuses {
         self.elected.iter().copied().rfind(|id| leads(world.observed[*id].observation))
     }
 
-    pub(super) fn record(&mut self, status: Status, server: &SimulatedServer, world: &mut World) {
+    pub(super) fn record(
+        &mut self,
+        status: Status,
+        server: &SimulatedServer,
+        pasts: &mut Pasts,
+        world: &mut World,
+    ) {
         let id = server.id();
         let now = observation(status);
         let before = world.observed[id].observation.replace(now);
         if before == Some(now) {
             return;
+        }
+        count(service_branches::STATUS_REPORTED, world);
+        if before.is_some_and(|before| LogIndex(0) < before.applied && before.applied < now.applied) {
+            count(service_branches::APPLIED_GREW, world);
         }
         if status.is_leader && !leads(before) {
             self.elected.push(id);
@@ -65,26 +83,49 @@ impl Statuses {
             world.reach(id, service_branches::BECOMES_LEADER);
         }
         let Some(digest) = status.state else { return };
+        count(service_branches::STATE_REPORTED, world);
+        world.contents.difference = None;
         // The status already contains the state as text, so this is cheap enough to do without a trace.
         if world.contents.has_room() {
             let contents = server.shown(|process| Some(process.contents()));
             world.contents.note(id, status.applied, contents.unwrap_or_default());
         }
         if status.applied != LogIndex(0) {
-            self.compare(status.applied, digest, id, world);
+            self.compare(status.applied, digest, id, pasts, world);
         }
     }
 
-    fn compare(&mut self, index: LogIndex, digest: u128, server: NodeId, world: &mut World) {
-        let first = *self.states.entry(index).or_insert(ReportedState { digest, server });
+    fn compare(
+        &mut self,
+        index: LogIndex,
+        digest: u128,
+        server: NodeId,
+        pasts: &mut Pasts,
+        world: &mut World,
+    ) {
+        // States that never change are always equal.
+        let has_changed = self.states.first().is_some_and(|(_, oldest)| oldest.digest != digest);
+        if has_changed {
+            count(service_branches::STATE_CHANGED, world);
+        }
+        let first =
+            self.states.entry(index).or_insert(ReportedState { digest, server, past: pasts.of(server) });
         self.comparisons.evaluations += 1;
-        self.comparisons.non_trivial += u64::from(first.server != server);
+        self.comparisons.non_trivial += u64::from(has_changed && first.server != server);
         if first.digest == digest {
+            if first.server != server {
+                first.past = Past::default();
+                pasts.clear(server);
+                if world.observed[first.server].observation.is_some_and(|now| now.machine_digest == digest) {
+                    pasts.clear(first.server);
+                }
+            }
             return;
         }
+        let symptom = Some(first.past.or(pasts.of(server)).name().into());
         let mut message = states_differ(first.server, server, index);
         message.extend(world.contents.difference.take().map(|difference| format!(": {difference}")));
-        let about = About { kind: Some(STATES_DIFFER.into()), ..About::default() };
+        let about = About { kind: Some(STATES_DIFFER.into()), symptom, ..About::default() };
         world.violate(
             names::STATE_MACHINE_SAFETY,
             message,

@@ -34,6 +34,7 @@ struct Derived {
     deviations: BTreeMap<String, String>,
     /// The rules whose warnings fail a run.
     enforces: BTreeSet<String>,
+    recovery_factor: Option<u64>,
     declaration: OnceLock<Declaration>,
 }
 
@@ -46,6 +47,7 @@ impl Derived {
             upgrade: Upgrade::OneWay,
             deviations: BTreeMap::new(),
             enforces: BTreeSet::new(),
+            recovery_factor: None,
             declaration: OnceLock::new(),
         }
     }
@@ -75,6 +77,11 @@ pub fn enforcing(program: Arc<dyn Implementation>, rule: &str) -> Result<Arc<dyn
     invariants::find(rule)?;
     let enforces = BTreeSet::from([rule.to_owned()]);
     Ok(Arc::new(Derived { enforces, ..Derived::of(program) }))
+}
+
+/// Wraps an implementation so that it has this [`recovery_factor`](wavetank_process::Setup::recovery_factor).
+pub fn with_recovery_factor(program: Arc<dyn Implementation>, factor: u64) -> Arc<dyn Implementation> {
+    Arc::new(Derived { recovery_factor: Some(factor), ..Derived::of(program) })
 }
 
 /// Creates an implementation that undergoes a rolling upgrade. All servers start with the old
@@ -166,6 +173,7 @@ impl Implementation for Derived {
             let mut declaration = self.versions[0].declared();
             declaration.semantics.deviations.extend(self.deviations.clone());
             declaration.enforces.extend(self.enforces.clone());
+            declaration.setup.recovery_factor = self.recovery_factor.or(declaration.setup.recovery_factor);
             if let Some(new) = self.versions.get(1).map(|new| new.declared()) {
                 declaration.members_change &= new.members_change;
                 declaration.endures.retain(|fault| new.endures.contains(fault));
@@ -187,6 +195,7 @@ impl Implementation for Derived {
         Some(Arc::new(Self {
             deviations: self.deviations.clone(),
             enforces: self.enforces.clone(),
+            recovery_factor: self.recovery_factor,
             ..Self::of(only.version(version)?)
         }))
     }

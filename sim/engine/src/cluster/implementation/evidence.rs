@@ -25,7 +25,7 @@ pub struct Evidence {
     /// What the user has described, but no run has seen working.
     pub warnings: Vec<String>,
     /// The names of the checks that these lists account for.
-    pub explained_checks: Vec<&'static str>,
+    pub explained_checks: Vec<String>,
     /// A warning about the implementation itself, which does not depend on the runs.
     pub own_warning: Option<String>,
 }

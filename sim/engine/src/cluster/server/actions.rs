@@ -10,6 +10,7 @@ use crate::{
     cluster::{
         action::{Action, Applied, Effect, Impossible, possible},
         event::{Loss, What},
+        view::Activity,
         world::World,
     },
     environment::{
@@ -180,9 +181,11 @@ impl SimulatedServer {
         self.parked.clear();
         self.asked.clear();
         self.wake = None;
+        let has_lost_power = !matches!(crash, Crash::Process);
         let report = self.disk.crash(crash, self.id.number(), &mut world.choices);
         world.tally.lossy_crashes += u64::from(0 < report.bytes_lost);
         world.fingerprint.absorb([0, self.id.number() - 1, report.bytes_lost]);
+        self.show(Activity::SwitchedOff { has_lost_power }, world);
         Ok(Effect::Crashed(report))
     }
 

@@ -13,7 +13,7 @@ use super::SimulatedServer;
 use crate::{
     checking::{
         audit::{Advance, Auditor, Images},
-        checks::{Fact, SharedAuditor},
+        checks::{About, Fact, SharedAuditor},
         names,
     },
     cluster::{event::What, implementation::Audit, self_audit::SelfAudit, world::World},
@@ -110,7 +110,7 @@ impl SimulatedServer {
                     self.id,
                     file.as_str()
                 );
-                self.violate(world, names::RECOVERY, message);
+                self.violate_recovery(world, "record-unreadable", None, message);
             }
         }
     }
@@ -155,8 +155,19 @@ impl SimulatedServer {
     fn check_legibility(&self, world: &mut World, illegible: Option<&str>, happened: &str) {
         if let Some(reason) = illegible {
             let message = format!("if {} {happened}, it would fail to start: {reason}", self.id);
-            self.violate(world, names::RECOVERY, message);
+            self.violate_recovery(world, "start-fails", Some(reason), message);
         }
+    }
+
+    pub(super) fn violate_recovery(
+        &self,
+        world: &mut World,
+        symptom: &str,
+        error: Option<&str>,
+        message: String,
+    ) {
+        let about = About { symptom: Some(symptom.into()), error: error.map(Box::from), ..About::default() };
+        world.violate(names::RECOVERY, message, about.servers([self.id]));
     }
 
     /// More of the server's state has become durable.

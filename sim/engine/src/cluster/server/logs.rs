@@ -1,6 +1,6 @@
 //! Adds the new entries to the trace whenever a server's log changes.
 
-use std::{mem, sync::Arc};
+use std::mem;
 
 use wavetank_process::{
     Role,
@@ -11,7 +11,7 @@ use super::SimulatedServer;
 use crate::{
     checking::audit::{AuditEntry, DurableState},
     cluster::{
-        event::{EntryWords, Event, What},
+        event::{EntryWords, What},
         implementation::Implementation,
         world::World,
     },
@@ -135,15 +135,13 @@ impl SimulatedServer {
     /// Adds the commands after this index to the backdrop of the trace.
     fn trace_commands(&self, world: &mut World, kept: LogIndex) {
         let Some((_, appended)) = self.shown(|process| process.log_behind(kept)) else { return };
-        let Some([Event { what: What::Opened { backdrop }, .. }, ..]) = world.trace.as_deref_mut() else {
-            return;
-        };
+        let Some(backdrop) = world.backdrop() else { return };
         for (id, entry) in appended.iter() {
             // Some adapters show only a placeholder for each command, which has no description.
             if let Payload::Command(command) = &entry.payload
                 && !self.program.render_command(command).is_empty()
             {
-                Arc::make_mut(backdrop).commands.insert(id, command.clone());
+                backdrop.commands.insert(id, command.clone());
             }
         }
     }

@@ -194,7 +194,7 @@ impl SimulatedServer {
                 "{} responded to a client before restoring its state machine to index {}",
                 self.id, now.applied
             );
-            self.violate(world, names::RECOVERY, message);
+            self.violate_recovery(world, "answered-before-restore", None, message);
         }
     }
 

@@ -122,6 +122,18 @@ pub trait Recorder {
     /// Returns an error if the string is not a valid request.
     fn parse(&self, text: &str) -> Result<Bytes, String>;
 
+    /// Returns `true` if clients have had a successful operation, so that the run has tested something.
+    #[doc(hidden)] // Internal.
+    fn has_served(&self) -> bool {
+        0 < self.outcomes().completed
+    }
+
+    /// Returns counters of the workload, which are reported with the coverage points.
+    #[doc(hidden)] // Internal.
+    fn counters(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
+    }
+
     /// Returns what the clients that probe a recovered service have not seen yet. Each of them is
     /// given with its server.
     #[doc(hidden)] // Internal.

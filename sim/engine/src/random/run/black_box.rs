@@ -9,6 +9,7 @@ use crate::{
 pub(super) const PLAN: RecoveryPlan = RecoveryPlan {
     steps: &[Run::finish_changes, Run::probe_members, Run::apply_everywhere, Run::compare_states],
     wait: Run::wait_without_second_chance,
+    factor_name: "RecoveryFactor",
 };
 
 /// A service gets this part of the usual time limit. Its timeouts are long, so each costs many events.

@@ -31,13 +31,16 @@ pub(super) type RecoveryStep = fn(&mut Run) -> Option<Stage>;
 pub(super) struct RecoveryPlan {
     pub(super) steps: &'static [RecoveryStep],
     pub(super) wait: Wait,
+    /// How reports name the setting that raises the time limits.
+    pub(super) factor_name: &'static str,
 }
 
 /// Advances a run that has to meet this demand by this time.
 type Wait = fn(&mut Run, Demand, Time);
 
 /// The plan for a Raft that shows its state.
-pub(super) const PLAN: RecoveryPlan = RecoveryPlan { steps: &STEPS, wait: Run::wait_for };
+pub(super) const PLAN: RecoveryPlan =
+    RecoveryPlan { steps: &STEPS, wait: Run::wait_for, factor_name: "`recovery_factor`" };
 
 /// The recovery phase. Each step begins when the one before it is complete.
 const STEPS: [RecoveryStep; 22] = [
@@ -100,6 +103,7 @@ const SINGLE_REQUESTS: u64 = 3;
 #[derive(Debug)]
 pub(super) struct RecoveryProgress {
     pub(super) wait: Wait,
+    factor_name: &'static str,
     /// The number of all steps.
     steps: usize,
     /// The steps that have not begun.
@@ -112,18 +116,22 @@ pub(super) struct RecoveryProgress {
     elections_at_probe: Option<u64>,
     /// The last term whose leader got a command because it had appended nothing.
     last_command: Term,
+    /// When the present step began.
+    step_began: Time,
 }
 
 impl RecoveryProgress {
-    pub(super) fn before(RecoveryPlan { steps, wait }: RecoveryPlan) -> Self {
+    pub(super) fn before(RecoveryPlan { steps, wait, factor_name }: RecoveryPlan) -> Self {
         Self {
             wait,
+            factor_name,
             steps: steps.len(),
             left: steps.iter(),
             removed: None,
             asked_again: false,
             elections_at_probe: None,
             last_command: Term(0),
+            step_began: Time::ZERO,
         }
     }
 
@@ -159,6 +167,7 @@ impl Run {
 
     /// Begins the next step that applies to this run. After the last one, the run is over.
     pub(super) fn begin_next_step(&mut self) {
+        self.recovery.step_began = self.cluster.now();
         while let Some(begin) = self.recovery.left.next() {
             if let Some(stage) = begin(self) {
                 self.stage = stage;
@@ -243,6 +252,17 @@ impl Run {
             return;
         }
         self.cluster.apply(Action::Claim(demand)).expect("anything can be claimed");
+        // The time for a transfer is the implementation's own, and not a limit of the simulator.
+        if let Stage::Demand { until, .. } = self.stage
+            && !matches!(demand, Demand::Leadership(_))
+        {
+            let waited = until.since(self.recovery.step_began.min(until));
+            let timeouts = waited.0 / self.cluster.election_timeout().0;
+            let setting = self.recovery.factor_name;
+            self.cluster.note_time_limit(format!(
+                "time limit: {timeouts} election timeouts ({waited}). To allow more, set {setting}"
+            ));
+        }
     }
 
     /// The time at which this many of the longest election timeouts will have passed.
@@ -418,7 +438,7 @@ impl Run {
             // A violation may have ended the run in the meantime.
             _ = self.cluster.apply(action);
         }
-        Some(Stage::Demand { demand: Demand::Leader, until: self.after(SUCCESSION) })
+        Some(Stage::Demand { demand: Demand::Leader, until: self.after(SUCCESSION * self.factor) })
     }
 
     fn restart_members(&mut self) -> Option<Stage> {
@@ -471,7 +491,7 @@ impl Run {
         {
             return Some(Stage::Over);
         }
-        Some(Stage::Demand { demand: Demand::Answers, until: self.after(SUCCESSION) })
+        Some(Stage::Demand { demand: Demand::Answers, until: self.after(SUCCESSION * self.factor) })
     }
 
     /// Switches off removed servers. They do not know that they were removed, and may campaign for

@@ -1,0 +1,193 @@
+//! Derives from counters what the runs of a service have tested.
+//!
+//! A declaration only says what could be checked. A property counts as checked if the runs have had the events
+//! that could disprove it. Whatever the user has described, but no run has seen working, gets a warning.
+
+use wavetank_process::{Service, branches, service_branches as seen};
+
+use crate::{
+    checking::{invariants, names},
+    cluster::implementation::{Counts, Evidence},
+};
+
+pub(super) fn of(service: Service, members_change: bool, counts: Counts<'_>) -> Evidence {
+    let evidence =
+        Evidence { explained_checks: vec![names::STATE_MACHINE_SAFETY.to_owned()], ..Evidence::default() };
+    let mut audit = Audit { service, counts, evidence };
+    // A report has this counter even if it is zero, unless an earlier version has written the report.
+    if !counts.branches.contains_key(seen::PUT_SUCCEEDED) {
+        audit.evidence.unchecked.push("unknown, since these results have no counters".to_owned());
+        return audit.evidence;
+    }
+    audit.recovery();
+    audit.operations();
+    audit.status();
+    audit.snapshots();
+    audit.members(members_change);
+    audit.own_checks();
+    audit.evidence.unchecked.push("Raft's own invariants, which a service does not show".to_owned());
+    audit.evidence
+}
+
+struct Audit<'a> {
+    service: Service,
+    counts: Counts<'a>,
+    evidence: Evidence,
+}
+
+/// A condition without which a property is not checked, and the reason that is given in that case.
+type Requirement = (bool, &'static str);
+
+impl Audit<'_> {
+    fn count(&self, name: &str) -> u64 {
+        self.counts.branches.get(name).copied().unwrap_or(0)
+    }
+
+    fn has(&self, name: &str) -> bool {
+        0 < self.count(name)
+    }
+
+    fn was_exercised(&self, check: &str) -> bool {
+        self.counts.checks.get(check).is_some_and(|counters| 0 < counters.non_trivial)
+    }
+
+    fn has_passed(&self) -> Requirement {
+        (0 < self.counts.passed, "no run passed")
+    }
+
+    /// Lists the `claim` as checked, or else its `topic` with the first requirement that is not met.
+    fn property(&mut self, claim: &str, topic: &str, requirements: &[Requirement]) {
+        match requirements.iter().chain([&self.has_passed()]).find(|(is_met, _)| !is_met) {
+            None => self.evidence.checked.push(claim.to_owned()),
+            Some((_, reason)) => self.evidence.unchecked.push(format!("{topic} ({reason})")),
+        }
+    }
+
+    /// Warns if something that is described was never counted.
+    fn expect(&mut self, is_described: bool, counter: &str, warning: &str) {
+        if is_described && !self.has(counter) {
+            self.evidence.warnings.push(warning.to_owned());
+        }
+    }
+
+    fn recovery(&mut self) {
+        let claim = match self.count(seen::EXPECTED_EXIT) {
+            0 => "no crash".to_owned(),
+            1 => "no crash, apart from 1 exit that ExpectedExits excused".to_owned(),
+            exits => format!("no crash, apart from {exits} exits that ExpectedExits excused"),
+        };
+        self.property(&claim, "crashes", &[]);
+        // Without a status, a follower that refuses everything looks like one that has recovered.
+        let claim = if self.has(seen::APPLIED_GREW) {
+            "every member recovers"
+        } else {
+            "every member answers or refuses requests in the end"
+        };
+        self.property(claim, "recovery", &[]);
+    }
+
+    fn operations(&mut self) {
+        let Service { stale_reads, early_writes, has_delete, has_append, .. } = self.service;
+        let reads = (self.has(seen::VALUE_READ), "Get never returned a value");
+        let writes = (self.has(seen::PUT_SUCCEEDED), "Put never succeeded");
+        let claim = if early_writes { "reads are linearizable" } else { "the history is linearizable" };
+        self.property(claim, "linearizability", &[(!stale_reads, "StaleReads"), writes, reads]);
+        if stale_reads {
+            self.property("reads return written values, and agree in the end", "reads", &[writes, reads]);
+        }
+        self.property(
+            "no acknowledged write is lost",
+            "lost writes",
+            &[(!early_writes, "EarlyWrites"), writes, reads],
+        );
+
+        self.expect(true, seen::PUT_SUCCEEDED, writes.1);
+        self.expect(true, seen::VALUE_READ, reads.1);
+        self.expect(has_delete, seen::DELETE_SUCCEEDED, "Delete never succeeded");
+        let why = if self.service.is_linearizable() {
+            "Append never succeeded"
+        } else {
+            "Append is not used with StaleReads or EarlyWrites"
+        };
+        self.expect(has_append, seen::APPEND_SUCCEEDED, why);
+    }
+
+    fn status(&mut self) {
+        let is_reported = self.has(seen::STATUS_REPORTED);
+        let has_state = self.has(seen::STATE_REPORTED);
+        let requirements = [
+            (self.service.has_status, "no Status"),
+            (!has_state || self.has(seen::STATE_CHANGED), "the State never changed"),
+            (
+                self.was_exercised(names::STATE_MACHINE_SAFETY),
+                "no two servers reported a State for one index",
+            ),
+        ];
+        self.property("the states in Status are equal at equal indexes", "equal states", &requirements);
+
+        self.expect(self.service.has_status, seen::STATUS_REPORTED, "Status never succeeded");
+        self.expect(
+            is_reported,
+            seen::APPLIED_GREW,
+            "Applied in Status never grew, so a member that lags is not noticed",
+        );
+        self.expect(
+            has_state,
+            seen::STATE_CHANGED,
+            "State in Status never changed, so a wrong state is not noticed",
+        );
+        self.expect(
+            is_reported,
+            seen::BECOMES_LEADER,
+            "IsLeader in Status was never true, so no fault was aimed at a leader",
+        );
+    }
+
+    fn snapshots(&mut self) {
+        let Service { reports_snapshots, reports_restores, .. } = self.service;
+        let requirements = [
+            (
+                reports_restores,
+                "wavetank cannot tell if one was taken and restored: set SnapshotLogs and RestoreLogs",
+            ),
+            (!reports_snapshots || self.has(seen::SNAPSHOT_TAKEN), "none was taken"),
+            (self.has(seen::SNAPSHOT_RESTORED), "none was restored"),
+        ];
+        self.property(
+            &format!("snapshots ({} restored)", self.count(seen::SNAPSHOT_RESTORED)),
+            "snapshots",
+            &requirements,
+        );
+        self.expect(
+            reports_snapshots,
+            seen::SNAPSHOT_TAKEN,
+            "no snapshot was taken: no log line matched SnapshotLogs. Pass SnapshotEntries on in Args",
+        );
+        self.expect(
+            reports_restores,
+            seen::SNAPSHOT_RESTORED,
+            "no snapshot was restored: no log line matched RestoreLogs",
+        );
+    }
+
+    fn members(&mut self, members_change: bool) {
+        let requirements = [
+            (members_change, "no AddMember"),
+            (self.has(branches::VOTER_ADDED), "no member was added"),
+            (self.has(seen::APPLIED_GREW), "only a Status shows that a new member catches up"),
+        ];
+        self.property("a new member catches up", "new members", &requirements);
+        self.expect(members_change, branches::VOTER_ADDED, "AddMember never succeeded");
+        self.expect(members_change, branches::MEMBER_REMOVED, "RemoveMember never succeeded");
+    }
+
+    fn own_checks(&mut self) {
+        let is_own = |name: &&String| invariants::checks().all(|check| check != name.as_str());
+        for name in self.counts.checks.keys().filter(is_own) {
+            self.evidence.warnings.push(format!(
+                "your check {name} did not run: it reads a Raft's state, which a service does not show"
+            ));
+            self.evidence.explained_checks.push(name.clone());
+        }
+    }
+}

@@ -1,0 +1,218 @@
+//! Compares what was seen with the file of known failures, and words the result.
+
+use serde::Serialize;
+use wavetank_sim::signature::StableSignature;
+
+use super::{
+    accept::Change,
+    file::{Entry, KnownFile},
+    needs,
+    seen::{Occurrences, Seen},
+};
+use crate::report::{self, Line, Tone};
+
+const ACCEPT: &str = "`--accept`, or WAVETANK_ACCEPT=1 in a test,";
+
+/// Why runs do not pass although all their failures are known. Each has the text for the user.
+#[derive(Clone, Debug)]
+pub(crate) enum Objection {
+    /// The result is inconclusive.
+    NothingTested(String),
+    /// The result is a failure.
+    TooFrequent(String),
+}
+
+impl Objection {
+    pub(super) fn of(file: &KnownFile, seen: &Seen, accepts: bool) -> Option<Self> {
+        if seen.has_tested_nothing() {
+            let Seen { unserved, runs, .. } = seen;
+            let unchanged = if accepts { ", and the file was not updated" } else { "" };
+            return Some(Self::NothingTested(format!(
+                "known failures ended {unserved} of {runs} runs before their first successful operation, so \
+                 almost nothing was tested{unchanged}. Run without the file of known failures to see the cause"
+            )));
+        }
+        let increases = file.entries.iter().filter(|entry| !accepts && has_own_rate(entry, seen));
+        let increases = increases.filter_map(|entry| increase(entry, file, seen)).collect::<Vec<_>>();
+        (!increases.is_empty()).then(|| {
+            Self::TooFrequent(format!(
+                "{}. A new bug may have the same signature: run without the file of known failures to see a \
+                 report. If the increase is expected, {ACCEPT} records it",
+                increases.join("; ")
+            ))
+        })
+    }
+
+    pub(crate) fn text(&self) -> &str {
+        let (Self::NothingTested(text) | Self::TooFrequent(text)) = self;
+        text
+    }
+}
+
+fn has_own_rate(entry: &Entry, seen: &Seen) -> bool {
+    entry.rates.iter().any(|rate| rate.search == seen.search)
+}
+
+/// Describes how a failure exceeds its rate for this search, or else its newest rate.
+fn increase(entry: &Entry, file: &KnownFile, seen: &Seen) -> Option<String> {
+    let recorded = entry.rates.iter().find(|rate| rate.search == seen.search).or(entry.rates.last())?;
+    let now = seen.rate(&entry.signature);
+    (seen.has_sample() && now.exceeds(recorded, file.entries.len())).then(|| {
+        format!(
+            "the known failure {} has become far more frequent: {} of {} runs, compared with {} of {} when it \
+             was accepted",
+            entry.signature, now.hits, now.runs, recorded.hits, recorded.runs
+        )
+    })
+}
+
+/// One entry of the file, and what became of it.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct EntryStatus {
+    signature: StableSignature,
+    reason: String,
+    #[serde(flatten)]
+    occurrences: Occurrences,
+    /// Whether the entry's questions and scenarios no longer fail, and no seed has failed this way.
+    is_fixed: bool,
+}
+
+/// The summary of the known failures of one command or test.
+#[derive(Debug, Default)]
+pub(crate) struct Conclusion {
+    pub(crate) entries: Vec<EntryStatus>,
+    pub(crate) remarks: Vec<String>,
+    pub(crate) warnings: Vec<String>,
+    pub(crate) objection: Option<Objection>,
+}
+
+impl Conclusion {
+    /// `update` is the new file, if the results were accepted.
+    pub(super) fn of(
+        opened: &KnownFile,
+        seen: &Seen,
+        update: Option<(KnownFile, Change)>,
+        accepts: bool,
+    ) -> Self {
+        let (updated, change) = update.unzip();
+        let file = updated.as_ref().unwrap_or(opened);
+        let entries = statuses(opened, seen, accepts);
+        let path = file.path.display();
+
+        let mut remarks = Vec::from_iter(ended_early(seen));
+        remarks.extend(file.entries.iter().filter_map(|entry| how_to_avoid(entry, seen)));
+        remarks.extend(broad_entries(file, seen));
+        if let Some(change) = change {
+            remarks.push(format!("{path}: {change}"));
+        } else if entries.iter().any(|entry| entry.is_fixed) {
+            remarks.push(format!("{path} has entries that are no longer needed: {ACCEPT} removes them"));
+        }
+        if !accepts && file.has_other_questions() && !seen.clean_questions.is_empty() {
+            remarks.push(format!(
+                "{path} was accepted for other questions than those of this version, so its entries match any \
+                 question: accept again to update it"
+            ));
+        }
+        let warnings = if accepts { Vec::new() } else { unguarded_rates(file, seen) };
+        Self { entries, remarks, warnings, objection: Objection::of(file, seen, accepts) }
+    }
+
+    /// Returns one line for each known failure, and remarks about the file.
+    pub(crate) fn lines(&self) -> Vec<Line> {
+        let mut lines = Vec::new();
+        if !self.entries.is_empty() {
+            lines.push(Line::strong("known failures:"));
+        }
+        lines.extend(self.entries.iter().flat_map(|entry| report::fitting(&entry.line())));
+        lines.extend(self.remarks.iter().flat_map(|remark| report::paragraph(remark)));
+        lines.extend(self.warnings.iter().flat_map(|warning| report::warning(warning)));
+        lines
+    }
+}
+
+/// Lists the entries of the file, and then the failures that it does not have yet.
+fn statuses(file: &KnownFile, seen: &Seen, accepts: bool) -> Vec<EntryStatus> {
+    let has = |entry: &Entry, signature| {
+        if accepts { entry.fits(signature) } else { entry.signature.covers(signature) }
+    };
+    let unlisted = seen.failures.keys().filter(|new| !file.entries.iter().any(|entry| has(entry, new)));
+    let unlisted = unlisted.cloned().map(Entry::new).collect::<Vec<_>>();
+    let status = |entry: &Entry| EntryStatus {
+        signature: entry.signature.clone(),
+        reason: entry.reason.clone(),
+        occurrences: seen.occurrences(&entry.signature),
+        is_fixed: seen.shows_fix(entry),
+    };
+    file.entries.iter().chain(&unlisted).map(status).collect()
+}
+
+fn ended_early(Seen { failures, runs, .. }: &Seen) -> Option<String> {
+    let ended = failures.values().map(|occurrences| occurrences.seeds).sum::<u64>();
+    (0 < ended).then(|| {
+        format!("known failures ended {ended} of {runs} random runs early ({}%)", 100 * ended / runs)
+    })
+}
+
+fn how_to_avoid(entry: &Entry, seen: &Seen) -> Option<String> {
+    let hits = seen.occurrences(&entry.signature).seeds;
+    (!entry.needs.is_empty() && needs::ends_many(hits, seen.runs)).then(|| {
+        format!(
+            "{} needs {}: to get past it, also run with `--without {}`, or turn that off in a FaultModel",
+            entry.signature,
+            entry.needs.join(" or "),
+            entry.needs.join(",")
+        )
+    })
+}
+
+/// Points out the entries that cover more than was seen, and how to narrow them.
+fn broad_entries(file: &KnownFile, seen: &Seen) -> Option<String> {
+    let is_broad = |entry: &&Entry| {
+        seen.covered_by(&entry.signature).iter().any(|(signature, _)| !entry.fits(signature))
+    };
+    let broad =
+        file.entries.iter().filter(is_broad).map(|entry| entry.signature.to_string()).collect::<Vec<_>>();
+    let has_narrower =
+        seen.failures.keys().all(|signature| file.entries.iter().any(|entry| entry.fits(signature)));
+    let advice = match has_narrower {
+        true => "The file also has narrower entries, so you can delete these".to_owned(),
+        false => format!("{ACCEPT} adds narrower entries"),
+    };
+    (!broad.is_empty())
+        .then(|| format!("entries without an `error` also match other bugs: {}. {advice}", broad.join("; ")))
+}
+
+/// Warns of the failures whose increase would not fail this search.
+fn unguarded_rates(file: &KnownFile, seen: &Seen) -> Vec<String> {
+    let is_unguarded =
+        |entry: &&Entry| !has_own_rate(entry, seen) && 0 < seen.occurrences(&entry.signature).seeds;
+    let unguarded = file.entries.iter().filter(is_unguarded).collect::<Vec<_>>();
+    if unguarded.is_empty() || !seen.has_sample() {
+        return Vec::new();
+    }
+    let advice = format!(
+        "{} has no rate for {} with this version of wavetank and these settings, so an increase does not fail: \
+         {ACCEPT} records the rates",
+        file.path.display(),
+        report::counted(unguarded.len() as u64, "failure")
+    );
+    unguarded.iter().filter_map(|entry| increase(entry, file, seen)).chain([advice]).collect()
+}
+
+impl EntryStatus {
+    fn line(&self) -> Line {
+        let Occurrences { questions, scenarios, seeds, first_seed, .. } = &self.occurrences;
+        let count = |number: u64, thing: &str| (0 < number).then(|| report::counted(number, thing));
+        let seeds =
+            count(*seeds, "seed").zip(*first_seed).map(|(seeds, first)| format!("{seeds} (first: {first})"));
+        let places =
+            [count(questions.len() as u64, "question"), count(scenarios.len() as u64, "scenario"), seeds];
+        let places = places.into_iter().flatten().collect::<Vec<_>>().join(", ");
+        let (tone, word, details) = match (self.is_fixed, places.is_empty()) {
+            (true, _) => (Tone::Passed, "fixed", "no longer needed"),
+            (false, true) => (Tone::Plain, "not seen", "did not occur this time"),
+            (false, false) => (Tone::Open, "known", &*places),
+        };
+        Line::new(tone, format!("  {word:<15}"), format!("{}: {details}", self.signature))
+    }
+}

@@ -1,0 +1,55 @@
+//! Finds out which kind of fault a frequent failure needs, so that a user can turn that fault off.
+//!
+//! The counters cannot show this, since some faults occur in every run. So seeds with the failure are repeated
+//! without one kind of fault at a time. A fault that is not needed usually costs a single run.
+
+use rayon::prelude::*;
+use wavetank_sim::{
+    random::{fault_injector::FaultKind, run::Verdict},
+    signature::StableSignature,
+};
+
+/// The number of runs without one fault. Leaving a fault out changes the rest of a run, so a failure may vanish
+/// by chance. But even among this many new seeds, a frequent failure has four hits on average.
+pub(super) const TRIED_SEEDS: usize = 40;
+
+/// A failure is frequent if it ends one in this many runs.
+const FREQUENT: u64 = 10;
+
+/// With fewer hits, a rare failure may look frequent.
+const LEAST_HITS: u64 = 5;
+
+/// Runs a seed without the faults of these names. Returns `None` if the run was interrupted.
+pub(crate) type RunWithout<'a> = &'a (dyn Fn(&[String], u64) -> Option<Verdict> + Sync);
+
+pub(super) fn ends_many(hits: u64, runs: u64) -> bool {
+    0 < hits && runs <= FREQUENT * hits
+}
+
+/// Returns `true` if a failure ends many runs, and has enough hits for the search.
+pub(super) fn is_frequent(hits: u64, runs: u64) -> bool {
+    ends_many(hits, runs) && LEAST_HITS <= hits
+}
+
+/// Returns the names of faults without which the failure does not occur, or nothing. The seeds that have
+/// `failed` are tried first.
+pub(super) fn find(
+    signature: &StableSignature,
+    failed: &[u64],
+    injected: &[String],
+    run: RunWithout<'_>,
+) -> Vec<String> {
+    let others = (0..).filter(|seed| !failed.contains(seed));
+    let seeds = failed.iter().copied().chain(others).take(TRIED_SEEDS).collect::<Vec<_>>();
+    // Each of these pairs can replace one another.
+    let pairs = [[FaultKind::Crash, FaultKind::PowerLoss], [FaultKind::Partition, FaultKind::OneWayCut]];
+    let pairs = pairs.map(|pair| pair.map(|kind| kind.name().to_owned()).to_vec());
+    let pairs = pairs.into_iter().filter(|pair| pair.iter().all(|name| injected.contains(name)));
+    let is_needed = |faults: &Vec<String>| {
+        seeds.par_iter().all(|seed| match run(faults, *seed) {
+            Some(Verdict::Fail(violation)) => !signature.covers(&StableSignature::of(&violation)),
+            verdict => verdict.is_some(),
+        })
+    };
+    injected.iter().map(|name| vec![name.clone()]).chain(pairs).find(is_needed).unwrap_or_default()
+}

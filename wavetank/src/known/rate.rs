@@ -1,0 +1,147 @@
+//! Decides whether a known failure has become far more frequent than it was when it was accepted.
+//!
+//! A new bug may have the signature of a known one, but it adds hits. Both the recorded count and the new one are
+//! samples, so they are compared with Fisher's exact test. That holds for an entry with a single hit too.
+
+#![expect(clippy::float_arithmetic, reason = "no run depends on these probabilities")]
+
+use serde::{Deserialize, Serialize};
+use wavetank_process::StateHasher;
+use wavetank_sim::{cluster::implementation::Implementation, random::swarm::RunOptions};
+
+/// The probability with which unchanged code may exceed any of the rates in a file.
+const FALSE_ALARMS: f64 = 1e-4;
+
+/// With many runs, even a slight increase is significant. So the odds of a hit must also grow by this factor.
+const LEAST_FACTOR: f64 = 2.0;
+
+/// The hashes of a few runs. They change whenever wavetank changes what seeds do.
+const GOLDEN_HASHES: &str = include_str!("../../embedded/hashes.txt");
+
+/// The configurations of this many seeds stand for the settings of a search.
+const SAMPLED_SEEDS: u64 = 32;
+
+/// How often a failure occurred in one search.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Rate {
+    pub(super) hits: u64,
+    pub(super) runs: u64,
+    /// The [`fingerprint`] of that search.
+    pub(super) search: String,
+}
+
+/// Identifies a search and its settings. `name` tells apart the commands and tests that share a file.
+///
+/// The code under test and its path are left out, since a rate exists to compare two versions of that code.
+pub(crate) fn fingerprint(
+    name: &str,
+    program: &dyn Implementation,
+    options: &dyn Fn(u64) -> RunOptions,
+) -> String {
+    let mut hasher = StateHasher::default();
+    let declared = program.declared();
+    hasher.add(&(env!("CARGO_PKG_VERSION"), name, declared.setup.recovery_factor));
+    GOLDEN_HASHES.lines().for_each(|line| _ = hasher.add(&line));
+    for seed in 0..SAMPLED_SEEDS {
+        let RunOptions { tank, faults, programs: _ } = options(seed);
+        hasher.add(&ron::to_string(&(tank, faults)).expect("saved runs contain these"));
+    }
+    hasher.add(&(declared.service, declared.enforces, Vec::from_iter(declared.semantics.deviations.keys())));
+    format!("{:016x}", hasher.digest() as u64)
+}
+
+impl Rate {
+    pub(super) fn is_valid(&self) -> bool {
+        0 < self.runs && self.hits <= self.runs
+    }
+
+    /// Returns `true` if this rate is far above the recorded one, which is in a file of this many entries.
+    pub(super) fn exceeds(&self, recorded: &Self, entries: usize) -> bool {
+        let odds = |one: &Self, other: &Self| one.hits as f64 * (other.runs - other.hits) as f64;
+        LEAST_FACTOR * odds(recorded, self) < odds(self, recorded)
+            && self.tail(recorded) < FALSE_ALARMS / entries as f64
+    }
+
+    /// Returns the probability that at least this many of all hits fall into these runs, if the two searches do
+    /// not differ.
+    fn tail(&self, recorded: &Self) -> f64 {
+        let all_hits = self.hits.saturating_add(recorded.hits);
+        let possible = all_hits.saturating_sub(recorded.runs)..=all_hits.min(self.runs);
+        // The hypergeometric weights are kept as logarithms, since they exceed the range of a float.
+        let mut weights = Vec::new();
+        let mut weight = 0.0;
+        for hits in possible {
+            weights.push((hits, weight));
+            let elsewhere = all_hits - hits;
+            weight += (elsewhere as f64 * (self.runs - hits) as f64).ln();
+            weight -= ((hits as f64 + 1.0) * ((recorded.runs - elsewhere) as f64 + 1.0)).ln();
+        }
+        let largest = weights.iter().map(|(_, weight)| *weight).fold(0.0, f64::max);
+        let sum_from = |least: u64| -> f64 {
+            weights
+                .iter()
+                .filter(|(hits, _)| least <= *hits)
+                .map(|(_, weight)| (weight - largest).exp())
+                .sum()
+        };
+        sum_from(self.hits) / sum_from(0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rate(hits: u64, runs: u64) -> Rate {
+        Rate { hits, runs, search: String::new() }
+    }
+
+    /// The probability of each number of hits that is not negligible.
+    fn binomial(runs: u64, chance: f64) -> Vec<(u64, f64)> {
+        let mut logarithm = runs as f64 * (1.0 - chance).ln();
+        let all = (0..=runs).map(|hits| {
+            let probability = logarithm.exp();
+            logarithm += ((runs - hits) as f64 / (hits + 1) as f64 * chance / (1.0 - chance)).ln();
+            (hits, probability)
+        });
+        all.filter(|(_, probability)| 1e-12 < *probability).collect()
+    }
+
+    #[test]
+    fn the_tail_is_that_of_fishers_tea_tasting() {
+        assert!((rate(4, 4).tail(&rate(0, 4)) - 1.0 / 70.0).abs() < 1e-12);
+        assert!((rate(3, 4).tail(&rate(1, 4)) - 17.0 / 70.0).abs() < 1e-12);
+    }
+
+    #[test]
+    fn unchanged_code_exceeds_its_rate_less_than_once_in_ten_thousand_explorations() {
+        for (accepted_runs, runs) in [(1_000, 300), (1_000, 10), (10, 1_000), (200, 200)] {
+            for chance in [0.0001, 0.001, 0.01, 0.1, 0.7] {
+                // A file has an entry only if the failure was seen.
+                let mut recorded = binomial(accepted_runs, chance);
+                recorded.retain(|(hits, _)| 0 < *hits);
+                let later = binomial(runs, chance);
+                let alarms = recorded.iter().map(|&(recorded, probability)| {
+                    let exceeding = later
+                        .iter()
+                        .filter(|(hits, _)| rate(*hits, runs).exceeds(&rate(recorded, accepted_runs), 1));
+                    probability * exceeding.map(|(_, probability)| probability).sum::<f64>()
+                });
+                let share =
+                    alarms.sum::<f64>() / recorded.iter().map(|(_, probability)| probability).sum::<f64>();
+                assert!(share < 1e-4, "{share} at {chance} with {accepted_runs} and {runs} runs");
+            }
+        }
+    }
+
+    #[test]
+    fn only_a_large_and_significant_increase_counts() {
+        assert!(rate(8, 300).exceeds(&rate(1, 1_000), 1));
+        assert!(!rate(7, 300).exceeds(&rate(1, 1_000), 1));
+        assert!(!rate(8, 300).exceeds(&rate(1, 1_000), 10), "ten entries have ten chances");
+        assert!(rate(100, 100).exceeds(&rate(700, 1_000), 10));
+        assert!(!rate(12_000, 100_000).exceeds(&rate(10_000, 100_000), 1));
+        assert!(rate(5, 10).exceeds(&rate(1, u64::MAX), 1));
+    }
+}

@@ -1,0 +1,91 @@
+//! What one command or test has observed of its known failures.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+use wavetank_sim::signature::StableSignature;
+
+use super::{file::Entry, rate::Rate};
+
+/// With fewer runs, all may end early by chance, or because the user has chosen them.
+const LEAST_RUNS: u64 = 10;
+
+/// If known failures end this share of the runs before an operation has succeeded, nothing was tested.
+const UNSERVED_PERCENT: u64 = 90;
+
+#[derive(Debug, Default)]
+pub(super) struct Seen {
+    pub(super) failures: BTreeMap<StableSignature, Occurrences>,
+    /// The faults that the frequent ones need, if that was examined.
+    pub(super) needs: BTreeMap<StableSignature, Vec<String>>,
+    /// The questions that passed.
+    pub(super) clean_questions: BTreeSet<String>,
+    pub(super) clean_scenarios: BTreeSet<String>,
+    /// Whether all questions of the exam have run.
+    pub(super) has_whole_exam: bool,
+    pub(super) runs: u64,
+    /// The number of runs that a known failure has ended before their first successful operation.
+    pub(super) unserved: u64,
+    /// The fingerprint of the search. It is empty for results that were saved without one.
+    pub(super) search: String,
+}
+
+/// Where one known failure has occurred.
+#[derive(Clone, Debug, Default, Serialize)]
+pub(super) struct Occurrences {
+    pub(super) questions: BTreeSet<String>,
+    pub(super) scenarios: BTreeSet<String>,
+    pub(super) seeds: u64,
+    pub(super) first_seed: Option<u64>,
+    #[serde(skip)]
+    pub(super) first_seeds: Vec<u64>,
+    /// The first line of one violation's message.
+    #[serde(skip)]
+    pub(super) example: String,
+}
+
+impl Seen {
+    /// Returns the failures that an entry with this signature applies to.
+    pub(super) fn covered_by(&self, signature: &StableSignature) -> Vec<(&StableSignature, &Occurrences)> {
+        self.failures.iter().filter(|(seen, _)| signature.covers(seen)).collect()
+    }
+
+    /// Adds up where those failures have occurred.
+    pub(super) fn occurrences(&self, signature: &StableSignature) -> Occurrences {
+        let mut sum = Occurrences::default();
+        for (_, part) in self.covered_by(signature) {
+            sum.questions.extend(part.questions.iter().cloned());
+            sum.scenarios.extend(part.scenarios.iter().cloned());
+            sum.seeds += part.seeds;
+            sum.first_seed = sum.first_seed.into_iter().chain(part.first_seed).min();
+        }
+        sum
+    }
+
+    pub(super) fn rate(&self, signature: &StableSignature) -> Rate {
+        Rate { hits: self.occurrences(signature).seeds, runs: self.runs, search: self.search.clone() }
+    }
+
+    /// A single seed is chosen because it fails, so it says nothing about a rate.
+    pub(super) fn has_sample(&self) -> bool {
+        1 < self.runs
+    }
+
+    pub(super) fn can_record_rates(&self) -> bool {
+        self.has_sample() && !self.search.is_empty()
+    }
+
+    pub(super) fn has_tested_nothing(&self) -> bool {
+        LEAST_RUNS <= self.runs && UNSERVED_PERCENT * self.runs <= 100 * self.unserved
+    }
+
+    /// Returns `true` if all questions and scenarios of an entry have run, and its failure has not
+    /// occurred. Passing seeds prove nothing, since a failure may be rare.
+    pub(super) fn shows_fix(&self, entry: &Entry) -> bool {
+        let has_tests = !entry.questions.is_empty() || !entry.scenarios.is_empty();
+        has_tests
+            && entry.questions.is_subset(&self.clean_questions)
+            && entry.scenarios.is_subset(&self.clean_scenarios)
+            && self.covered_by(&entry.signature).is_empty()
+    }
+}

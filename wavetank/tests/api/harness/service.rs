@@ -1,0 +1,201 @@
+//! Verdicts on a service: a pass needs evidence, and a known failure hides nothing else.
+
+use std::{env, fs, path::PathBuf};
+
+use planted::black_box::{self, Bug};
+use wavetank::{
+    Amount, Check, Failure, FaultModel, Harness,
+    checks::{Fact, Finding, ObservedServer, Violation},
+    explore::{Summary, explore_implementation},
+    implementation::Evidence,
+    run::Verdict,
+    sim::signature::StableSignature,
+};
+
+use super::{assert_says, this_test_with};
+
+fn explore(bugs: &[Bug], seeds: u64) -> Summary {
+    explore_implementation(&black_box::with(bugs), 0..seeds, |_| std::ops::ControlFlow::Continue(()))
+}
+
+fn evidence(bugs: &[Bug]) -> Evidence {
+    explore(bugs, 8).evidence(&*black_box::with(bugs)).expect("it is a service")
+}
+
+fn violations(bug: Bug) -> Vec<Violation> {
+    let violation = |verdict| if let Verdict::Fail(violation) = verdict { violation } else { unreachable!() };
+    let failed = explore(&[bug], 8).failed;
+    assert!(!failed.is_empty(), "{bug:?} is not found");
+    failed.into_iter().map(|outcome| violation(outcome.verdict)).collect()
+}
+
+#[test]
+fn a_correct_service_passes_with_everything_checked() {
+    let summary = Harness::implementation(black_box::with(&[])).seeds(0..24).run();
+    let evidence = summary.evidence(&*black_box::with(&[])).unwrap();
+    assert_eq!(evidence.warnings, [""; 0]);
+    assert_eq!(evidence.unchecked, ["Raft's own invariants, which a service does not show"]);
+}
+
+#[test]
+fn what_never_worked_is_not_called_checked() {
+    for (bug, warning, unchecked) in [
+        (Bug::ConstantStatus, "State in Status never changed", "equal states (the State never changed)"),
+        (Bug::NoSnapshots, "no snapshot was taken", "snapshots (none was taken)"),
+        (Bug::RefusesWrites, "Put never succeeded", "checked: nothing."),
+        (Bug::RefusesDeletes, "Delete never succeeded", "Not checked"),
+    ] {
+        let evidence = evidence(&[bug]);
+        assert_says(&evidence.warnings.join("\n"), &[warning]);
+        assert_says(&evidence.paragraph(), &[unchecked]);
+    }
+}
+
+#[test]
+fn two_bugs_of_one_kind_have_different_signatures() {
+    let signatures = |bug| {
+        violations(bug).iter().map(|it| StableSignature::of(it).to_string()).collect::<Vec<_>>().join("\n")
+    };
+    for (one, its_symptom, other, other_symptom) in [
+        (
+            Bug::RefusesAll,
+            "client-not-served/never-served",
+            Bug::RefusesAfterRestart,
+            "client-not-served/stopped-serving",
+        ),
+        (
+            Bug::StateHasName,
+            "states-differ/while-running",
+            Bug::StateHasRestarts,
+            "states-differ/after-power-loss",
+        ),
+    ] {
+        assert_says(&signatures(one), &[its_symptom]);
+        let second = signatures(other);
+        assert!(second.contains(other_symptom) && !second.contains(its_symptom), "{second}");
+    }
+}
+
+#[test]
+fn a_slow_start_is_reported_with_the_limit_which_can_be_raised() {
+    let slow = Bug::StartsSlowly(200);
+    let words = ["time limit: 40 election timeouts (4s)", "RecoveryFactor"];
+    Gate::with("slow", "").expect(slow, &[("WAVETANK_SEED", "1")], false, &words);
+    Harness::implementation(black_box::with(&[slow])).recovery_factor(6).replay(1);
+}
+
+#[test]
+fn a_check_that_cannot_run_fails_the_test() {
+    struct Mine;
+    impl Check for Mine {
+        fn name(&self) -> &'static str {
+            "Mine"
+        }
+
+        fn check(&mut self, _: &Fact<'_>, _: usize, _: &[ObservedServer]) -> Finding {
+            Finding::Holds
+        }
+    }
+    let failure =
+        Harness::implementation(black_box::with(&[])).seeds(0..2).check(|| Mine).try_run().unwrap_err();
+    assert!(matches!(&failure, Failure::Idle { checks, .. } if checks == &["Mine"]), "{failure}");
+}
+
+/// The bugs that the tests below pass to the next one.
+const GATED: [Bug; 6] = [
+    Bug::StartsSlowly(200),
+    Bug::RefusesAll,
+    Bug::RefusesWrites,
+    Bug::UnsyncedIdentity,
+    Bug::PanicsAtRestart(1),
+    Bug::PanicsAtRestart(4),
+];
+
+/// Other tests run this one in a subprocess, with a bug and a file of known failures.
+#[test]
+fn gated() {
+    let bugs = Vec::from_iter(GATED.into_iter().filter(|bug| env::var("BUG") == Ok(format!("{bug:?}"))));
+    let short = FaultModel { storm_events: Amount::exactly(1_500), ..FaultModel::default() };
+    let harness = Harness::implementation(black_box::with(&bugs)).faults(short).seeds(0..30);
+    let harness = env::var_os("KNOWN").into_iter().fold(harness, Harness::known_failures);
+    harness.try_run().unwrap();
+}
+
+struct Gate(PathBuf);
+
+impl Gate {
+    fn with(name: &str, entries: &str) -> Self {
+        let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("service-{name}.ron"));
+        fs::write(&path, format!("KnownFailures(version: 1, failures: [{entries}])")).unwrap();
+        Self(path)
+    }
+
+    fn file(&self) -> String {
+        fs::read_to_string(&self.0).unwrap()
+    }
+
+    #[track_caller]
+    fn expect(&self, bug: Bug, variables: &[(&str, &str)], passes: bool, words: &[&str]) {
+        let bug = format!("{bug:?}");
+        let own = [("BUG", &*bug), ("KNOWN", self.0.to_str().unwrap()), ("WAVETANK_SHRINK", "0")];
+        let (passed, output) = this_test_with("service::gated", &[&own, variables].concat());
+        assert_eq!(passed, passes, "{output}");
+        assert_says(&output.split_whitespace().collect::<Vec<_>>().join(" "), words);
+    }
+}
+
+const ACCEPT: (&str, &str) = ("WAVETANK_ACCEPT", "1");
+const NOT_SERVED: &str = r#"(signature: (check: "Liveness", kind: "client-not-served"), reason: "bug 7")"#;
+
+#[test]
+fn known_failures_that_end_every_run_before_a_write_fail_the_test() {
+    let gate = Gate::with("useless", NOT_SERVED);
+    let before = gate.file();
+    let ten = ("WAVETANK_SEEDS", "10");
+    for bug in [Bug::RefusesAll, Bug::RefusesWrites] {
+        gate.expect(bug, &[ten], false, &["10 of 10 runs before their first successful operation"]);
+    }
+    gate.expect(Bug::RefusesAll, &[ten, ACCEPT], false, &["the file was not updated"]);
+    assert_eq!(gate.file(), before);
+}
+
+#[test]
+fn a_known_failure_that_becomes_frequent_fails_the_test_unless_the_search_has_changed() {
+    let gate = Gate::with("rate", "");
+    let [rare, frequent] = [4, 1].map(Bug::PanicsAtRestart);
+    gate.expect(rare, &[ACCEPT], true, &["1 added"]);
+    gate.expect(rare, &[], true, &[]);
+    gate.expect(frequent, &[], false, &["has become far more frequent"]);
+    fs::write(&gate.0, gate.file().replace("search: \"", "search: \"other")).unwrap();
+    gate.expect(frequent, &[], true, &["warning: the known failure", "has no rate"]);
+}
+
+#[cfg(feature = "cli")]
+mod command {
+    use super::*;
+
+    #[test]
+    fn a_single_run_is_accepted_with_a_narrower_entry_and_no_rate() {
+        let gate = Gate::with("narrower", NOT_SERVED);
+        let expect =
+            |words, passes, says: &str| gate.expect(Bug::RefusesAll, &[("WAVETANK", words)], passes, &[says]);
+        expect("explore --seeds 10", false, "inconclusive: 10 seeds");
+        expect("explore --seeds 1", true, "adds narrower entries");
+        expect("explore --seeds 1 --accept", true, "so you can delete these");
+        let file = gate.file();
+        assert!(file.contains("never-served") && !file.contains("rates"), "{file}");
+        assert_eq!(file.matches("bug 7").count(), 2, "{file}");
+    }
+
+    #[test]
+    fn a_frequent_failure_names_its_fault_which_can_be_turned_off() {
+        let gate = Gate::with("needs", "");
+        let expect = |words, passes, says: &str| {
+            gate.expect(Bug::UnsyncedIdentity, &[("WAVETANK", words)], passes, &[says])
+        };
+        expect("explore --seeds 8 --shrink 0 --without pause", false, "black-box --without pause --trace");
+        expect("explore --seeds 30 --accept", true, "1 added");
+        expect("explore --seeds 10", true, "also run with `--without power_loss`");
+        expect("explore --seeds 10 --without power_loss", true, "10 passed");
+    }
+}
