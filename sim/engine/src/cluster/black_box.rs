@@ -91,13 +91,8 @@ impl View for BlackBoxView {
         Rc::new(self.clone())
     }
 
-    fn contacts(&self, _world: &World) -> Vec<NodeId> {
-        self.roster.borrow().members()
-    }
-
     fn members(&self, _world: &World) -> Vec<NodeId> {
-        // Clients keep the servers with which they were configured.
-        Vec::new()
+        self.roster.borrow().members()
     }
 
     fn leader(&self, world: &World) -> Option<NodeId> {

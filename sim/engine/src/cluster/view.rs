@@ -47,7 +47,9 @@ pub(super) trait View: Any {
     // Who the members are.
 
     /// Returns the servers that a new client is configured with.
-    fn contacts(&self, world: &World) -> Vec<NodeId>;
+    fn contacts(&self, world: &World) -> Vec<NodeId> {
+        self.members(world)
+    }
 
     /// Returns the servers that are known to be members now.
     fn members(&self, world: &World) -> Vec<NodeId>;

@@ -52,6 +52,11 @@ fn what_never_worked_is_not_called_checked() {
 }
 
 #[test]
+fn a_member_that_has_joined_gets_ordinary_requests() {
+    assert_says(&violations(Bug::AddedServerPanics)[0].message, &["a new member got a write"]);
+}
+
+#[test]
 fn two_bugs_of_one_kind_have_different_signatures() {
     let signatures = |bug| {
         violations(bug).iter().map(|it| StableSignature::of(it).to_string()).collect::<Vec<_>>().join("\n")
