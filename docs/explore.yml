@@ -11,10 +11,15 @@ env:
   # program, and add `./my-raft` after `exam` and `explore`.
   # For a service, do the same, and replace `exam ./my-raft` with `explore ./my-service --seeds 100`.
   COMMAND: cargo run --release --example cluster --
-  # A jq program that prints an annotation for each new failure in the output of --json.
+  # A jq program that prints an annotation for each new failure and warning in the output of --json.
+  # GitHub lists annotations in the summary of the workflow run.
   ANNOTATE: >-
     (select(.question and .violation and (.known | not)) | "::error::\(.question): \(.violation.message)"),
     (select(.check) | "::error::\(.check), seed \(.seed): \(.message)"),
+    (.known_objection // empty | "::error::\(.)"),
+    (.warnings[]?, .blind_spots[]? | "::warning::\(.message)"),
+    (.coverage_warnings[]?, .known_warnings[]? | "::warning::\(.)"),
+    (.service_checks // empty | "::notice::\(.)"),
     (.known_remarks[]? | "::notice::\(.)")
     | gsub("%"; "%25") | gsub("\r"; "%0D") | gsub("\n"; "%0A")
 defaults:

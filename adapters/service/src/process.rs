@@ -272,7 +272,7 @@ impl ServiceProcess {
     }
 
     /// The child has ended. Unless that is expected, so does the run.
-    fn end(&mut self, crash: CrashInfo, context: &mut Context<'_>) {
+    fn end(&mut self, mut crash: CrashInfo, context: &mut Context<'_>) {
         self.send(context);
         let exit = self.exit.take();
         if exit == Some(true) {
@@ -283,6 +283,14 @@ impl ServiceProcess {
             return;
         }
         let mut report = format!("{}: {}", self.boot.program, crash.report);
+        // If `main` returns, there is no stack, and only the last log line tells one cause from another.
+        if exit.is_some()
+            && crash.place.is_none()
+            && let Some(line) = quoted(&self.last_log)
+        {
+            report += &format!("\n  last log line: {line}");
+            crash.whole_error = line;
+        }
         // The report of an exit has the last log line already.
         if exit.is_some() {
             if let Some(LastError::Exit(line)) = self.last_error.take() {

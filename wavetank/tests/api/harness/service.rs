@@ -58,26 +58,16 @@ fn a_member_that_has_joined_gets_ordinary_requests() {
 
 #[test]
 fn two_bugs_of_one_kind_have_different_signatures() {
-    let signatures = |bug| {
-        violations(bug).iter().map(|it| StableSignature::of(it).to_string()).collect::<Vec<_>>().join("\n")
-    };
-    for (one, its_symptom, other, other_symptom) in [
-        (
-            Bug::RefusesAll,
-            "client-not-served/never-served",
-            Bug::RefusesAfterRestart,
-            "client-not-served/stopped-serving",
-        ),
-        (
-            Bug::StateHasName,
-            "states-differ/while-running",
-            Bug::StateHasRestarts,
-            "states-differ/after-power-loss",
-        ),
+    for (bug, expected) in [
+        (Bug::RefusesAll, "Liveness/client-not-served/never-served-with-leader"),
+        (Bug::RefusesAfterRestart, "Liveness/client-not-served/stopped-serving-with-leader"),
+        (Bug::StateHasName, "StateMachineSafety/states-differ/while-running"),
+        (Bug::StateHasRestarts, "StateMachineSafety/states-differ/after-power-loss"),
     ] {
-        assert_says(&signatures(one), &[its_symptom]);
-        let second = signatures(other);
-        assert!(second.contains(other_symptom) && !second.contains(its_symptom), "{second}");
+        let signatures = Vec::from_iter(violations(bug).iter().map(|it| StableSignature::of(it).to_string()));
+        // A fault that comes just before a failure may have nothing to do with it.
+        let typical = signatures.iter().filter(|signature| *signature == expected).count();
+        assert!(signatures.len() < 2 * typical, "{bug:?}: {signatures:?}");
     }
 }
 

@@ -16,6 +16,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"os/user"
+	"path"
 	"runtime"
 	"runtime/pprof"
 	"runtime/trace"
@@ -259,6 +260,7 @@ func misbehave() {
 func lookAround() {
 	_, err := time.LoadLocation("Europe/Berlin")
 	must(err)
+	must(os.WriteFile(path.Join("/", "tmp", "pid"), nil, 0o600))
 	_, err = user.Current()
 	must(err)
 	executable, err := os.Executable()
