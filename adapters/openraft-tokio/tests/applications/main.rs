@@ -178,19 +178,19 @@ fn a_state_that_never_changes_does_not_pass() {
     );
 }
 
+const DISCARDED: &str = "tests/applications/discarded_entry_is_committed.ron";
+
 fn assert_wrongly_refused(harness: &Harness, evidence: &str) {
-    let failure = harness.try_run().unwrap_err();
-    println!("{failure}");
-    let Failure::Run(run) = &failure else { panic!("no run has failed") };
-    let violation = run.violation().unwrap();
-    assert_eq!(violation.check, "Linearizability");
-    assert!(violation.message.contains(evidence), "{}", violation.message);
+    let Err(failure) = harness.try_play(DISCARDED) else { panic!("the scenario has passed") };
+    let report = failure.to_string();
+    assert!(report.contains("violates Linearizability") && report.contains(evidence), "{report}");
 }
 
 #[test]
-fn a_refused_command_that_is_committed_is_found_without_a_specification() {
-    let harness = harness(|client| Command::AddOrRefuse { key: client.value() });
-    assert_wrongly_refused(&harness.enforce("refused-not-committed"), "but it is committed as entry");
+fn a_refused_command_that_is_committed_is_a_warning() {
+    let harness = harness(|_| Command::Nothing);
+    harness.play(DISCARDED);
+    assert_wrongly_refused(&harness.enforce("refused-not-committed"), "but it is committed as entry 2@3");
 }
 
 #[test]
@@ -199,7 +199,8 @@ fn a_refused_command_that_changes_a_reply_is_found() {
         *total += 1;
         *total
     };
-    let commands = Commands::new(|client| Command::AddOrRefuse { key: client.key() });
-    let commands = commands.without_retries().specification(Command::to_string, count);
-    assert_wrongly_refused(&Harness::application::<Openraft<App>>(commands), "but it has taken effect");
+    let commands = || Commands::new(|_| Command::Nothing).specification(|_: &Command| (), count);
+    for commands in [commands(), commands().without_retries()] {
+        assert_wrongly_refused(&Harness::application::<Openraft<App>>(commands), "but it has taken effect");
+    }
 }
