@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use wavetank_process::{
-    Adapter, Boot, ClientId, Committed, Observation, Outputs, ReadOutcome, Recovered, Refusal, RequestId,
-    Role,
+    Adapter, Boot, Bytes, ClientId, Committed, Observation, Outputs, ReadOutcome, Recovered, Refusal,
+    RequestId, Role,
     raft_core::{
         AppendOutcome, Entry, EntryId, Envelope, HardState, Leave, LogIndex, LogSlice, Message, NodeId,
         Payload, Term,
@@ -287,7 +287,7 @@ pub struct RefusesAfterAppending {
 }
 
 impl Twist for RefusesAfterAppending {
-    fn propose(&mut self, core: &mut RaftCore, command: wavetank_process::Bytes) -> Result<(), Refusal> {
+    fn propose(&mut self, core: &mut RaftCore, command: Bytes) -> Result<(), Refusal> {
         core.propose(command)?;
         let has_refused = std::mem::replace(&mut self.has_refused, true);
         if has_refused { Ok(()) } else { Err(Refusal::NotLeader { leader: None }) }

@@ -17,7 +17,7 @@ use crate::{
     cluster::implementation::{Audit, Capability, Counts, Evidence, Implementation},
     environment::{client::Recorder, time::Span},
 };
-use clients::Clients;
+pub(crate) use clients::Clients;
 
 /// Returns the implementation whose servers run this service.
 pub fn implementation(black_box: Arc<dyn BlackBox>) -> Arc<dyn Implementation> {

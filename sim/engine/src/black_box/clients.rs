@@ -263,7 +263,7 @@ impl Recorder for Clients {
     }
 
     fn blank(&self) -> Option<Box<dyn Recorder>> {
-        Some(Box::new(Self::new(self.declared.clone())))
+        Some(Box::new(Self::new(self.declared)))
     }
 
     fn be_brief(&mut self) {

@@ -37,9 +37,10 @@ impl World {
             return;
         }
         let about = About {
-            // A rule is part of a signature, and files of known failures list this bug without one.
+            // Older files of known failures list this bug without a rule. They cover a symptom, but no rule.
             rule: observed.enforces.contains(rule).then(|| rule.to_owned()),
             detail: Some(rule.into()),
+            symptom: Some("refused-write-took-effect".into()),
             client: Some(request.client),
             ..About::default()
         };

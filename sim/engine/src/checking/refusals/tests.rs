@@ -1,12 +1,13 @@
 //! Tests each order of attempts, refusals and evidence. Client 1 writes, and client 2 reads.
 
 use wavetank_process::{
-    ClientId, Role, frame_command,
+    ClientId, Role, Service, frame_command,
     raft_core::{LogIndex, Payload, Term},
 };
 
 use super::*;
 use crate::{
+    black_box::Clients,
     checking::{
         audit::{AuditEntry, payload_digest},
         checks::testing::{node, observation},
@@ -47,7 +48,10 @@ fn get() -> Command {
 
 /// Returns what the last step finds. No earlier one may find anything.
 fn play(command: &Command, steps: &[Step]) -> Option<WrongRefusal> {
-    let recorder = &*recorder(KvWorkload::default());
+    play_with(&*recorder(KvWorkload::default()), command, steps)
+}
+
+fn play_with(recorder: &dyn Recorder, command: &Command, steps: &[Step]) -> Option<WrongRefusal> {
     let id = RequestId { client: ClientId(1), sequence: 1 };
     let bytes = kv::encode(command);
     let entry = |term, payload| AuditEntry { term: Term(term), digest: payload_digest(&payload) };
@@ -79,6 +83,15 @@ fn play(command: &Command, steps: &[Step]) -> Option<WrongRefusal> {
     found
 }
 
+/// The recorder of the key-value store, and those of services with each of their weaker promises.
+fn recorders() -> Vec<Box<dyn Recorder>> {
+    let mut recorders = vec![recorder(KvWorkload::default())];
+    for (stale_reads, early_writes) in [(false, false), (true, false), (false, true), (true, true)] {
+        recorders.push(Box::new(Clients::new(Service { stale_reads, early_writes, ..Service::default() })));
+    }
+    recorders
+}
+
 #[test]
 fn a_refused_write_that_takes_effect_is_found() {
     let wrong: &[&[Step]] = &[
@@ -94,8 +107,10 @@ fn a_refused_write_that_takes_effect_is_found() {
         &[Ask(1), Ask(1), Append, Commit, Refuse(1), Refuse(1)],
     ];
     for steps in wrong {
-        let found = play(&put(), steps).map(|wrong| (wrong.rule, wrong.server));
-        assert_eq!(found, Some(("refusal-final", node(1))), "{steps:?}");
+        for recorder in recorders() {
+            let found = play_with(&*recorder, &put(), steps).map(|wrong| (wrong.rule, wrong.server));
+            assert_eq!(found, Some(("refusal-final", node(1))), "{steps:?}");
+        }
     }
 }
 
@@ -110,7 +125,9 @@ fn an_effect_that_another_attempt_explains_is_no_violation() {
         &[Ask(1), Append, Ask(1), Refuse(1), Commit],
     ];
     for steps in correct {
-        assert!(play(&put(), steps).is_none(), "{steps:?}");
+        for recorder in recorders() {
+            assert!(play_with(&*recorder, &put(), steps).is_none(), "{steps:?}");
+        }
     }
 }
 
