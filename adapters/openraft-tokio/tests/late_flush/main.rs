@@ -46,7 +46,7 @@ fn random_runs_pass() {
 
 #[test]
 fn entries_may_be_used_before_they_are_flushed() {
-    assert_eq!(harness(|_| 1).play_folder("tests/late_flush/scenarios").len(), 4);
+    assert_eq!(harness(|_| 1).play_folder("tests/late_flush/scenarios").len(), 5);
 }
 
 #[test]

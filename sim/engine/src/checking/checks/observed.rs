@@ -89,7 +89,7 @@ pub struct ObservedServer {
     /// The server's configurations up to the end of the log, for implementations in which a change
     /// takes effect when it is appended.
     pub(crate) appended: Appended,
-    /// The highest commit index that any of the server's processes has shown.
+    /// The highest commit index that any of the server's processes has reached.
     pub(crate) highest_commit: LogIndex,
     /// The highest commit index that a leader had reached when the server received a message from it.
     pub(crate) told_commit: LogIndex,

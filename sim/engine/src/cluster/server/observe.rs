@@ -86,6 +86,17 @@ impl SimulatedServer {
         }
     }
 
+    /// The process waits for a file operation, and is only observed afterwards. But a leader may have sent
+    /// its new commit index already, and may crash before then.
+    pub(super) fn note_unshown_commit(&self, world: &mut World) {
+        let observed = &mut world.observed[self.id];
+        if observed.observation.is_some_and(|shown| shown.role != Role::Follower)
+            && let Some(ahead) = self.shown(|process| process.observe())
+        {
+            observed.highest_commit = observed.highest_commit.max(ahead.commit);
+        }
+    }
+
     /// The state of the process or its log on the disk has changed.
     fn note_change(
         &mut self,
