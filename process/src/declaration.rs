@@ -44,9 +44,9 @@ pub struct Declaration {
     /// Whether the implementation is a subprocess that uses the pipe protocol. If so, its name is a
     /// command line.
     pub is_program: bool,
-    /// Whether each start of a server spawns a subprocess. Otherwise, the runs of a program share one.
+    /// Whether one subprocess serves all servers and many runs, as with the pipe protocol.
     #[doc(hidden)] // Internal.
-    pub spawns_each_process: bool,
+    pub shares_subprocess: bool,
     /// Whether the implementation's threads can be preempted between critical sections.
     pub is_preemptible: bool,
     /// Whether transfers and membership changes only reach the implementation while it is the leader.
@@ -74,7 +74,7 @@ impl Default for Declaration {
             moments: &[],
             vocabulary: Vocabulary::default(),
             is_program: false,
-            spawns_each_process: false,
+            shares_subprocess: false,
             is_preemptible: false,
             is_asked_only_as_leader: false,
             untold_settings: Vec::new(),
@@ -140,7 +140,7 @@ impl Declaration {
             moments,
             vocabulary,
             is_program: _,
-            spawns_each_process: _,
+            shares_subprocess: _,
             is_preemptible: _,
             is_asked_only_as_leader: _,
             untold_settings: _,

@@ -1,4 +1,4 @@
-//! Names of the events that only a service reports, with an [`Output::Reached`](crate::Output::Reached).
+//! Names of the events that only a service has.
 //! The simulator counts them, and a trace prints them after the server's name.
 
 /// The service has printed a line that matches its `SnapshotLogs`.
@@ -7,6 +7,10 @@ pub const SNAPSHOT_TAKEN: &str = "has_taken_a_snapshot";
 pub const SNAPSHOT_RESTORED: &str = "has_restored_a_snapshot";
 /// The service has exited, and its `ExpectedExits` excuse that.
 pub const EXPECTED_EXIT: &str = "exits_as_expected";
+/// Such an exit had an error code, and other log lines came after the one that excuses it.
+pub const EXIT_AFTER_OTHER_LINE: &str = "has_logged_more_before_its_exit";
+/// A server has had many such exits without a crash in between.
+pub const KEEPS_EXITING: &str = "keeps_exiting";
 /// A server has begun to report that it leads.
 pub const BECOMES_LEADER: &str = "becomes_leader";
 

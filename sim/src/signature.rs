@@ -102,6 +102,8 @@ impl StableSignature {
         };
         let whole_error =
             about.panic.as_ref().map(|panic| &*panic.whole_error).filter(|error| !error.is_empty());
+        // An entry for the other violations of this check must not cover those that have a symptom.
+        let no_symptom = (check == names::LINEARIZABILITY).then_some("");
         let error = whole_error.or(about.error.as_deref()).or(own_words);
         Self {
             check: check.clone(),
@@ -110,7 +112,7 @@ impl StableSignature {
             at: about.panic.as_ref().map(|panic| without_registers(&file_and_function(panic))),
             message: own_words.map(constant_words).filter(|words| !words.is_empty()),
             caller: about.panic.as_ref().and_then(|panic| panic.caller.clone()),
-            symptom: about.symptom.as_deref().map(str::to_owned),
+            symptom: about.symptom.as_deref().or(no_symptom).map(str::to_owned),
             // Without a value, an entry for this symptom would cover the same symptom with any error.
             error: error.map(error_words::of).or(about.symptom.as_ref().map(|_| String::new())),
         }
@@ -128,6 +130,12 @@ impl StableSignature {
             && self.message == seen.message
             && self.at.as_deref().map(without_registers) == seen.at
             && self.narrowing_fields(seen).all(is_covered)
+    }
+
+    /// Returns this signature without the fields that narrow it.
+    #[must_use]
+    pub fn broadened(&self) -> Self {
+        Self { caller: None, symptom: None, error: None, ..self.clone() }
     }
 
     fn is_old_crash_without_memory(&self) -> bool {
@@ -156,7 +164,11 @@ impl std::fmt::Display for StableSignature {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { check, rule, kind, at, message, caller, symptom, error } = self;
         f.write_str(check)?;
-        rule.iter().chain(kind).chain(symptom).try_for_each(|name| write!(f, "/{name}"))?;
+        rule.iter()
+            .chain(kind)
+            .chain(symptom)
+            .filter(|name| !name.is_empty())
+            .try_for_each(|name| write!(f, "/{name}"))?;
         at.iter().try_for_each(|at| write!(f, " in {at}"))?;
         caller.iter().try_for_each(|caller| write!(f, " from {caller}"))?;
         // The message reads better, since it has its punctuation.

@@ -15,7 +15,7 @@
 //!   therefore cannot hide behind the signature of another bug.
 //! - A failed expectation of a scenario must be listed too, because many scenarios have the same one.
 //!
-//! The second rule would break every file when an update of wavetank adds or edits a question. So the
+//! Listing the questions would break every file when an update of wavetank adds or edits a question. So the
 //! file records a fingerprint of the questions. While that differs, the signature is enough there too.
 
 mod rate;
@@ -142,7 +142,14 @@ impl Gate {
         };
         let known_or_new = unserved(summary);
         retain_new(summary, |violation, source| self.admits(violation, source));
-        self.seen().unserved += known_or_new - unserved(summary);
+        let mut seen = self.seen();
+        seen.unserved += known_or_new - unserved(summary);
+        seen.inconclusive += summary.inconclusive.len() as u64;
+        for outcome in &summary.failed {
+            if let Verdict::Fail(violation) = &outcome.verdict {
+                seen.new_failures.insert(StableSignature::of(violation));
+            }
+        }
     }
 
     /// Like [`set_aside`](Self::set_aside), for a copy of a summary that is still growing.
@@ -186,7 +193,8 @@ impl Gate {
         if !self.accepts || seen.has_tested_nothing() {
             return;
         }
-        let names = FaultModel::FAULT_NAMES.iter().map(|(name, _)| (*name).to_owned());
+        // Turning off one of the first faults also turns off later ones that build on it, such as short terms.
+        let names = FaultModel::FAULT_NAMES.iter().rev().map(|(name, _)| (*name).to_owned());
         let injected =
             names.filter(|name| summary.faults.get(name).is_some_and(|it| 0 < it.fired)).collect::<Vec<_>>();
         for (signature, occurrences) in &seen.failures {

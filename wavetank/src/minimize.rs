@@ -96,7 +96,7 @@ pub(crate) fn minimize(
         }
         ControlFlow::Continue(())
     };
-    let Searched { reduced, is_rebuilt, others } =
+    let Searched { reduced, is_rebuilt, others, suits_other_rafts } =
         limit.of_search(&time_of_play).enter(|| shrink::reduce_run(run, *work, go_on))?;
 
     let played = cutoff.delayed(TIME_TO_DESCRIBE).apply(|| {
@@ -110,9 +110,7 @@ pub(crate) fn minimize(
     account.needs = end.enter(|| found.needed_faults(&account, subject, || ControlFlow::Continue(())));
     account.needs.extend(end.enter(|| found.needed_retry(violation, run.recording, subject())));
 
-    // The reference Raft cannot take the steps of a service, so it shows nothing about them.
-    let is_service = subject().programs[0].declaration().service.is_some();
-    if let Some(scenario) = found.scenario.as_ref().filter(|_| !is_service)
+    if let Some(scenario) = found.scenario.as_ref().filter(|_| suits_other_rafts)
         && let Some(for_any_raft) =
             cutoff.delayed(TIME_FOR_CORE).apply(|| scenario.possible_for_core(subject()))
     {

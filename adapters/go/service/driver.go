@@ -163,7 +163,8 @@ type declaration struct {
 	Problem string
 
 	ElectionTimeout time.Duration
-	RecoveryFactor  uint64 `json:",omitempty"`
+	ExpectedExits   []string `json:",omitempty"`
+	RecoveryFactor  uint64   `json:",omitempty"`
 	ClusterSizes    []int
 
 	SnapshotLogs, RestoreLogs []string `json:",omitempty"`
@@ -191,6 +192,7 @@ func declare(s *Service) declaration {
 	return declaration{
 		Version:         kernel.Version,
 		ElectionTimeout: s.electionTimeout(),
+		ExpectedExits:   s.ExpectedExits,
 		RecoveryFactor:  s.RecoveryFactor,
 		ClusterSizes:    s.ClusterSizes,
 		SnapshotLogs:    s.SnapshotLogs,

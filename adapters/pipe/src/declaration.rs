@@ -24,6 +24,7 @@ impl Default for ProgramDeclaration {
         let mut common = Declaration::default();
         common.members_change = false;
         common.is_program = true;
+        common.shares_subprocess = true;
         common.is_asked_only_as_leader = true;
         let mut declaration =
             Self { common, supports: Vec::new(), own_snapshots: false, servers_per_process: None };

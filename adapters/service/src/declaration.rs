@@ -29,6 +29,7 @@ pub(crate) struct Declared {
     /// What is wrong with the user's file, if anything.
     problem: String,
     election_timeout: i64,
+    pub(crate) expected_exits: Vec<String>,
     pub(crate) recovery_factor: Option<u64>,
     cluster_sizes: Option<Vec<i64>>,
     pub(crate) has_delete: bool,

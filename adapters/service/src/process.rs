@@ -28,6 +28,9 @@ use crate::{
 /// fire at the same instants.
 const DELAY_DIVISOR: u64 = 10;
 
+/// A restart takes an election timeout, so this many exits outlast any single fault.
+const MANY_EXITS: u64 = 10;
+
 /// The flags of [`Report::Status`].
 const IS_LEADER: u64 = 1;
 const HAS_STATE: u64 = 2;
@@ -54,6 +57,7 @@ pub(crate) struct ServiceProcess {
     last_log: Vec<u8>,
     /// `Some` once the child has announced its exit, with whether the user's file expects it.
     exit: Option<bool>,
+    expected_exits: u64,
     last_error: Option<LastError>,
     /// A digest of all file operations. Messages and replies are in the run's hash anyway.
     digest: u64,
@@ -103,6 +107,7 @@ impl ServiceProcess {
             status: None,
             last_log: Vec::new(),
             exit: None,
+            expected_exits: 0,
             last_error: None,
             digest: 0,
             preemption: Preemption::default(),
@@ -229,7 +234,16 @@ impl ServiceProcess {
             }
             Report::Log => self.log(record, context),
             Report::Exit => {
-                self.exit = Some(record.second != 0);
+                let (code, is_expected) = (record.first, record.second != 0);
+                self.exit = Some(is_expected);
+                let last_log = String::from_utf8_lossy(&self.last_log);
+                if is_expected
+                    && code != 0
+                    && !last_log.is_empty()
+                    && !last_log.contains(record.text().trim())
+                {
+                    context.emit(Output::Reached { branch: service_branches::EXIT_AFTER_OTHER_LINE });
+                }
                 self.last_error = quoted(&record.data).map(LastError::Exit);
             }
             Report::Unsupported => panic_any(Unsupported(record.text())),
@@ -278,6 +292,10 @@ impl ServiceProcess {
         if exit == Some(true) {
             logging::write(Level::Info, "wavetank", "the process exits as expected, and will be restarted");
             context.emit(Output::Reached { branch: service_branches::EXPECTED_EXIT });
+            self.expected_exits += 1;
+            if self.expected_exits == MANY_EXITS {
+                context.emit(Output::Reached { branch: service_branches::KEEPS_EXITING });
+            }
             self.links.iter_mut().for_each(|(_, link)| link.break_off());
             self.timer = Some(context.now().0 + self.election_timeout);
             return;
@@ -297,6 +315,7 @@ impl ServiceProcess {
                 report += &format!(
                     "\n  this line matches ExpectedExits, but came too long before the exit: {line}"
                 );
+                report += "\n  the limit is 100 ms for a fatal error, a minute for the exit code 0, and otherwise 10 s";
             }
             report +=
                 "\n  if the service exits on purpose here, add a part of its last line to ExpectedExits";

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use litemap::LiteMap;
-use wavetank_process::{BlackBox, Boot, Declaration, Process, Service};
+use wavetank_process::{BlackBox, Boot, Declaration, DeclarationSyntax, Process, Service};
 
 use crate::{declaration::Declared, link, process::ServiceProcess};
 
@@ -48,7 +48,7 @@ impl BlackBox for GoService {
         let declared = &self.declared;
         declaration.members_change = declared.members_change;
         declaration.is_program = true;
-        declaration.spawns_each_process = true;
+        declaration.vocabulary.declarations = DeclarationSyntax::Go;
         declaration.is_preemptible = true;
         declaration.setup.cluster_sizes = declared.cluster_sizes();
         declaration.setup.recovery_factor = declared.recovery_factor;
@@ -75,8 +75,10 @@ impl BlackBox for GoService {
         link::render(bytes)
     }
 
-    /// Returns a warning if init functions use files or sockets.
     fn warning(&self) -> Option<String> {
+        if self.declared.expected_exits.iter().any(|part| part.trim().is_empty()) {
+            return Some("ExpectedExits has a blank string, which excuses nearly every exit. List a part of a log line".to_owned());
+        }
         let mut uses = self.declared.uses_in_init.clone();
         uses.dedup();
         uses.truncate(MAX_WARNINGS);

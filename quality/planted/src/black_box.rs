@@ -39,6 +39,8 @@ pub enum Bug {
     RefusesAfterRestart,
     /// A server refuses every request for this many election timeouts after each start.
     StartsSlowly(u64),
+    /// Every read returns a value that no client has written.
+    InventsValues,
     /// The status never changes.
     ConstantStatus,
     /// No snapshot is taken.
@@ -210,6 +212,10 @@ impl Process for HiddenProcess {
                     !(is_ordinary && is_added && self.has(Bug::AddedServerPanics)),
                     "a new member got a write"
                 );
+                if self.has(Bug::InventsValues) && matches!(command, Command::Get { .. }) {
+                    let outcome = Outcome::Done(kv::encode(&kv::Reply::Value(Some("invented".to_owned()))));
+                    return context.emit(Output::Reply { id: *id, outcome });
+                }
                 if self.refuses(&command, context.now()) {
                     return context
                         .emit(Output::Reply { id: *id, outcome: Outcome::Refused { leader: None } });

@@ -101,6 +101,8 @@ pub struct Searched {
     /// Whether the script is a newly built run with the same signature, and not a reduction of the given
     /// run. It may then have a different cause.
     pub is_rebuilt: bool,
+    /// Whether the steps mean the same to another Raft, such as the reference one.
+    pub suits_other_rafts: bool,
     /// The failures with other signatures that the search has met.
     pub others: Vec<OtherFailure>,
 }
@@ -146,7 +148,11 @@ pub fn reduce_run(
             oracle.only(&other.signature).attempt(&other.script).failing?;
         Some(OtherFailure { violation, script })
     };
-    Some(Searched { others: budget.others().iter().filter_map(confirmed).collect(), ..searched })
+    Some(Searched {
+        suits_other_rafts: Method::of(&oracle).suits_other_rafts,
+        others: budget.others().iter().filter_map(confirmed).collect(),
+        ..searched
+    })
 }
 
 /// The same cluster, without random faults, and with the recovery phase of a scenario.
@@ -208,7 +214,12 @@ pub(crate) fn search(
     };
     let shrunk = Shrunk { runs: budget.runs(), ..shrunk };
     let reduced = Reduced { script, shrunk, ended_early: budget.has_ended_early() };
-    Some(Searched { reduced, is_rebuilt, others: Vec::new() })
+    Some(Searched {
+        suits_other_rafts: Method::of(oracle).suits_other_rafts,
+        reduced,
+        is_rebuilt,
+        others: Vec::new(),
+    })
 }
 
 /// The failing script of an attempt that is made whatever is left of the budget.
@@ -284,6 +295,10 @@ struct Method {
     simplify: fn(&Failing, &Oracle<'_, '_>, &mut Budget<'_>) -> Failing,
     /// Whether to search for another run with the same failure, if the recording cannot be replayed.
     builds_other_runs: bool,
+    /// Whether each attempt starts new processes.
+    starts_processes: bool,
+    /// See [`Searched::suits_other_rafts`].
+    suits_other_rafts: bool,
 }
 
 impl Method {
@@ -291,7 +306,12 @@ impl Method {
         match (oracle.subject)().programs[0].declaration().service {
             #[cfg(feature = "services")]
             Some(_) => black_box::METHOD,
-            _ => Self { simplify: simplify_raft, builds_other_runs: true },
+            _ => Self {
+                simplify: simplify_raft,
+                builds_other_runs: true,
+                starts_processes: false,
+                suits_other_rafts: true,
+            },
         }
     }
 }

@@ -194,7 +194,12 @@ impl Summary {
     /// Returns what these runs have tested, if the implementation brings its own checks.
     #[doc(hidden)] // Internal.
     pub fn evidence(&self, program: &dyn Implementation) -> Option<Evidence> {
-        program.evidence(Counts { passed: self.passed, checks: &self.checks, branches: &self.branches })
+        program.evidence(Counts {
+            runs: self.runs(),
+            passed: self.passed,
+            checks: &self.checks,
+            branches: &self.branches,
+        })
     }
 
     /// Returns the faults that were planned but never took effect, and therefore tested nothing.

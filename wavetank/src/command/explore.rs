@@ -259,7 +259,7 @@ impl Explored<'_> {
             wall: self.wall,
             questions,
             gate: self.gate,
-            unfinished: &self.unfinished,
+            caveats: self.unfinished.iter().map(|run| gaps::cut_off(*run, self.implementation)).collect(),
         }
     }
 
@@ -302,7 +302,9 @@ fn run_seeds<'a>(
     };
     let search = &known::fingerprint(name, &**program, &|seed| known.options(&**program, seed));
     gate.note_search(search);
-    let open = |folder| ExplorationJournal::open(folder, program.name(), seeds, until.is_some(), search, run);
+    let open = |folder| {
+        ExplorationJournal::open(folder, program.name(), seeds, until.is_some(), arguments.shard, search, run)
+    };
     let (mut journal, so_far) = arguments.output.as_deref().map(open).transpose()?.unzip();
     let (mut summary, before) = so_far.unwrap_or_default();
     gate.set_aside(&mut summary);
@@ -417,7 +419,8 @@ pub(super) struct Exploration<'a> {
     pub(super) questions: Option<&'a Questions>,
     /// It has already set the known failures of `summary` aside.
     pub(super) gate: &'a Gate,
-    pub(super) unfinished: &'a [Unfinished],
+    /// Warnings about how these results came about.
+    pub(super) caveats: Vec<String>,
 }
 
 impl Exploration<'_> {

@@ -1,6 +1,7 @@
 //! `wavetank merge`: merges explorations from several machines into one summary.
 
 use std::{
+    collections::BTreeSet,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -88,6 +89,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
     if stretches.iter().all(|(_, stretch)| stretch.search == *search) {
         gate.note_search(search);
     }
+    let caveats = caveats(arguments, &stretches);
     let (mut summary, mut wall, mut next) = (Summary::default(), Duration::ZERO, 0);
     for (folder, stretch) in stretches {
         if stretch.implementation != implementation {
@@ -123,8 +125,35 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output) -> Result<Exit, 
         wall,
         questions: None,
         gate,
-        unfinished: &[],
+        caveats,
     };
     let effort = arguments.until.map_or(arguments.shrink_time.effort(), Effort::For);
     found.print(Path::new(FOLDER), effort, &Interrupt::watch()?, arguments.json, output)
+}
+
+/// Warns if the folders do not hold all that the summary seems to be about.
+fn caveats(arguments: &Arguments, stretches: &[(&PathBuf, Stretch)]) -> Vec<String> {
+    let mut caveats = Vec::new();
+    let explored = &stretches[0].1.implementation;
+    if let Some(other) = arguments.implementation.as_ref().filter(|other| *other != explored) {
+        caveats
+            .push(format!("these results are those of {explored}. {other} has only replayed the failures"));
+    }
+    let shards = stretches.iter().filter_map(|(_, stretch)| stretch.shard).collect::<BTreeSet<_>>();
+    let missing = shards
+        .first()
+        .and_then(|&(_, of)| (1..=of).map(|number| (number, of)).find(|shard| !shards.contains(shard)));
+    if let Some((number, of)) = missing {
+        caveats.push(format!(
+            "the folders have only {} of {of} shards: the first missing one is {number}/{of}",
+            shards.len()
+        ));
+    }
+    if stretches.iter().any(|(_, stretch)| stretch.search.is_empty() && !stretch.summary.failed.is_empty()) {
+        caveats.push(
+            "an earlier version saved these failures, so they match only broad entries of known failures"
+                .to_owned(),
+        );
+    }
+    caveats
 }

@@ -302,7 +302,7 @@ pub(super) fn save_original(
 /// for each of many runs.
 fn is_wrong_from_the_start(target: &Target, whole: &Report) -> bool {
     let breaks_off = matches!(&whole.verdict, Verdict::Fail(violation) if violation.check == names::PANIC);
-    let is_piped = |declared: Declaration| declared.is_program && !declared.spawns_each_process;
+    let is_piped = |declared: Declaration| declared.shares_subprocess;
     breaks_off
         && target.programs.iter().any(|program| is_piped(program.declared()))
         && whole.tally.elections == 0

@@ -127,10 +127,14 @@ impl Harness {
         if self.idle.contains(names::LINEARIZABILITY)
             && summary.idle_checks().contains(&names::LINEARIZABILITY)
         {
-            announce(&format!("not tested in {name}: the replies, which needs a specification"));
+            announce(&format!("not tested in {name}: the replies, since no specification predicts them"));
         }
         if let Some(evidence) = summary.evidence(&*self.program) {
-            let warnings = evidence.warnings.iter().flat_map(|warning| report::warning(warning));
+            let warnings = evidence
+                .warnings
+                .iter()
+                .chain(&evidence.own_warning)
+                .flat_map(|warning| report::warning(warning));
             announce_lines(&warnings.chain(report::paragraph(&evidence.paragraph())).collect::<Vec<_>>());
         }
     }

@@ -43,6 +43,7 @@ impl Objection {
         })
     }
 
+    #[cfg(feature = "cli")]
     pub(crate) fn text(&self) -> &str {
         let (Self::NothingTested(text) | Self::TooFrequent(text)) = self;
         text
@@ -102,6 +103,7 @@ impl Conclusion {
         let mut remarks = Vec::from_iter(ended_early(seen));
         remarks.extend(file.entries.iter().filter_map(|entry| how_to_avoid(entry, seen)));
         remarks.extend(broad_entries(file, seen));
+        remarks.extend(near_misses(file, seen));
         if let Some(change) = change {
             remarks.push(format!("{path}: {change}"));
         } else if entries.iter().any(|entry| entry.is_fixed) {
@@ -178,8 +180,25 @@ fn broad_entries(file: &KnownFile, seen: &Seen) -> Option<String> {
         true => "The file also has narrower entries, so you can delete these".to_owned(),
         false => format!("{ACCEPT} adds narrower entries"),
     };
-    (!broad.is_empty())
-        .then(|| format!("entries without an `error` also match other bugs: {}. {advice}", broad.join("; ")))
+    (!broad.is_empty()).then(|| {
+        format!(
+            "entries without a `caller`, `symptom` or `error` also match other bugs: {}. {advice}",
+            broad.join("; ")
+        )
+    })
+}
+
+/// Points out the new failures that may be a known bug in other circumstances.
+fn near_misses(file: &KnownFile, seen: &Seen) -> Vec<String> {
+    let is_near =
+        |new: &&StableSignature| file.entries.iter().any(|entry| entry.signature.broadened().covers(new));
+    let remark = |new| {
+        format!(
+            "the new failure {new} differs from a known one only in its `caller`, `symptom` or `error`. If it is \
+             the same bug, accept it, or set that field to \"*\""
+        )
+    };
+    seen.new_failures.iter().filter(is_near).map(remark).collect()
 }
 
 /// Warns of the failures whose increase would not fail this search.

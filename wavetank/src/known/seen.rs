@@ -24,6 +24,9 @@ pub(super) struct Seen {
     /// Whether all questions of the exam have run.
     pub(super) has_whole_exam: bool,
     pub(super) runs: u64,
+    pub(super) inconclusive: u64,
+    /// The failures of random runs that no entry covers.
+    pub(super) new_failures: BTreeSet<StableSignature>,
     /// The number of runs that a known failure has ended before their first successful operation.
     pub(super) unserved: u64,
     /// The fingerprint of the search. It is empty for results that were saved without one.
@@ -76,7 +79,8 @@ impl Seen {
     }
 
     pub(super) fn has_tested_nothing(&self) -> bool {
-        LEAST_RUNS <= self.runs && UNSERVED_PERCENT * self.runs <= 100 * self.unserved
+        let judged = self.runs - self.inconclusive;
+        LEAST_RUNS <= self.runs && 0 < judged && UNSERVED_PERCENT * judged <= 100 * self.unserved
     }
 
     /// Returns `true` if all questions and scenarios of an entry have run, and its failure has not

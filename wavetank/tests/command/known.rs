@@ -228,13 +228,17 @@ fn accepting_keeps_a_comment_with_its_entry_and_ignores_a_stale_lock() {
 #[test]
 fn faults_stay_off_when_an_exploration_is_resumed_or_merged() {
     let sandbox = Sandbox::new("known-without");
-    let explore = ["explore", "--seeds", "3", "--json", "--output", "night"];
+    let explore = ["explore", "--seeds", "6", "--shard", "1/2", "--json", "--output", "night"];
     let summary =
         sandbox.wavetank(&[&explore[..], &["--without", "power-losses,loss"]].concat()).exited(0).last_json();
     assert_eq!(summary["faults"]["power_loss"]["fired"], 0, "{summary}");
     assert_eq!(summary["faults"]["loss"]["fired"], 0, "{summary}");
     assert!(summary["coverage_warnings"].to_string().contains("never took effect"), "{summary}");
     sandbox.wavetank(&explore).exited(2).complains("use the same --without");
-    sandbox.wavetank(&["merge", "night"]).exited(0).says("loss, power_loss: turned off");
+    sandbox
+        .wavetank(&["merge", "night"])
+        .exited(0)
+        .says("loss, power_loss: turned off")
+        .says("only 1 of 2 shards");
     sandbox.wavetank(&["explore", "--without", "power"]).exited(2).complains("power_loss");
 }

@@ -51,6 +51,8 @@ pub(crate) struct Clients {
     probers: Vec<ClientId>,
     /// A read that has returned a value that was never written.
     invented: Option<String>,
+    /// Whether a read has returned a value that no puts and appends can have produced.
+    has_read_garbage: bool,
     /// How many operations of each kind have succeeded.
     successes: LiteMap<&'static str, u64>,
 }
@@ -104,6 +106,7 @@ impl Clients {
             seen: LiteMap::new(),
             probers: Vec::new(),
             invented: None,
+            has_read_garbage: false,
             successes: LiteMap::new(),
         }
     }
@@ -172,6 +175,8 @@ impl Clients {
     }
 
     fn note_read(&mut self, client: ClientId, key: String, value: Option<String>) {
+        let is_garbage = |value: &String| self.writes.get(&key).is_none_or(|writes| !writes.may_end(value));
+        self.has_read_garbage |= value.as_ref().is_some_and(is_garbage);
         let is_explained = |writes: &mut Writes| writes.read(value.as_deref());
         if self.declared.stale_reads && !self.writes.get_mut(&key).map_or(value.is_none(), is_explained) {
             let value = shown(value.as_deref());
@@ -307,6 +312,10 @@ impl Recorder for Clients {
         Ok(kv::encode(&Command::Delete { key: key.to_owned() }))
     }
 
+    fn symptom(&self) -> Option<&'static str> {
+        self.has_read_garbage.then_some("value-never-written")
+    }
+
     fn has_served(&self) -> bool {
         self.successes.contains_key(PUT_SUCCEEDED) && self.successes.contains_key(VALUE_READ)
     }
@@ -319,11 +328,11 @@ impl Recorder for Clients {
     fn unsettled(&self, probers: &[(ClientId, NodeId)]) -> Option<Unsettled> {
         let unserved = |server: NodeId| {
             let words = format!("a client that connects to {server} cannot write a key and read it back");
-            Some(Unsettled { kind: "member-does-not-serve", servers: vec![server], words })
+            Some(Unsettled { kind: Unsettled::MEMBER_DOES_NOT_SERVE, servers: vec![server], words })
         };
         if probers.iter().all(|(client, _)| !self.is_served(*client)) {
             let words = "no server lets a client write a key and read it back".to_owned();
-            return Some(Unsettled { kind: "client-not-served", servers: Vec::new(), words });
+            return Some(Unsettled { kind: Unsettled::CLIENT_NOT_SERVED, servers: Vec::new(), words });
         }
         if let Some((_, server)) = probers.iter().find(|(client, _)| !self.is_served(*client)) {
             return unserved(*server);

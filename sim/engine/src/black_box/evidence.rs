@@ -11,8 +11,11 @@ use crate::{
 };
 
 pub(super) fn of(service: Service, members_change: bool, counts: Counts<'_>) -> Evidence {
-    let evidence =
-        Evidence { explained_checks: vec![names::STATE_MACHINE_SAFETY.to_owned()], ..Evidence::default() };
+    let evidence = Evidence {
+        has_other_runs: counts.passed < counts.runs,
+        explained_checks: vec![names::STATE_MACHINE_SAFETY.to_owned()],
+        ..Evidence::default()
+    };
     let mut audit = Audit { service, counts, evidence };
     // A report has this counter even if it is zero, unless an earlier version has written the report.
     if !counts.branches.contains_key(seen::PUT_SUCCEEDED) {
@@ -77,6 +80,20 @@ impl Audit<'_> {
             exits => format!("no crash, apart from {exits} exits that ExpectedExits excused"),
         };
         self.property(&claim, "crashes", &[]);
+        for (counter, warning) in [
+            (
+                seen::EXIT_AFTER_OTHER_LINE,
+                "ExpectedExits excused an exit whose last log line does not match, and may be another error",
+            ),
+            (
+                seen::KEEPS_EXITING,
+                "ExpectedExits excused ten exits of one server in a row, which may be a crash loop",
+            ),
+        ] {
+            if self.has(counter) {
+                self.evidence.warnings.push(warning.to_owned());
+            }
+        }
         // Without a status, a follower that refuses everything looks like one that has recovered.
         let claim = if self.has(seen::APPLIED_GREW) {
             "every member recovers"

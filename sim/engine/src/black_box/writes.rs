@@ -47,6 +47,11 @@ impl Writes {
         true
     }
 
+    /// Whether the last put or append that led to this value may be one of these.
+    pub(crate) fn may_end(&self, value: &str) -> bool {
+        self.0.iter().filter_map(|write| write.value.as_deref()).any(|written| value.ends_with(written))
+    }
+
     /// Returns the value of an acknowledged write that is lost if the key keeps this value.
     pub(crate) fn lost_with(&self, value: Option<&str>) -> Option<Option<&str>> {
         let last = self.0.iter().rfind(|write| write.acknowledged.is_some())?;

@@ -20,6 +20,9 @@ use crate::checking::{
 /// The rule `committed-kept` says the same, but a program cannot declare that it breaks it.
 const COMMITTED_KEPT: &str = "a server never removes entries that it knows are committed";
 
+/// The kind of a violation that the computer has caused.
+const HOST: &str = "host";
+
 thread_local! {
     /// The panic of the process that is being called on this thread, if it has panicked.
     static CAUGHT: RefCell<Option<Panic>> = const { RefCell::new(None) };
@@ -84,7 +87,7 @@ impl Panic {
                 is_self_reported: true,
                 ..About::default()
             },
-            Self::OfHost(_) => About { kind: Some("host".into()), ..About::default() },
+            Self::OfHost(_) => About { kind: Some(HOST.into()), ..About::default() },
             Self::Crashed(crash) if crash.place.is_none() => About {
                 kind: Some(exceeded_limit(crash).unwrap_or("exited").into()),
                 detail: (crash.cause == CrashCause::EndlessOutput).then(|| "endless-output".into()),
@@ -175,6 +178,13 @@ pub(crate) fn exceeded_limit(crash: &CrashInfo) -> Option<&'static str> {
 }
 
 impl Violation {
+    /// Returns `true` if the cause is a problem of this computer, such as a process that was killed from outside.
+    #[doc(hidden)] // Internal.
+    #[must_use]
+    pub fn is_of_host(&self) -> bool {
+        self.about.kind.as_deref() == Some(HOST)
+    }
+
     /// Returns `true` if this violation terminated a process. In that case, the recorded state of
     /// the process is the one from before its last input.
     #[doc(hidden)] // Internal.

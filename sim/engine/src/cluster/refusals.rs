@@ -37,7 +37,7 @@ impl World {
             return;
         }
         let about = About {
-            // Older files of known failures list this bug without a rule. They cover a symptom, but no rule.
+            // Older files of known failures list this bug without a rule, and the rule of an entry must be equal.
             rule: observed.enforces.contains(rule).then(|| rule.to_owned()),
             detail: Some(rule.into()),
             symptom: Some("refused-write-took-effect".into()),

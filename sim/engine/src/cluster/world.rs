@@ -227,7 +227,8 @@ impl World {
     /// linearizable ends the run.
     pub(super) fn check_history(&mut self) {
         if let Some(story) = self.recorder.judge() {
-            self.violate(names::LINEARIZABILITY, story, About::default());
+            let about = About { symptom: self.recorder.symptom().map(Box::from), ..About::default() };
+            self.violate(names::LINEARIZABILITY, story, about);
         }
     }
 

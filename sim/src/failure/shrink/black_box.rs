@@ -20,7 +20,8 @@ use super::{
     with_low_numbers,
 };
 
-pub(super) const METHOD: Method = Method { simplify, builds_other_runs: false };
+pub(super) const METHOD: Method =
+    Method { simplify, builds_other_runs: false, starts_processes: true, suits_other_rafts: false };
 
 fn simplify(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
     let simplest = simplest(whole, oracle, budget);

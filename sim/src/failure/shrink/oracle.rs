@@ -285,8 +285,8 @@ impl Oracle<'_, '_> {
     /// What a run that ends with this violation costs beside its events.
     fn events_beside(&self, violation: Option<&Violation>) -> u64 {
         let has_crashed = violation.is_some_and(Violation::ends_process) && self.has_program();
-        let spawns = (self.subject)().programs[0].declaration().spawns_each_process;
-        EVENTS_TO_START + if has_crashed || spawns { EVENTS_TO_RESTART } else { 0 }
+        EVENTS_TO_START
+            + if has_crashed || super::Method::of(self).starts_processes { EVENTS_TO_RESTART } else { 0 }
     }
 
     /// Whether a correct Raft may fail in this script. Without PreVote and CheckQuorum, a removed server

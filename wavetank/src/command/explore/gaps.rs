@@ -69,16 +69,17 @@ pub(super) fn about_runs(found: &Exploration<'_>) -> Vec<String> {
     if found.summary.passed == 0 && 0 < found.summary.known {
         warnings.push("no run passed: each ended early".to_owned());
     }
-    for Unfinished { seed, time } in found.unfinished {
-        let replay = format!(
-            "{} replay {seed} {}",
-            implementations::command(),
-            implementations::flag(found.implementation)
-        );
-        let time = render::duration(*time);
-        warnings.push(format!("seed {seed} was cut off after {time}, far longer than other seeds take, and may be stuck: {replay}"));
-    }
+    warnings.extend_from_slice(&found.caveats);
     warnings
+}
+
+pub(super) fn cut_off(Unfinished { seed, time }: Unfinished, implementation: &str) -> String {
+    let replay =
+        format!("{} replay {seed} {}", implementations::command(), implementations::flag(implementation));
+    let time = render::duration(time);
+    format!(
+        "seed {seed} was cut off after {time}, far longer than other seeds take, and may be stuck: {replay}"
+    )
 }
 
 /// The warning that runs were to preempt goroutines, but the implementation has offered no place for it.

@@ -33,6 +33,9 @@ pub(in crate::command) struct Stretch {
     /// A digest of the programs that ran; empty in files of the first versions.
     #[serde(default)]
     build: String,
+    /// The number of this shard, and of all shards.
+    #[serde(default)]
+    pub(in crate::command) shard: Option<(u64, u64)>,
     /// The faults that were turned off.
     #[serde(default)]
     pub(in crate::command) without: Vec<String>,
@@ -106,6 +109,7 @@ impl ExplorationJournal {
         implementation: &str,
         seeds: &RangeInclusive<u64>,
         is_timed: bool,
+        shard: Option<(u64, u64)>,
         search: &str,
         run: impl Fn(u64) -> Option<Report>,
     ) -> Result<(Self, (Summary, Duration)), Mistake> {
@@ -118,6 +122,7 @@ impl ExplorationJournal {
             seeds,
             is_timed,
             build,
+            shard,
             without,
             search: search.to_owned(),
             wall,

@@ -63,6 +63,11 @@ impl Times {
     }
 }
 
+/// A run that the host has broken off is not expected to repeat.
+fn is_disturbed(report: &Report) -> bool {
+    matches!(&report.verdict, Verdict::Fail(violation) if violation.is_of_host())
+}
+
 /// Runs seeds, on any thread.
 pub(super) struct Runner<'a> {
     known: &'a Implementations,
@@ -114,10 +119,10 @@ impl<'a> Runner<'a> {
     pub(super) fn run(&self, seed: u64) -> Option<Report> {
         let run = || self.cutoff.apply(|| self.known.run(self.program, seed));
         let stopwatch = Stopwatch::start();
-        let (report, has_hung) = match self.program.declaration().spawns_each_process {
-            // Each run has its own processes, so a hang says nothing about other seeds.
-            true => hangs::noticed(run),
-            false => self.hangs.watch(|| format!("seed {seed}"), run),
+        let (report, has_hung) = match self.program.declaration().shares_subprocess {
+            // If a run has its own processes, a hang says nothing about other seeds.
+            false => hangs::noticed(run),
+            true => self.hangs.watch(|| format!("seed {seed}"), run),
         };
         self.times.lock().unwrap_or_else(PoisonError::into_inner).record(
             seed,
@@ -127,12 +132,12 @@ impl<'a> Runner<'a> {
         let mut report = report?;
         let is_first = self.repeated.contains(&seed);
         let is_new_failure = |verdict: &Verdict| matches!(verdict, Verdict::Fail(violation) if !self.gate.excuses(violation, Source::Seed(seed)));
-        if !has_hung && (is_first || is_new_failure(&report.verdict)) {
+        if !has_hung && !is_disturbed(&report) && (is_first || is_new_failure(&report.verdict)) {
             if is_first {
                 // What a program draws when it starts differs only in another process.
                 wavetank_pipe::end_programs();
             }
-            if run().is_some_and(|again| again.hash != report.hash) {
+            if run().is_some_and(|again| again.hash != report.hash && !is_disturbed(&again)) {
                 let violation = determinism::unrepeatable(&format!("seed {seed}"), || self.run_traced(seed));
                 report.verdict = Verdict::Fail(violation);
                 self.is_unrepeatable.store(true, Ordering::Relaxed);

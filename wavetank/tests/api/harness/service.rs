@@ -39,15 +39,15 @@ fn a_correct_service_passes_with_everything_checked() {
 
 #[test]
 fn what_never_worked_is_not_called_checked() {
-    for (bug, warning, unchecked) in [
+    for (bug, warning, property) in [
         (Bug::ConstantStatus, "State in Status never changed", "equal states (the State never changed)"),
         (Bug::NoSnapshots, "no snapshot was taken", "snapshots (none was taken)"),
         (Bug::RefusesWrites, "Put never succeeded", "checked: nothing."),
-        (Bug::RefusesDeletes, "Delete never succeeded", "Not checked"),
+        (Bug::RefusesDeletes, "Delete never succeeded", "the history is linearizable"),
     ] {
         let evidence = evidence(&[bug]);
         assert_says(&evidence.warnings.join("\n"), &[warning]);
-        assert_says(&evidence.paragraph(), &[unchecked]);
+        assert_says(&evidence.paragraph(), &[property]);
     }
 }
 
@@ -61,6 +61,7 @@ fn two_bugs_of_one_kind_have_different_signatures() {
     for (bug, expected) in [
         (Bug::RefusesAll, "Liveness/client-not-served/never-served-with-leader"),
         (Bug::RefusesAfterRestart, "Liveness/client-not-served/stopped-serving-with-leader"),
+        (Bug::InventsValues, "Linearizability/value-never-written"),
         (Bug::StateHasName, "StateMachineSafety/states-differ/while-running"),
         (Bug::StateHasRestarts, "StateMachineSafety/states-differ/after-power-loss"),
     ] {
@@ -180,6 +181,15 @@ mod command {
         let file = gate.file();
         assert!(file.contains("never-served") && !file.contains("rates"), "{file}");
         assert_eq!(file.matches("bug 7").count(), 2, "{file}");
+
+        let narrow = NOT_SERVED.replace("served\"", "served\", symptom: \"stopped-serving-with-leader\"");
+        let one = ("WAVETANK", "explore --seeds 1 --shrink 0");
+        Gate::with("narrow", &narrow).expect(
+            Bug::RefusesAll,
+            &[one],
+            false,
+            &["differs from a known one only in"],
+        );
     }
 
     #[test]

@@ -110,8 +110,8 @@ impl ObservedServer {
         self.enforces = declared.enforces.clone();
         self.has_chosen_configuration = declared.has_chosen_configuration;
         self.is_program = declared.is_program;
-        // The pipe protocol does not say so of `refuse`, but the Go module says so of `Propose`.
-        let is_go = declared.service.is_some() || declared.vocabulary.declarations == DeclarationSyntax::Go;
+        // The pipe protocol was released without this promise for `refuse`, but the Go packages had it.
+        let is_go = declared.vocabulary.declarations == DeclarationSyntax::Go;
         self.has_final_refusals = is_go || !declared.is_program;
     }
 

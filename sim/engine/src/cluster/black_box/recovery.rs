@@ -11,6 +11,8 @@ use crate::{
     environment::client::Unsettled,
 };
 
+const CHANGE_UNFINISHED: &str = "change-unfinished";
+
 const INVARIANT: &str =
     "once all faults are healed, every member serves clients and has all acknowledged writes";
 
@@ -20,9 +22,9 @@ pub(super) fn unsettled(cluster: &Cluster, demand: Demand) -> Option<Unsettled> 
     match demand {
         Demand::Settlement => match cluster.roster().unconfirmed()? {
             MemberChange::Remove(id) => {
-                lacks("change-unfinished", format!("RemoveMember keeps failing for {id}"))
+                lacks(CHANGE_UNFINISHED, format!("RemoveMember keeps failing for {id}"))
             }
-            _ => lacks("change-unfinished", "AddMember keeps failing".to_owned()),
+            _ => lacks(CHANGE_UNFINISHED, "AddMember keeps failing".to_owned()),
         },
         Demand::Service => {
             let clients = cluster.clients.iter().map(|port| &port.client);
@@ -53,12 +55,7 @@ fn lagging_member(cluster: &Cluster, index: LogIndex) -> Option<Unsettled> {
 pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
     let Some(Unsettled { kind, servers, words }) = unsettled(cluster, demand) else { return };
     let mut about = About { clause: Some(INVARIANT.into()), kind: Some(kind.into()), ..About::default() };
-    let leader = match cluster.leader() {
-        _ if !has_status => "",
-        Some(_) => "-with-leader",
-        None => "-without-leader",
-    };
-    about.symptom = Some(format!("{}{leader}", cluster.outage()).into());
+    about.symptom = symptom(cluster, kind, has_status).map(Box::from);
     about.error = root_error(cluster, &servers).map(Box::from);
     let mut message = format!("{words}, although all faults were healed long ago");
     for id in cluster.ids() {
@@ -73,6 +70,22 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
         }
     }
     cluster.world.violate(names::LIVENESS, message, about.servers(servers));
+}
+
+/// Narrows the kinds that only say that something does not work.
+fn symptom(cluster: &Cluster, kind: &str, has_status: bool) -> Option<String> {
+    let what = match (kind, cluster.roster().unconfirmed()) {
+        (CHANGE_UNFINISHED, Some(MemberChange::Remove(_))) => "removal",
+        (CHANGE_UNFINISHED, _) => "addition",
+        (Unsettled::CLIENT_NOT_SERVED | Unsettled::MEMBER_DOES_NOT_SERVE, _) => cluster.outage(),
+        _ => return None,
+    };
+    let leader = match cluster.leader() {
+        _ if !has_status => "",
+        Some(_) => "-with-leader",
+        None => "-without-leader",
+    };
+    Some(format!("{what}{leader}"))
 }
 
 /// Returns the cause with which calls fail on the blamed servers, or on all members if none is blamed.

@@ -7,6 +7,8 @@ use crate::checking::checks::CheckCounters;
 /// The counters of a number of runs.
 #[derive(Clone, Copy, Debug)]
 pub struct Counts<'a> {
+    /// The number of runs.
+    pub runs: u64,
     /// The number of runs that passed.
     pub passed: u64,
     /// How often each check was exercised.
@@ -20,6 +22,8 @@ pub struct Counts<'a> {
 pub struct Evidence {
     /// The properties that the runs could have disproved.
     pub checked: Vec<String>,
+    /// Whether some runs have not passed. They may have disproved these properties.
+    pub has_other_runs: bool,
     /// The other properties, each with the reason.
     pub unchecked: Vec<String>,
     /// What the user has described, but no run has seen working.
@@ -34,6 +38,11 @@ impl Evidence {
     /// Returns the two lists of properties as a paragraph.
     pub fn paragraph(&self) -> String {
         let checked = if self.checked.is_empty() { "nothing".to_owned() } else { self.checked.join("; ") };
-        format!("checked: {checked}. Not checked: {}", self.unchecked.join("; "))
+        let scope = if self.has_other_runs && !self.checked.is_empty() {
+            ", only in the runs that passed"
+        } else {
+            ""
+        };
+        format!("checked{scope}: {checked}. Not checked: {}", self.unchecked.join("; "))
     }
 }

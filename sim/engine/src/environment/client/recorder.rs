@@ -128,6 +128,12 @@ pub trait Recorder {
         0 < self.outcomes().completed
     }
 
+    /// Returns the [symptom](crate::checks::About::symptom) of the violation that was just found.
+    #[doc(hidden)] // Internal.
+    fn symptom(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Returns counters of the workload, which are reported with the coverage points.
     #[doc(hidden)] // Internal.
     fn counters(&self) -> Vec<(&'static str, u64)> {
@@ -150,6 +156,11 @@ pub struct Unsettled {
     pub kind: &'static str,
     pub servers: Vec<NodeId>,
     pub words: String,
+}
+
+impl Unsettled {
+    pub(crate) const CLIENT_NOT_SERVED: &str = "client-not-served";
+    pub(crate) const MEMBER_DOES_NOT_SERVE: &str = "member-does-not-serve";
 }
 
 impl Fork for dyn Recorder {

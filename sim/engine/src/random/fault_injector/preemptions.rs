@@ -28,12 +28,12 @@ const MAX_TIMEOUTS: u64 = 4;
 enum Awaited {
     Nothing,
     /// Another term or role of its server.
-    Standing,
+    OtherRoleOrTerm,
     /// That, and a new leader, whose entries may then meet what the thread does.
     Leader,
 }
 
-const AWAITED: [Awaited; 4] = [Awaited::Nothing, Awaited::Standing, Awaited::Leader, Awaited::Leader];
+const AWAITED: [Awaited; 4] = [Awaited::Nothing, Awaited::OtherRoleOrTerm, Awaited::Leader, Awaited::Leader];
 
 /// A thread stays for up to two to the power of this many events after what it has waited for.
 const MAX_DOUBLINGS: u64 = 7;
@@ -153,7 +153,7 @@ impl Ongoing {
         let stands_otherwise = self.has_changed(server, cluster, |shown| (shown.term, shown.role));
         match self.awaited {
             Awaited::Nothing => true,
-            Awaited::Standing => stands_otherwise,
+            Awaited::OtherRoleOrTerm => stands_otherwise,
             Awaited::Leader => stands_otherwise && self.elections < cluster.tally().elections,
         }
     }

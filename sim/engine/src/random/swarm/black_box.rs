@@ -23,7 +23,7 @@ pub(super) fn model(given: &FaultModel, service: Service, setup: &Setup) -> Faul
     let sizes = Vec::from_iter(setup.cluster_sizes.iter().copied());
     let sizes = if sizes.is_empty() { vec![3, 3, 3, 5, 3, 3, 3, 1] } else { sizes };
     FaultModel {
-        voters: Amount::OneOf(sizes),
+        voters: unless_set(|model| &model.voters, Amount::OneOf(sizes)),
         spares: Amount::exactly(1),
         changes: unless_set(|model| &model.changes, Amount::OneOf(vec![0, 2, 0, 1])),
         clients: unless_set(|model| &model.clients, Amount::Within(2..=4)),
