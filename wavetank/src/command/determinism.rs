@@ -65,6 +65,9 @@ pub(super) fn replay_elsewhere(target: &str, implementation: Option<&str>) -> Re
     if let Some(name) = implementation {
         command.args(["--implementation", name]);
     }
+    for fault in super::implementations::known().without {
+        command.args(["--without", &fault]);
+    }
     let mut second = command.args(["--", target]).spawn().map_err(|error| problem(error.to_string()))?;
     // The system closes it however this process ends.
     let _input = second.stdin.take();

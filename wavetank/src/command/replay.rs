@@ -310,7 +310,10 @@ impl Replayed<'_> {
                 let command = self.arguments.given.command("shrink");
                 output.hint(format_args!("to save this as a scenario: {command}"));
             }
-            None => output.lines(violation),
+            None => {
+                output.lines(violation);
+                output.lines(crate::report::time_limit(&self.report.trace).unwrap_or_default());
+            }
         }
     }
 }
