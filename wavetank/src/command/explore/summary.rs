@@ -19,7 +19,7 @@ use crate::{
         render::{self, Object, count, number},
         style::{FAILED, HEADING, OPEN, PASSED},
     },
-    known::Conclusion,
+    known::{Conclusion, Objection},
     report,
     warning::{Warning, blind_spot::BlindSpots},
 };
@@ -243,5 +243,8 @@ fn print_verdict(found: &Exploration<'_>, output: &mut Output) {
     let (passed, failed, inconclusive) = (number(summary.passed), number(failed), number(inconclusive));
     let mut outcomes = format!("{passed} passed, {failed} failed, {inconclusive} inconclusive");
     outcomes.extend((0 < summary.known).then(|| format!(", {} known", number(summary.known))));
+    if let Some(Objection::TooFrequent(_)) = found.gate.objection() {
+        outcomes += ", which is too many";
+    }
     output.styled(style, word, format_args!(": {seeds} of {implementation}: {outcomes}"));
 }
