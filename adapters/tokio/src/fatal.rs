@@ -14,7 +14,7 @@ use crate::{caller::caller, warning};
 #[derive(Debug)]
 pub(crate) enum Fatal {
     /// A bug of the Raft. Its report follows "n1 runs".
-    Crash(CrashInfo),
+    Crash(Box<CrashInfo>),
     /// A limit of wavetank, in words that follow "n1".
     Unsupported(String),
 }
@@ -30,7 +30,7 @@ impl Fatal {
         match self {
             Self::Crash(crash) => {
                 warning::of_failure(&crash.report);
-                panic::panic_any(crash)
+                panic::panic_any(*crash)
             }
             Self::Unsupported(words) => panic::panic_any(Unsupported(words)),
         }

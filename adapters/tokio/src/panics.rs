@@ -47,12 +47,12 @@ fn note(payload: &dyn Any, place: &str) {
         true => Fatal::Unsupported(format!(
             "calls `block_in_place` at {place}. To allow this, set `Application::BLOCKS_IN_PLACE`"
         )),
-        false => Fatal::Crash(CrashInfo {
+        false => Fatal::Crash(Box::new(CrashInfo {
             report: format!("a task that panicked at {place}: {text}"),
             place: Some(place.to_owned()),
             error: text.lines().next().unwrap_or_default().to_owned(),
             ..CrashInfo::default()
-        }),
+        })),
     };
     threads::with_current(|thread| thread.note(fatal));
     AFTER_PANIC.get()();
