@@ -33,8 +33,8 @@ pub struct Signature {
 impl Signature {
     /// Returns the signature of a violation.
     pub fn of(violation: &Violation) -> Self {
-        // A shorter run may reach the same bug in other circumstances.
-        let stable = StableSignature { symptom: None, error: None, ..StableSignature::of(violation) };
+        // A shorter run may reach the same bug in other circumstances, or from another caller.
+        let stable = StableSignature::of(violation).broadened();
         // Within one build, the line identifies a crash better than its message does.
         let base = match &violation.about.panic {
             Some(panic) => StableSignature { at: Some(panic.place.clone()), message: None, ..stable },

@@ -91,7 +91,9 @@ fn a_known_crash_ends_its_run_but_not_the_search_and_survives_moved_lines() {
     let sandbox = Sandbox::with_python("known-crash");
     let program = sandbox.raft("raft.py", &[CRASHES]);
     let explore = |more: &[&str]| with_known(&sandbox, &[&["explore", &program, "--seeds", "4"], more]);
-    explore(&["--accept", "--output", "night"]).exited(0).says("Panic in raft.py write \"KeyError:\"");
+    explore(&["--accept", "--output", "night"])
+        .exited(0)
+        .says("Panic in raft.py write from answer_append \"KeyError:\"");
 
     sandbox.raft("raft.py", &[CRASHES, ("import json\n", "\n\n\nimport json\n")]);
     let summary = explore(&["--json"]).exited(0).last_json();
