@@ -196,7 +196,7 @@ mod command {
     fn a_frequent_failure_names_its_fault_which_can_be_turned_off() {
         let gate = Gate::with("needs", "");
         let expect = |words, passes, says: &str| {
-            gate.expect(Bug::UnsyncedIdentity, &[("WAVETANK", words)], passes, &[says])
+            gate.expect(Bug::UnsyncedIdentity, &[("WAVETANK", words)], passes, &[says]);
         };
         expect("explore --seeds 8 --shrink 0 --without pause", false, "black-box --without pause --trace");
         expect("explore --seeds 30 --accept", true, "1 added");
