@@ -7,7 +7,7 @@ part_lints() {
     step "formatting of the examples" cargo fmt --all --check --manifest-path examples/Cargo.toml
     step "formatting of the openraft adapter" cargo fmt --all --check --manifest-path adapters/openraft-tokio/Cargo.toml
     step "Rust, with the benchmarks" env RUSTFLAGS="$tokio_flags" \
-        cargo clippy --workspace --all-targets --features "$features" --locked -- -D warnings
+        cargo clippy --keep-going --workspace --all-targets --features "$features" --locked -- -D warnings
     step "Rust, as a user's test compiles it" \
         cargo clippy --package wavetank --lib --no-default-features --locked -- -D warnings
     step "the core without std" .ci/build_without_std
