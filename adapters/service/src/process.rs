@@ -234,7 +234,8 @@ impl ServiceProcess {
             }
             Report::Log => self.log(record, context),
             Report::Exit => {
-                let (code, is_expected) = (record.first, record.second != 0);
+                let code = record.first;
+                let is_expected = record.second != 0;
                 self.exit = Some(is_expected);
                 let last_log = String::from_utf8_lossy(&self.last_log);
                 if is_expected

@@ -283,8 +283,12 @@ impl Entry {
             format!("signature: (check: {check:?}{}),", optional.collect::<String>()),
             format!("reason: {:?},", self.reason),
         ];
-        fields.extend((!self.example.is_empty()).then(|| format!("example: {:?},", self.example)));
-        fields.extend((!self.needs.is_empty()).then(|| format!("needs: {:?},", self.needs)));
+        if !self.example.is_empty() {
+            fields.push(format!("example: {:?},", self.example));
+        }
+        if !self.needs.is_empty() {
+            fields.push(format!("needs: {:?},", self.needs));
+        }
         let rate =
             |Rate { hits, runs, search }: &Rate| format!("(hits: {hits}, runs: {runs}, search: {search:?})");
         let quoted =

@@ -97,7 +97,7 @@ pub(super) struct StrictHistory {
     answered: usize,
     /// The places of the refused attempts.
     refused: Vec<usize>,
-    /// A run goes on after a warning, but its history stays wrong.
+    /// Whether a violation was found. It stays set if the run continues after a warning.
     is_violated: bool,
     /// A cache, which follows from the other fields.
     replay: Option<Replay>,
