@@ -13,7 +13,7 @@ use crate::{
     fs::{self, disk::Operation, simulated::disk::Files},
     observation::Observation,
     preemption::Preemption,
-    service::{Confirmation, Status},
+    service::{Confirmation, Remains, Status},
     state_hasher::StateHasher,
 };
 
@@ -495,6 +495,20 @@ pub trait Process {
     #[doc(hidden)] // Internal.
     fn take_confirmations(&mut self) -> Vec<Confirmation> {
         Vec::new()
+    }
+
+    /// Returns `true` if a sync blocks neither the process nor its later outputs. The n-th sync of the
+    /// process, counted from 1, is then answered by an [`Input::Disk`] with the id n.
+    #[doc(hidden)] // Internal.
+    fn syncs_in_background(&self) -> bool {
+        false
+    }
+
+    /// Returns what the peers notice of the end of this process. This is called when it is killed, is
+    /// stopped or halts, but not at a power loss.
+    #[doc(hidden)] // Internal.
+    fn remains(&self) -> Option<Remains> {
+        None
     }
 
     /// Returns what has gone wrong in a service since it last answered a request.

@@ -1,6 +1,6 @@
 //! What the simulator can know about a service: an implementation whose terms, log and messages it cannot read.
 
-use raft_core::{LogIndex, MemberChange};
+use raft_core::{LogIndex, MemberChange, NodeId};
 
 /// What a service declares about itself.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -48,4 +48,13 @@ pub struct Confirmation {
     /// The number of file operations of the same input that came first. The report counts only once they
     /// are done.
     pub file_operations: usize,
+}
+
+/// What the operating system still does for a process that has ended, while its server has power.
+#[derive(Clone, Debug)]
+pub struct Remains {
+    /// The messages that are sent when the process ends, each with its receiver.
+    pub last_messages: Vec<(NodeId, Vec<u8>)>,
+    /// Returns the reply to a peer's message that arrives before the next process starts.
+    pub answer: fn(&[u8]) -> Option<Vec<u8>>,
 }

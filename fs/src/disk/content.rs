@@ -225,6 +225,28 @@ impl Pages {
         }
         bytes
     }
+
+    /// Returns the space that the pages take.
+    #[doc(hidden)] // Internal.
+    pub fn used_bytes(&self) -> u64 {
+        self.pages.len() as u64 * PAGE_BYTES
+    }
+
+    /// Returns the ranges of adjacent pages that have data, up to the end of the file.
+    #[doc(hidden)] // Internal.
+    pub fn written_ranges(&self) -> Vec<Range<u64>> {
+        let mut ranges: Vec<Range<u64>> = Vec::new();
+        for (number, page) in self.pages.range(0..self.size.div_ceil(PAGE_BYTES)) {
+            let start = number * PAGE_BYTES;
+            let end = self.size.min(start + PAGE_BYTES);
+            match ranges.last_mut() {
+                _ if page.is_none() => (),
+                Some(last) if last.end == start => last.end = end,
+                _ => ranges.push(start..end),
+            }
+        }
+        ranges
+    }
 }
 
 impl Image for Pages {

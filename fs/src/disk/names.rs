@@ -211,6 +211,13 @@ impl Tree {
         None
     }
 
+    /// Returns the folder that contains a folder. The top folder and a removed one have none.
+    #[doc(hidden)] // Internal.
+    pub fn parent(&self, folder: u64) -> Option<u64> {
+        let contains = |outer: &Folder| outer.names.values().any(|named| *named == folder);
+        self.folders.iter().find(|(_, outer)| contains(outer)).map(|(number, _)| *number)
+    }
+
     /// Returns the path of an entry.
     pub fn path_of(&self, (folder, name): &Entry) -> OsString {
         // The top folder has no name, and so no path.

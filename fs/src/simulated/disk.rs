@@ -4,11 +4,12 @@ use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     ffi::OsString,
     io::{self, ErrorKind},
+    ops::Range,
     path::{Component, Path},
 };
 
 use super::metadata::Metadata;
-use crate::disk::{Edit, Entry, FileOperation, Image as _, TOP, Tree};
+use crate::disk::{Edit, Entry, FileOperation, Image as _, Pages, TOP, Tree};
 
 // This also imports `Naming` and `Operation`. A private import of them would hide their old paths.
 #[doc(hidden)]
@@ -19,12 +20,30 @@ pub use crate::compat::simulated_disk::*;
 #[derive(Clone, Debug, Default)]
 pub struct Files {
     names: Tree,
-    contents: BTreeMap<u64, Vec<u8>>,
+    contents: BTreeMap<u64, Pages>,
+    /// The memory that `contents` take.
+    used_bytes: u64,
+    allows_large_files: bool,
+    /// The attributes of files and folders. The next process gets those of the ones that still exist.
+    #[doc(hidden)] // Internal.
+    pub attributes: BTreeMap<u64, Attributes>,
     /// The operations that were done and not taken yet, in order.
     operations: VecDeque<Operation>,
     /// The number of operations that were taken before.
     taken: u64,
     failures: Failures,
+}
+
+/// What a file or folder has besides its content. No crash loses a change to this.
+#[doc(hidden)] // Internal.
+#[derive(Clone, Debug, Default)]
+pub struct Attributes {
+    pub mode: u32,
+    pub accessed: i64,
+    pub modified: i64,
+    pub changed: i64,
+    /// The target, if this is a symbolic link.
+    pub target: Option<Vec<u8>>,
 }
 
 /// What fails, or has failed. This is decided when the process calls, because the process has gone
@@ -41,7 +60,7 @@ struct Failures {
     told: bool,
     /// If a failed sync brings the old content of a file back: that content, for each file that has
     /// changed since it was synced.
-    old: Option<BTreeMap<u64, Vec<u8>>>,
+    old: Option<BTreeMap<u64, Pages>>,
 }
 
 impl Files {
@@ -49,7 +68,29 @@ impl Files {
     /// reverts a file to its old contents, and `old` supplies those contents for files with
     /// unsynced changes.
     pub fn new(names: Tree, contents: BTreeMap<u64, Vec<u8>>, old: Option<BTreeMap<u64, Vec<u8>>>) -> Self {
-        Self { names, contents, failures: Failures { old, ..Failures::default() }, ..Self::default() }
+        let in_pages = |contents: BTreeMap<u64, Vec<u8>>| {
+            let mut paged = BTreeMap::new();
+            for (file, content) in contents {
+                paged.insert(file, Pages::from(content.as_slice()));
+            }
+            paged
+        };
+        Self::of_pages(names, in_pages(contents), old.map(in_pages))
+    }
+
+    /// Like [`new`](Self::new), for sparse files.
+    #[doc(hidden)] // Internal.
+    pub fn of_pages(names: Tree, contents: BTreeMap<u64, Pages>, old: Option<BTreeMap<u64, Pages>>) -> Self {
+        let used_bytes = contents.values().map(Pages::used_bytes).sum();
+        let failures = Failures { old, ..Failures::default() };
+        Self { names, contents, used_bytes, failures, ..Self::default() }
+    }
+
+    /// Raises the size limit of a file from 256 MiB to 1 TiB. The caller has to limit
+    /// [`used_bytes`](Self::used_bytes).
+    #[doc(hidden)] // Internal.
+    pub fn allow_large_files(&mut self) {
+        self.allows_large_files = true;
     }
 
     /// Sets whether the next sync and the next background write-back will fail.
@@ -69,7 +110,9 @@ impl Files {
         !self.failures.owed.is_empty()
     }
 
-    pub(super) fn count_operations(&self) -> u64 {
+    /// Returns the number of operations so far.
+    #[doc(hidden)] // Internal.
+    pub fn count_operations(&self) -> u64 {
         self.taken + self.operations.len() as u64
     }
 
@@ -84,16 +127,55 @@ impl Files {
         Some(operation)
     }
 
-    pub(super) fn names(&self) -> &Tree {
+    #[doc(hidden)] // Internal.
+    pub fn names(&self) -> &Tree {
         &self.names
     }
 
-    pub(super) fn content(&self, file: u64) -> &[u8] {
-        self.contents.get(&file).map_or(&[], Vec::as_slice)
+    /// Returns the length of a file.
+    #[doc(hidden)] // Internal.
+    pub fn size(&self, file: u64) -> u64 {
+        self.contents.get(&file).map_or(0, |content| content.size)
+    }
+
+    /// Reads a range of bytes, stopping at the end of the file.
+    #[doc(hidden)] // Internal.
+    pub fn read(&self, file: u64, offset: u64, length: usize) -> Vec<u8> {
+        self.contents.get(&file).map_or_else(Vec::new, |content| content.read(offset, length))
+    }
+
+    /// Returns ranges of a file, in order, outside which everything reads as zeros.
+    #[doc(hidden)] // Internal.
+    pub fn written_ranges(&self, file: u64) -> Vec<Range<u64>> {
+        self.contents.get(&file).map_or_else(Vec::new, Pages::written_ranges)
+    }
+
+    /// Returns the memory that the contents of all files take. Holes take none.
+    #[doc(hidden)] // Internal.
+    pub fn used_bytes(&self) -> u64 {
+        self.used_bytes
+    }
+
+    /// Frees a file or folder that has no name, and that the process will never use again. Its
+    /// attributes stay, because a power loss may bring its name back.
+    #[doc(hidden)] // Internal.
+    pub fn release(&mut self, node: u64) {
+        self.remove_content(node);
+        // No sync can report the error any more.
+        self.failures.owed.remove(&node);
+        if let Some(old) = &mut self.failures.old {
+            old.remove(&node);
+        }
+    }
+
+    fn remove_content(&mut self, file: u64) {
+        if let Some(content) = self.contents.remove(&file) {
+            self.used_bytes -= content.used_bytes();
+        }
     }
 
     pub(super) fn metadata(&self, node: u64) -> Metadata {
-        Metadata::new(self.names.is_folder(node), self.content(node).len() as u64)
+        Metadata::new(self.names.is_folder(node), self.size(node))
     }
 
     /// The entry at a path. It need not exist, but its parent folder must.
@@ -112,23 +194,28 @@ impl Files {
     }
 
     /// Creates, removes or renames a file or folder. Returns the one that was created.
-    pub(super) fn name(&mut self, naming: Naming) -> io::Result<u64> {
+    #[doc(hidden)] // Internal.
+    pub fn name(&mut self, naming: Naming) -> io::Result<u64> {
         let node = self.names.apply(&naming)?;
         self.operations.push_back(Operation::Name(naming));
         Ok(node.unwrap_or_default())
     }
 
     /// Changes the content or the length of a file.
-    pub(super) fn edit(&mut self, file: u64, edit: Edit) -> io::Result<()> {
+    #[doc(hidden)] // Internal.
+    pub fn edit(&mut self, file: u64, edit: Edit) -> io::Result<()> {
         let end = if let Edit::Cut(_) = edit { 0 } else { edit.range().1 };
-        if MAX_BYTES < end {
+        let limit = if self.allows_large_files { MAX_LARGE_BYTES } else { MAX_BYTES };
+        if limit < end {
             return Err(ErrorKind::FileTooLarge.into());
         }
         let content = self.contents.entry(file).or_default();
         if let Some(old) = &mut self.failures.old {
             old.entry(file).or_insert_with(|| content.clone());
         }
+        self.used_bytes -= content.used_bytes();
         content.apply(&edit);
+        self.used_bytes += content.used_bytes();
         let is_write = matches!(edit, Edit::Write(..));
         self.operations.push_back(Operation::File(file, FileOperation::Edit(edit)));
         if is_write && std::mem::take(&mut self.failures.write_back) {
@@ -142,13 +229,16 @@ impl Files {
     /// Brings the old content of a file back, if a failed sync does that on this disk.
     fn revert(&mut self, file: u64) {
         if let Some(old) = self.failures.old.as_mut().and_then(|old| old.remove(&file)) {
+            self.remove_content(file);
+            self.used_bytes += old.used_bytes();
             self.contents.insert(file, old);
         }
     }
 
     /// Syncs a file or folder. That of a folder never fails: when a file system cannot write its own
     /// data, it takes no more writes at all.
-    pub(super) fn sync(&mut self, file: u64, is_data_only: bool) -> io::Result<()> {
+    #[doc(hidden)] // Internal.
+    pub fn sync(&mut self, file: u64, is_data_only: bool) -> io::Result<()> {
         if self.names.is_folder(file) {
             self.operations.push_back(Operation::SyncFolder(file));
             return Ok(());
@@ -176,6 +266,9 @@ impl Files {
 
 /// The largest size of a file.
 const MAX_BYTES: u64 = 1 << 28;
+
+/// The same, if large files are allowed.
+const MAX_LARGE_BYTES: u64 = 1 << 40;
 
 /// The names in a path, from the root. The root is also the working directory.
 fn parts(path: &Path) -> Vec<OsString> {

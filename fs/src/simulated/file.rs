@@ -108,7 +108,7 @@ impl OpenOptions {
             if is_folder && self.may_write() {
                 return Err(ErrorKind::IsADirectory.into());
             }
-            if truncate && !files.content(node).is_empty() {
+            if truncate && 0 < files.size(node) {
                 files.edit(node, Edit::Cut(0))?;
             }
             Ok(Handle { node, is_folder, cursor: Arc::default(), options: self.clone() })
@@ -207,7 +207,7 @@ impl Handle {
 
     fn len(&self) -> io::Result<u64> {
         let file = self.file(true)?;
-        with_files(|files| Ok(files.content(file).len() as u64))
+        with_files(|files| Ok(files.size(file)))
     }
 
     fn sync(&self, is_data_only: bool) -> io::Result<()> {
@@ -217,7 +217,7 @@ impl Handle {
     fn set_len(&self, len: u64) -> io::Result<()> {
         let file = self.file(self.options.may_write())?;
         with_files(|files| {
-            let grows = (files.content(file).len() as u64) < len;
+            let grows = files.size(file) < len;
             files.edit(file, if grows { Edit::Grow(len) } else { Edit::Cut(len) })
         })
     }
@@ -229,11 +229,9 @@ impl Handle {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         let file = self.file(self.options.read)?;
         with_files(|files| {
-            let content = files.content(file);
-            let start = usize::try_from(offset).unwrap_or(usize::MAX).min(content.len());
-            let len = buffer.len().min(content.len() - start);
-            buffer[..len].copy_from_slice(&content[start..start + len]);
-            Ok(len)
+            let bytes = files.read(file, offset, buffer.len());
+            buffer[..bytes.len()].copy_from_slice(&bytes);
+            Ok(bytes.len())
         })
     }
 

@@ -40,7 +40,10 @@ use serde::{Deserialize, Serialize};
 use wavetank_process::{
     StateHasher,
     disk::{DiskError, DiskResult, FileName, Request, RequestId, Response},
-    fs::disk::{self, Edit, Faults, FileOperation, Operation, Tree},
+    fs::{
+        disk::{self, Edit, Faults, FileOperation, Operation, Tree},
+        simulated::disk::Attributes,
+    },
 };
 
 use crate::environment::{
@@ -152,6 +155,8 @@ pub struct SectorDisk {
     open: LiteMap<RequestId, FileName>,
     /// The names of files, for blocking code.
     names: Tree,
+    /// The attributes of files and folders, as the last process has left them.
+    pub(crate) attributes: BTreeMap<u64, Attributes>,
     /// The change or sync of names under way. There is at most one, because blocking code waits for
     /// it.
     naming: Option<(RequestId, Operation)>,

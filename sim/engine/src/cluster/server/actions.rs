@@ -1,6 +1,6 @@
 //! Applies actions that affect a single server, such as starting and stopping it.
 
-use std::{cell::RefCell, collections::BTreeMap, iter, rc::Rc, sync::Arc};
+use std::{cell::RefCell, collections::BTreeMap, iter, mem, rc::Rc, sync::Arc};
 
 use wavetank_process::{Input, Output, branches, disk::FileName};
 
@@ -15,7 +15,7 @@ use crate::{
     },
     environment::{
         choices::Choices,
-        disk::{Crash, DiskFault, Fates},
+        disk::{Crash, DiskFault, Fates, SectorDisk},
         network::InFlight,
     },
 };
@@ -37,8 +37,7 @@ impl SimulatedServer {
                     fate.as_ref().and_then(Fates::given).map_or(Crash::Power, Crash::PowerWith),
                 );
             }
-            // A copy of the disk as a process that started now would find it.
-            Action::BackUp(_) => self.backup = Some(self.disk.after_kill()),
+            Action::BackUp(_) => self.backup = Some(self.copy_of_disk()),
             Action::Correct(_) => self.correct(world)?,
             Action::Pause(_) => {
                 self.must_run()?;
@@ -77,6 +76,15 @@ impl SimulatedServer {
             ref other => unreachable!("{other:?} is not carried out"),
         }
         Ok(Effect::Done)
+    }
+
+    /// A copy of the disk as a process that started now would find it.
+    pub(super) fn copy_of_disk(&self) -> SectorDisk {
+        let mut copy = self.disk.after_kill();
+        if self.status != Status::Down {
+            copy.attributes.clone_from(&self.files.borrow().attributes);
+        }
+        copy
     }
 
     /// Installs another version of the implementation on a server that is off.
@@ -164,6 +172,7 @@ impl SimulatedServer {
         // What destructors of the process write has no effect: the next process gets its files from
         // the disk.
         _ = self.end_process();
+        self.disk.attributes = mem::take(&mut self.files.borrow_mut().attributes);
         world.answers.forget_given(self.id);
         for InFlight { id, from, payload, .. } in world.network.end_connections(self.id) {
             world.note_lost(id.event, [from, id.to], &payload, Loss::CutUnderWay, Some(&*self.program));

@@ -47,9 +47,9 @@ impl Cluster {
             WrongStart::EmptyDisk => Some(SectorDisk::new(world.options.disk.clone())),
             WrongStart::OldDisk => Some(server.backup.clone().ok_or(Impossible::NoBackup)?),
             WrongStart::DiskOf(other) => {
-                let disk = &self.server(*other)?.0.disk;
+                let disk = self.server(*other)?.0.copy_of_disk();
                 possible(disk.file_lengths().any(|length| 0 < length), Impossible::NoMistake)?;
-                Some(disk.after_kill())
+                Some(disk)
             }
             WrongStart::Founders(founders) => {
                 founders.iter().try_for_each(|founder| self.server(*founder).map(drop))?;

@@ -82,7 +82,8 @@ impl SectorDisk {
     /// Returns the files that blocking code sees when it starts.
     pub fn process_files(&self) -> Files {
         let mut names = self.names.clone();
-        let files: Vec<u64> = names.used().into_iter().filter(|node| !names.is_folder(*node)).collect();
+        let used = names.used();
+        let files: Vec<u64> = used.iter().copied().filter(|node| !names.is_folder(*node)).collect();
         let contents = inserted(files.iter().map(|file| (*file, self.cached(&name_of(*file)).to_vec())));
         let old = (self.options.file_system.failed_syncs == FailedSyncs::Reverted).then(|| {
             let images = files.into_iter().map(|file| (file, name_of(file)));
@@ -90,6 +91,8 @@ impl SectorDisk {
             inserted(changed.map(|(file, name)| (file, self.durable(&name).to_vec())))
         });
         let mut files = Files::new(names, contents, old);
+        files.attributes =
+            inserted(used.iter().filter_map(|node| Some((*node, self.attributes.get(node)?.clone()))));
         let [sync, write_back] = self.will_fail();
         files.set_failing(sync, write_back);
         files
@@ -111,6 +114,7 @@ impl SectorDisk {
     /// `keeps_names`. Everything on it is durable.
     fn copy(&self, image: fn(&File) -> &Vec<u8>, keeps_names: bool) -> Self {
         let mut copy = Self { names: self.names.clone(), ..Self::new(self.options.clone()) };
+        copy.attributes.clone_from(&self.attributes);
         copy.names.lose_power(None, || keeps_names);
         self.files.iter().for_each(|(name, file)| copy.install(name.clone(), image(file).clone()));
         copy
