@@ -38,6 +38,8 @@ pub struct Tree {
     unsynced: Vec<Change>,
     /// The number of the file or folder that was created last.
     last: u64,
+    /// The number of changes so far.
+    changes: u64,
 }
 
 /// The names in a folder, as programs see them and as they certainly are on the disk.
@@ -76,19 +78,29 @@ pub enum Rename {
 
 /// A change of names, and what they stand for from now on. What a rename does to two names survives
 /// whole or not at all, unless it is [split](Change::split_if_it_leaves).
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Change {
     /// Each name with its file or folder, or with `None` if the name is gone. A rename has two:
     /// first the old name, then the new one. Every other change has one.
     names: Vec<(Entry, Option<u64>)>,
     /// The file or folder that was removed.
     removed: Option<u64>,
+    /// The position among all changes, from 1.
+    number: u64,
+}
+
+impl Hash for Change {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        // `number` is left out: it matters only while a sync is in flight.
+        self.names.hash(state);
+        self.removed.hash(state);
+    }
 }
 
 impl Change {
     /// Lets one name stand for something, or for nothing.
     fn of_one_name(entry: Entry, node: Option<u64>) -> Self {
-        Self { names: vec![(entry, node)], removed: None }
+        Self { names: vec![(entry, node)], ..Self::default() }
     }
 
     fn is_rename(&self) -> bool {
@@ -133,7 +145,8 @@ impl Change {
     fn split_if_it_leaves(self, folder: u64) -> Vec<Self> {
         match &self.names[..] {
             [((from, _), None), ((to, _), Some(_))] if *from == folder && *to != folder => {
-                self.names.into_iter().map(|(entry, node)| Self::of_one_name(entry, node)).collect()
+                let half = |(entry, node)| Self { number: self.number, ..Self::of_one_name(entry, node) };
+                self.names.into_iter().map(half).collect()
             }
             _ => vec![self],
         }
@@ -159,7 +172,7 @@ impl Change {
 impl Default for Tree {
     fn default() -> Self {
         let folders = BTreeMap::from([(TOP, Folder::default())]);
-        Self { folders, unsynced: Vec::new(), last: TOP }
+        Self { folders, unsynced: Vec::new(), last: TOP, changes: 0 }
     }
 }
 
@@ -279,7 +292,7 @@ impl Tree {
         let (folder, name) = entry;
         let node = self.find(*folder, name)?;
         self.check_replaceable(node, is_folder)?;
-        self.record(Change { names: vec![(entry.clone(), None)], removed: Some(node) });
+        self.record(Change { names: vec![(entry.clone(), None)], removed: Some(node), ..Change::default() });
         Ok(())
     }
 
@@ -310,7 +323,7 @@ impl Tree {
         }
         let under_old_name = if how == Rename::Exchange { replaced } else { None };
         let names = vec![(old.clone(), under_old_name), (new.clone(), Some(node))];
-        self.record(Change { names, removed: None });
+        self.record(Change { names, ..Change::default() });
         Ok(replaced)
     }
 
@@ -320,7 +333,8 @@ impl Tree {
             let folder = self.folders.get_mut(folder).expect("its names were looked at");
             set(&mut folder.names, name, *node);
         }
-        self.unsynced.push(change);
+        self.changes += 1;
+        self.unsynced.push(Change { number: self.changes, ..change });
         if REMEMBERED < self.unsynced.len() {
             let oldest = self.unsynced.remove(0);
             self.write(&oldest);
@@ -380,6 +394,28 @@ impl Tree {
         if self.is_folder(node) {
             self.sync_folder(node, guarantees);
         }
+    }
+
+    /// Returns the number of changes so far.
+    #[doc(hidden)] // Internal.
+    pub fn changes(&self) -> u64 {
+        self.changes
+    }
+
+    /// Like [`sync`](Self::sync), for a sync that began after the first `covered` changes.
+    #[doc(hidden)] // Internal.
+    pub fn sync_up_to(
+        &mut self,
+        covered: u64,
+        node: u64,
+        guarantees: Option<Guarantees>,
+        writes_journal: bool,
+        is_data_only: bool,
+    ) {
+        let earlier = self.unsynced.partition_point(|change| change.number <= covered);
+        let mut later = self.unsynced.split_off(earlier);
+        self.sync(node, guarantees, writes_journal, is_data_only);
+        self.unsynced.append(&mut later);
     }
 
     /// Whether a sync of this file or folder needs a change of names that the journal lacks.

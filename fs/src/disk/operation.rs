@@ -49,6 +49,16 @@ impl Operation {
         (kind, file, words)
     }
 
+    /// Returns the file or folder that this syncs or fails to sync, if it is a sync.
+    #[doc(hidden)] // Internal.
+    pub fn synced_node(&self) -> Option<u64> {
+        use FileOperation::{FailedSync, LateError, Sync};
+        match self {
+            Self::SyncFolder(node) | Self::File(node, Sync { .. } | LateError | FailedSync) => Some(*node),
+            Self::File(..) | Self::Name(_) => None,
+        }
+    }
+
     /// The path of the file or folder that this concerns, or words for one that has no path.
     fn path(&self, names: &Tree) -> OsString {
         match self {

@@ -16,5 +16,6 @@ mod implementation;
 pub mod formats;
 pub mod witness;
 pub mod black_box;
+pub mod group_commit;
 
 pub use implementation::{adapter, store, without_auditor};

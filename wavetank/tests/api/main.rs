@@ -1,6 +1,7 @@
 //! The library as a user's test sees it: the harness and its reports, the steps of scenarios, and
 //! errors in files.
 
+mod background;
 mod harness;
 mod input_files;
 #[cfg(feature = "slog")]

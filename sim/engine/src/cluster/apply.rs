@@ -171,7 +171,7 @@ impl Cluster {
         let (server, world) = self.server(id)?;
         match action {
             Action::Start(_) => server.boot(world),
-            Action::Crash(_) | Action::Stop(_) | Action::LosePower { .. } => server.check_crash(world),
+            Action::Crash(_) | Action::Stop(_) | Action::LosePower { .. } => server.announce_crash(world),
             Action::Preempt { .. } => server.pass_on_preemption(world),
             Action::Resume(_) => {
                 server.catch_up(world);

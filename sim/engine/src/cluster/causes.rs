@@ -8,7 +8,7 @@ use wavetank_process::{
 
 use super::{
     action::{Action, Effect},
-    event::{Event, Loss, Message, What},
+    event::{BEGIN_SYNC, Event, Loss, Message, SYNC_ENDS, What},
 };
 use crate::checking::{checks::Violation, names};
 
@@ -59,6 +59,11 @@ impl Violation {
                 What::Message(message) => matters(message.to.server()),
                 // What was durable matters only for the servers that the violation is about.
                 What::Durable { server, .. } => self.about.servers.contains(server),
+                What::File { operation: BEGIN_SYNC, server, file, .. }
+                    if ends_next(&trace[place + 1..], *server, file) =>
+                {
+                    false
+                }
                 What::File { server, .. } => match interrupted.get_mut(server) {
                     Some(left @ 1..) => {
                         *left -= 1;
@@ -126,3 +131,18 @@ const SAID_BY_MEMBERS: [&str; 7] = [
 
 /// The explanation has this many of the last file operations before a crash.
 const FILE_OPERATIONS: usize = 6;
+
+/// Whether the sync of a file ends before the server crashes or does anything else with its files. Its
+/// beginning then explains nothing.
+fn ends_next(later: &[Event], syncing: NodeId, synced: &str) -> bool {
+    let verdict = |event: &Event| match &event.what {
+        What::File { server, operation, file, .. } if *server == syncing => {
+            Some(file == synced && SYNC_ENDS.contains(operation))
+        }
+        What::Done { action, effect: Effect::Crashed(_) } if action.servers().contains(&syncing) => {
+            Some(false)
+        }
+        _ => None,
+    };
+    later.iter().find_map(verdict).unwrap_or(false)
+}

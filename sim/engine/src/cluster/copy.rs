@@ -106,6 +106,7 @@ impl World {
             contents: self.contents.clone(),
             violation: self.violation.clone(),
             shown_numbers: self.shown_numbers.clone(),
+            beginning: self.beginning.clone(),
             trace: self.trace.clone(),
             recording: self.recording.clone(),
             branches: self.branches.clone(),

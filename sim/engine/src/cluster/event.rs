@@ -42,6 +42,12 @@ pub(crate) const FAILED_WRITE: &str = "failed_write";
 pub(crate) const FAILED_SYNC: &str = "failed_sync";
 const FAILED_WRITE_BACK: &str = "failed_write_back";
 
+/// The [operation](What::File) for the beginning of a sync that runs in the background.
+pub(crate) const BEGIN_SYNC: &str = "begin_sync";
+
+/// The operations that end such a sync, as `wavetank_fs` names them.
+pub(crate) const SYNC_ENDS: [&str; 3] = ["sync", "sync_folder", FAILED_SYNC];
+
 /// A single entry in a trace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {

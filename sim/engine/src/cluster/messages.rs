@@ -47,7 +47,7 @@ impl Cluster {
                 return Err(Impossible::LinkCut);
             }
         };
-        if !self.world.hears(to) {
+        if !self.world.hears(to) && !self.remains_answer(to, &packet) {
             self.note_lost(id, from, &packet, Loss::ReceiverDown);
             return Err(Impossible::ReceiverDown);
         }
@@ -74,11 +74,17 @@ impl Cluster {
         possible(between_servers, Impossible::OfClient)?;
         possible(!self.world.network.is_ordered(), Impossible::Gone)?;
         possible(!self.world.network.is_cut(from, to), Impossible::LinkCut)?;
-        possible(self.world.hears(to), Impossible::ReceiverDown)?;
+        possible(self.world.hears(to) || self.remains_answer(to, &packet), Impossible::ReceiverDown)?;
         // While a recording is played, a message can arrive any number of times.
         self.record(|| Action::Deliver(id.original()));
         self.arrive(id, from, packet);
         Ok(Effect::Done)
+    }
+
+    /// Whether a server without a process replies to this packet.
+    fn remains_answer(&self, to: Endpoint, packet: &Packet) -> bool {
+        let (Endpoint::Server(to), Parcel::Peer(bytes)) = (to, &packet.parcel) else { return false };
+        self.simulated.of(to).is_some_and(|server| server.answer_of_remains(bytes).is_some())
     }
 
     fn note_lost(&mut self, id: MessageId, from: Endpoint, packet: &Packet, reason: Loss) {
@@ -101,6 +107,11 @@ impl Cluster {
                 let (server, world) = (&mut *self.simulated[to], &mut self.world);
                 world.answers.arriving(to, from, id.event);
                 world.arrivals.note(world.events, Arrival { kind, from, to });
+                if !server.status().hears()
+                    && let Some(answer) = server.answer_of_remains(&bytes)
+                {
+                    return server.send_without_process(world, from, answer);
+                }
                 // A paused or busy process handles the message later. The checks see the message
                 // only then.
                 if let Some(message) = packet.description.as_ref().filter(|_| server.is_ready()) {

@@ -6,6 +6,8 @@ mod logs;
 mod log_limit;
 mod preemption;
 mod observe;
+mod syncs;
+mod remains;
 mod inputs;
 pub(super) mod mistakes;
 mod parked;
@@ -28,7 +30,7 @@ use wavetank_process::{
     disk::{FileName, RequestId},
     fs::simulated::{self, disk::Files},
     raft_core::NodeId,
-    service::Confirmation,
+    service::{Confirmation, Remains},
 };
 
 use logs::TracedLogs;
@@ -36,6 +38,7 @@ use mistakes::BeforeMistake;
 pub(super) use observe::{RaftProgress, halves};
 use preemption::Preemptions;
 pub use state::Unrecognised;
+use syncs::Syncs;
 
 use super::{
     ClusterOptions, panics,
@@ -125,6 +128,9 @@ pub(super) struct SimulatedServer {
     files: Rc<RefCell<Files>>,
     /// An input that the process has not finished.
     unfinished: Option<Unfinished>,
+    syncs: Syncs,
+    /// What the last process has left behind, until the next start or a power loss.
+    remains: Option<Remains>,
     /// The file operation that the server's last crash interrupted, in words, if a trace is kept.
     interrupted: Option<String>,
     /// Whether the last file operation of the process has removed something.
@@ -225,6 +231,8 @@ impl SimulatedServer {
             confirmations: Vec::new(),
             files: Rc::default(),
             unfinished: None,
+            syncs: Syncs::default(),
+            remains: None,
             interrupted: None,
             has_taken_away: false,
             parked: VecDeque::new(),

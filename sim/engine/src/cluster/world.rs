@@ -12,7 +12,7 @@ use std::{
 
 use litemap::LiteMap;
 
-use wavetank_process::{Description, OperatorMistake, Output, raft_core::NodeId};
+use wavetank_process::{Description, OperatorMistake, Output, disk::RequestId, raft_core::NodeId};
 
 use super::{
     ClusterOptions, Keep, Packet, Parcel, Tally,
@@ -45,6 +45,9 @@ use crate::{
         time::Time,
     },
 };
+
+/// A request to the disk of a server.
+type ServerRequest = (NodeId, RequestId);
 
 /// See the [module documentation](self).
 pub(super) struct World {
@@ -84,6 +87,8 @@ pub(super) struct World {
     pub(super) fingerprint: Fingerprint,
     /// The trace, if it is kept.
     pub(super) trace: Option<Vec<Event>>,
+    /// The beginning of a disk request, if nothing has been added to the trace since.
+    pub(super) beginning: Option<Box<(ServerRequest, Event)>>,
     /// The actions so far, if they are kept.
     pub(super) recording: Option<Vec<Entry>>,
     /// Whether a recording is played: then events come from its list of actions, and not from the
@@ -152,6 +157,7 @@ impl World {
             shown_numbers: LiteMap::new(),
             fingerprint: Fingerprint::default(),
             trace: keep.trace.then(Vec::new),
+            beginning: None,
             recording: keep.recording.then(Vec::new),
             is_manual: false,
             most_deliveries: MAX_DELIVERIES,
@@ -193,10 +199,27 @@ impl World {
     /// Adds something that has happened to the trace, if the trace is kept. `cause` is the event
     /// that led to this, if it was another one.
     pub(super) fn note(&mut self, cause: Option<u64>, what: impl FnOnce() -> What) {
-        if let Some(trace) = &mut self.trace {
-            let cause = cause.map(|cause| self.shown_numbers.get(&cause).copied().unwrap_or(cause));
-            trace.push(Event { event: self.shown_events, time: self.now, cause, what: what() });
+        if self.keeps_trace() {
+            self.add_to_trace(cause, what());
         }
+    }
+
+    fn add_to_trace(&mut self, cause: Option<u64>, what: What) {
+        let Some(trace) = &mut self.trace else { return };
+        trace.extend(self.beginning.take().map(|beginning| beginning.1));
+        let cause = cause.map(|cause| self.shown_numbers.get(&cause).copied().unwrap_or(cause));
+        trace.push(Event { event: self.shown_events, time: self.now, cause, what });
+    }
+
+    /// Notes that a request begins. The trace shows this only if something else comes before its end.
+    pub(super) fn note_beginning(&mut self, request: ServerRequest, what: What) {
+        self.add_to_trace(None, what);
+        self.beginning = self.trace.as_mut().and_then(Vec::pop).map(|event| Box::new((request, event)));
+    }
+
+    pub(super) fn note_end(&mut self, request: ServerRequest, what: What) {
+        self.beginning.take_if(|beginning| beginning.0 == request);
+        self.add_to_trace(None, what);
     }
 
     /// Returns what the trace says about the run as a whole, if a trace is kept.

@@ -30,6 +30,7 @@ mod power_loss;
 mod file_system;
 mod file;
 mod blocking;
+mod background;
 
 use std::{collections::BTreeMap, hash::Hash};
 
@@ -51,6 +52,7 @@ use crate::environment::{
     order::inserted,
     time::{Span, Time},
 };
+use background::BackgroundSync;
 use file::File;
 pub use file_system::FileSystem;
 use power_loss::PowerLoss;
@@ -160,6 +162,10 @@ pub struct SectorDisk {
     /// The change or sync of names under way. There is at most one, because blocking code waits for
     /// it.
     naming: Option<(RequestId, Operation)>,
+    /// Whether later operations of blocking code overtake its syncs.
+    pub(crate) syncs_in_background: bool,
+    /// Such syncs that are in flight, in the order of submission.
+    syncs: Vec<BackgroundSync>,
     /// How often a sync has changed what a process would find after a loss of power.
     durable_changes: u64,
     /// The file whose sync has changed that last, if it was a single one.
@@ -274,9 +280,9 @@ impl SectorDisk {
         self.faults.mend()
     }
 
-    /// Whether the next sync of some file will report that data could not be written back.
+    /// Whether a sync in flight, or the next one of some file, will report that data was not written.
     pub(crate) fn owes_error(&self) -> bool {
-        self.files.values().any(|file| file.owes_error)
+        self.files.values().any(|file| file.owes_error) || self.syncs.iter().any(|sync| sync.reports_error)
     }
 
     /// Returns the disk's options.
@@ -329,6 +335,7 @@ impl SectorDisk {
         let file = self.open.get(&id).and_then(|file| self.files.get(file));
         self.naming.as_ref().is_some_and(|(open, _)| *open == id)
             || file.is_some_and(|file| file.place_of(id).is_some())
+            || self.syncs.iter().any(|sync| sync.id == id)
     }
 
     /// Executes a request that is due and returns its result.
@@ -340,7 +347,11 @@ impl SectorDisk {
         if let Some((_, operation)) = self.naming.take_if(|(open, _)| *open == id) {
             return Ok(self.complete_naming(&operation));
         }
-        let Some(name) = self.open.remove(&id) else { panic!("{id:?} is not in flight") };
+        let Some(name) = self.open.remove(&id) else {
+            let position = self.syncs.iter().position(|sync| sync.id == id);
+            return self.complete_sync(position.unwrap_or_else(|| panic!("{id:?} is not in flight")));
+        };
+        let name_guarantees = self.guarantees_for_own_name();
         let strict = self.options.strict;
         let FileSystem { failed_syncs, copies_on_write, .. } = self.options.file_system;
         let file = self.files.get_mut(&name).expect("a request makes its file");
@@ -356,6 +367,9 @@ impl SectorDisk {
         let is_failed = matches!(operation, FileOperation::FailedSync | FileOperation::FailedWriteBack);
         let struck = if is_failed || number.is_none() { self.faults.strike(kind, takes_space) } else { None };
         if matches!(operation, FileOperation::FailedWriteBack) {
+            if let Some(covered) = number.and_then(|number| background::promised_edits(&self.syncs, number)) {
+                file.content.sync(covered, strict);
+            }
             file.fail_write_back(failed_syncs, &mut self.counters);
             return Ok(Response::Written);
         }
@@ -371,8 +385,7 @@ impl SectorDisk {
         if let (FileOperation::Sync { is_data_only }, Some(number), false) = (operation, number, owes_error) {
             let writes_journal =
                 strict == Some(Guarantees::Ext4) && file.content.writes_journal(*is_data_only);
-            let guarantees = strict.or(self.keeps_new_names.then_some(Guarantees::Ext4));
-            self.names.sync(number, guarantees, writes_journal, *is_data_only);
+            self.names.sync(number, name_guarantees, writes_journal, *is_data_only);
         }
         let is_manual = number.is_none_or(|number| self.names.is_durable(number));
         if kind == DiskOperation::Sync && is_manual {
@@ -400,6 +413,11 @@ impl SectorDisk {
             return failure(disk::BROKEN.to_owned());
         }
         Ok(Response::Synced)
+    }
+
+    /// The guarantees that decide which names the sync of a file makes durable.
+    fn guarantees_for_own_name(&self) -> Option<Guarantees> {
+        self.options.strict.or(self.keeps_new_names.then_some(Guarantees::Ext4))
     }
 
     /// Carries out a change or a sync of names.
@@ -432,6 +450,7 @@ impl SectorDisk {
         let mut report = CrashReport { requests_abandoned: self.open.len() as u64, ..CrashReport::default() };
         self.open.clear();
         report.requests_abandoned += u64::from(self.naming.take().is_some());
+        report.requests_abandoned += std::mem::take(&mut self.syncs).len() as u64;
         let given = if let Crash::PowerWith(fates) = &crash { Some(fates) } else { None };
         let mut loss = PowerLoss {
             options: &self.options,

@@ -16,16 +16,22 @@ impl Cluster {
         &self.simulated[server].file_operations
     }
 
-    /// Returns the position among these of the first one that has not ended.
+    /// Returns the position among these from which on none has ended.
     #[doc(hidden)] // Internal.
     pub fn next_file_operation(&self, server: NodeId) -> usize {
-        self.pending_file_operation(server).unwrap_or(self.file_operations(server).len())
+        let server = &self.simulated[server];
+        let is_blocked = server.waits_for_file_operation();
+        let before_blocking = server.file_operations.len().saturating_sub(usize::from(is_blocked));
+        let last_ended = (0..before_blocking).rfind(|position| server.start_of_sync(*position).is_none());
+        last_ended.map_or(0, |position| position + 1)
     }
 
-    /// Returns the position of the one that is in progress.
+    /// Returns the position of the one at which the process stands. It stands at a background sync only
+    /// when that begins: a later crash is not the same as one at the beginning.
     pub(crate) fn pending_file_operation(&self, server: NodeId) -> Option<usize> {
-        let server = self.simulated.of(server).filter(|server| server.waits_for_file_operation())?;
-        server.file_operations.len().checked_sub(1)
+        let server = self.simulated.of(server)?;
+        let last = server.file_operations.len().checked_sub(1)?;
+        (server.waits_for_file_operation() || server.start_of_sync(last) == Some(self.now())).then_some(last)
     }
 }
 

@@ -120,7 +120,7 @@ impl SimulatedServer {
             Status::Down => (),
             Status::Halted { .. } => {
                 self.switch_off(world, Crash::Process)?;
-                self.check_crash(world);
+                self.announce_crash(world);
             }
         }
         Ok(())
@@ -129,6 +129,7 @@ impl SimulatedServer {
     /// Starts the server.
     pub(in crate::cluster) fn boot(&mut self, world: &mut World) {
         self.set_status(world, Status::Up);
+        self.remains = None;
         self.disk.begin_process();
         self.files = Rc::new(RefCell::new(self.disk.process_files()));
         let process = self.with_files(|| self.program.boot(self.boot.clone(), self.tick));
@@ -141,7 +142,11 @@ impl SimulatedServer {
     /// Lets the process finish its operations on files and close them, and ends it.
     fn stop(&mut self, world: &mut World) -> Applied {
         self.must_run()?;
+        self.keep_remains();
         let closed = self.end_process();
+        for sync in mem::take(&mut self.syncs.in_flight) {
+            _ = self.disk.complete(sync.id);
+        }
         let Unfinished { waits_for, rest, .. } = self.unfinished.take().unwrap_or_default();
         if waits_for.is_some() {
             // A failure has been reported to the process already.
@@ -168,6 +173,12 @@ impl SimulatedServer {
     /// kept, lost or torn.
     fn switch_off(&mut self, world: &mut World, crash: Crash) -> Applied {
         possible(self.status != Status::Down, Impossible::DownAlready)?;
+        let has_lost_power = !matches!(crash, Crash::Process);
+        if has_lost_power {
+            self.remains = None;
+        } else {
+            self.keep_remains();
+        }
         self.set_status(world, Status::Down);
         // What destructors of the process write has no effect: the next process gets its files from
         // the disk.
@@ -182,15 +193,16 @@ impl SimulatedServer {
         if is_interrupted && self.program.keeps_state() {
             *world.branches.entry(branches::STATE_INTERRUPTED).or_default() += 1;
         }
-        self.interrupted = unfinished.and_then(|unfinished| match unfinished.told {
+        let last_sync = mem::take(&mut self.syncs).in_flight.pop();
+        self.interrupted = match unfinished.and_then(|unfinished| unfinished.told).or_else(|| last_sync?.told)
+        {
             Some(What::File { words, .. }) => Some(words),
             _ => None,
-        });
+        };
         self.preemptions.end_process();
         self.parked.clear();
         self.asked.clear();
         self.wake = None;
-        let has_lost_power = !matches!(crash, Crash::Process);
         let report = self.disk.crash(crash, self.id.number(), &mut world.choices);
         world.tally.lossy_crashes += u64::from(0 < report.bytes_lost);
         world.fingerprint.absorb([0, self.id.number() - 1, report.bytes_lost]);
@@ -198,7 +210,9 @@ impl SimulatedServer {
         Ok(Effect::Crashed(report))
     }
 
-    pub(in crate::cluster) fn check_crash(&mut self, world: &mut World) {
+    /// Lets the peers and the checks notice a crash, once it has been counted as an event.
+    pub(in crate::cluster) fn announce_crash(&mut self, world: &mut World) {
+        self.send_last_messages(world);
         self.audit_afresh(world);
         self.check(world, &Fact::Crashed);
     }

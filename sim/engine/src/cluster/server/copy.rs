@@ -24,6 +24,8 @@ impl Fork for SimulatedServer {
             clock: self.clock,
             files: Rc::new(RefCell::new(self.files.borrow().clone())),
             unfinished: self.unfinished.clone(),
+            syncs: self.syncs.clone(),
+            remains: self.remains.clone(),
             interrupted: self.interrupted.clone(),
             parked: self.parked.clone(),
             preemptions: self.preemptions.clone(),

@@ -7,7 +7,7 @@
 use std::iter;
 
 use wavetank_process::{
-    Output,
+    Input, Output,
     disk::DiskError,
     fs::{disk::FailedSyncs, simulated},
 };
@@ -41,7 +41,12 @@ impl SimulatedServer {
     /// earlier operations are done.
     pub(in crate::cluster) fn owes_disk_error(&self) -> bool {
         let files = self.files.borrow();
-        self.disk.owes_error() || files.owes_error() || (self.unfinished.is_some() && files.has_failed())
+        let is_error = |input: &Input| matches!(input, Input::Disk { result: Err(_), .. });
+        let is_parked = self.disk.syncs_in_background && self.parked.iter().any(is_error);
+        is_parked
+            || self.disk.owes_error()
+            || files.owes_error()
+            || (self.unfinished.is_some() && files.has_failed())
     }
 
     /// A request that has failed, for the trace.
@@ -89,6 +94,8 @@ impl SimulatedServer {
         if !may_end {
             return Err(panic);
         }
+        self.keep_remains();
+        self.adapt_disk();
         let process = self.process.take();
         self.with_files(|| {
             // The destructors of the process may panic again.

@@ -31,6 +31,7 @@ impl SimulatedServer {
             && self.unfinished.is_none()
             && self.parked.is_empty()
             && self.preemptions.held_threads.is_none()
+            && self.remains.is_none()
             && self.backup.is_none()
             && self.before_mistake.is_none();
         if !is_settled {

@@ -12,17 +12,21 @@ use super::{DiskOptions, FailedSyncs, File, SectorDisk};
 use crate::environment::{
     choices::{Choices, Site, labels},
     order::inserted,
-    time::Time,
+    time::{Span, Time},
 };
 
 /// How many times faster an operation is if it only reaches the page cache.
 const CACHE_SPEED: u64 = 8;
 
+/// The longest that such an operation takes if syncs run in the background. It stops all threads of the
+/// process, which a slow disk does not do on Linux.
+const MAX_CACHE_LATENCY: Span = Span::from_micros(250);
+
 /// Blocking code knows its files by numbers. On the disk, the names of these files begin with this
 /// prefix.
 const NUMBERED: &str = "#";
 
-fn name_of(number: u64) -> FileName {
+pub(super) fn name_of(number: u64) -> FileName {
     FileName::from(format!("{NUMBERED}{number}").as_str())
 }
 
@@ -46,6 +50,10 @@ impl SectorDisk {
         let DiskOptions { latency_min, latency_mean, .. } = self.options;
         let latency = choices.latency(Site::of(labels::DISK_LATENCY, server), latency_min, latency_mean);
         let completes = match operation {
+            _ if self.syncs_in_background => match operation.synced_node() {
+                Some(node) => return self.begin_sync(id, node, &operation, now + latency),
+                None => now + MAX_CACHE_LATENCY.min(latency / CACHE_SPEED),
+            },
             Operation::Name(_)
             | Operation::File(_, FileOperation::Edit(_) | FileOperation::FailedWriteBack) => {
                 now + latency / CACHE_SPEED

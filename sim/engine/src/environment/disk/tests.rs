@@ -1,6 +1,7 @@
 //! Tests of the simulated disk.
 
 mod blocking;
+mod background;
 
 use super::*;
 use crate::environment::choices::{Random, Source};

@@ -26,12 +26,12 @@ impl Bench {
     }
 
     /// Cuts the power. Everything that was not synced has this fate.
-    fn lose_all(&mut self, fate: Fate) {
+    pub(super) fn lose_all(&mut self, fate: Fate) {
         let fates = Fates::new(vec![fate]).expect("there is one");
         self.disk.crash(Crash::PowerWith(fates), 1, &mut quiet());
     }
 
-    fn read(&mut self, name: &str) -> Option<String> {
+    pub(super) fn read(&mut self, name: &str) -> Option<String> {
         self.call(|| fs::read_to_string(name).ok())
     }
 }

@@ -1,0 +1,41 @@
+//! Acts for the operating system of a server whose process has ended: it closes and resets connections.
+
+use std::mem;
+
+use wavetank_process::raft_core::NodeId;
+
+use super::SimulatedServer;
+use crate::cluster::{Parcel, world::World};
+
+impl SimulatedServer {
+    /// Asks a process that is about to end for its remains. One that has halted was asked then.
+    pub(super) fn keep_remains(&mut self) {
+        if self.status.hears() && self.process.is_some() {
+            self.remains = self.shown(|process| process.remains());
+        }
+    }
+
+    /// Sends the last messages of the process, unless they were sent already.
+    pub(super) fn send_last_messages(&mut self, world: &mut World) {
+        let Some(remains) = &mut self.remains else { return };
+        for (to, message) in mem::take(&mut remains.last_messages) {
+            self.send_without_process(world, to, message);
+        }
+    }
+
+    /// The reply to a peer's message while no process runs.
+    pub(in crate::cluster) fn answer_of_remains(&self, message: &[u8]) -> Option<Vec<u8>> {
+        (self.remains.as_ref()?.answer)(message)
+    }
+
+    /// The checks do not see such a message, because they expect a running process behind each one.
+    pub(in crate::cluster) fn send_without_process(&self, world: &mut World, to: NodeId, message: Vec<u8>) {
+        let description = self.program.describe(&message);
+        world.send(
+            [self.id.into(), to.into()],
+            Parcel::Peer(message.into()),
+            description,
+            Some(&*self.program),
+        );
+    }
+}
