@@ -1,0 +1,113 @@
+//! The table of descriptors. Several of them may refer to one open file, and share its flags and offset.
+
+use linux_raw_sys::{errno::*, general::*};
+use litemap::LiteMap;
+
+use crate::{
+    call::{Id, Outcome, ensure},
+    device::Device,
+    disk::File,
+    pipe::PipeEnd,
+};
+
+pub(crate) const MAX_DESCRIPTORS: usize = 1 << 16;
+
+#[derive(Debug)]
+pub(crate) enum Object {
+    File(File),
+    Device(Device),
+    Pipe(PipeEnd),
+    /// The network has it under the same id, and may keep it after it is closed.
+    Socket,
+}
+
+/// What open(2) calls an open file description.
+#[derive(Debug)]
+pub(crate) struct Open {
+    pub(crate) id: Id,
+    pub(crate) flags: u32,
+    pub(crate) object: Object,
+    pub(crate) descriptors: Vec<i32>,
+    /// Whether the process last knew it to be readable, and to be writable.
+    pub(crate) known_readiness: [bool; 2],
+}
+
+impl Open {
+    pub(crate) fn may_read(&self) -> bool {
+        matches!(self.flags & O_ACCMODE, O_RDONLY | O_RDWR)
+    }
+
+    pub(crate) fn may_write(&self) -> bool {
+        matches!(self.flags & O_ACCMODE, O_WRONLY | O_RDWR)
+    }
+
+    pub(crate) fn node(&self) -> Option<u64> {
+        match &self.object {
+            Object::File(file) => Some(file.node),
+            _ => None,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Descriptor {
+    pub(crate) id: Id,
+    pub(crate) closes_on_exec: bool,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Descriptors {
+    table: Vec<Option<Descriptor>>,
+    pub(crate) open: LiteMap<Id, Open>,
+}
+
+impl Descriptors {
+    pub(crate) fn numbers(&self) -> Vec<i32> {
+        (0..).zip(&self.table).filter_map(|(number, descriptor)| descriptor.map(|_| number)).collect()
+    }
+
+    pub(crate) fn descriptor(&mut self, number: i32) -> Outcome<&mut Descriptor> {
+        Ok(self.table.get_mut(number as usize).and_then(Option::as_mut).ok_or(EBADF)?)
+    }
+
+    /// Returns what a descriptor refers to, even if it was opened with `O_PATH`.
+    pub(crate) fn any(&mut self, number: i32) -> Outcome<&mut Open> {
+        let id = self.descriptor(number)?.id;
+        Ok(&mut self.open[&id])
+    }
+
+    pub(crate) fn usable(&mut self, number: i32) -> Outcome<&mut Open> {
+        let open = self.any(number)?;
+        ensure(open.flags & O_PATH == 0, EBADF)?;
+        Ok(open)
+    }
+
+    /// The lowest number from `least` on that is not in use.
+    pub(crate) fn free(&self, least: usize) -> Outcome<i32> {
+        let is_free = |number: &usize| self.table.get(*number).is_none_or(Option::is_none);
+        Ok((least..MAX_DESCRIPTORS).find(is_free).ok_or(EMFILE)? as i32)
+    }
+
+    /// Gives a free number to something that was just opened.
+    pub(crate) fn add(&mut self, number: i32, id: Id, flags: u32, object: Object) {
+        let kept = flags & !(O_CREAT | O_EXCL | O_NOCTTY | O_TRUNC | O_CLOEXEC);
+        let open = Open { id, flags: kept, object, descriptors: Vec::new(), known_readiness: [false; 2] };
+        self.open.insert(id, open);
+        self.insert(number, Descriptor { id, closes_on_exec: flags & O_CLOEXEC != 0 });
+    }
+
+    pub(crate) fn insert(&mut self, number: i32, descriptor: Descriptor) {
+        self.table.resize(self.table.len().max(number as usize + 1), None);
+        self.table[number as usize] = Some(descriptor);
+        self.open[&descriptor.id].descriptors.push(number);
+    }
+
+    /// Removes a descriptor. If it was the last of its open file, returns that file.
+    pub(crate) fn remove(&mut self, number: i32) -> Outcome<Option<Open>> {
+        let open = self.any(number)?;
+        open.descriptors.retain(|other| *other != number);
+        let unused = open.descriptors.is_empty().then_some(open.id);
+        self.table[number as usize] = None;
+        Ok(unused.and_then(|id| self.open.remove(&id)))
+    }
+}

@@ -1,0 +1,100 @@
+//! The standard streams, and the few files that every server has outside its disk.
+
+use linux_raw_sys::general::*;
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::{
+    network::{MAX_SERVERS, ip_of},
+    status::{Status, USER},
+};
+
+/// The only symbolic link outside the disk, and its target.
+pub(crate) const LINK_TO_EXECUTABLE: &[u8] = b"/proc/self/exe";
+pub(crate) const EXECUTABLE: &[u8] = b"/wavetank-service";
+
+#[derive(Debug)]
+pub(crate) enum Device {
+    Null,
+    Zeros,
+    Random,
+    /// Standard output or standard error.
+    Log,
+    /// A file that can only be read.
+    Text {
+        content: String,
+        offset: usize,
+    },
+}
+
+pub(crate) fn host_name(server: u64) -> String {
+    format!("n{server}")
+}
+
+impl Device {
+    pub(crate) fn at(path: &[u8]) -> Option<Self> {
+        let content = match path {
+            b"/dev/null" | b"/dev/stdin" => return Some(Self::Null),
+            b"/dev/zero" => return Some(Self::Zeros),
+            b"/dev/random" | b"/dev/urandom" => return Some(Self::Random),
+            b"/dev/stdout" | b"/dev/stderr" => return Some(Self::Log),
+            // The real executable differs between builds.
+            EXECUTABLE | LINK_TO_EXECUTABLE => String::new(),
+            b"/etc/passwd" => format!("service:x:{USER}:{USER}::/:/bin/sh\n"),
+            b"/etc/group" => format!("service:x:{USER}:\n"),
+            b"/etc/nsswitch.conf" => "hosts: files\n".to_owned(),
+            // gRPC also looks up TXT records. That is refused, which it ignores.
+            b"/etc/resolv.conf" => "nameserver 127.0.0.1\noptions use-vc\n".to_owned(),
+            b"/etc/hosts" => {
+                let lines =
+                    (1..=MAX_SERVERS).map(|server| format!("{} {}\n", ip_of(server), host_name(server)));
+                format!("127.0.0.1 localhost\n{}", lines.collect::<String>())
+            }
+            _ => return None,
+        };
+        Some(Self::Text { content, offset: 0 })
+    }
+
+    pub(crate) fn status(&self) -> Status {
+        match self {
+            Self::Null => Status::special(1, S_IFCHR | 0o666),
+            Self::Zeros => Status::special(2, S_IFCHR | 0o666),
+            Self::Random => Status::special(3, S_IFCHR | 0o666),
+            Self::Log => Status::special(4, S_IFIFO | 0o600),
+            Self::Text { content, .. } => Status {
+                size: content.len() as u64,
+                ..Status::special(xxh3_64(content.as_bytes()), S_IFREG | 0o444)
+            },
+        }
+    }
+
+    pub(crate) fn read(&mut self, at: Option<u64>, most: usize, random: &mut Random) -> Vec<u8> {
+        match self {
+            Self::Null | Self::Log => Vec::new(),
+            Self::Zeros => vec![0; most],
+            Self::Random => random.bytes(most),
+            Self::Text { content, offset } => {
+                let start = at.map_or(*offset, |at| at as usize);
+                let bytes = content.bytes().skip(start).take(most).collect::<Vec<_>>();
+                if at.is_none() {
+                    *offset += bytes.len();
+                }
+                bytes
+            }
+        }
+    }
+}
+
+/// A seeded source of random bytes.
+#[derive(Debug)]
+pub(crate) struct Random(pub(crate) u64);
+
+impl Random {
+    pub(crate) fn number(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(1);
+        xxh3_64(&self.0.to_le_bytes())
+    }
+
+    pub(crate) fn bytes(&mut self, count: usize) -> Vec<u8> {
+        (0..count).map(|_| self.number() as u8).collect()
+    }
+}

@@ -1,0 +1,242 @@
+//! The file system. Its *nodes* are those of the simulated disk, which knows only files and folders. A
+//! symbolic link or a socket is an empty file whose attributes say what it is.
+//!
+//! Invariant: all changes of content go through this file, which keeps times and memory maps up to date.
+
+mod paths;
+mod names;
+mod maps;
+mod locks;
+mod listing;
+mod file;
+
+use std::{cell::RefCell, collections::BTreeMap, io, ops::Range, rc::Rc};
+
+use linux_raw_sys::{errno::*, general::*};
+use wavetank_fs::{
+    disk::{Edit, PAGE, TOP},
+    simulated::disk::{Attributes, Files},
+};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use crate::{
+    call::{Outcome, Stop, ensure, unsupported},
+    status::Status,
+};
+pub(crate) use file::File;
+pub(crate) use locks::{Lock, Locks, Owner};
+pub(crate) use maps::Map;
+pub use maps::MapChange;
+pub(crate) use paths::{Follow, Path};
+
+/// The largest size of a file.
+pub(crate) const MAX_FILE_BYTES: u64 = 1 << 40;
+
+/// The most data on a disk, which is in the simulator's memory.
+const MAX_USED_MIB: u64 = 1_024;
+
+/// The bits of a mode that `chmod` sets.
+pub(crate) const PERMISSIONS: u32 = 0o7777;
+
+const USUAL_UMASK: u32 = 0o022;
+
+#[derive(Debug)]
+pub(crate) struct Disk {
+    files: Rc<RefCell<Files>>,
+    /// In nanoseconds since 1970.
+    pub(crate) now: i64,
+    /// Decides the order of listings.
+    seed: u64,
+    pub(crate) umask: u32,
+    working_folder: u64,
+    /// For each node that is in use, the number of its open files and maps.
+    uses: BTreeMap<u64, u64>,
+    /// Oldest first. Their addresses differ between runs, and must not decide any order.
+    maps: Vec<Map>,
+    pub(crate) map_changes: Vec<MapChange>,
+    pub(crate) locks: Locks,
+    /// How many syncs have begun.
+    pub(crate) syncs: u64,
+    /// A digest of all that was written.
+    pub(crate) digest: u64,
+}
+
+fn stop(error: io::Error) -> Stop {
+    use io::ErrorKind as Kind;
+    Stop::Error(match error.kind() {
+        Kind::NotFound => ENOENT,
+        Kind::AlreadyExists => EEXIST,
+        Kind::NotADirectory => ENOTDIR,
+        Kind::IsADirectory => EISDIR,
+        Kind::InvalidInput => EINVAL,
+        Kind::DirectoryNotEmpty => ENOTEMPTY,
+        Kind::PermissionDenied => EPERM,
+        Kind::FileTooLarge => EFBIG,
+        _ => EIO,
+    })
+}
+
+impl Disk {
+    pub(crate) fn new(files: Rc<RefCell<Files>>, now: i64, seed: u64) -> Self {
+        files.borrow_mut().allow_large_files();
+        let top =
+            Attributes { mode: S_IFDIR | S_IRWXU, accessed: now, modified: now, changed: now, target: None };
+        files.borrow_mut().attributes.entry(TOP).or_insert(top);
+        Self {
+            files,
+            now,
+            seed,
+            umask: USUAL_UMASK,
+            working_folder: TOP,
+            uses: BTreeMap::from([(TOP, 1)]),
+            maps: Vec::new(),
+            map_changes: Vec::new(),
+            locks: Locks::default(),
+            syncs: 0,
+            digest: 0,
+        }
+    }
+
+    /// Forgets what belongs to a process, apart from its descriptors.
+    pub(crate) fn end_process(&mut self) {
+        self.unmap(0..u64::MAX);
+        self.map_changes.clear();
+        self.change_folder(TOP).expect("the root is a folder");
+        self.umask = USUAL_UMASK;
+    }
+
+    pub(crate) fn attributes(&self, node: u64) -> Attributes {
+        let files = self.files.borrow();
+        files.attributes.get(&node).cloned().unwrap_or_else(|| {
+            let kind = if files.names().is_folder(node) { S_IFDIR } else { S_IFREG };
+            Attributes { mode: kind | S_IRWXU, ..Attributes::default() }
+        })
+    }
+
+    /// Changes the attributes of a node, and with them the time of its last change.
+    pub(crate) fn change(&mut self, node: u64, change: impl FnOnce(&mut Attributes)) {
+        let mut attributes = Attributes { changed: self.now, ..self.attributes(node) };
+        change(&mut attributes);
+        self.files.borrow_mut().attributes.insert(node, attributes);
+    }
+
+    fn mark_modified(&mut self, node: u64) {
+        let now = self.now;
+        self.change(node, |attributes| attributes.modified = now);
+    }
+
+    /// The type of a node, such as `S_IFREG`.
+    pub(crate) fn kind(&self, node: u64) -> u32 {
+        self.attributes(node).mode & S_IFMT
+    }
+
+    pub(crate) fn is_folder(&self, node: u64) -> bool {
+        self.files.borrow().names().is_folder(node)
+    }
+
+    pub(crate) fn size(&self, file: u64) -> u64 {
+        self.files.borrow().size(file)
+    }
+
+    fn has_name(&self, node: u64) -> bool {
+        node == TOP || 0 < self.files.borrow().names().links(node)
+    }
+
+    pub(crate) fn status(&self, node: u64) -> Status {
+        let attributes = self.attributes(node);
+        let size = match &attributes.target {
+            Some(target) => target.len() as u64,
+            None if self.is_folder(node) => PAGE as u64,
+            None => self.size(node),
+        };
+        let links = if node == TOP { 1 } else { self.files.borrow().names().links(node) as u64 };
+        Status { is_on_disk: true, inode: node, links, size, attributes }
+    }
+
+    /// Keeps a node alive even without a name.
+    fn hold(&mut self, node: u64) {
+        *self.uses.entry(node).or_default() += 1;
+    }
+
+    pub(crate) fn let_go(&mut self, node: u64) {
+        let uses = self.uses.get_mut(&node).expect("it was held");
+        *uses -= 1;
+        if *uses == 0 {
+            self.uses.remove(&node);
+            self.free_if_unused(node);
+        }
+    }
+
+    fn free_if_unused(&mut self, node: u64) {
+        if !self.uses.contains_key(&node) && !self.has_name(node) {
+            self.files.borrow_mut().release(node);
+        }
+    }
+
+    fn read(&self, file: u64, offset: u64, length: usize) -> Vec<u8> {
+        self.files.borrow().read(file, offset, length)
+    }
+
+    fn edit(&mut self, file: u64, edit: Edit) -> Outcome<()> {
+        let size = self.size(file);
+        ensure(edit.resized(size) <= MAX_FILE_BYTES, EFBIG)?;
+        self.update_maps(file, size, &edit);
+        let owed_error = self.files.borrow().owes_error();
+        self.files.borrow_mut().edit(file, edit).map_err(stop)?;
+        // A failed write-back may bring the old content back.
+        if !owed_error && self.files.borrow().owes_error() {
+            self.reload_maps(file);
+        }
+        self.mark_modified(file);
+        if MAX_USED_MIB << 20 < self.files.borrow().used_bytes() {
+            return unsupported(&format!("more than {MAX_USED_MIB} MiB of data in files"));
+        }
+        Ok(())
+    }
+
+    fn write(&mut self, file: u64, offset: u64, bytes: Vec<u8>) -> Outcome<()> {
+        self.digest = xxh3_64_with_seed(&bytes, self.digest ^ offset);
+        self.edit(file, Edit::Write(offset, bytes.into()))
+    }
+
+    pub(crate) fn resize(&mut self, file: u64, size: u64) -> Outcome<()> {
+        let before = self.size(file);
+        if size == before {
+            self.mark_modified(file);
+            return Ok(());
+        }
+        self.edit(file, if before < size { Edit::Grow(size) } else { Edit::Cut(size) })
+    }
+
+    /// The parts of this range of a file that may hold something other than zeros.
+    fn written_within(&self, file: u64, range: Range<u64>) -> Vec<Range<u64>> {
+        let end = range.end.min(self.size(file));
+        let written = self.files.borrow().written_ranges(file).into_iter();
+        let parts = written.map(|written| written.start.max(range.start)..written.end.min(end));
+        parts.filter(|part| !part.is_empty()).collect()
+    }
+
+    /// Begins a sync, and returns the result that it will have.
+    pub(crate) fn sync(&mut self, node: u64, is_data_only: bool) -> Outcome {
+        self.syncs += 1;
+        let result = self.files.borrow_mut().sync(node, is_data_only);
+        // A failed sync may bring the old content back.
+        if result.is_err() {
+            self.reload_maps(node);
+        }
+        result.map(|()| 0).map_err(stop)
+    }
+
+    /// Begins a sync of every file and folder.
+    pub(crate) fn sync_all(&mut self) -> Outcome {
+        let mut result = Ok(0);
+        let mut nodes = vec![TOP];
+        while let Some(node) = nodes.pop() {
+            if let Ok(names) = self.files.borrow().names().names(node) {
+                nodes.extend(names.values());
+            }
+            result = result.and(self.sync(node, false));
+        }
+        result
+    }
+}

@@ -1,0 +1,130 @@
+//! Memory maps of files.
+//!
+//! The memory of a map is a copy in the process. The kernel sends it each change of the file. The process
+//! hands over the pages to which it has stored before it does anything else that can be seen. From then on
+//! they are ordinary writes, which a kill keeps and a power loss may not.
+
+use std::ops::Range;
+
+use wavetank_fs::disk::{Edit, PAGE};
+
+use super::Disk;
+use crate::call::Outcome;
+
+/// A change that the process must make to the memory of a map.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MapChange {
+    /// `Resize(map, length)`: only this many bytes of the map at this address are accessible. The length is a
+    /// whole number of pages. Pages that become accessible hold zeros.
+    Resize(u64, u64),
+    /// `Fill(address, bytes)`. This does not count as a store of the process.
+    Fill(u64, Vec<u8>),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Map {
+    pub(crate) address: u64,
+    /// A whole number of pages.
+    pub(crate) length: u64,
+    pub(crate) file: u64,
+    pub(crate) offset: u64,
+    /// Whether it is private and writable. Later changes of the file must not overwrite its stores.
+    pub(crate) is_detached: bool,
+}
+
+impl Map {
+    fn overlaps(&self, addresses: &Range<u64>) -> bool {
+        addresses.start.max(self.address) < addresses.end.min(self.address + self.length)
+    }
+
+    /// The accessible bytes, if the file has this size.
+    fn accessible(&self, size: u64) -> u64 {
+        size.next_multiple_of(PAGE as u64).saturating_sub(self.offset).min(self.length)
+    }
+
+    /// The change for a write to the file, if this map shows any of it.
+    fn fill(&self, offset: u64, bytes: &[u8]) -> Option<MapChange> {
+        let start = offset.max(self.offset);
+        let end = (offset + bytes.len() as u64).min(self.offset + self.length);
+        (start < end).then(|| {
+            let shown = &bytes[(start - offset) as usize..(end - offset) as usize];
+            MapChange::Fill(self.address + (start - self.offset), shown.to_vec())
+        })
+    }
+}
+
+impl Disk {
+    pub(crate) fn map(&mut self, map: Map) {
+        self.hold(map.file);
+        self.maps.push(map);
+        self.load(map);
+    }
+
+    fn load(&mut self, map: Map) {
+        self.map_changes.push(MapChange::Resize(map.address, map.accessible(self.size(map.file))));
+        for Range { start, end } in self.written_within(map.file, map.offset..map.offset + map.length) {
+            self.map_changes.extend(map.fill(start, &self.read(map.file, start, (end - start) as usize)));
+        }
+    }
+
+    pub(crate) fn maps_at(&self, addresses: Range<u64>) -> Vec<Map> {
+        self.maps.iter().filter(|map| map.overlaps(&addresses)).copied().collect()
+    }
+
+    /// Removes the maps that have any of these addresses.
+    pub(crate) fn unmap(&mut self, addresses: Range<u64>) {
+        self.maps_at(addresses.clone()).iter().for_each(|map| self.let_go(map.file));
+        self.maps.retain(|map| !map.overlaps(&addresses));
+    }
+
+    pub(super) fn maps_of(&self, file: u64) -> Vec<Map> {
+        self.maps.iter().filter(|map| map.file == file && !map.is_detached).copied().collect()
+    }
+
+    pub(super) fn reload_maps(&mut self, file: u64) {
+        for map in self.maps_of(file) {
+            self.map_changes.push(MapChange::Resize(map.address, 0));
+            self.load(map);
+        }
+    }
+
+    /// Lets the maps of a file with this size show an edit that is about to be made.
+    pub(super) fn update_maps(&mut self, file: u64, size: u64, edit: &Edit) {
+        for map in self.maps_of(file) {
+            let accessible = map.accessible(edit.resized(size));
+            if accessible != map.accessible(size) {
+                self.map_changes.push(MapChange::Resize(map.address, accessible));
+            }
+            let cleared = match *edit {
+                Edit::Write(offset, ref bytes) => {
+                    self.map_changes.extend(map.fill(offset, bytes));
+                    continue;
+                }
+                Edit::Clear(start, end, _) => start..end,
+                Edit::Cut(size) => size..size.next_multiple_of(PAGE as u64),
+                Edit::Grow(_) | Edit::Reserve(..) => continue,
+            };
+            for Range { start, end } in self.written_within(file, cleared) {
+                self.map_changes.extend(map.fill(start, &vec![0; (end - start) as usize]));
+            }
+        }
+    }
+
+    /// Writes what the process has changed in this page of a shared map.
+    pub(crate) fn store(&mut self, address: u64, page: &[u8]) -> Outcome<()> {
+        let Some(map) = self.maps_at(address..address.saturating_add(1)).pop() else { return Ok(()) };
+        let offset = map.offset + (address - map.address);
+        // What is stored past the end of the file is not written.
+        let old = self.read(map.file, offset, page.len());
+        let differs = |place: &usize| old[*place] != page[*place];
+        let Some(first) = (0..old.len()).find(differs) else { return Ok(()) };
+        let last = (first..old.len()).rfind(differs).unwrap_or(first);
+        let earlier = self.map_changes.len();
+        self.write(map.file, offset + first as u64, page[first..=last].to_vec())?;
+        // This map has the bytes already.
+        if matches!(self.map_changes[earlier..], [MapChange::Fill(..)]) {
+            self.map_changes.pop();
+        }
+        Ok(())
+    }
+}

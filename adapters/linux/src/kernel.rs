@@ -1,0 +1,184 @@
+//! The kernel as its caller sees it. The modules below decode the arguments of system calls.
+
+mod control;
+mod paths;
+mod files;
+mod sockets;
+mod transfer;
+mod process;
+mod calls;
+mod news;
+
+use std::{cell::RefCell, mem, rc::Rc};
+
+use linux_raw_sys::general::{O_RDONLY, O_WRONLY};
+use wavetank_fs::simulated::disk::Files;
+
+use crate::{
+    call::{Call, Id, Memory, Outcome, Stop},
+    descriptors::{Descriptors, Object},
+    device::{Device, Random},
+    disk::Disk,
+    network::{Message, Network},
+    status::SECOND,
+};
+pub use calls::CALLS;
+pub use news::{Forecast, News};
+
+/// The time at which a server's clock begins: 1 January 2026, in nanoseconds since 1970.
+pub const EPOCH: u64 = 1_767_225_600 * SECOND;
+
+/// What a kernel is told when it boots.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Settings {
+    /// The number of the server, from 1.
+    pub server: u64,
+    /// How often the server has booted before.
+    pub boots: u64,
+    /// Decides the sizes of buffers, the order of listings and random bytes.
+    pub seed: u64,
+    /// The memory that the server claims to have, in bytes.
+    pub memory: u64,
+    /// Whether there is a [`News::Use`] for each path and port.
+    pub reports_uses: bool,
+}
+
+/// The operating system of one server. Its times are nanoseconds since the [`EPOCH`].
+#[derive(Debug)]
+pub struct Kernel {
+    settings: Settings,
+    random: Random,
+    descriptors: Descriptors,
+    disk: Disk,
+    network: Network,
+    limits: process::Limits,
+    /// What the process has written to its standard output and standard error.
+    printed: Vec<u8>,
+    news: Vec<News>,
+    /// The open files whose [`Forecast`] may have changed, in that order.
+    changed: Vec<Id>,
+    /// Whether a call has blocked since the last [`News::Retry`].
+    has_blocked: bool,
+}
+
+impl Kernel {
+    /// Boots a kernel on this disk, ready for a process.
+    pub fn new(settings: Settings, files: Rc<RefCell<Files>>) -> Self {
+        let mut random = Random(settings.seed);
+        let mut kernel = Self {
+            settings,
+            descriptors: Descriptors::default(),
+            disk: Disk::new(files, EPOCH.cast_signed(), random.number()),
+            network: Network::new(settings.server, settings.boots, random.number()),
+            random,
+            limits: process::Limits::default(),
+            printed: Vec::new(),
+            news: Vec::new(),
+            changed: Vec::new(),
+            has_blocked: false,
+        };
+        kernel.open_standard_streams();
+        kernel
+    }
+
+    fn open_standard_streams(&mut self) {
+        for (number, flags, device) in
+            [(0, O_RDONLY, Device::Null), (1, O_WRONLY, Device::Log), (2, O_WRONLY, Device::Log)]
+        {
+            let id = self.network.next_id();
+            self.add(number, id, flags, Object::Device(device));
+        }
+    }
+
+    /// Cleans up after a process that has exited, and prepares for the next one.
+    pub fn end_process(&mut self) {
+        for number in self.descriptors.numbers() {
+            self.close(number).expect("it is open");
+        }
+        self.network.deliver_loopback();
+        self.disk.end_process();
+        self.limits = process::Limits::default();
+        self.news.clear();
+        self.has_blocked = false;
+        self.open_standard_streams();
+    }
+
+    /// Sets the clock. This fires no timer.
+    pub fn set_time(&mut self, now: u64) {
+        self.network.now = now;
+        self.disk.now = self.disk.now.max((EPOCH + now).cast_signed());
+    }
+
+    /// Moves the date that the process and its files see, if the process's own clock is ahead.
+    pub fn advance_date(&mut self, since_1970: i64) {
+        self.disk.now = self.disk.now.max(since_1970);
+    }
+
+    /// Answers a system call. If it begins [syncs](Self::syncs), the calling thread must wait for them
+    /// before it returns this result.
+    ///
+    /// For `mmap`, the process reserves inaccessible memory itself, and passes its address.
+    pub fn call(&mut self, number: u64, args: [u64; 6], memory: &mut dyn Memory) -> Outcome {
+        // Most calls concern the descriptor in their first argument. For the others, this does no harm.
+        if let Ok(descriptor) = self.descriptors.descriptor(args[0] as i32) {
+            self.changed.push(descriptor.id);
+        }
+        self.perform(number, args, memory)
+    }
+
+    fn perform(&mut self, number: u64, args: [u64; 6], memory: &mut dyn Memory) -> Outcome {
+        let outcome = calls::dispatch(self, number, &mut Call { args, memory });
+        self.network.deliver_loopback();
+        self.changed.append(&mut self.network.changed);
+        self.has_blocked |= outcome == Err(Stop::Blocked);
+        outcome
+    }
+
+    /// Takes a page of a shared map to which the process has stored.
+    pub fn store(&mut self, address: u64, page: &[u8]) -> Outcome<()> {
+        self.disk.store(address, page)
+    }
+
+    /// Returns how many syncs have begun.
+    pub fn syncs(&self) -> u64 {
+        self.disk.syncs
+    }
+
+    /// Returns a digest of all that was written to files.
+    pub fn digest(&self) -> u64 {
+        self.disk.digest
+    }
+
+    /// Takes what the process has written to its standard output and standard error.
+    pub fn take_printed(&mut self) -> Vec<u8> {
+        mem::take(&mut self.printed)
+    }
+
+    /// Handles a message from another server.
+    pub fn receive(&mut self, server: u64, message: &[u8]) {
+        self.network.receive(server, message);
+        self.changed.append(&mut self.network.changed);
+    }
+
+    /// Takes the messages to send now.
+    pub fn take_messages(&mut self) -> Vec<Message> {
+        self.network.take_messages()
+    }
+
+    /// Returns the messages that close all connections if the process is killed now. From then on,
+    /// [`refuse`](crate::refuse) answers for this kernel.
+    pub fn last_messages(&self) -> Vec<Message> {
+        self.network.last_messages()
+    }
+
+    /// Returns when the next timer is due. The [messages](Self::take_messages) must have been taken.
+    pub fn deadline(&self) -> Option<u64> {
+        self.network.deadline()
+    }
+
+    /// Resends, acknowledges, probes and gives up, where that is due.
+    pub fn fire_timers(&mut self) {
+        self.network.fire_timers();
+        self.changed.append(&mut self.network.changed);
+    }
+}

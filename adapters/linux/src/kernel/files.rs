@@ -1,0 +1,150 @@
+//! The calls on open files and their memory maps, other than reading and writing.
+
+use std::ops::Range;
+
+use linux_raw_sys::{errno::*, general::*};
+use wavetank_fs::disk::PAGE;
+
+use super::Kernel;
+use crate::{
+    call::{Call, Outcome, ensure, unsupported},
+    descriptors::Object,
+    device::Device,
+    disk::Map,
+};
+
+/// The pages that the first two arguments name.
+fn pages(call: &Call<'_>) -> Outcome<Range<u64>> {
+    let [address, length, ..] = call.args;
+    ensure(address.is_multiple_of(PAGE as u64), EINVAL)?;
+    Ok(address..address.saturating_add(length).checked_next_multiple_of(PAGE as u64).ok_or(ENOMEM)?)
+}
+
+impl Kernel {
+    pub(super) fn lseek(&mut self, number: i32, distance: i64, whence: u32) -> Outcome {
+        let open = self.descriptors.usable(number)?;
+        ensure(whence <= SEEK_MAX, EINVAL)?;
+        match &mut open.object {
+            Object::File(file) => file.seek(&self.disk, distance, whence),
+            Object::Device(Device::Text { content, offset }) => {
+                let origin = *[0, *offset, content.len()].get(whence as usize).ok_or(EINVAL)?;
+                *offset = origin.checked_add_signed(distance as isize).ok_or(EINVAL)?;
+                Ok(*offset as u64)
+            }
+            Object::Device(Device::Log) | Object::Pipe(_) | Object::Socket => Err(ESPIPE.into()),
+            Object::Device(_) => Ok(0),
+        }
+    }
+
+    pub(super) fn getdents(&mut self, call: &mut Call<'_>) -> Outcome {
+        let Object::File(folder) = &mut self.descriptors.usable(call.int(0))?.object else {
+            return Err(ENOTDIR.into());
+        };
+        let buffer = call.buffer(1);
+        call.scatter(&buffer, &folder.list(&self.disk, buffer.len())?)
+    }
+
+    pub(super) fn ftruncate(&mut self, number: i32, size: u64) -> Outcome {
+        let open = self.descriptors.usable(number)?;
+        self.disk.resize(open.node().filter(|_| open.may_write()).ok_or(EINVAL)?, size)?;
+        Ok(0)
+    }
+
+    pub(super) fn fallocate(&mut self, call: &Call<'_>) -> Outcome {
+        let open = self.descriptors.usable(call.int(0))?;
+        let (start, length) = (call.offset(2)?, call.offset(3)?);
+        ensure(0 < length, EINVAL)?;
+        ensure(open.may_write(), EBADF)?;
+        match &open.object {
+            Object::File(file) => file.allocate(&mut self.disk, call.flags(1), start, length),
+            Object::Pipe(_) => Err(ESPIPE.into()),
+            _ => Err(ENODEV.into()),
+        }
+    }
+
+    pub(super) fn fsync(&mut self, number: i32, is_data_only: bool) -> Outcome {
+        self.disk.sync(self.descriptors.usable(number)?.node().ok_or(EINVAL)?, is_data_only)
+    }
+
+    pub(super) fn syncfs(&mut self, number: i32) -> Outcome {
+        if self.descriptors.usable(number)?.node().is_some() { self.disk.sync_all() } else { Ok(0) }
+    }
+
+    /// As its manual page warns, this call makes nothing durable.
+    pub(super) fn sync_file_range(&mut self, call: &Call<'_>) -> Outcome {
+        let open = self.descriptors.usable(call.int(0))?;
+        ensure(call.flags(3) & !SYNC_FILE_RANGE_WRITE_AND_WAIT == 0, EINVAL)?;
+        call.offset(1)?;
+        call.offset(2)?;
+        ensure(open.node().is_some(), ESPIPE)?;
+        Ok(0)
+    }
+
+    pub(super) fn fadvise(&mut self, call: &Call<'_>) -> Outcome {
+        ensure(!matches!(self.descriptors.usable(call.int(0))?.object, Object::Pipe(_)), ESPIPE)?;
+        call.offset(2)?;
+        ensure(call.flags(3) <= POSIX_FADV_NOREUSE, EINVAL)?;
+        Ok(0)
+    }
+
+    pub(super) fn mmap(&mut self, call: &Call<'_>) -> Outcome {
+        let offset = call.offset(5)?;
+        ensure(offset.is_multiple_of(PAGE as u64), EINVAL)?;
+        let open = self.descriptors.usable(call.int(4))?;
+        let Range { start: address, end } = pages(call)?;
+        let kind = call.flags(3) & MAP_TYPE;
+        ensure(address < end && matches!(kind, MAP_SHARED | MAP_SHARED_VALIDATE | MAP_PRIVATE), EINVAL)?;
+        let is_writable = call.flags(2) & PROT_WRITE != 0;
+        let is_detached = is_writable && kind == MAP_PRIVATE;
+        ensure(open.may_read() && (open.may_write() || !is_writable || is_detached), EACCES)?;
+        let file = open.node().filter(|node| !self.disk.is_folder(*node)).ok_or(ENODEV)?;
+        self.disk.map(Map { address, length: end - address, file, offset, is_detached });
+        // From now on, a write to this file changes the memory of the process.
+        self.changed.extend(
+            self.descriptors.open.values().filter(|open| open.node() == Some(file)).map(|open| open.id),
+        );
+        Ok(address)
+    }
+
+    /// The maps in the pages that a call names. It must name them whole.
+    fn whole_maps(&self, call: &Call<'_>) -> Outcome<Vec<Map>> {
+        let pages = pages(call)?;
+        ensure(!pages.is_empty(), EINVAL)?;
+        let maps = self.disk.maps_at(pages.clone());
+        if maps.iter().any(|map| map.address < pages.start || pages.end < map.address + map.length) {
+            return unsupported("munmap or mremap on a part of a file's map");
+        }
+        Ok(maps)
+    }
+
+    pub(super) fn munmap(&mut self, call: &Call<'_>) -> Outcome {
+        self.whole_maps(call)?;
+        self.disk.unmap(pages(call)?);
+        Ok(0)
+    }
+
+    /// Moves a map to the memory that the process has reserved at the address in the fifth argument.
+    pub(super) fn mremap(&mut self, call: &Call<'_>) -> Outcome {
+        let length = call.offset(2)?.next_multiple_of(PAGE as u64);
+        ensure(0 < length, EINVAL)?;
+        let [old] = self.whole_maps(call)?[..] else { return Err(EFAULT.into()) };
+        if old.is_detached || call.flags(3) & MREMAP_MAYMOVE == 0 {
+            return unsupported("mremap on a private map, or without MREMAP_MAYMOVE");
+        }
+        let address = call.args[4];
+        self.disk.map(Map { address, length, ..old });
+        self.disk.unmap(pages(call)?);
+        Ok(address)
+    }
+
+    pub(super) fn msync(&mut self, call: &Call<'_>) -> Outcome {
+        let how = call.flags(2) & !MS_INVALIDATE;
+        ensure(matches!(how, 0 | MS_ASYNC | MS_SYNC), EINVAL)?;
+        for map in self.disk.maps_at(pages(call)?) {
+            if how == MS_SYNC && !map.is_detached {
+                self.disk.sync(map.file, true)?;
+            }
+        }
+        Ok(0)
+    }
+}

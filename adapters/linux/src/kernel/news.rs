@@ -1,0 +1,138 @@
+//! What the kernel tells the process without being asked.
+//!
+//! A call costs the process a round trip to the simulator. Most calls are plain reads and writes, so the
+//! kernel forecasts their results. The process then returns at once, and sends the call along later.
+//!
+//! Invariant: a forecast stays true until the process next waits for the kernel.
+
+use std::mem;
+
+use linux_raw_sys::general::O_NONBLOCK;
+
+use super::Kernel;
+use crate::{
+    call::{Memory, Outcome},
+    descriptors::{Object, Open},
+    device::Device,
+    disk::MapChange,
+};
+
+/// The most unread bytes in a forecast.
+const MAX_PREVIEW: usize = 16 << 10;
+
+/// The room of a descriptor without a buffer that could fill.
+const AMPLE_ROOM: usize = 1 << 24;
+
+/// Something that the process must know before it goes on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum News {
+    /// Replaces the forecast for a descriptor. A closed one gets the default.
+    Descriptor(i32, Forecast),
+    /// A file has changed that is mapped into memory.
+    Map(MapChange),
+    /// The calls that were [blocked](crate::Stop::Blocked) may succeed now.
+    Retry,
+    /// The call has used a path or a port, which this describes.
+    Use(String),
+}
+
+/// What calls on a descriptor would do.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Forecast {
+    /// Whether `epoll` accepts it.
+    pub is_pollable: bool,
+    /// Whether `read` or `accept` would not have to wait.
+    pub is_readable: bool,
+    /// Whether `write` would not have to wait.
+    pub is_writable: bool,
+    /// Whether it leads to the log.
+    pub is_log: bool,
+    /// Calls of `write` succeed in full until they add up to this many bytes.
+    pub room: usize,
+    /// Calls of `read` return these bytes, and then fail with `EAGAIN`.
+    pub unread: Option<Vec<u8>>,
+}
+
+impl Kernel {
+    /// Whether an open file is readable, and whether it is writable.
+    fn readiness(&self, open: &Open) -> [bool; 2] {
+        match &open.object {
+            Object::File(_) | Object::Device(_) => [false; 2],
+            Object::Pipe(end) => {
+                [open.may_read() && end.is_readable(), open.may_write() && end.is_writable()]
+            }
+            Object::Socket => {
+                [self.network.sockets[&open.id].is_readable(), self.network.is_writable(open.id)]
+            }
+        }
+    }
+
+    fn forecast(&self, open: &Open) -> Forecast {
+        let [is_readable, is_writable] = self.readiness(open);
+        let mut forecast = Forecast { is_readable, is_writable, ..Forecast::default() };
+        forecast.is_pollable = matches!(open.object, Object::Pipe(_) | Object::Socket);
+        forecast.is_log = matches!(open.object, Object::Device(Device::Log));
+        match &open.object {
+            _ if !open.may_write() => (),
+            Object::File(file) if file.has_plain_writes(&self.disk, open.flags) => forecast.room = AMPLE_ROOM,
+            Object::Device(_) => forecast.room = AMPLE_ROOM,
+            // Two descriptors would use up the same bytes.
+            Object::Socket if open.descriptors.len() == 1 && open.flags & O_NONBLOCK != 0 => {
+                forecast.room = self.network.certain_room(open.id);
+                forecast.unread = self.network.sockets[&open.id].preview(MAX_PREVIEW);
+            }
+            _ => (),
+        }
+        forecast
+    }
+
+    /// Performs a `read` or `write` whose result the process has taken from a forecast.
+    pub fn call_as_forecast(&mut self, number: u64, args: [u64; 6], memory: &mut dyn Memory) -> Outcome {
+        let id = self.descriptors.descriptor(args[0] as i32)?.id;
+        let [was_readable, was_writable] = self.descriptors.open[&id].known_readiness;
+        let outcome = self.perform(number, args, memory);
+        // A read may let more bytes in from a local writer, although the process has used up its forecast.
+        let may_have_more = self.changed.contains(&id);
+        let [is_readable, is_writable] = self.readiness(&self.descriptors.open[&id]);
+        self.descriptors.open[&id].known_readiness =
+            [was_readable && is_readable && !may_have_more, was_writable && is_writable];
+        outcome
+    }
+
+    /// Returns `true` if the news may wake a thread. Other news can wait until the process runs anyway.
+    pub fn has_urgent_news(&self) -> bool {
+        let has_become_ready =
+            |open: &Open| self.readiness(open).iter().zip(open.known_readiness).any(|(is, was)| *is && !was);
+        self.changed.iter().filter_map(|id| self.descriptors.open.get(id)).any(has_become_ready)
+    }
+
+    /// Takes the news. The process needs them with each result and each input.
+    pub fn take_news(&mut self) -> Vec<News> {
+        let mut news = mem::take(&mut self.news);
+        let has_released = mem::take(&mut self.disk.locks.has_released);
+        if self.has_blocked && (has_released || self.has_urgent_news()) {
+            self.has_blocked = false;
+            news.push(News::Retry);
+        }
+        news.extend(self.disk.map_changes.drain(..).map(News::Map));
+        let mut told = Vec::new();
+        for id in mem::take(&mut self.changed) {
+            let Some(open) = self.descriptors.open.get(&id).filter(|_| !told.contains(&id)) else { continue };
+            let forecast = self.forecast(open);
+            news.extend(open.descriptors.iter().map(|number| News::Descriptor(*number, forecast.clone())));
+            self.descriptors.open[&id].known_readiness = [forecast.is_readable, forecast.is_writable];
+            told.push(id);
+        }
+        news
+    }
+
+    pub(super) fn report_closed(&mut self, number: i32) {
+        self.news.push(News::Descriptor(number, Forecast::default()));
+    }
+
+    pub(super) fn report_use(&mut self, words: String) {
+        if self.settings.reports_uses {
+            self.news.push(News::Use(words));
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! The calls that set sockets up.
+
+use linux_raw_sys::{
+    errno::*,
+    general::{AT_FDCWD, O_CLOEXEC, O_NONBLOCK, O_RDWR, S_IFSOCK},
+    net::*,
+};
+
+use super::Kernel;
+use crate::{
+    call::{Call, Id, Outcome, Stop, ensure, unsupported},
+    descriptors::Object,
+    disk::Follow,
+    network::{Address, family_of},
+};
+
+/// The flags that may be added to the type of a socket.
+const TYPE_FLAGS: u32 = O_CLOEXEC | O_NONBLOCK;
+
+/// The most bytes of an address, and of the value of an option.
+const MAX_ADDRESS_BYTES: u32 = 128;
+const MAX_OPTION_BYTES: usize = 1_024;
+
+/// Returns whether the socket that a call asks for is a Unix socket, and whether it is a stream.
+fn kind_of_socket(call: &Call<'_>) -> Outcome<(bool, bool)> {
+    let (family, kind, protocol) = (call.flags(0), call.flags(1) & !TYPE_FLAGS, call.flags(2));
+    let usual_protocol = match (family, kind) {
+        // Go tries IPv6 first, and libraries ask netlink for the addresses of the computer.
+        (AF_INET6 | AF_NETLINK, _) => return Err(EAFNOSUPPORT.into()),
+        (AF_UNIX, SOCK_STREAM | SOCK_DGRAM) => AF_UNIX,
+        (AF_INET, SOCK_STREAM) => IPPROTO_TCP as u32,
+        (AF_INET, SOCK_DGRAM) => IPPROTO_UDP as u32,
+        _ => return unsupported(&format!("a socket of family {family} and type {kind}")),
+    };
+    ensure(protocol == 0 || protocol == usual_protocol, EPROTONOSUPPORT)?;
+    Ok((family == AF_UNIX, kind == SOCK_STREAM))
+}
+
+/// Stores as much of an address as fits, and its whole length.
+pub(super) fn report_address(
+    call: &mut Call<'_>,
+    address: Option<&Address>,
+    at: u64,
+    length_at: u64,
+) -> Outcome {
+    let bytes = address.map(Address::encode).unwrap_or_default();
+    let room = usize::try_from(call.read_int(length_at)?).or(Err(EINVAL))?;
+    call.write(at, &bytes[..room.min(bytes.len())])?;
+    call.write(length_at, &(bytes.len() as u32).to_le_bytes())
+}
+
+pub(super) fn read_address(call: &mut Call<'_>, at: u64, length: u32) -> Outcome<Vec<u8>> {
+    ensure(length <= MAX_ADDRESS_BYTES, EINVAL)?;
+    call.read(at, length as usize)
+}
+
+fn is_path(name: &[u8]) -> bool {
+    name.first().is_some_and(|first| *first != 0)
+}
+
+impl Kernel {
+    /// The socket in the first argument.
+    pub(super) fn socket_of(&mut self, call: &Call<'_>) -> Outcome<Id> {
+        let open = self.descriptors.usable(call.int(0))?;
+        ensure(matches!(open.object, Object::Socket), ENOTSOCK)?;
+        Ok(open.id)
+    }
+
+    /// Turns a result that says "not yet" into waiting, unless the open file is non-blocking.
+    pub(super) fn block<T>(&self, id: Id, outcome: Outcome<T>) -> Outcome<T> {
+        let must_wait = matches!(outcome, Err(Stop::Error(EAGAIN | EINPROGRESS | EALREADY)));
+        if !must_wait || self.descriptors.open[&id].flags & O_NONBLOCK != 0 {
+            return outcome;
+        }
+        if self.network.sockets.get(&id).is_some_and(|socket| socket.limits_blocking()) {
+            return unsupported("SO_RCVTIMEO or SO_SNDTIMEO on a blocking socket");
+        }
+        Err(Stop::Blocked)
+    }
+
+    pub(super) fn socket(&mut self, call: &Call<'_>) -> Outcome {
+        let (is_unix, is_stream) = kind_of_socket(call)?;
+        let number = self.descriptors.free(0)?;
+        let id = self.network.open(is_unix, is_stream);
+        Ok(self.add(number, id, O_RDWR | call.flags(1) & TYPE_FLAGS, Object::Socket))
+    }
+
+    pub(super) fn socketpair(&mut self, call: &mut Call<'_>) -> Outcome {
+        let (is_unix, is_stream) = kind_of_socket(call)?;
+        ensure(is_unix, EOPNOTSUPP)?;
+        let [one, other] = self.free_pair(call, call.args[3])?.map(|number| {
+            let id = self.network.open(is_unix, is_stream);
+            self.add(number, id, O_RDWR | call.flags(1) & TYPE_FLAGS, Object::Socket);
+            id
+        });
+        self.network.pair(one, other);
+        Ok(0)
+    }
+
+    pub(super) fn bind(&mut self, call: &mut Call<'_>) -> Outcome {
+        let id = self.socket_of(call)?;
+        let bytes = read_address(call, call.args[1], call.flags(2))?;
+        let local = &self.network.sockets[&id].local;
+        if !local.is_unix() {
+            return self.network.bind(id, Address::Inet(Address::decode_inet(&bytes)?));
+        }
+        let name = Address::decode_unix(&bytes)?;
+        ensure(!local.is_bound(), EINVAL)?;
+        let mut node = None;
+        if is_path(&name) {
+            let path = self.path(AT_FDCWD, name.clone())?;
+            let created = self.disk.create(&path, S_IFSOCK | 0o777);
+            ensure(created != Err(EEXIST.into()), EADDRINUSE)?;
+            node = Some(created?);
+        }
+        self.network.bind(id, Address::Unix { name, node })
+    }
+
+    /// Decodes the address to which a socket connects or sends.
+    pub(super) fn destination(&mut self, id: Id, bytes: &[u8]) -> Outcome<Address> {
+        if !self.network.sockets[&id].local.is_unix() {
+            return Address::decode_inet(bytes).map(Address::Inet);
+        }
+        let name = Address::decode_unix(bytes)?;
+        if !is_path(&name) {
+            return Ok(Address::Unix { name, node: None });
+        }
+        let path = self.path(AT_FDCWD, name.clone())?;
+        Ok(Address::Unix { name, node: Some(self.disk.find(&path, Follow::Always)?) })
+    }
+
+    pub(super) fn listen(&mut self, call: &Call<'_>) -> Outcome {
+        let id = self.socket_of(call)?;
+        self.network.listen(id)?;
+        if let Address::Inet(local) = self.network.sockets[&id].local {
+            self.report_use(format!("listens on port {}", local.port()));
+        }
+        Ok(0)
+    }
+
+    pub(super) fn accept(&mut self, call: &mut Call<'_>, flags: u32) -> Outcome {
+        self.descriptors.usable(call.int(0))?;
+        ensure(flags & !TYPE_FLAGS == 0, EINVAL)?;
+        let id = self.socket_of(call)?;
+        let number = self.descriptors.free(0)?;
+        let accepted = self.network.accept(id);
+        let (accepted, peer) = self.block(id, accepted)?;
+        if call.args[1] != 0 {
+            report_address(call, peer.as_ref(), call.args[1], call.args[2])
+                .inspect_err(|_| self.network.close(accepted))?;
+        }
+        Ok(self.add(number, accepted, O_RDWR | flags, Object::Socket))
+    }
+
+    pub(super) fn connect(&mut self, call: &mut Call<'_>) -> Outcome {
+        let id = self.socket_of(call)?;
+        let bytes = read_address(call, call.args[1], call.flags(2))?;
+        if family_of(&bytes) == Some(AF_UNSPEC) {
+            return unsupported("connect with AF_UNSPEC");
+        }
+        let address = self.destination(id, &bytes)?;
+        if let Address::Inet(remote) = address {
+            self.report_use(format!("connects to port {}", remote.port()));
+        }
+        let connected = self.network.connect(id, &address);
+        // An unconnected socket counts as ready, so the end of the attempt would otherwise be no news.
+        self.descriptors.open[&id].known_readiness = [false; 2];
+        self.block(id, connected)
+    }
+
+    pub(super) fn getsockname(&mut self, call: &mut Call<'_>, is_of_peer: bool) -> Outcome {
+        let id = self.socket_of(call)?;
+        let socket = &self.network.sockets[&id];
+        let address = if is_of_peer { socket.peer()? } else { &socket.local };
+        report_address(call, Some(address), call.args[1], call.args[2])
+    }
+
+    pub(super) fn setsockopt(&mut self, call: &mut Call<'_>) -> Outcome {
+        let id = self.socket_of(call)?;
+        let length = usize::try_from(call.int(4)).or(Err(EINVAL))?;
+        let value = call.read(call.args[3], length.min(MAX_OPTION_BYTES))?;
+        self.network.sockets[&id].set_option((call.flags(1), call.flags(2)), value)
+    }
+
+    pub(super) fn getsockopt(&mut self, call: &mut Call<'_>) -> Outcome {
+        let id = self.socket_of(call)?;
+        let room = usize::try_from(call.read_int(call.args[4])?).or(Err(EINVAL))?;
+        let mut value = self.network.sockets[&id].option((call.flags(1), call.flags(2)))?;
+        value.truncate(room);
+        call.write(call.args[3], &value)?;
+        call.write(call.args[4], &(value.len() as u32).to_le_bytes())
+    }
+}

@@ -1,0 +1,168 @@
+//! The calls that read and write.
+
+use std::mem::offset_of;
+
+use linux_raw_sys::{errno::*, net::*};
+
+use super::{
+    Kernel,
+    sockets::{read_address, report_address},
+};
+use crate::{
+    call::{Buffers, Call, Id, Outcome, ensure, unsupported},
+    descriptors::{Object, Open},
+    device::Device,
+    network::Received,
+};
+
+const SEND_FLAGS: u32 = MSG_DONTWAIT | MSG_NOSIGNAL;
+const RECEIVE_FLAGS: u32 = MSG_DONTWAIT | MSG_NOSIGNAL | MSG_PEEK | MSG_CMSG_CLOEXEC;
+
+/// How the second and third arguments of a call describe its memory.
+#[derive(Clone, Copy)]
+pub(super) enum Layout {
+    Buffer,
+    Vectors,
+}
+
+impl Layout {
+    fn buffers(self, call: &mut Call<'_>) -> Outcome<Buffers> {
+        match self {
+            Self::Buffer => Ok(call.buffer(1)),
+            Self::Vectors => call.vectors(call.args[1], call.args[2]),
+        }
+    }
+}
+
+fn has_offsets(open: &Open) -> bool {
+    !matches!(open.object, Object::Pipe(_) | Object::Socket | Object::Device(Device::Log))
+}
+
+fn ensure_known(flags: u32, known: u32) -> Outcome<()> {
+    match flags & !known {
+        0 => Ok(()),
+        other => unsupported(&format!("the flags {other:#x} of send or recv")),
+    }
+}
+
+impl Kernel {
+    /// Reads at an offset, or else at the descriptor's own.
+    pub(super) fn read(&mut self, call: &mut Call<'_>, layout: Layout, at: Option<u64>) -> Outcome {
+        let open = self.descriptors.usable(call.int(0))?;
+        ensure(at.is_none() || has_offsets(open), ESPIPE)?;
+        ensure(open.may_read(), EBADF)?;
+        let buffers = layout.buffers(call)?;
+        let (id, most) = (open.id, buffers.len());
+        let read = match &mut open.object {
+            Object::File(file) => file.read(&self.disk, open.flags, at, most),
+            Object::Device(device) => Ok(device.read(at, most, &mut self.random)),
+            Object::Pipe(end) => {
+                self.changed.push(end.other);
+                end.read(most)
+            }
+            Object::Socket if most == 0 => Ok(Vec::new()),
+            Object::Socket => self.network.read(id, most, false).map(|received| received.bytes),
+        };
+        call.scatter(&buffers, &self.block(id, read)?)
+    }
+
+    /// Writes at an offset, or else at the descriptor's own.
+    pub(super) fn write(&mut self, call: &mut Call<'_>, layout: Layout, at: Option<u64>) -> Outcome {
+        let open = self.descriptors.usable(call.int(0))?;
+        ensure(at.is_none() || has_offsets(open), ESPIPE)?;
+        ensure(open.may_write(), EBADF)?;
+        let buffers = layout.buffers(call)?;
+        let (id, wanted) = (open.id, buffers.len());
+        let written = match &mut open.object {
+            Object::File(file) => file.write(&mut self.disk, open.flags, at, call.gather(&buffers, wanted)?),
+            Object::Device(Device::Log) => {
+                self.printed.append(&mut call.gather(&buffers, wanted)?);
+                Ok(wanted as u64)
+            }
+            Object::Device(_) => Ok(wanted as u64),
+            Object::Pipe(end) => end.admit(wanted).and_then(|count| {
+                end.write(&call.gather(&buffers, count)?);
+                self.changed.push(end.other);
+                Ok(count as u64)
+            }),
+            Object::Socket => self.try_to_send(call, id, &buffers, &[]),
+        };
+        self.block(id, written)
+    }
+
+    /// `to` is an encoded address, or empty.
+    fn try_to_send(&mut self, call: &mut Call<'_>, id: Id, buffers: &Buffers, to: &[u8]) -> Outcome {
+        let has_address = !to.is_empty() && !self.network.sockets[&id].is_stream;
+        let to = if has_address { Some(self.destination(id, to)?) } else { None };
+        let count = self.network.admit(id, buffers.len())?;
+        self.network.write(id, to, call.gather(buffers, count)?)?;
+        Ok(count as u64)
+    }
+
+    fn send(
+        &mut self,
+        call: &mut Call<'_>,
+        buffers: &Buffers,
+        (name, length): (u64, u32),
+        flags: u32,
+    ) -> Outcome {
+        let id = self.socket_of(call)?;
+        ensure_known(flags, SEND_FLAGS)?;
+        let to = if name == 0 { Vec::new() } else { read_address(call, name, length)? };
+        let sent = self.try_to_send(call, id, buffers, &to);
+        if flags & MSG_DONTWAIT == 0 { self.block(id, sent) } else { sent }
+    }
+
+    pub(super) fn sendto(&mut self, call: &mut Call<'_>) -> Outcome {
+        self.send(call, &call.buffer(1), (call.args[4], call.flags(5)), call.flags(3))
+    }
+
+    pub(super) fn sendmsg(&mut self, call: &mut Call<'_>) -> Outcome {
+        self.socket_of(call)?;
+        let [name, name_length, vectors, count, _, control_length] = call.read_words(call.args[1])?;
+        if control_length != 0 {
+            return unsupported("control messages on a socket");
+        }
+        let buffers = call.vectors(vectors, count)?;
+        self.send(call, &buffers, (name, name_length as u32), call.flags(2))
+    }
+
+    /// Returns the number of bytes stored, and whether a datagram was cut short.
+    fn receive_into(
+        &mut self,
+        call: &mut Call<'_>,
+        buffers: &Buffers,
+        [name, length_at]: [u64; 2],
+        flags: u32,
+    ) -> Outcome<(u64, bool)> {
+        let id = self.socket_of(call)?;
+        ensure_known(flags, RECEIVE_FLAGS)?;
+        let received = self.network.read(id, buffers.len(), flags & MSG_PEEK != 0);
+        let Received { bytes, sender } =
+            if flags & MSG_DONTWAIT == 0 { self.block(id, received) } else { received }?;
+        if name != 0 {
+            report_address(call, sender.filter(|sender| sender.is_bound()).as_ref(), name, length_at)?;
+        }
+        Ok((call.scatter(buffers, &bytes)?, buffers.len() < bytes.len()))
+    }
+
+    pub(super) fn recvfrom(&mut self, call: &mut Call<'_>) -> Outcome {
+        let (count, _) =
+            self.receive_into(call, &call.buffer(1), [call.args[4], call.args[5]], call.flags(3))?;
+        Ok(count)
+    }
+
+    pub(super) fn recvmsg(&mut self, call: &mut Call<'_>) -> Outcome {
+        self.socket_of(call)?;
+        let (header, flags) = (call.args[1], call.flags(2));
+        let field = |offset: usize| header + offset as u64;
+        let [name, _, vectors, count] = call.read_words(header)?;
+        let buffers = call.vectors(vectors, count)?;
+        let (count, is_cut) =
+            self.receive_into(call, &buffers, [name, field(offset_of!(msghdr, msg_namelen))], flags)?;
+        let reported = flags & MSG_CMSG_CLOEXEC | if is_cut { MSG_TRUNC } else { 0 };
+        call.write_words(field(offset_of!(msghdr, msg_controllen)), &[0])?;
+        call.write(field(offset_of!(msghdr, msg_flags)), &reported.to_le_bytes())?;
+        Ok(count)
+    }
+}

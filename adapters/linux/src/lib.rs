@@ -1,0 +1,29 @@
+//! A model of Linux on x86-64: the descriptors, files and sockets of one server with one process.
+//!
+//! A [`Kernel`] answers system calls. It performs no I/O: its files are those of a simulated disk, and its
+//! caller carries its messages, fires its timers and completes its syncs. It reaches the process only
+//! through the trait [`Memory`], so it can be tested without one.
+//!
+//! Linux is the specification. A test performs random sequences of calls on both, and the crate's README
+//! lists the differences that are intended.
+//!
+//! Only the `wavetank` command uses this crate, and its interface may change in any version.
+
+#![cfg_attr(not(target_arch = "x86_64"), allow(unused, reason = "services run only on x86-64"))]
+
+mod call;
+mod status;
+mod disk;
+mod network;
+mod pipe;
+mod device;
+mod descriptors;
+mod kernel;
+
+#[doc(hidden)] // Internal.
+pub use {
+    call::{Errno, Memory, Outcome, Stop},
+    disk::MapChange,
+    kernel::{CALLS, EPOCH, Forecast, Kernel, News, Settings},
+    network::{Message, refuse, render},
+};

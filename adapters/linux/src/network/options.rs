@@ -1,0 +1,120 @@
+//! The options of a socket. Those that this file does not name are remembered, and have no effect.
+
+use linux_raw_sys::{errno::*, net::*};
+
+use crate::{
+    call::{Outcome, ensure, int_of, unsupported},
+    status::SECOND,
+};
+
+/// The level and the number of an option.
+pub(crate) type Name = (u32, u32);
+
+pub(super) const TCP: u32 = IPPROTO_TCP as u32;
+const IP: u32 = IPPROTO_IP as u32;
+
+pub(super) const REUSE_ADDRESS: Name = (SOL_SOCKET, SO_REUSEADDR);
+pub(super) const REUSE_PORT: Name = (SOL_SOCKET, SO_REUSEPORT);
+pub(super) const SEND_BUFFER: Name = (SOL_SOCKET, SO_SNDBUF);
+pub(super) const RECEIVE_BUFFER: Name = (SOL_SOCKET, SO_RCVBUF);
+const KEEP_ALIVE: Name = (SOL_SOCKET, SO_KEEPALIVE);
+const LINGER: Name = (SOL_SOCKET, SO_LINGER);
+const BROADCAST: Name = (SOL_SOCKET, SO_BROADCAST);
+const NO_DELAY: Name = (TCP, TCP_NODELAY);
+const IDLE_SECONDS: Name = (TCP, TCP_KEEPIDLE);
+const PROBE_SECONDS: Name = (TCP, TCP_KEEPINTVL);
+const PROBES: Name = (TCP, TCP_KEEPCNT);
+const USER_TIMEOUT: Name = (TCP, TCP_USER_TIMEOUT);
+const TIMEOUTS: [Name; 2] = [(SOL_SOCKET, SO_RCVTIMEO_OLD), (SOL_SOCKET, SO_SNDTIMEO_OLD)];
+
+/// The options that are on or off.
+const SWITCHES: [Name; 5] = [REUSE_ADDRESS, REUSE_PORT, KEEP_ALIVE, BROADCAST, NO_DELAY];
+
+/// The limits for the size that a process asks for. Linux doubles that size.
+const MIN_BUFFER: u32 = 2_304;
+pub(super) const MAX_BUFFER: u32 = 212_992;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Options(Vec<(Name, Vec<u8>)>);
+
+/// When a silent connection is probed, and when it is given up. Both count from the peer's last segment.
+pub(super) struct KeepAlive {
+    pub(super) idle: u64,
+    pub(super) interval: u64,
+    pub(super) probes: u64,
+}
+
+fn default_of(name: Name) -> Option<i32> {
+    match name {
+        IDLE_SECONDS => Some(7_200),
+        PROBE_SECONDS => Some(75),
+        PROBES => Some(9),
+        USER_TIMEOUT => Some(0),
+        _ => SWITCHES.contains(&name).then_some(0),
+    }
+}
+
+impl Options {
+    pub(super) fn set(&mut self, name: Name, mut value: Vec<u8>) -> Outcome {
+        ensure(name.0 == IP || size_of::<i32>() <= value.len(), EINVAL)?;
+        let number = int_of(&value);
+        match name {
+            IDLE_SECONDS | PROBE_SECONDS => ensure((1..=i16::MAX.into()).contains(&number), EINVAL)?,
+            PROBES => ensure((1..=i8::MAX.into()).contains(&number), EINVAL)?,
+            USER_TIMEOUT => ensure(0 <= number, EINVAL)?,
+            LINGER => ensure(size_of::<linger>() <= value.len(), EINVAL)?,
+            SEND_BUFFER | RECEIVE_BUFFER => {
+                value = (2 * number.cast_unsigned().clamp(MIN_BUFFER, MAX_BUFFER)).to_le_bytes().into();
+            }
+            (IP, IP_ADD_MEMBERSHIP | MCAST_JOIN_GROUP) => return unsupported("multicast"),
+            _ if SWITCHES.contains(&name) => value = i32::from(number != 0).to_le_bytes().into(),
+            _ => (),
+        }
+        self.0.retain(|(other, _)| *other != name);
+        self.0.push((name, value));
+        Ok(0)
+    }
+
+    fn given(&self, name: Name) -> Option<&[u8]> {
+        self.0.iter().find(|(other, _)| *other == name).map(|(_, value)| &value[..])
+    }
+
+    pub(super) fn value(&self, name: Name) -> Outcome<Vec<u8>> {
+        match self.given(name) {
+            Some(value) => Ok(value.to_vec()),
+            None if name == LINGER => Ok(vec![0; size_of::<linger>()]),
+            None => Ok(default_of(name).ok_or(ENOPROTOOPT)?.to_le_bytes().into()),
+        }
+    }
+
+    /// The value of an option, or 0 if it has none.
+    pub(super) fn number(&self, name: Name) -> u64 {
+        self.given(name).map(int_of).or_else(|| default_of(name)).unwrap_or(0).unsigned_abs().into()
+    }
+
+    pub(super) fn is_on(&self, name: Name) -> bool {
+        self.number(name) != 0
+    }
+
+    pub(super) fn keep_alive(&self) -> Option<KeepAlive> {
+        self.is_on(KEEP_ALIVE).then(|| KeepAlive {
+            idle: self.number(IDLE_SECONDS) * SECOND,
+            interval: self.number(PROBE_SECONDS) * SECOND,
+            probes: self.number(PROBES),
+        })
+    }
+
+    pub(super) fn user_timeout(&self) -> Option<u64> {
+        const MILLISECOND: u64 = SECOND / 1_000;
+        self.is_on(USER_TIMEOUT).then(|| self.number(USER_TIMEOUT) * MILLISECOND)
+    }
+
+    /// Whether `SO_LINGER` is on with a time of zero.
+    pub(super) fn resets_on_close(&self) -> bool {
+        self.given(LINGER).is_some_and(|value| int_of(value) != 0 && int_of(&value[size_of::<i32>()..]) == 0)
+    }
+
+    pub(super) fn limits_blocking(&self) -> bool {
+        TIMEOUTS.iter().filter_map(|name| self.given(*name)).flatten().any(|byte| *byte != 0)
+    }
+}

@@ -1,0 +1,142 @@
+//! Unix domain sockets. Both ends are in this kernel, so a write goes straight into the peer's buffer.
+
+use linux_raw_sys::errno::*;
+
+use super::{
+    Network,
+    address::Address,
+    socket::{Received, Socket, State},
+};
+use crate::call::{Id, Outcome, ensure};
+
+/// How many datagrams may wait at a socket: `net.unix.max_dgram_qlen`, as systemd sets it.
+const MAX_DATAGRAMS: usize = 512;
+
+impl Network {
+    pub(crate) fn pair(&mut self, one: Id, other: Id) {
+        self.point(one, other);
+        self.point(other, one);
+    }
+
+    fn point(&mut self, id: Id, peer: Id) {
+        self.sockets[&id].peer = Some(self.sockets[&peer].local.clone());
+        self.sockets[&id].state = State::Paired(peer);
+    }
+
+    /// The peer of a socket, if that is still open.
+    fn partner(&self, id: Id) -> Option<Id> {
+        match self.sockets[&id].state {
+            State::Paired(peer) if self.sockets.contains_key(&peer) => Some(peer),
+            _ => None,
+        }
+    }
+
+    fn find_unix(&self, id: Id, address: &Address) -> Outcome<Id> {
+        ensure(address.is_bound(), EINVAL)?;
+        let is_stream = self.sockets[&id].is_stream;
+        // Each type has its own abstract names. An accepted socket only shows the name of its listener.
+        let is_file = matches!(address, Address::Unix { node: Some(_), .. });
+        let has_name = |socket: &Socket| {
+            (is_file || socket.is_stream == is_stream) && !(socket.is_stream && socket.peer.is_some())
+        };
+        let found = self.receiver(address, &has_name).ok_or(ECONNREFUSED)?;
+        ensure(self.sockets[&found].is_stream == is_stream, EPROTOTYPE)?;
+        Ok(found)
+    }
+
+    /// A connected socket takes datagrams only from its peer.
+    fn ensure_welcome(&self, id: Id, receiver: Id) -> Outcome<()> {
+        ensure(!matches!(self.sockets[&receiver].state, State::Paired(peer) if peer != id), EPERM)
+    }
+
+    pub(super) fn connect_unix(&mut self, id: Id, address: &Address) -> Outcome {
+        let found = self.find_unix(id, address)?;
+        let (socket, listener) = (&self.sockets[&id], &self.sockets[&found]);
+        if !socket.is_stream {
+            self.ensure_welcome(id, found)?;
+            self.point(id, found);
+            return Ok(0);
+        }
+        ensure(listener.is_listening() && !listener.is_read_shut, ECONNREFUSED)?;
+        ensure(socket.peer.is_none(), EISCONN)?;
+        ensure(!socket.is_listening(), EINVAL)?;
+        let local = listener.local.clone();
+        let accepted = self.open(true, true);
+        self.sockets[&accepted].local = local;
+        self.pair(id, accepted);
+        self.offer(found, accepted);
+        Ok(0)
+    }
+
+    /// How many more bytes of a stream, or how many more datagrams, the peer takes. `None` without a peer.
+    pub(super) fn unix_room(&self, id: Id) -> Option<usize> {
+        let peer = &self.sockets[&self.partner(id)?];
+        Some(match peer.is_stream {
+            true => self.sockets[&id].send_capacity.bytes.saturating_sub(peer.unread.len()),
+            false => MAX_DATAGRAMS.saturating_sub(peer.datagrams.len()),
+        })
+    }
+
+    /// Returns how many bytes of a write to a stream fit.
+    pub(super) fn admit_unix(&self, id: Id, wanted: usize) -> Outcome<usize> {
+        let socket = &self.sockets[&id];
+        ensure(socket.peer.is_some(), ENOTCONN)?;
+        ensure(!socket.is_write_shut, EPIPE)?;
+        let room = self.unix_room(id).ok_or(EPIPE)?;
+        ensure(wanted == 0 || 0 < room, EAGAIN)?;
+        Ok(wanted.min(room))
+    }
+
+    pub(super) fn send_unix_datagram(&mut self, id: Id, to: Option<Address>, bytes: Vec<u8>) -> Outcome<()> {
+        let socket = &mut self.sockets[&id];
+        ensure(bytes.len() < socket.send_capacity.bytes, EMSGSIZE)?;
+        socket.take_error()?;
+        ensure(!socket.is_write_shut, EPIPE)?;
+        ensure(to.is_some() || socket.peer.is_some(), ENOTCONN)?;
+        let sender = Some(socket.local.clone());
+        let receiver = match (to, self.partner(id)) {
+            (Some(address), _) => self.find_unix(id, &address)?,
+            (None, Some(peer)) => peer,
+            (None, None) => {
+                self.sockets[&id].state = State::Unconnected;
+                self.sockets[&id].peer = None;
+                return Err(ECONNREFUSED.into());
+            }
+        };
+        self.ensure_welcome(id, receiver)?;
+        ensure(!self.sockets[&receiver].is_read_shut, EPIPE)?;
+        ensure(self.partner(id) != Some(receiver) || self.unix_room(id) != Some(0), EAGAIN)?;
+        self.sockets[&receiver].datagrams.push_back(Received { bytes, sender });
+        self.changed.push(receiver);
+        Ok(())
+    }
+
+    /// The sockets that send to this one may have become writable.
+    pub(super) fn mark_senders(&mut self, id: Id) {
+        let senders = self
+            .sockets
+            .iter()
+            .filter(|(_, socket)| matches!(socket.state, State::Paired(peer) if peer == id));
+        self.changed.extend(senders.map(|(sender, _)| *sender));
+    }
+
+    /// Tells the peer of a stream which directions are shut.
+    pub(super) fn shut_down_unix(&mut self, id: Id) {
+        let Socket { is_stream, is_read_shut, is_write_shut, .. } = self.sockets[&id];
+        if let Some(peer) = self.partner(id).filter(|_| is_stream) {
+            self.sockets[&peer].is_read_shut |= is_write_shut;
+            self.sockets[&peer].is_write_shut |= is_read_shut;
+        }
+        self.mark_senders(id);
+    }
+
+    pub(super) fn close_unix(&mut self, id: Id, was_accepted: bool) {
+        self.sockets[&id].shut_both_ways();
+        self.shut_down_unix(id);
+        let loses_data = !was_accepted || !self.sockets[&id].unread.is_empty();
+        if let Some(peer) = self.partner(id).filter(|_| loses_data) {
+            self.sockets[&peer].error = Some(ECONNRESET);
+        }
+        self.sockets.remove(&id);
+    }
+}
