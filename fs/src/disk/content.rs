@@ -226,19 +226,38 @@ impl Pages {
         bytes
     }
 
+    /// Writes bytes at an offset. A gap before them stays a hole.
+    #[doc(hidden)] // Internal.
+    pub fn write(&mut self, mut offset: u64, mut bytes: &[u8]) {
+        while !bytes.is_empty() {
+            let start = (offset % PAGE_BYTES) as usize;
+            let (part, rest) = bytes.split_at(bytes.len().min(PAGE - start));
+            let space = self.pages.entry(offset / PAGE_BYTES).or_default();
+            let data = space.get_or_insert_with(|| Arc::new([0; PAGE]));
+            Arc::make_mut(data)[start..][..part.len()].copy_from_slice(part);
+            offset += part.len() as u64;
+            bytes = rest;
+        }
+        self.size = self.size.max(offset);
+    }
+
     /// Returns the space that the pages take.
     #[doc(hidden)] // Internal.
     pub fn used_bytes(&self) -> u64 {
         self.pages.len() as u64 * PAGE_BYTES
     }
 
-    /// Returns the ranges of adjacent pages that have data, up to the end of the file.
+    /// Returns the ranges of adjacent pages that have data, as far as they lie in the file and `within`.
     #[doc(hidden)] // Internal.
-    pub fn written_ranges(&self) -> Vec<Range<u64>> {
+    pub fn written_ranges(&self, within: Range<u64>) -> Vec<Range<u64>> {
         let mut ranges: Vec<Range<u64>> = Vec::new();
-        for (number, page) in self.pages.range(0..self.size.div_ceil(PAGE_BYTES)) {
-            let start = number * PAGE_BYTES;
-            let end = self.size.min(start + PAGE_BYTES);
+        let limit = within.end.min(self.size);
+        if limit <= within.start {
+            return ranges;
+        }
+        for (number, page) in self.pages.range(within.start / PAGE_BYTES..limit.div_ceil(PAGE_BYTES)) {
+            let start = within.start.max(number * PAGE_BYTES);
+            let end = limit.min((number + 1) * PAGE_BYTES);
             match ranges.last_mut() {
                 _ if page.is_none() => (),
                 Some(last) if last.end == start => last.end = end,
@@ -256,7 +275,8 @@ impl Image for Pages {
 
     fn apply(&mut self, edit: &Edit) {
         let numbers: Vec<u64> = match edit {
-            Edit::Write(..) | Edit::Reserve(..) => edit.pages().collect(),
+            Edit::Write(offset, bytes) => return self.write(*offset, bytes),
+            Edit::Reserve(..) => edit.pages().collect(),
             // These leave holes as they are, and their range may have no end.
             Edit::Clear(..) | Edit::Grow(_) | Edit::Cut(_) => {
                 self.pages.range(edit.pages()).map(|(number, _)| *number).collect()
@@ -280,7 +300,7 @@ impl Image for Pages {
 impl From<&[u8]> for Pages {
     fn from(content: &[u8]) -> Self {
         let mut pages = Self::default();
-        pages.apply(&Edit::Write(0, Bytes::copy_from_slice(content)));
+        pages.write(0, content);
         pages
     }
 }

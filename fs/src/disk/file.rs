@@ -67,6 +67,18 @@ impl<I: Image> File<I> {
         Self { now: content.clone(), on_disk: content, ..Self::default() }
     }
 
+    /// Returns a page-based copy of this file, for a power loss.
+    #[doc(hidden)] // Internal.
+    pub fn converted(&self, in_pages: fn(&I) -> Pages) -> File<Pages> {
+        File {
+            now: in_pages(&self.now),
+            on_disk: in_pages(&self.on_disk),
+            unsynced: self.unsynced.clone(),
+            last: self.last,
+            ..File::default()
+        }
+    }
+
     /// Returns the changes that may not have reached the disk, in order.
     pub fn unsynced(&self) -> &[Unwritten] {
         &self.unsynced
@@ -234,13 +246,7 @@ impl<I: Image> File<I> {
 impl File<Vec<u8>> {
     /// Returns a page-based copy of this file.
     pub fn in_pages(&self) -> File<Pages> {
-        File {
-            now: Pages::from(self.now.as_slice()),
-            on_disk: Pages::from(self.on_disk.as_slice()),
-            unsynced: self.unsynced.clone(),
-            last: self.last,
-            ..File::default()
-        }
+        self.converted(|content| Pages::from(content.as_slice()))
     }
 }
 

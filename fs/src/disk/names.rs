@@ -9,8 +9,10 @@
 //! directory makes the whole rename durable. This is more than fsync(2) guarantees, but in this
 //! model a rename never leaves both names behind.
 
+mod references;
+
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     ffi::{OsStr, OsString},
     hash::{Hash, Hasher},
     io::ErrorKind,
@@ -18,6 +20,7 @@ use std::{
 };
 
 use super::Guarantees;
+use references::Index;
 
 /// The number of the root directory.
 pub const TOP: u64 = 1;
@@ -35,11 +38,17 @@ pub type Names = BTreeMap<OsString, u64>;
 pub struct Tree {
     folders: BTreeMap<u64, Folder>,
     /// Changes that may not be on the disk, in order.
-    unsynced: Vec<Change>,
+    unsynced: VecDeque<Change>,
     /// The number of the file or folder that was created last.
     last: u64,
     /// The number of changes so far.
     changes: u64,
+    /// Follows from `folders` and `unsynced`.
+    index: Index,
+    /// The files and folders that were released, but that a power loss may bring back.
+    released: BTreeSet<u64>,
+    /// Those that it cannot bring back any more, until they are taken.
+    freed: Vec<u64>,
 }
 
 /// The names in a folder, as programs see them and as they certainly are on the disk.
@@ -112,16 +121,6 @@ impl Change {
         self.names.iter().any(|(_, named)| *named == Some(node))
     }
 
-    /// Whether this changes what a name stands for.
-    fn changes(&self, entry: &Entry) -> bool {
-        self.names.iter().any(|(changed, _)| changed == entry)
-    }
-
-    /// Whether this is a rename that puts something into a folder.
-    fn moves_into(&self, folder: u64) -> bool {
-        self.is_rename() && self.names.iter().any(|((to, _), node)| *to == folder && node.is_some())
-    }
-
     /// Whether this changes a folder.
     fn is_in(&self, folder: u64) -> bool {
         self.names.iter().any(|((changed, _), _)| *changed == folder)
@@ -152,27 +151,57 @@ impl Change {
         }
     }
 
-    /// Whether this can be on the disk only if an earlier change is.
-    fn needs(&self, earlier: &Self, guarantees: Option<Guarantees>) -> bool {
+    /// What this builds on. It can be on the disk only if all earlier changes that
+    /// [provide](Self::provides) one of these are.
+    fn needs(&self, guarantees: Option<Guarantees>) -> Vec<Basis<'_>> {
         match guarantees {
             // The changes of a folder reach the disk in order.
-            None => self.folders().any(|folder| earlier.folders().any(|other| other == folder)),
+            None => self.folders().map(Basis::Folder).collect(),
             Some(Guarantees::AsDocumented) => {
-                let has_same_name = self.names.iter().any(|(entry, _)| earlier.changes(entry));
-                // Otherwise a file that was durable would vanish with the new folder.
-                let moves_into_new_folder = earlier.made().is_some_and(|folder| self.moves_into(folder));
-                has_same_name || moves_into_new_folder
+                let mut needs = Vec::new();
+                for (entry, node) in &self.names {
+                    needs.push(Basis::Name(entry));
+                    // Otherwise a file that was durable would vanish with the new folder.
+                    if self.is_rename() && node.is_some() {
+                        needs.push(Basis::Creation(entry.0));
+                    }
+                }
+                needs
             }
             // A journal keeps all changes in order.
-            Some(Guarantees::Ext4) => true,
+            Some(Guarantees::Ext4) => vec![Basis::Journal],
         }
     }
+
+    fn provides(&self) -> impl Iterator<Item = Basis<'_>> {
+        let names = self.names.iter().map(|(entry, _)| Basis::Name(entry));
+        let others = self.made().map(Basis::Creation).into_iter().chain([Basis::Journal]);
+        names.chain(self.folders().map(Basis::Folder)).chain(others)
+    }
+}
+
+/// Something by which one change depends on an earlier one.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Basis<'a> {
+    Journal,
+    Folder(u64),
+    Name(&'a Entry),
+    /// The creation of this folder.
+    Creation(u64),
 }
 
 impl Default for Tree {
     fn default() -> Self {
         let folders = BTreeMap::from([(TOP, Folder::default())]);
-        Self { folders, unsynced: Vec::new(), last: TOP, changes: 0 }
+        Self {
+            folders,
+            unsynced: VecDeque::new(),
+            last: TOP,
+            changes: 0,
+            index: Index::default(),
+            released: BTreeSet::new(),
+            freed: Vec::new(),
+        }
     }
 }
 
@@ -208,27 +237,18 @@ impl Tree {
 
     /// Returns the number of hard links to a file.
     pub fn links(&self, node: u64) -> usize {
-        let names = self.folders.values().flat_map(|folder| folder.names.values());
-        names.filter(|named| **named == node).count()
+        self.index.of(node).names.len()
     }
 
     /// Returns the path of a file or directory, without a leading `/`.
     pub fn path(&self, node: u64) -> Option<OsString> {
-        for (number, folder) in &self.folders {
-            for (name, named) in &folder.names {
-                if *named == node {
-                    return Some(self.path_of(&(*number, name.clone())));
-                }
-            }
-        }
-        None
+        self.index.of(node).names.first().map(|entry| self.path_of(entry))
     }
 
     /// Returns the folder that contains a folder. The top folder and a removed one have none.
     #[doc(hidden)] // Internal.
     pub fn parent(&self, folder: u64) -> Option<u64> {
-        let contains = |outer: &Folder| outer.names.values().any(|named| *named == folder);
-        self.folders.iter().find(|(_, outer)| contains(outer)).map(|(number, _)| *number)
+        self.index.of(folder).names.first().map(|(parent, _)| *parent)
     }
 
     /// Returns the path of an entry.
@@ -329,14 +349,23 @@ impl Tree {
 
     /// Makes a change in memory, and lists it as unsynced.
     fn record(&mut self, change: Change) {
-        for ((folder, name), node) in &change.names {
+        for (entry @ (folder, name), node) in &change.names {
             let folder = self.folders.get_mut(folder).expect("its names were looked at");
-            set(&mut folder.names, name, *node);
+            if let Some(old) = set(&mut folder.names, name, *node) {
+                self.index.change(old, |old| old.remove_name(entry));
+            }
+            if let Some(node) = *node {
+                self.index.change(node, |node| {
+                    node.add_name(entry.clone());
+                    node.unsynced += 1;
+                });
+            }
         }
         self.changes += 1;
-        self.unsynced.push(Change { number: self.changes, ..change });
-        if REMEMBERED < self.unsynced.len() {
-            let oldest = self.unsynced.remove(0);
+        self.unsynced.push_back(Change { number: self.changes, ..change });
+        if REMEMBERED < self.unsynced.len()
+            && let Some(oldest) = self.unsynced.pop_front()
+        {
             self.write(&oldest);
         }
     }
@@ -362,11 +391,52 @@ impl Tree {
     /// Brings a change to the disk.
     fn write(&mut self, change: &Change) {
         for ((folder, name), node) in &change.names {
-            // `used` may have forgotten the folder, if nothing can reach it any more.
-            if let Some(folder) = self.folders.get_mut(folder) {
-                set(&mut folder.on_disk, name, *node);
+            // The folder may be forgotten, if nothing can reach it any more.
+            let folder = self.folders.get_mut(folder);
+            let is_written = folder.is_some();
+            let old = folder.and_then(|folder| set(&mut folder.on_disk, name, *node));
+            if let Some(node) = *node {
+                self.index.change(node, |node| {
+                    node.on_disk += usize::from(is_written);
+                    node.unsynced -= 1;
+                });
+                self.free_if_unused(node);
+            }
+            if let Some(old) = old {
+                self.drop_durable_name(old);
             }
         }
+    }
+
+    fn drop_durable_name(&mut self, node: u64) {
+        self.index.change(node, |node| node.on_disk -= 1);
+        self.free_if_unused(node);
+    }
+
+    /// Notes that no process will use a file or folder again, unless it has a name. It is freed as soon as
+    /// no power loss can bring it back.
+    #[doc(hidden)] // Internal.
+    pub fn release(&mut self, node: u64) {
+        if node != TOP && self.links(node) == 0 {
+            self.released.insert(node);
+            self.free_if_unused(node);
+        }
+    }
+
+    fn free_if_unused(&mut self, node: u64) {
+        if !self.index.of(node).is_empty() || !self.released.remove(&node) {
+            return;
+        }
+        self.freed.push(node);
+        for inner in self.folders.remove(&node).unwrap_or_default().on_disk.values() {
+            self.drop_durable_name(*inner);
+        }
+    }
+
+    /// Returns the files and folders that were freed since the last call.
+    #[doc(hidden)] // Internal.
+    pub fn take_freed(&mut self) -> Vec<u64> {
+        mem::take(&mut self.freed)
     }
 
     /// Syncs a directory, making its entries and any changes they depend on durable. On a mild
@@ -420,6 +490,10 @@ impl Tree {
 
     /// Whether a sync of this file or folder needs a change of names that the journal lacks.
     fn waits_for_journal(&self, node: u64, is_data_only: bool) -> bool {
+        // Most syncs are of a file whose name has long been durable.
+        if !self.is_folder(node) && self.index.of(node).unsynced == 0 {
+            return false;
+        }
         self.unsynced.iter().any(|change| {
             let is_skipped = is_data_only && change.is_rename();
             let has_new_name = change.gives_name_to(node) && !is_skipped;
@@ -434,26 +508,24 @@ impl Tree {
             let changes = mem::take(&mut self.unsynced).into_iter();
             self.unsynced = changes.flat_map(|change| change.split_if_it_leaves(folder)).collect();
         }
+        // A mild disk keeps a folder as soon as it keeps something in the folder.
         let is_mild = guarantees.is_none();
-        let mut synced: Vec<Change> = Vec::new();
-        let mut unsynced = Vec::new();
+        let mut needed = BTreeSet::new();
+        if is_mild {
+            needed.insert(Basis::Creation(folder));
+        }
+        let mut synced = Vec::new();
         // From the newest change back, because a change can need only earlier ones.
-        for change in mem::take(&mut self.unsynced).into_iter().rev() {
-            // A mild disk keeps a folder as soon as it keeps something in the folder.
-            let makes = |folder| is_mild && change.made() == Some(folder);
-            let is_asked_for = change.is_in(folder) || makes(folder);
-            let is_needed_by =
-                |later: &Change| later.needs(&change, guarantees) || later.folders().any(makes);
-            if is_asked_for || synced.iter().any(is_needed_by) {
-                synced.push(change);
-            } else {
-                unsynced.push(change);
+        for (position, change) in self.unsynced.iter().enumerate().rev() {
+            if change.is_in(folder) || change.provides().any(|basis| needed.contains(&basis)) {
+                needed.extend(change.needs(guarantees));
+                needed.extend(change.folders().filter(|_| is_mild).map(Basis::Creation));
+                synced.push(position);
             }
         }
-        unsynced.reverse();
-        self.unsynced = unsynced;
-        for change in synced.iter().rev() {
-            self.write(change);
+        for (removed, position) in synced.into_iter().rev().enumerate() {
+            let change = self.unsynced.remove(position - removed).expect("it was found there");
+            self.write(&change);
         }
     }
 
@@ -464,7 +536,7 @@ impl Tree {
 
     /// Returns `true` if the file is guaranteed to have a directory entry after a power loss.
     pub fn is_durable(&self, node: u64) -> bool {
-        self.folders.values().any(|folder| folder.on_disk.values().any(|named| *named == node))
+        0 < self.index.of(node).on_disk
     }
 
     /// Simulates a power loss. For each change that could survive, `keeps` decides whether it does.
@@ -475,16 +547,21 @@ impl Tree {
         guarantees: Option<Guarantees>,
         mut keeps: impl FnMut() -> bool,
     ) -> [Vec<(Entry, Option<u64>)>; 2] {
-        let mut lost: Vec<Change> = Vec::new();
+        // What comes back belongs to the next process.
+        self.released.clear();
+        let unsynced = mem::take(&mut self.unsynced);
+        let mut missing = BTreeSet::new();
+        let mut lost = Vec::new();
         let mut kept = Vec::new();
-        for change in mem::take(&mut self.unsynced) {
+        for change in &unsynced {
             // A change that needs a lost one is lost too, and uses up no decision.
-            let is_possible = !lost.iter().any(|earlier| change.needs(earlier, guarantees));
+            let is_possible = !change.needs(guarantees).iter().any(|basis| missing.contains(basis));
             if is_possible && keeps() {
-                self.write(&change);
-                kept.extend(change.names);
+                self.write(change);
+                kept.extend_from_slice(&change.names);
             } else {
-                lost.push(change);
+                missing.extend(change.provides());
+                lost.extend_from_slice(&change.names);
             }
         }
         for folder in self.folders.values_mut() {
@@ -492,7 +569,7 @@ impl Tree {
         }
         // This forgets the folders whose names were lost.
         self.used();
-        let lost = lost.into_iter().flat_map(|change| change.names).collect();
+        self.rebuild_index();
         [lost, kept]
     }
 
@@ -512,96 +589,39 @@ impl Tree {
                 to_visit.extend(folder.on_disk.values());
             }
         }
+        let folders = self.folders.len();
         self.folders.retain(|id, _| used.contains(id));
+        if self.folders.len() < folders {
+            self.rebuild_index();
+        }
         used
+    }
+
+    fn rebuild_index(&mut self) {
+        self.index = Index::default();
+        for (number, folder) in &self.folders {
+            for (name, node) in &folder.names {
+                self.index.change(*node, |node| node.add_name((*number, name.clone())));
+            }
+            for node in folder.on_disk.values() {
+                self.index.change(*node, |node| node.on_disk += 1);
+            }
+        }
+        for change in &self.unsynced {
+            for node in change.names.iter().filter_map(|(_, node)| *node) {
+                self.index.change(node, |node| node.unsynced += 1);
+            }
+        }
     }
 }
 
-/// Lets a name stand for something, or for nothing.
-fn set(names: &mut Names, name: &OsStr, node: Option<u64>) {
+/// Lets a name stand for something, or for nothing. Returns what it stood for before.
+fn set(names: &mut Names, name: &OsStr, node: Option<u64>) -> Option<u64> {
     match node {
         Some(node) => names.insert(name.to_owned(), node),
         None => names.remove(name),
-    };
+    }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn create(tree: &mut Tree, folder: u64, name: &str, is_folder: bool) -> u64 {
-        let made = tree.apply(&Naming::Create((folder, name.into()), is_folder));
-        made.expect("there is a folder").expect("it is new")
-    }
-
-    /// The paths that power losses leave.
-    fn outcomes(tree: &Tree, guarantees: Guarantees) -> BTreeSet<String> {
-        let outcome = |decisions: u32| {
-            let mut tree = tree.clone();
-            let mut changes = 0..;
-            tree.lose_power(Some(guarantees), || {
-                changes.next().is_some_and(|change| decisions >> change & 1 == 1)
-            });
-            let paths = (TOP + 1..=tree.last).filter_map(|node| tree.path(node)?.into_string().ok());
-            let mut paths: Vec<_> = paths.collect();
-            paths.sort();
-            paths.join(" ")
-        };
-        (0..16).map(outcome).collect()
-    }
-
-    #[test]
-    fn names_survive_in_any_order_unless_there_is_a_journal() {
-        let mut tree = Tree::default();
-        create(&mut tree, TOP, "a", false);
-        let below = create(&mut tree, TOP, "b", true);
-        create(&mut tree, below, "c", false);
-        let expected = ["", "a", "a b", "a b b/c", "b", "b b/c"].map(str::to_owned);
-        assert_eq!(outcomes(&tree, Guarantees::AsDocumented), expected.into());
-        let expected = ["", "a", "a b", "a b b/c"].map(str::to_owned);
-        assert_eq!(outcomes(&tree, Guarantees::Ext4), expected.into());
-        tree.sync(TOP, Some(Guarantees::AsDocumented), false, false);
-        assert_eq!(outcomes(&tree, Guarantees::AsDocumented), ["a b", "a b b/c"].map(str::to_owned).into());
-    }
-
-    #[test]
-    fn a_moved_file_needs_a_sync_of_its_new_folder() {
-        let after_syncs = |guarantees, synced: &[&str]| {
-            let mut tree = Tree::default();
-            let old = create(&mut tree, TOP, "old", true);
-            let new = create(&mut tree, TOP, "new", true);
-            create(&mut tree, old, "file", false);
-            tree.sync(TOP, Some(guarantees), false, false);
-            tree.sync(old, Some(guarantees), false, false);
-            let rename = Naming::Rename((old, "file".into()), (new, "file".into()), Rename::Replace);
-            tree.apply(&rename).expect("it is there");
-            for name in synced {
-                let folder = tree.find(TOP, name.as_ref()).expect("it is there");
-                tree.sync(folder, Some(guarantees), false, false);
-            }
-            Vec::from_iter(outcomes(&tree, guarantees))
-        };
-        let moved = "new new/file old";
-        assert_eq!(after_syncs(Guarantees::AsDocumented, &[]), [moved, "new old old/file"]);
-        assert_eq!(after_syncs(Guarantees::AsDocumented, &["old"]), [moved, "new old"]);
-        assert_eq!(after_syncs(Guarantees::AsDocumented, &["new"]), [moved]);
-        assert_eq!(after_syncs(Guarantees::AsDocumented, &["old", "new"]), [moved]);
-        assert_eq!(after_syncs(Guarantees::Ext4, &["old"]), [moved]);
-    }
-
-    #[test]
-    fn a_file_is_not_lost_by_moving_it() {
-        let mut tree = Tree::default();
-        create(&mut tree, TOP, "file", false);
-        tree.sync(TOP, Some(Guarantees::AsDocumented), false, false);
-        let below = create(&mut tree, TOP, "below", true);
-        for (old, new) in [((TOP, "file"), "moved"), ((below, "moved"), "again")] {
-            let new = (below, new.into());
-            tree.apply(&Naming::Rename((old.0, old.1.into()), new, Rename::Replace)).expect("it is there");
-        }
-        let expected = ["file", "below file", "below below/moved", "below below/again"].map(str::to_owned);
-        assert_eq!(outcomes(&tree, Guarantees::AsDocumented), expected.into());
-        tree.sync(below, Some(Guarantees::AsDocumented), false, false);
-        assert_eq!(outcomes(&tree, Guarantees::AsDocumented), ["below below/again".to_owned()].into());
-    }
-}
+mod tests;

@@ -24,6 +24,8 @@ pub struct Files {
     /// The memory that `contents` take.
     used_bytes: u64,
     allows_large_files: bool,
+    /// The files and folders that were released, until the disk takes them.
+    released: Vec<u64>,
     /// The attributes of files and folders. The next process gets those of the ones that still exist.
     #[doc(hidden)] // Internal.
     pub attributes: BTreeMap<u64, Attributes>,
@@ -87,10 +89,16 @@ impl Files {
     }
 
     /// Raises the size limit of a file from 256 MiB to 1 TiB. The caller has to limit
-    /// [`used_bytes`](Self::used_bytes).
+    /// [`used_bytes`](Self::used_bytes). The disk then leaves a hole when a file grows, where it would
+    /// otherwise write zeros, so a power loss makes other choices.
     #[doc(hidden)] // Internal.
     pub fn allow_large_files(&mut self) {
         self.allows_large_files = true;
+    }
+
+    #[doc(hidden)] // Internal.
+    pub fn allows_large_files(&self) -> bool {
+        self.allows_large_files
     }
 
     /// Sets whether the next sync and the next background write-back will fail.
@@ -147,7 +155,7 @@ impl Files {
     /// Returns ranges of a file, in order, outside which everything reads as zeros.
     #[doc(hidden)] // Internal.
     pub fn written_ranges(&self, file: u64) -> Vec<Range<u64>> {
-        self.contents.get(&file).map_or_else(Vec::new, Pages::written_ranges)
+        self.contents.get(&file).map_or_else(Vec::new, |content| content.written_ranges(0..u64::MAX))
     }
 
     /// Returns the memory that the contents of all files take. Holes take none.
@@ -161,11 +169,21 @@ impl Files {
     #[doc(hidden)] // Internal.
     pub fn release(&mut self, node: u64) {
         self.remove_content(node);
+        self.released.push(node);
+        self.names.release(node);
+        // Only the disk's own tree knows what a power loss can bring back.
+        self.names.take_freed();
         // No sync can report the error any more.
         self.failures.owed.remove(&node);
         if let Some(old) = &mut self.failures.old {
             old.remove(&node);
         }
+    }
+
+    /// Returns the files and folders that were released since the last call.
+    #[doc(hidden)] // Internal.
+    pub fn take_released(&mut self) -> Vec<u64> {
+        std::mem::take(&mut self.released)
     }
 
     fn remove_content(&mut self, file: u64) {
@@ -214,7 +232,13 @@ impl Files {
             old.entry(file).or_insert_with(|| content.clone());
         }
         self.used_bytes -= content.used_bytes();
-        content.apply(&edit);
+        match &edit {
+            // On the disk, such a write does not make a file longer either.
+            Edit::Write(_, bytes) if bytes.is_empty() => (),
+            // Reserved pages would count as used.
+            Edit::Clear(start, end, _) => content.apply(&Edit::Clear(*start, *end, false)),
+            edit => content.apply(edit),
+        }
         self.used_bytes += content.used_bytes();
         let is_write = matches!(edit, Edit::Write(..));
         self.operations.push_back(Operation::File(file, FileOperation::Edit(edit)));

@@ -6,6 +6,7 @@ use wavetank::{
     choices::{Choices, Random},
     run::{self, Keep, Subject, Verdict},
     scenario,
+    sim::shrink::{FailingRun, script_of_seed},
     swarm::RunOptions,
 };
 
@@ -114,4 +115,19 @@ fn a_recording_repeats_its_run() {
         let again = run::play(&options, Subject::new(&programs), &first.recording, Keep::default());
         assert_eq!(again.hash, first.hash, "seed {seed}");
     }
+}
+
+/// The command shrinks the failure of a service from such a script.
+#[test]
+fn a_failing_run_becomes_a_script_of_faults_and_waits() {
+    let programs = [GroupCommit::AnswersLateArrivals.implementation()];
+    let subject = &|| Subject::new(&programs);
+    let is_converted = |seed| {
+        let options = &RunOptions::choose(&*programs[0], &mut Choices::new(Random::new(seed)));
+        let report = run::run(options, subject(), seed, Keep::default());
+        let Verdict::Fail(violation) = &report.verdict else { return None };
+        let run = FailingRun { options, subject, violation, recording: &[], script: None };
+        Some(script_of_seed(&run, seed).is_some())
+    };
+    assert_eq!(Vec::from_iter((0..200).filter_map(is_converted).take(2)), [true; 2]);
 }

@@ -26,6 +26,7 @@
 //! For [blocking code](wavetank_process::fs), the disk also has a directory tree with its own
 //! cached and durable images.
 
+mod content;
 mod power_loss;
 mod file_system;
 mod file;
@@ -42,7 +43,7 @@ use wavetank_process::{
     StateHasher,
     disk::{DiskError, DiskResult, FileName, Request, RequestId, Response},
     fs::{
-        disk::{self, Edit, Faults, FileOperation, Operation, Tree},
+        disk::{self, Edit, Faults, FileOperation, Image as _, Operation, Tree},
         simulated::disk::Attributes,
     },
 };
@@ -53,6 +54,7 @@ use crate::environment::{
     time::{Span, Time},
 };
 use background::BackgroundSync;
+use content::Content;
 use file::File;
 pub use file_system::FileSystem;
 use power_loss::PowerLoss;
@@ -152,7 +154,8 @@ pub struct CrashReport {
 #[derive(Clone, Debug, Default)]
 pub struct SectorDisk {
     options: DiskOptions,
-    files: LiteMap<FileName, File>,
+    /// They are boxed, because a new file moves all that sort after it.
+    files: LiteMap<FileName, Box<File>>,
     /// Which file each open request is for.
     open: LiteMap<RequestId, FileName>,
     /// The names of files, for blocking code.
@@ -164,7 +167,10 @@ pub struct SectorDisk {
     naming: Option<(RequestId, Operation)>,
     /// Whether later operations of blocking code overtake its syncs.
     pub(crate) syncs_in_background: bool,
-    /// Such syncs that are in flight, in the order of submission.
+    /// Whether a file of blocking code grows by a hole. Otherwise zeros are written, and a power loss makes a
+    /// choice for each of their sectors. Existing seeds depend on these choices.
+    pub(crate) has_holes: bool,
+    /// The background syncs that are in flight, in the order of submission.
     syncs: Vec<BackgroundSync>,
     /// How often a sync has changed what a process would find after a loss of power.
     durable_changes: u64,
@@ -204,21 +210,21 @@ impl SectorDisk {
 
     /// Adds a durable file to the disk, replacing any existing file with the same name.
     pub fn install(&mut self, name: FileName, image: Vec<u8>) {
-        self.files.insert(name, File { content: disk::File::durable(image), ..File::default() });
+        self.files.insert(name, File::durable(Content::Flat(image)));
     }
 
     /// Adds the contents of files, and what of them would survive a loss of power. `is_left_out` says
     /// which files are known from elsewhere.
     pub(crate) fn hash_contents(&self, state: &mut StateHasher, is_left_out: impl Fn(&FileName) -> bool) {
-        for (name, File { content, .. }) in self.files.iter().filter(|(name, _)| !is_left_out(name)) {
-            (name.as_str(), &content.now, &content.on_disk).hash(state);
+        for (name, file) in self.files.iter().filter(|(name, _)| !is_left_out(name)) {
+            (name.as_str(), file.content.now.bytes(), file.content.on_disk.bytes()).hash(state);
         }
         (&self.names, &self.naming).hash(state);
     }
 
     /// Returns the durable contents of every file.
     pub fn files(&self) -> BTreeMap<FileName, Vec<u8>> {
-        inserted(self.files.iter().map(|(name, file)| (name.clone(), file.content.on_disk.clone())))
+        inserted(self.files.iter().map(|(name, file)| (name.clone(), file.content.on_disk.bytes().to_vec())))
     }
 
     /// Returns `true` if the disk has had no faults since the server's process started, in which
@@ -393,7 +399,7 @@ impl SectorDisk {
             self.synced = Some(name.clone());
         }
         if let FileOperation::Read(offset, most) = *operation {
-            let mut image = file.content.now.clone();
+            let mut image = file.content.now.bytes().to_vec();
             self.counters.damaged += u64::from(self.faults.mar(&name, 0, &mut image));
             let [start, end] = [offset, offset.saturating_add(most)].map(|at| image.len().min(at as usize));
             return Ok(Response::Read(Bytes::from(image).slice(start..end)));
@@ -485,6 +491,10 @@ impl SectorDisk {
         // A file without a name disappears when the process that had it open ends.
         let used = self.names.used();
         self.files.retain(|name, _| blocking::number_of(name).is_none_or(|number| used.contains(&number)));
+        // On other disks, a deleted file takes part in the choices of the next power loss.
+        if self.has_holes {
+            used.into_iter().for_each(|node| self.names.release(node));
+        }
         report
     }
 
@@ -500,23 +510,40 @@ impl SectorDisk {
 
     /// Returns the durable contents of a file, or an empty slice if it does not exist.
     pub fn durable(&self, file: &FileName) -> &[u8] {
-        self.files.get(file).map_or(&[], |file| &file.content.on_disk)
+        self.files.get(file).map_or(&[], |file| file.content.on_disk.bytes())
     }
 
     /// Returns the contents that a read of the file would see, or an empty slice if it does not
     /// exist.
     pub fn cached(&self, file: &FileName) -> &[u8] {
-        self.files.get(file).map_or(&[], |file| &file.content.now)
+        self.files.get(file).map_or(&[], |file| file.content.now.bytes())
     }
 
     /// Returns the cached contents of every file.
     pub fn cached_images(&self) -> BTreeMap<FileName, Vec<u8>> {
-        inserted(self.files.iter().map(|(name, file)| (name.clone(), file.content.now.clone())))
+        self.cached_images_with(&|_| true)
+    }
+
+    /// The same, but of the files of blocking code only those that are wanted. They may be huge.
+    pub(crate) fn cached_images_with(
+        &self,
+        is_wanted: &dyn Fn(&FileName) -> bool,
+    ) -> BTreeMap<FileName, Vec<u8>> {
+        let files =
+            self.files.iter().filter(|(name, _)| blocking::number_of(name).is_none() || is_wanted(name));
+        inserted(files.map(|(name, file)| (name.clone(), file.content.now.bytes().to_vec())))
+    }
+
+    /// Whether two disks have the same cached contents.
+    pub(crate) fn reads_like(&self, other: &Self) -> bool {
+        let mut pairs = self.files.values().zip(other.files.values());
+        self.files.keys().eq(other.files.keys())
+            && pairs.all(|(own, other)| own.content.now.reads_like(&other.content.now))
     }
 
     /// The lengths of the files, in the order of their names.
     pub(crate) fn file_lengths(&self) -> impl Iterator<Item = u64> {
-        self.files.values().map(|file| file.content.now.len() as u64)
+        self.files.values().map(|file| file.content.now.size())
     }
 
     /// Returns the files whose first sectors are being written, or were written together and have
@@ -528,7 +555,7 @@ impl SectorDisk {
     /// Returns the number of bytes that are in unsynced sectors, or that could be lost because a
     /// directory entry or file length is not durable.
     pub fn unsynced_bytes(&self) -> u64 {
-        self.files.values().map(File::unsynced_bytes).sum::<u64>() + self.names.unsynced() as u64
+        self.files.values().map(|file| file.unsynced_bytes()).sum::<u64>() + self.names.unsynced() as u64
     }
 
     /// Whether a request is under way.

@@ -195,7 +195,7 @@ impl SimulatedServer {
         observed.observation = None;
         let mut advance = Advance::default();
         if let Some(written) = &mut observed.written {
-            self.written_images = self.disk.cached_images();
+            self.written_images = self.disk.cached_images_with(&|file| written.reads(file));
             *written = written.fresh().into();
             advance = written.advance(&Cached(&self.disk, None));
         }

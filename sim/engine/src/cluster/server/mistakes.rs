@@ -62,8 +62,7 @@ impl Cluster {
             voters = sorted_by_key(founders.clone(), |id| id.number().into());
             learners = Vec::new();
         }
-        let is_other_disk =
-            disk.as_ref().is_some_and(|disk| disk.cached_images() != server.disk.cached_images());
+        let is_other_disk = disk.as_ref().is_some_and(|disk| !disk.reads_like(&server.disk));
         let has_other_founders = (&voters, &learners) != (&server.boot.voters, &server.boot.learners);
         possible(is_other_disk || has_other_founders && !voters.is_empty(), Impossible::NoMistake)?;
         let own_disk = match disk {

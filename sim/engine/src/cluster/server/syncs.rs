@@ -66,6 +66,9 @@ impl SimulatedServer {
         if let Some(done) = sync.told {
             world.note_end((self.id, id), self.with_fate_of_data(done));
         }
+        if self.unfinished.is_none() {
+            self.disk.free_released(&mut self.files.borrow_mut());
+        }
         Some(sync.own_id)
     }
 

@@ -8,7 +8,7 @@ use wavetank_process::{
     fs::disk::{BROKEN, FileOperation, Operation},
 };
 
-use super::{DiskOperation, Guarantees, SectorDisk, blocking::name_of};
+use super::{DiskOperation, File, Guarantees, SectorDisk, blocking::name_of};
 use crate::environment::time::{Span, Time};
 
 /// A sync in flight.
@@ -53,7 +53,7 @@ impl SectorDisk {
 
     fn begin_file_sync(&mut self, sync: &mut BackgroundSync, operation: &FileOperation) {
         self.counters.requests += 1;
-        let file = self.files.entry(name_of(sync.node)).or_default();
+        let file = self.files.entry(name_of(sync.node)).or_insert_with(File::of_blocking_code);
         let last = file.content.last();
         file.owes_error = false;
         if let FileOperation::Sync { is_data_only } = *operation {

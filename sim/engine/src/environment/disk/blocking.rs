@@ -1,14 +1,16 @@
 //! Disk support for blocking code, which uses directories and performs one operation at a time.
 
+use std::collections::BTreeMap;
+
 use wavetank_process::{
     disk::{FileName, RequestId},
     fs::{
-        disk::{FileOperation, Naming, Operation},
+        disk::{FileOperation, Image as _, Naming, Operation},
         simulated::disk::Files,
     },
 };
 
-use super::{DiskOptions, FailedSyncs, File, SectorDisk};
+use super::{DiskOptions, FailedSyncs, File, SectorDisk, content::Content};
 use crate::environment::{
     choices::{Choices, Site, labels},
     order::inserted,
@@ -61,7 +63,13 @@ impl SectorDisk {
             _ => now + latency,
         };
         if let Operation::File(file, operation) = operation {
-            return self.begin(id, name_of(file), operation, completes);
+            let name = name_of(file);
+            let file = self.files.entry(name.clone()).or_insert_with(File::of_blocking_code);
+            if self.has_holes && !file.has_holes() {
+                file.content.now.allow_holes();
+                file.content.on_disk.allow_holes();
+            }
+            return self.begin(id, name, operation, completes);
         }
         let previous = self.naming.replace((id, operation));
         assert!(previous.is_none(), "blocking code submitted {id:?} before {previous:?} had completed");
@@ -78,7 +86,7 @@ impl SectorDisk {
     pub(crate) fn takes_away(&self, operation: &Operation) -> bool {
         match operation {
             Operation::File(file, FileOperation::Edit(edit)) => {
-                edit.range().0 < self.cached(&name_of(*file)).len() as u64
+                self.files.get(&name_of(*file)).is_some_and(|file| edit.range().0 < file.content.now.size())
             }
             Operation::Name(Naming::Remove(..)) => true,
             // What had the new name before is gone.
@@ -91,19 +99,36 @@ impl SectorDisk {
     pub fn process_files(&self) -> Files {
         let mut names = self.names.clone();
         let used = names.used();
-        let files: Vec<u64> = used.iter().copied().filter(|node| !names.is_folder(*node)).collect();
-        let contents = inserted(files.iter().map(|file| (*file, self.cached(&name_of(*file)).to_vec())));
-        let old = (self.options.file_system.failed_syncs == FailedSyncs::Reverted).then(|| {
-            let images = files.into_iter().map(|file| (file, name_of(file)));
-            let changed = images.filter(|(_, name)| self.durable(name) != self.cached(name));
-            inserted(changed.map(|(file, name)| (file, self.durable(&name).to_vec())))
-        });
-        let mut files = Files::new(names, contents, old);
+        let mut contents = BTreeMap::new();
+        let mut old = (self.options.file_system.failed_syncs == FailedSyncs::Reverted).then(BTreeMap::new);
+        for node in &used {
+            // Without a name, only a power loss can make a file visible again.
+            let Some(file) = self.files.get(&name_of(*node)).filter(|_| 0 < names.links(*node)) else {
+                continue;
+            };
+            contents.insert(*node, file.content.now.to_pages());
+            if let Some(old) = &mut old {
+                old.insert(*node, file.content.on_disk.to_pages());
+            }
+        }
+        let mut files = Files::of_pages(names, contents, old);
         files.attributes =
             inserted(used.iter().filter_map(|node| Some((*node, self.attributes.get(node)?.clone()))));
         let [sync, write_back] = self.will_fail();
         files.set_failing(sync, write_back);
         files
+    }
+
+    /// Frees what a process has released, as far as no power loss can bring it back. All its operations must
+    /// have completed, except for background syncs.
+    pub(crate) fn free_released(&mut self, files: &mut Files) {
+        for node in files.take_released() {
+            self.names.release(node);
+        }
+        for node in self.names.take_freed() {
+            self.files.remove(&name_of(node));
+            files.attributes.remove(&node);
+        }
     }
 
     /// Returns a fault-free copy of this disk that contains only the data guaranteed to survive a
@@ -120,11 +145,13 @@ impl SectorDisk {
 
     /// A disk without faults, with these images, and with the names that are not durable here if it
     /// `keeps_names`. Everything on it is durable.
-    fn copy(&self, image: fn(&File) -> &Vec<u8>, keeps_names: bool) -> Self {
+    fn copy(&self, image: fn(&File) -> &Content, keeps_names: bool) -> Self {
         let mut copy = Self { names: self.names.clone(), ..Self::new(self.options.clone()) };
         copy.attributes.clone_from(&self.attributes);
         copy.names.lose_power(None, || keeps_names);
-        self.files.iter().for_each(|(name, file)| copy.install(name.clone(), image(file).clone()));
+        for (name, file) in &self.files {
+            copy.files.insert(name.clone(), File::durable(image(file).clone()));
+        }
         copy
     }
 }

@@ -1,16 +1,21 @@
 //! A single file on a disk, with its cached and durable images and its in-flight requests.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use wavetank_process::{
     disk::RequestId,
-    fs::disk::{self, Edit, FailedSyncs, FileOperation, Guarantees, Image as _, Unwritten},
+    fs::disk::{self, Edit, FailedSyncs, FileOperation, Guarantees, Image as _, Pages, Unwritten},
 };
 
-use super::{DiskCounters, MAX_FILE_BYTES, SECTOR_BYTES, power_loss::PowerLoss};
+use super::{
+    CrashReport, DiskCounters, MAX_FILE_BYTES, SECTOR_BYTES,
+    content::{self, Content, Paged, SECTORS_PER_PAGE},
+    power_loss::PowerLoss,
+};
 use crate::environment::{
     choices::labels,
+    order::inserted,
     time::{Span, Time},
 };
 
@@ -18,7 +23,7 @@ use crate::environment::{
 #[derive(Clone, Debug, Default)]
 pub(super) struct File {
     /// The cached image, the durable one, and how they differ.
-    pub(super) content: disk::File<Vec<u8>>,
+    pub(super) content: disk::File<Content>,
     /// Whether the next sync has to report that data could not be written back.
     pub(super) owes_error: bool,
     /// The open requests, in the order of submission.
@@ -41,24 +46,26 @@ pub(super) struct OpenRequest {
     pub(super) covers: u64,
 }
 
-/// The part of an image that belongs to this sector. It may be short or empty at the end of the
-/// image.
-fn sector(image: &[u8], number: u64) -> &[u8] {
-    let start = ((number * SECTOR_BYTES) as usize).min(image.len());
-    &image[start..(start + SECTOR_BYTES as usize).min(image.len())]
-}
-
-/// A write under way that has an effect: its offset, and its bytes.
-fn written(request: &OpenRequest) -> Option<(u64, &Bytes)> {
-    match &request.operation {
-        FileOperation::Edit(edit @ Edit::Write(offset, bytes)) if edit.range().1 <= MAX_FILE_BYTES => {
-            Some((*offset, bytes)).filter(|_| !bytes.is_empty())
-        }
-        _ => None,
-    }
-}
-
 impl File {
+    pub(super) fn durable(content: Content) -> Box<Self> {
+        Box::new(Self { content: disk::File::durable(content), ..Self::default() })
+    }
+
+    pub(super) fn of_blocking_code() -> Box<Self> {
+        Self::durable(Content::Paged(Paged::default()))
+    }
+
+    pub(super) fn has_holes(&self) -> bool {
+        self.content.now.sparse().is_some()
+    }
+
+    /// A write under way that has an effect: its offset, and its bytes.
+    fn written<'a>(&self, request: &'a OpenRequest) -> Option<(u64, &'a Bytes)> {
+        let FileOperation::Edit(edit @ Edit::Write(offset, bytes)) = &request.operation else { return None };
+        let fits = edit.range().1 <= MAX_FILE_BYTES || self.has_holes();
+        (fits && !bytes.is_empty()).then_some((*offset, bytes))
+    }
+
     pub(super) fn submit(
         &mut self,
         id: RequestId,
@@ -92,10 +99,24 @@ impl File {
         matches!(operation, FileOperation::Edit(edit) if size < edit.resized(size))
     }
 
-    /// Changes the cache. A gap between the end of the file and a write is filled with zeros, which
-    /// are written too. The error says why the file cannot grow so large.
+    /// Changes the cache. Unless the file can have holes, a gap between its end and a write is filled
+    /// with zeros, which are written too. The error says why the file cannot grow so large.
     pub(super) fn edit(&mut self, mut edit: Edit) -> Result<(), String> {
         let (size, (start, end)) = (self.content.now.size(), edit.range());
+        if let Some(pages) = self.content.now.sparse() {
+            match edit {
+                // A power loss decides about each sector of a change, so holes are left out.
+                Edit::Clear(..) => {
+                    for range in pages.written_ranges(start..end) {
+                        self.content.edit(Edit::Clear(range.start, range.end, false));
+                    }
+                }
+                Edit::Reserve(..) => self.content.edit(Edit::Grow(edit.resized(size))),
+                Edit::Write(..) if start == end => (),
+                _ => self.content.edit(edit),
+            }
+            return Ok(());
+        }
         if let Edit::Write(_, bytes) = &edit {
             if MAX_FILE_BYTES < end {
                 return Err(format!(
@@ -125,7 +146,7 @@ impl File {
             let (start, end) = edit.range();
             if let Edit::Cut(size) = edit {
                 sectors.split_off(&size.div_ceil(SECTOR_BYTES));
-            } else if *is_dirty || !are_dirty {
+            } else if (*is_dirty || !are_dirty) && !matches!(edit, Edit::Grow(_)) {
                 sectors.extend(
                     (start / SECTOR_BYTES..end.div_ceil(SECTOR_BYTES)).map(|sector| (sector, *number)),
                 );
@@ -141,6 +162,25 @@ impl File {
             _ => None,
         });
         cuts.min()
+    }
+
+    /// The end of the last hole by which the file has grown since the last sync, or 0. No sector accounts
+    /// for that length.
+    fn end_of_new_hole(&self) -> u64 {
+        if !self.has_holes() {
+            return 0;
+        }
+        let mut size = self.content.on_disk.size();
+        let mut end = 0;
+        for Unwritten { edit, .. } in self.content.unsynced() {
+            match *edit {
+                Edit::Grow(start) | Edit::Write(start, _) if size < start => end = start,
+                Edit::Cut(cut) => end = end.min(cut),
+                _ => (),
+            }
+            size = edit.resized(size);
+        }
+        end.min(self.content.now.size())
     }
 
     /// The operating system could not write data back. The next sync reports this.
@@ -161,7 +201,7 @@ impl File {
 
     pub(super) fn has_unsynced_start(&self) -> bool {
         let begins = |open| {
-            written(open).is_some_and(|(offset, bytes)| offset == 0 && SECTOR_BYTES < bytes.len() as u64)
+            self.written(open).is_some_and(|(offset, bytes)| offset == 0 && SECTOR_BYTES < bytes.len() as u64)
         };
         let first = self.last_dirty_write(0);
         (first.is_some() && first == self.last_dirty_write(1)) || self.open.iter().any(begins)
@@ -173,7 +213,7 @@ impl File {
             let (start, end) = edit.range();
             match edit {
                 Edit::Cut(size) if size.div_ceil(SECTOR_BYTES) <= sector => return None,
-                Edit::Cut(_) => (),
+                Edit::Cut(_) | Edit::Grow(_) => (),
                 _ if *is_dirty && (start / SECTOR_BYTES..end.div_ceil(SECTOR_BYTES)).contains(&sector) => {
                     return Some(*number);
                 }
@@ -190,8 +230,12 @@ impl File {
             return 0;
         }
         let sectors = self.sectors(true);
-        let written = sectors.keys().map(|number| sector(&self.content.now, *number).len() as u64);
-        written.sum::<u64>() + self.cut().map_or(0, |cut| self.content.on_disk.size().saturating_sub(cut))
+        let written = sectors.keys().map(|number| self.content.now.sector(*number).len() as u64);
+        // A hole has no bytes to lose, so its length counts as one, as a name does.
+        let has_grown = 0 < self.end_of_new_hole();
+        written.sum::<u64>()
+            + u64::from(has_grown)
+            + self.cut().map_or(0, |cut| self.content.on_disk.size().saturating_sub(cut))
     }
 
     /// Decides what is left of each unsynced sector, and then of each sector that was being
@@ -215,29 +259,33 @@ impl File {
             sectors_cut += u64::from(reached < len as u64);
             Some(reached)
         };
+        let mut end_of_hole = self.end_of_new_hole();
         let mut surviving = std::mem::take(&mut self.content.on_disk);
         // When a sync fails, some of its data may have been written nevertheless.
         let mut undecided = self.sectors(false);
         if let Some(cut) = self.cut() {
             if loss.keeps() {
-                surviving.truncate(cut as usize);
+                surviving.apply(&Edit::Cut(cut));
             } else {
                 // The file has its old length again. After the point where it was truncated, all
                 // later content is lost.
-                loss.report.bytes_lost += self.content.now.len().abs_diff(surviving.len()).max(1) as u64;
+                loss.report.bytes_lost += self.content.now.size().abs_diff(surviving.size()).max(1);
                 undecided.split_off(&(cut / SECTOR_BYTES));
                 self.open.clear();
+                end_of_hole = 0;
             }
         }
+        let old_size = surviving.size();
+        let keeps_hole = end_of_hole <= old_size || loss.keeps();
         loss.block = None;
         for (number, written) in &undecided {
-            let new = sector(&self.content.now, *number);
+            let new = self.content.now.sector(*number);
             let torn = torn(Some(*written) == last_write, new.len());
             loss.write(labels::DISK_UNSYNCED, &mut surviving, number * SECTOR_BYTES, new, torn);
         }
         loss.report.bytes_lost += self.bytes_missing_in(&surviving, &undecided);
         for (place, request) in self.open.iter().enumerate() {
-            let Some((offset, bytes)) = written(request) else { continue };
+            let Some((offset, bytes)) = self.written(request) else { continue };
             loss.block = None;
             let (mut start, mut rest) = (offset, &bytes[..]);
             while !rest.is_empty() {
@@ -248,6 +296,12 @@ impl File {
                 (start, rest) = (start + new.len() as u64, next);
             }
         }
+        // Data cannot be in a preallocated part without the length of that part.
+        if keeps_hole || old_size < surviving.size() {
+            surviving.apply(&Edit::Grow(end_of_hole));
+        } else {
+            loss.report.bytes_lost += 1;
+        }
         loss.report.sectors_torn += sectors_cut;
         self.content = disk::File::durable(surviving);
         0 < sectors_cut
@@ -255,20 +309,51 @@ impl File {
 
     /// Leaves what a real file system may leave, also of the writes under way.
     fn lose_power_as(&mut self, guarantees: Guarantees, loss: &mut PowerLoss<'_>) {
-        let old = std::mem::take(&mut self.content);
-        let mut lossy = old.in_pages();
-        let under_way = self.open.iter().filter(|_| loss.given.is_none()).filter_map(written);
+        let mut lossy = self.content.converted(Content::to_allocated_pages);
+        let (old, last) = (lossy.on_disk.clone(), lossy.now.clone());
+        let under_way =
+            self.open.iter().filter(|_| loss.given.is_none()).filter_map(|open| self.written(open));
         under_way.for_each(|(offset, bytes)| lossy.edit(Edit::Write(offset, bytes.clone())));
-        let new = lossy.now.read(0, usize::MAX);
+        let new = lossy.now.clone();
         lossy.lose_power(guarantees, loss);
-        let left = lossy.now.read(0, usize::MAX);
-        for number in 0..(new.len().max(left.len()) as u64).div_ceil(SECTOR_BYTES) {
-            let [old, last, new, left] =
-                [&old.on_disk, &old.now, &new, &left].map(|image| sector(image, number));
-            let report = &mut *loss.report;
-            report.sectors_kept += u64::from(left == last && left != old);
-            report.sectors_lost += u64::from(left == old && left != last);
-            report.sectors_mixed += u64::from(left != old && left != last && left != new);
+        let left = lossy.now;
+        count_effects([&old, &last, &new, &left], self.has_holes(), loss.report);
+        loss.report.bytes_lost += u64::from(left.size < self.end_of_new_hole());
+        self.content = disk::File::durable(self.content.now.with_pages(left));
+    }
+
+    /// How many bytes of unsynced data are different or missing in `image`.
+    fn bytes_missing_in(&self, image: &Content, undecided: &Sectors) -> u64 {
+        let missing = undecided.keys().map(|number| {
+            let (before, after) = (self.content.now.sector(*number), image.sector(*number));
+            let same = before.iter().zip(after).filter(|(before, after)| before == after).count();
+            (before.len() - same) as u64
+        });
+        missing.sum()
+    }
+}
+
+/// Counts what a power loss has done to a file. The images are the durable one, the cached one, that with the
+/// writes under way, and what is left.
+fn count_effects(images: [&Pages; 4], has_holes: bool, report: &mut CrashReport) {
+    let [_, _, new, left] = images;
+    let sectors = new.size.max(left.size).div_ceil(SECTOR_BYTES);
+    let pages: BTreeSet<u64> = if has_holes {
+        inserted(images.iter().flat_map(|image| image.pages.keys().copied()))
+    } else {
+        inserted(0..sectors.div_ceil(SECTORS_PER_PAGE))
+    };
+    let differs =
+        |page: &u64| images.iter().any(|image| content::page(image, *page) != content::page(left, *page));
+    for page in pages.into_iter().filter(differs) {
+        for number in page * SECTORS_PER_PAGE..sectors.min((page + 1) * SECTORS_PER_PAGE) {
+            let [old, last, new, left] = images.map(|image| content::sector(image, number));
+            if left == last {
+                report.sectors_kept += u64::from(left != old);
+                continue;
+            }
+            report.sectors_lost += u64::from(left == old);
+            report.sectors_mixed += u64::from(left != old && left != new);
             // A write under way may have replaced it.
             let is_lost = |(place, byte): &(usize, &u8)| {
                 let [left, new] = [left.get(*place), new.get(*place)];
@@ -276,16 +361,5 @@ impl File {
             };
             report.bytes_lost += last.iter().enumerate().filter(is_lost).count() as u64;
         }
-        self.content = disk::File::durable(left);
-    }
-
-    /// How many bytes of unsynced data are different or missing in `image`.
-    fn bytes_missing_in(&self, image: &[u8], undecided: &Sectors) -> u64 {
-        let missing = undecided.keys().map(|number| {
-            let (before, after) = (sector(&self.content.now, *number), sector(image, *number));
-            let same = before.iter().zip(after).filter(|(before, after)| before == after).count();
-            (before.len() - same) as u64
-        });
-        missing.sum()
     }
 }

@@ -3,11 +3,11 @@
 use ron::value::RawValue;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, de::IntoDeserializer as _};
 
-use super::{BLOCK_BYTES, CrashReport, DiskOptions, SECTOR_BYTES};
+use super::{BLOCK_BYTES, CrashReport, DiskOptions, SECTOR_BYTES, content::Content};
 use crate::environment::choices::{Choices, Site, labels};
 use wavetank_process::{
     Label,
-    fs::disk::{Decide, Extent, overwrite},
+    fs::disk::{Decide, Extent},
 };
 
 /// The outcome of a power loss for a sector that is not durable.
@@ -134,7 +134,7 @@ impl PowerLoss<'_> {
     pub(super) fn write(
         &mut self,
         label: Label,
-        image: &mut Vec<u8>,
+        image: &mut Content,
         start: u64,
         new: &[u8],
         torn: Option<u64>,
@@ -144,12 +144,13 @@ impl PowerLoss<'_> {
         // The sector is mixed only if both parts make a difference: the bytes that arrived, and the
         // bytes that are missing.
         let differs = |from: u64, bytes: &[u8]| {
-            let stood = image.get(from as usize..).unwrap_or_default();
+            let stood =
+                image.sector(from / SECTOR_BYTES).get((from % SECTOR_BYTES) as usize..).unwrap_or_default();
             !bytes.is_empty() && !stood.starts_with(bytes)
         };
         let is_mixed = differs(start, arrived) && differs(start + reached, missing);
         self.report.sectors_mixed += u64::from(is_mixed);
-        overwrite(image, start, arrived);
+        image.write(start, arrived);
     }
 
     /// How many bytes of a sector reached the disk, from its start. Decides about the large block in

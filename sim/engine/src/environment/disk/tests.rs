@@ -2,6 +2,7 @@
 
 mod blocking;
 mod background;
+mod sparse;
 
 use super::*;
 use crate::environment::choices::{Random, Source};

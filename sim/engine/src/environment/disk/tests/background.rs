@@ -21,7 +21,14 @@ impl Kernel {
         let mut bench = Bench::new();
         bench.disk.options.strict = strict;
         bench.disk.syncs_in_background = true;
-        Self { files: bench.disk.process_files(), bench }
+        bench.disk.has_holes = true;
+        Self::on(bench)
+    }
+
+    pub(super) fn on(bench: Bench) -> Self {
+        let mut files = bench.disk.process_files();
+        files.allow_large_files();
+        Self { bench, files }
     }
 
     /// Submits the operations so far, and completes all but the syncs.
@@ -35,6 +42,7 @@ impl Kernel {
                 self.bench.disk.complete(id).unwrap();
             }
         }
+        self.bench.disk.free_released(&mut self.files);
     }
 
     pub(super) fn create(&mut self, name: &str) -> u64 {
@@ -57,6 +65,7 @@ impl Kernel {
     pub(super) fn sync(&mut self, node: u64) {
         let id = self.begin_sync(node);
         self.bench.disk.complete(id).unwrap();
+        self.bench.disk.free_released(&mut self.files);
     }
 }
 
