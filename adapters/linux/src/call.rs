@@ -47,6 +47,11 @@ pub(crate) fn unsupported<T>(what: &str) -> Outcome<T> {
     Err(Stop::Unsupported(what.to_owned()))
 }
 
+/// Whether a range of a file ends at an offset that is not negative as an `off_t`.
+pub(crate) fn is_within_offsets(start: u64, length: u64) -> bool {
+    0 <= start.saturating_add(length).cast_signed()
+}
+
 /// The memory of a process.
 pub trait Memory {
     /// Returns exactly `length` bytes, or `None` if they cannot be read.

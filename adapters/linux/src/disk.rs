@@ -51,6 +51,8 @@ pub(crate) struct Disk {
     working_folder: u64,
     /// For each node that is in use, the number of its open files and maps.
     uses: BTreeMap<u64, u64>,
+    /// Where `..` leads from each removed folder that is in use.
+    last_parents: BTreeMap<u64, u64>,
     /// Oldest first. Their addresses differ between runs, and must not decide any order.
     maps: Vec<Map>,
     pub(crate) map_changes: Vec<MapChange>,
@@ -89,6 +91,7 @@ impl Disk {
             umask: USUAL_UMASK,
             working_folder: TOP,
             uses: BTreeMap::from([(TOP, 1)]),
+            last_parents: BTreeMap::new(),
             maps: Vec::new(),
             map_changes: Vec::new(),
             locks: Locks::default(),
@@ -170,6 +173,9 @@ impl Disk {
     fn free_if_unused(&mut self, node: u64) {
         if !self.uses.contains_key(&node) && !self.has_name(node) {
             self.files.borrow_mut().release(node);
+            if let Some(parent) = self.last_parents.remove(&node) {
+                self.let_go(parent);
+            }
         }
     }
 

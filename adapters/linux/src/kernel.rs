@@ -144,6 +144,11 @@ impl Kernel {
         self.disk.syncs
     }
 
+    /// Returns the number of sockets, including those that the process has closed or not yet accepted.
+    pub fn count_sockets(&self) -> usize {
+        self.network.sockets.len()
+    }
+
     /// Returns a digest of all that was written to files.
     pub fn digest(&self) -> u64 {
         self.disk.digest

@@ -93,6 +93,7 @@ impl Network {
             return false;
         };
         backlog.push_back(id);
+        self.sockets[&id].awaits_accept = true;
         self.changed.push(listener);
         true
     }
@@ -103,15 +104,16 @@ impl Network {
         ensure(socket.is_stream, EOPNOTSUPP)?;
         let State::Listening(backlog) = &mut socket.state else { return Err(EINVAL.into()) };
         let accepted = backlog.pop_front().ok_or(EAGAIN)?;
+        self.sockets[&accepted].awaits_accept = false;
         Ok((accepted, self.sockets[&accepted].peer.clone()))
     }
 
     fn stop_listening(&mut self, id: Id) {
         let State::Listening(backlog) = &mut self.sockets[&id].state else { return };
         for waiting in mem::take(backlog) {
-            if self.sockets[&id].is_tcp() { self.abort(waiting) } else { self.close_unix(waiting, false) }
+            if self.sockets[&id].is_tcp() { self.abort(waiting) } else { self.close_unix(waiting) }
         }
-        self.sockets[&id].state = State::Unconnected;
+        self.sockets[&id].forget_connection();
     }
 
     pub(crate) fn connect(&mut self, id: Id, address: &Address) -> Outcome {
@@ -140,6 +142,7 @@ impl Network {
         match &self.sockets[&id] {
             socket if socket.is_tcp() => self.admit_tcp(id, wanted),
             socket if socket.is_stream => self.admit_unix(id, wanted),
+            socket if socket.local.is_unix() => self.admit_unix_datagram(id, wanted),
             _ => Ok(wanted),
         }
     }
@@ -204,7 +207,7 @@ impl Network {
         self.stop_listening(id);
         match &self.sockets[&id] {
             socket if socket.is_tcp() => self.close_tcp(id),
-            socket if socket.local.is_unix() => self.close_unix(id, true),
+            socket if socket.local.is_unix() => self.close_unix(id),
             _ => _ = self.sockets.remove(&id),
         }
     }

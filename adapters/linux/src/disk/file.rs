@@ -29,7 +29,8 @@ impl File {
         let has = |flag: u32| flags & flag == flag;
         let follows = !has(O_NOFOLLOW) && !has(O_CREAT | O_EXCL);
         let follow = match follows {
-            _ if has(O_CREAT) && path.text.ends_with(b"/") => Follow::Never,
+            true if has(O_CREAT) => Follow::WithoutSlash,
+            false if has(O_CREAT) => Follow::Never,
             true => Follow::Always,
             false => Follow::BeforeSlash,
         };

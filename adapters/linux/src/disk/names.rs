@@ -78,9 +78,10 @@ impl Disk {
         Ok(0)
     }
 
-    pub(crate) fn rename(&mut self, old: &Path, new: &Path, how: Rename) -> Outcome {
+    /// An error in the old path comes before one in the new path.
+    pub(crate) fn rename(&mut self, old: &Path, new: Outcome<Path>, how: Rename) -> Outcome {
         let old = self.place(old, Follow::Never)?;
-        let new = self.place(new, Follow::Never)?;
+        let new = self.place(&new?, Follow::Never)?;
         ensure(old.is_ordinary(), EBUSY)?;
         ensure(new.is_ordinary(), if how == Rename::Refuse { EEXIST } else { EBUSY })?;
         let node = old.node.ok_or(ENOENT)?;
@@ -112,6 +113,10 @@ impl Disk {
     fn mark_renamed(&mut self, node: u64, folder: u64) {
         self.mark_modified(folder);
         self.change(node, |_| ());
+        if self.uses.contains_key(&node) && self.is_folder(node) && !self.has_name(node) {
+            self.hold(folder);
+            self.last_parents.insert(node, folder);
+        }
         self.free_if_unused(node);
     }
 }

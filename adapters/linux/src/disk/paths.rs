@@ -23,6 +23,8 @@ pub(crate) enum Follow {
     Always,
     /// Only if a slash comes after its name.
     BeforeSlash,
+    /// Only if no slash does, here and in the targets of links.
+    WithoutSlash,
     Never,
 }
 
@@ -83,9 +85,10 @@ impl Disk {
     fn walk(&self, start: u64, text: &[u8], follow: Follow, links: &mut u32) -> Outcome<Place> {
         ensure(!text.is_empty(), ENOENT)?;
         let start = if text.starts_with(b"/") { TOP } else { start };
+        ensure(self.is_folder(start), ENOTDIR)?;
         let mut place = Place { folder: start, name: Vec::new(), node: Some(start), ends_with_slash: false };
         for name in text.split(|byte| *byte == b'/').filter(|name| !name.is_empty()) {
-            let folder = self.follow(place, links)?.node.ok_or(ENOENT)?;
+            let folder = self.follow(place, Follow::Always, links)?.node.ok_or(ENOENT)?;
             place = Place {
                 folder,
                 name: name.to_vec(),
@@ -94,18 +97,20 @@ impl Disk {
             };
         }
         let ends_with_slash = text.ends_with(b"/");
-        if follow == Follow::Always || follow == Follow::BeforeSlash && ends_with_slash {
-            place = self.follow(place, links)?;
-        }
+        place = match (follow, ends_with_slash) {
+            (Follow::Always, _) | (Follow::BeforeSlash, true) => self.follow(place, Follow::Always, links)?,
+            (Follow::WithoutSlash, false) => self.follow(place, follow, links)?,
+            _ => place,
+        };
         place.ends_with_slash |= ends_with_slash;
         Ok(place)
     }
 
-    fn follow(&self, place: Place, links: &mut u32) -> Outcome<Place> {
+    fn follow(&self, place: Place, further: Follow, links: &mut u32) -> Outcome<Place> {
         let Some(target) = place.node.and_then(|node| self.attributes(node).target) else { return Ok(place) };
         *links += 1;
         ensure(*links <= MAX_LINKS, ELOOP)?;
-        self.walk(place.folder, &target, Follow::Always, links)
+        self.walk(place.folder, &target, further, links)
     }
 
     pub(super) fn look_up(&self, folder: u64, name: &[u8]) -> Outcome<Option<u64>> {
@@ -115,7 +120,7 @@ impl Disk {
         Ok(match name {
             b"." => Some(folder),
             b".." if folder == TOP => Some(TOP),
-            b".." => files.names().parent(folder),
+            b".." => files.names().parent(folder).or_else(|| self.last_parents.get(&folder).copied()),
             _ => files.names().find(folder, OsStr::from_bytes(name)).ok(),
         })
     }

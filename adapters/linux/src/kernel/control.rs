@@ -4,7 +4,7 @@ use linux_raw_sys::{errno::*, general::*};
 
 use super::Kernel;
 use crate::{
-    call::{Call, Id, Outcome, Stop, ensure, pair, unsupported},
+    call::{Call, Id, Outcome, Stop, ensure, is_within_offsets, pair, unsupported},
     descriptors::{Descriptor, MAX_DESCRIPTORS, Object},
     disk::{Lock, Owner},
     pipe::PipeEnd,
@@ -144,7 +144,8 @@ impl Kernel {
     fn lock_bytes(&mut self, call: &mut Call<'_>, owner: Owner) -> Outcome {
         let open = &*self.descriptors.usable(call.int(0))?;
         let Object::File(file) = &open.object else { return Err(EINVAL.into()) };
-        let [head, distance, length, _] = call.read_words(call.args[2])?;
+        let [head, distance, length, process] = call.read_words(call.args[2])?;
+        ensure(owner == Owner::Process || process as u32 == 0, EINVAL)?;
         let (kind, whence) = (u32::from(head as u16), head as u32 >> u16::BITS);
         let start = file.position(&self.disk, distance.cast_signed(), whence)?;
         let end = if length == 0 {
@@ -152,6 +153,7 @@ impl Kernel {
         } else {
             start.checked_add_signed(length.cast_signed()).ok_or(EINVAL)?
         };
+        ensure(length.cast_signed() <= 0 || is_within_offsets(start, length - 1), EOVERFLOW)?;
         let lock = Lock {
             node: file.node,
             owner,

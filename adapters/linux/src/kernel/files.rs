@@ -7,7 +7,7 @@ use wavetank_fs::disk::PAGE;
 
 use super::Kernel;
 use crate::{
-    call::{Call, Outcome, ensure, unsupported},
+    call::{Call, Outcome, ensure, is_within_offsets, unsupported},
     descriptors::Object,
     device::Device,
     disk::Map,
@@ -94,6 +94,7 @@ impl Kernel {
         let Range { start: address, end } = pages(call)?;
         let kind = call.flags(3) & MAP_TYPE;
         ensure(address < end && matches!(kind, MAP_SHARED | MAP_SHARED_VALIDATE | MAP_PRIVATE), EINVAL)?;
+        ensure(is_within_offsets(offset, end - address), EOVERFLOW)?;
         let is_writable = call.flags(2) & PROT_WRITE != 0;
         let is_detached = is_writable && kind == MAP_PRIVATE;
         ensure(open.may_read() && (open.may_write() || !is_writable || is_detached), EACCES)?;
@@ -132,6 +133,8 @@ impl Kernel {
             return unsupported("mremap on a private map, or without MREMAP_MAYMOVE");
         }
         let address = call.args[4];
+        ensure(address.is_multiple_of(PAGE as u64) && address.checked_add(length).is_some(), EINVAL)?;
+        ensure(is_within_offsets(old.offset, length), EINVAL)?;
         self.disk.map(Map { address, length, ..old });
         self.disk.unmap(pages(call)?);
         Ok(address)

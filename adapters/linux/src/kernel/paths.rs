@@ -12,11 +12,15 @@ use crate::{
     status::{SECOND, Status},
 };
 
-const TEMPORARY_FOLDER: &[u8] = b"/tmp";
+/// Its name in the root.
+const TEMPORARY_FOLDER: &[u8] = b"tmp";
 
 /// Libraries look here to learn about the computer, and do without what they cannot find.
 const SYSTEM_FOLDERS: [&str; 7] =
     ["/proc", "/sys/", "/dev/", "/etc/", "/run/", "/usr/share/", "/usr/lib/locale/"];
+
+/// `open` ignores the bits above its highest flag.
+const OPEN_FLAGS: u32 = 2 * __O_TMPFILE - 1;
 
 /// What a path or a descriptor leads to.
 pub(super) enum Target {
@@ -51,7 +55,7 @@ impl Kernel {
             self.report_use(format!("uses the file {root}{}", String::from_utf8_lossy(&text)));
         }
         // Programs assume that this folder exists. Others expect an empty disk, so it is created on demand.
-        if matches!(text.strip_prefix(TEMPORARY_FOLDER), Some([] | [b'/', ..])) {
+        if text.starts_with(b"/") && text.split(|byte| *byte == b'/').nth(1) == Some(TEMPORARY_FOLDER) {
             let temporary = Path { start: TOP, text: TEMPORARY_FOLDER.to_vec() };
             if self.disk.find(&temporary, Follow::Never).is_err() {
                 self.disk.create(&temporary, S_IFDIR | S_IRWXU)?;
@@ -113,7 +117,7 @@ impl Kernel {
     pub(super) fn openat(&mut self, call: &mut Call<'_>) -> Outcome {
         let flags = match call.flags(2) {
             flags if flags & O_PATH != 0 => flags & (O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC),
-            flags => flags | O_LARGEFILE,
+            flags => flags & OPEN_FLAGS | O_LARGEFILE,
         };
         ensure(flags & O_CREAT == 0 || flags & O_DIRECTORY == 0, EINVAL)?;
         ensure(flags & __O_TMPFILE == 0, EOPNOTSUPP)?;
@@ -151,8 +155,8 @@ impl Kernel {
             _ => return Err(EINVAL.into()),
         };
         let old = self.changeable_path(call, 0)?;
-        let new = self.changeable_path(call, 2)?;
-        self.disk.rename(&old, &new, how)
+        let new = self.changeable_path(call, 2);
+        self.disk.rename(&old, new, how)
     }
 
     pub(super) fn linkat(&mut self, call: &mut Call<'_>) -> Outcome {
@@ -222,7 +226,10 @@ impl Kernel {
             return Ok(0);
         }
         let target = match call.args[1] {
-            0 if call.int(0) != AT_FDCWD => self.target_of_usable(call.int(0))?,
+            0 if call.int(0) != AT_FDCWD => {
+                ensure(call.flags(3) == 0, EINVAL)?;
+                self.target_of_usable(call.int(0))?
+            }
             _ => self.target_at(call, call.flags(3))?,
         };
         let time = |seconds: u64, nanoseconds: u64| match nanoseconds {

@@ -103,6 +103,7 @@ impl Kernel {
 
     pub(super) fn getrandom(&mut self, call: &mut Call<'_>) -> Outcome {
         ensure(call.flags(2) & !(GRND_NONBLOCK | GRND_RANDOM | GRND_INSECURE) == 0, EINVAL)?;
+        ensure(call.flags(2) & !GRND_NONBLOCK != GRND_RANDOM | GRND_INSECURE, EINVAL)?;
         let buffer = call.buffer(0);
         call.scatter(&buffer, &self.random.bytes(buffer.len()))
     }

@@ -17,6 +17,9 @@ use crate::{
 /// The flags that may be added to the type of a socket.
 const TYPE_FLAGS: u32 = O_CLOEXEC | O_NONBLOCK;
 
+/// The higher bits of a type are flags.
+const MAX_TYPE: u32 = 0xf;
+
 /// The most bytes of an address, and of the value of an option.
 const MAX_ADDRESS_BYTES: u32 = 128;
 const MAX_OPTION_BYTES: usize = 1_024;
@@ -24,6 +27,7 @@ const MAX_OPTION_BYTES: usize = 1_024;
 /// Returns whether the socket that a call asks for is a Unix socket, and whether it is a stream.
 fn kind_of_socket(call: &Call<'_>) -> Outcome<(bool, bool)> {
     let (family, kind, protocol) = (call.flags(0), call.flags(1) & !TYPE_FLAGS, call.flags(2));
+    ensure(kind <= MAX_TYPE, EINVAL)?;
     let usual_protocol = match (family, kind) {
         // Go tries IPv6 first, and libraries ask netlink for the addresses of the computer.
         (AF_INET6 | AF_NETLINK, _) => return Err(EAFNOSUPPORT.into()),
@@ -78,6 +82,23 @@ impl Kernel {
         Err(Stop::Blocked)
     }
 
+    /// Like [`block`](Self::block), but nothing waits for a socket that is shut for reading.
+    pub(super) fn block_unless_shut<T>(
+        &self,
+        id: Id,
+        outcome: Outcome<T>,
+        if_shut: Outcome<T>,
+    ) -> Outcome<T> {
+        match self.block(id, outcome) {
+            Err(Stop::Blocked)
+                if self.network.sockets.get(&id).is_some_and(|socket| socket.is_readable()) =>
+            {
+                if_shut
+            }
+            outcome => outcome,
+        }
+    }
+
     pub(super) fn socket(&mut self, call: &Call<'_>) -> Outcome {
         let (is_unix, is_stream) = kind_of_socket(call)?;
         let number = self.descriptors.free(0)?;
@@ -105,6 +126,10 @@ impl Kernel {
             return self.network.bind(id, Address::Inet(Address::decode_inet(&bytes)?));
         }
         let name = Address::decode_unix(&bytes)?;
+        // An empty name asks for any name.
+        if name.is_empty() && local.is_bound() {
+            return Ok(0);
+        }
         ensure(!local.is_bound(), EINVAL)?;
         let mut node = None;
         if is_path(&name) {
@@ -144,7 +169,7 @@ impl Kernel {
         let id = self.socket_of(call)?;
         let number = self.descriptors.free(0)?;
         let accepted = self.network.accept(id);
-        let (accepted, peer) = self.block(id, accepted)?;
+        let (accepted, peer) = self.block_unless_shut(id, accepted, Err(EINVAL.into()))?;
         if call.args[1] != 0 {
             report_address(call, peer.as_ref(), call.args[1], call.args[2])
                 .inspect_err(|_| self.network.close(accepted))?;

@@ -9,7 +9,7 @@ use super::{
     sockets::{read_address, report_address},
 };
 use crate::{
-    call::{Buffers, Call, Id, Outcome, ensure, unsupported},
+    call::{Buffers, Call, Id, Outcome, ensure, is_within_offsets, unsupported},
     descriptors::{Object, Open},
     device::Device,
     network::Received,
@@ -26,11 +26,14 @@ pub(super) enum Layout {
 }
 
 impl Layout {
-    fn buffers(self, call: &mut Call<'_>) -> Outcome<Buffers> {
-        match self {
-            Self::Buffer => Ok(call.buffer(1)),
-            Self::Vectors => call.vectors(call.args[1], call.args[2]),
-        }
+    /// Returns `None` for vectors without any bytes, which Linux does not pass on to the file.
+    fn buffers(self, call: &mut Call<'_>, at: Option<u64>) -> Outcome<Option<Buffers>> {
+        let buffers = match self {
+            Self::Buffer => call.buffer(1),
+            Self::Vectors => call.vectors(call.args[1], call.args[2])?,
+        };
+        ensure(is_within_offsets(at.unwrap_or(0), buffers.len() as u64), EINVAL)?;
+        Ok((matches!(self, Self::Buffer) || 0 < buffers.len()).then_some(buffers))
     }
 }
 
@@ -51,7 +54,7 @@ impl Kernel {
         let open = self.descriptors.usable(call.int(0))?;
         ensure(at.is_none() || has_offsets(open), ESPIPE)?;
         ensure(open.may_read(), EBADF)?;
-        let buffers = layout.buffers(call)?;
+        let Some(buffers) = layout.buffers(call, at)? else { return Ok(0) };
         let (id, most) = (open.id, buffers.len());
         let read = match &mut open.object {
             Object::File(file) => file.read(&self.disk, open.flags, at, most),
@@ -63,7 +66,7 @@ impl Kernel {
             Object::Socket if most == 0 => Ok(Vec::new()),
             Object::Socket => self.network.read(id, most, false).map(|received| received.bytes),
         };
-        call.scatter(&buffers, &self.block(id, read)?)
+        call.scatter(&buffers, &self.block_unless_shut(id, read, Ok(Vec::new()))?)
     }
 
     /// Writes at an offset, or else at the descriptor's own.
@@ -71,7 +74,7 @@ impl Kernel {
         let open = self.descriptors.usable(call.int(0))?;
         ensure(at.is_none() || has_offsets(open), ESPIPE)?;
         ensure(open.may_write(), EBADF)?;
-        let buffers = layout.buffers(call)?;
+        let Some(buffers) = layout.buffers(call, at)? else { return Ok(0) };
         let (id, wanted) = (open.id, buffers.len());
         let written = match &mut open.object {
             Object::File(file) => file.write(&mut self.disk, open.flags, at, call.gather(&buffers, wanted)?),
@@ -92,9 +95,13 @@ impl Kernel {
 
     /// `to` is an encoded address, or empty.
     fn try_to_send(&mut self, call: &mut Call<'_>, id: Id, buffers: &Buffers, to: &[u8]) -> Outcome {
-        let has_address = !to.is_empty() && !self.network.sockets[&id].is_stream;
-        let to = if has_address { Some(self.destination(id, to)?) } else { None };
+        let socket = &self.network.sockets[&id];
+        // TCP ignores an address, but a Unix stream refuses one.
+        let refusal = if socket.peer().is_ok() { EISCONN } else { EOPNOTSUPP };
+        ensure(to.is_empty() || !(socket.is_stream && socket.local.is_unix()), refusal)?;
+        let has_address = !to.is_empty() && !socket.is_stream;
         let count = self.network.admit(id, buffers.len())?;
+        let to = if has_address { Some(self.destination(id, to)?) } else { None };
         self.network.write(id, to, call.gather(buffers, count)?)?;
         Ok(count as u64)
     }
@@ -138,8 +145,11 @@ impl Kernel {
         let id = self.socket_of(call)?;
         ensure_known(flags, RECEIVE_FLAGS)?;
         let received = self.network.read(id, buffers.len(), flags & MSG_PEEK != 0);
-        let Received { bytes, sender } =
-            if flags & MSG_DONTWAIT == 0 { self.block(id, received) } else { received }?;
+        let Received { bytes, sender, .. } = if flags & MSG_DONTWAIT == 0 {
+            self.block_unless_shut(id, received, Ok(Received::default()))
+        } else {
+            received
+        }?;
         if name != 0 {
             report_address(call, sender.filter(|sender| sender.is_bound()).as_ref(), name, length_at)?;
         }

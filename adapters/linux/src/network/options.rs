@@ -1,6 +1,6 @@
 //! The options of a socket. Those that this file does not name are remembered, and have no effect.
 
-use linux_raw_sys::{errno::*, net::*};
+use linux_raw_sys::{errno::*, general::timeval, net::*};
 
 use crate::{
     call::{Outcome, ensure, int_of, unsupported},
@@ -62,13 +62,22 @@ impl Options {
             IDLE_SECONDS | PROBE_SECONDS => ensure((1..=i16::MAX.into()).contains(&number), EINVAL)?,
             PROBES => ensure((1..=i8::MAX.into()).contains(&number), EINVAL)?,
             USER_TIMEOUT => ensure(0 <= number, EINVAL)?,
-            LINGER => ensure(size_of::<linger>() <= value.len(), EINVAL)?,
+            LINGER => {
+                let seconds = value.get(size_of::<i32>()..size_of::<linger>()).ok_or(EINVAL)?;
+                value = [&i32::from(number != 0).to_le_bytes(), seconds].concat();
+            }
+            (SOL_SOCKET, SO_TYPE | SO_DOMAIN | SO_PROTOCOL | SO_ACCEPTCONN | SO_ERROR) => {
+                return Err(ENOPROTOOPT.into());
+            }
             SEND_BUFFER | RECEIVE_BUFFER => {
                 value = (2 * number.cast_unsigned().clamp(MIN_BUFFER, MAX_BUFFER)).to_le_bytes().into();
             }
             (IP, IP_ADD_MEMBERSHIP | MCAST_JOIN_GROUP) => return unsupported("multicast"),
             _ if SWITCHES.contains(&name) => value = i32::from(number != 0).to_le_bytes().into(),
             _ => (),
+        }
+        if default_of(name).is_some() {
+            value.truncate(size_of::<i32>());
         }
         self.0.retain(|(other, _)| *other != name);
         self.0.push((name, value));
@@ -83,6 +92,7 @@ impl Options {
         match self.given(name) {
             Some(value) => Ok(value.to_vec()),
             None if name == LINGER => Ok(vec![0; size_of::<linger>()]),
+            None if TIMEOUTS.contains(&name) => Ok(vec![0; size_of::<timeval>()]),
             None => Ok(default_of(name).ok_or(ENOPROTOOPT)?.to_le_bytes().into()),
         }
     }

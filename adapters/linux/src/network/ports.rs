@@ -37,6 +37,7 @@ impl Network {
         self.sockets.iter().all(|(other_id, other)| {
             let is_rival = *other_id != id
                 && other.is_stream == socket.is_stream
+                && !other.borrows_name
                 && !matches!(other.state, State::Disconnected);
             let overlaps = other.local.covers(address) || address.covers(&other.local);
             !(is_rival && overlaps) || may_share(socket, other)
@@ -48,7 +49,9 @@ impl Network {
         ensure(!self.sockets[&id].local.is_bound(), EINVAL)?;
         ensure(self.is_free_for(id, &address), EADDRINUSE)?;
         self.sockets[&id].local = address;
-        self.bind_if_unbound(id)
+        self.bind_if_unbound(id)?;
+        self.announce_name(id);
+        Ok(0)
     }
 
     /// Chooses a port, or an abstract name.

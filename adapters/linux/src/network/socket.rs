@@ -47,6 +47,8 @@ impl Capacity {
 pub(crate) struct Received {
     pub(crate) bytes: Vec<u8>,
     pub(crate) sender: Option<Address>,
+    /// The socket that has sent a Unix datagram.
+    pub(super) origin: Option<Id>,
 }
 
 #[derive(Debug)]
@@ -69,6 +71,10 @@ pub(crate) struct Socket {
     pub(super) is_write_shut: bool,
     /// Whether another `connect` would return the result of an earlier one.
     pub(super) is_connecting: bool,
+    /// Whether it is in the backlog of a listener.
+    pub(super) awaits_accept: bool,
+    /// Whether it only shows the name of its listener, as an accepted Unix socket does.
+    pub(super) borrows_name: bool,
 }
 
 impl Socket {
@@ -88,6 +94,8 @@ impl Socket {
             is_read_shut: false,
             is_write_shut: false,
             is_connecting: false,
+            awaits_accept: false,
+            borrows_name: false,
         }
     }
 
@@ -122,7 +130,7 @@ impl Socket {
 
     pub(crate) fn is_readable(&self) -> bool {
         match &self.state {
-            State::Listening(backlog) => !backlog.is_empty() || self.is_read_shut,
+            State::Listening(backlog) => !backlog.is_empty() || self.is_read_shut && !self.is_tcp(),
             State::Unconnected if self.is_stream => true,
             _ => {
                 !self.unread.is_empty()
@@ -140,7 +148,8 @@ impl Socket {
     }
 
     pub(super) fn read_stream(&mut self, most: usize, peeks: bool) -> Outcome<Received> {
-        if matches!(self.state, State::Unconnected | State::Listening(_)) {
+        let has_ended = self.is_tcp() && self.is_read_shut;
+        if self.is_listening() || matches!(self.state, State::Unconnected) && !has_ended {
             return Err(if self.is_tcp() { ENOTCONN } else { EINVAL }.into());
         }
         if self.unread.is_empty() {
@@ -155,7 +164,7 @@ impl Socket {
             self.receive_capacity.tune(self.unread.len());
             self.unread.drain(..bytes.len());
         }
-        Ok(Received { bytes, sender: self.peer.clone().filter(Address::is_unix) })
+        Ok(Received { bytes, sender: self.peer.clone().filter(Address::is_unix), origin: None })
     }
 
     pub(super) fn read_datagram(&mut self, peeks: bool) -> Outcome<Received> {
@@ -192,6 +201,9 @@ impl Socket {
             (SOL_SOCKET, SO_TYPE) => SOCK_DGRAM,
             (SOL_SOCKET, SO_DOMAIN) if self.local.is_unix() => AF_UNIX,
             (SOL_SOCKET, SO_DOMAIN) => AF_INET,
+            (SOL_SOCKET, SO_PROTOCOL) if self.local.is_unix() => 0,
+            (SOL_SOCKET, SO_PROTOCOL) if self.is_stream => options::TCP,
+            (SOL_SOCKET, SO_PROTOCOL) => IPPROTO_UDP as u32,
             (SOL_SOCKET, SO_ACCEPTCONN) => self.is_listening().into(),
             SEND_BUFFER => self.send_capacity.bytes as u32,
             RECEIVE_BUFFER => self.receive_capacity.bytes as u32,

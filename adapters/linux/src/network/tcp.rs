@@ -20,7 +20,7 @@ fn resets_on_close(socket: &Socket) -> bool {
 
 /// The last segment of a connection whose process is killed now.
 pub(super) fn last_segment(id: Id, socket: &Socket, connection: &Connection) -> Segment {
-    let kind = if resets_on_close(socket) { Kind::Reset } else { Kind::Killed };
+    let kind = if resets_on_close(socket) || socket.awaits_accept { Kind::Reset } else { Kind::Killed };
     let (offset, acknowledged) = (connection.written(), connection.received);
     Segment { kind, sender: id, receiver: connection.remote, offset, acknowledged, ..Segment::default() }
 }
@@ -33,7 +33,7 @@ impl Network {
             State::Tcp(connection) if !connection.is_open() => return Err(EALREADY.into()),
             _ if !mem::take(&mut socket.is_connecting) => return Err(EISCONN.into()),
             State::Disconnected => {
-                socket.state = State::Unconnected;
+                socket.forget_connection();
                 return Err(socket.error.take().unwrap_or(ECONNABORTED).into());
             }
             _ => return Ok(0),
@@ -59,6 +59,7 @@ impl Network {
     pub(super) fn shut_down_tcp(&mut self, id: Id) -> Outcome {
         let socket = &mut self.sockets[&id];
         let State::Tcp(connection) = &mut socket.state else { return Err(ENOTCONN.into()) };
+        socket.is_connecting &= !connection.is_open();
         if !connection.is_open() {
             self.disconnect(id, Some(ECONNRESET));
         } else if socket.is_write_shut {
@@ -219,6 +220,15 @@ impl Socket {
             receive_capacity: self.receive_capacity,
             ..Self::new(true, local, self.send_capacity)
         }
+    }
+
+    /// Makes the socket ready for another `connect`.
+    pub(super) fn forget_connection(&mut self) {
+        self.state = State::Unconnected;
+        self.unread.clear();
+        self.has_peer_ended = false;
+        self.is_read_shut = false;
+        self.is_write_shut = false;
     }
 
     /// The free bytes in the send buffer.

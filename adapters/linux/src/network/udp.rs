@@ -60,14 +60,15 @@ impl Network {
         let used =
             socket.datagrams.iter().map(|datagram| datagram.bytes.len() + OVERHEAD_BYTES).sum::<usize>();
         if used < socket.receive_capacity.bytes {
-            socket.datagrams.push_back(Received { bytes: data.to_vec(), sender });
+            socket.datagrams.push_back(Received { bytes: data.to_vec(), sender, origin: None });
             self.changed.push(id);
         }
         Some(())
     }
 
     pub(super) fn receive_unreachable(&mut self, segment: &Segment) -> Option<()> {
-        self.sockets.get_mut(&segment.receiver)?.error = Some(ECONNREFUSED);
+        self.sockets.get_mut(&segment.receiver).filter(|socket| !socket.is_stream)?.error =
+            Some(ECONNREFUSED);
         self.changed.push(segment.receiver);
         Some(())
     }

@@ -23,6 +23,19 @@ impl Network {
         self.sockets[&id].state = State::Paired(peer);
     }
 
+    /// Shows the name that a socket was just given to those that know the socket already.
+    pub(super) fn announce_name(&mut self, id: Id) {
+        let name = Some(self.sockets[&id].local.clone());
+        for (_, socket) in &mut self.sockets {
+            if matches!(socket.state, State::Paired(peer) if peer == id) {
+                socket.peer = name.clone();
+            }
+            for datagram in socket.datagrams.iter_mut().filter(|datagram| datagram.origin == Some(id)) {
+                datagram.sender = name.clone();
+            }
+        }
+    }
+
     /// The peer of a socket, if that is still open.
     fn partner(&self, id: Id) -> Option<Id> {
         match self.sockets[&id].state {
@@ -34,11 +47,9 @@ impl Network {
     fn find_unix(&self, id: Id, address: &Address) -> Outcome<Id> {
         ensure(address.is_bound(), EINVAL)?;
         let is_stream = self.sockets[&id].is_stream;
-        // Each type has its own abstract names. An accepted socket only shows the name of its listener.
+        // Each type has its own abstract names.
         let is_file = matches!(address, Address::Unix { node: Some(_), .. });
-        let has_name = |socket: &Socket| {
-            (is_file || socket.is_stream == is_stream) && !(socket.is_stream && socket.peer.is_some())
-        };
+        let has_name = |socket: &Socket| (is_file || socket.is_stream == is_stream) && !socket.borrows_name;
         let found = self.receiver(address, &has_name).ok_or(ECONNREFUSED)?;
         ensure(self.sockets[&found].is_stream == is_stream, EPROTOTYPE)?;
         Ok(found)
@@ -54,6 +65,9 @@ impl Network {
         let (socket, listener) = (&self.sockets[&id], &self.sockets[&found]);
         if !socket.is_stream {
             self.ensure_welcome(id, found)?;
+            if matches!(socket.state, State::Paired(old) if old != found) {
+                self.leave_peer(id);
+            }
             self.point(id, found);
             return Ok(0);
         }
@@ -63,9 +77,23 @@ impl Network {
         let local = listener.local.clone();
         let accepted = self.open(true, true);
         self.sockets[&accepted].local = local;
+        self.sockets[&accepted].borrows_name = true;
         self.pair(id, accepted);
         self.offer(found, accepted);
         Ok(0)
+    }
+
+    /// Disconnects a datagram socket, which drops what it has not read.
+    fn leave_peer(&mut self, id: Id) {
+        let mutual = self.partner(id).filter(|peer| self.partner(*peer) == Some(id));
+        if let Some(peer) = mutual.filter(|peer| *peer != id && !self.sockets[&id].datagrams.is_empty()) {
+            self.sockets[&peer].error = Some(ECONNRESET);
+        }
+        self.mark_senders(id);
+        let socket = &mut self.sockets[&id];
+        socket.state = State::Unconnected;
+        socket.peer = None;
+        socket.datagrams.clear();
     }
 
     /// How many more bytes of a stream, or how many more datagrams, the peer takes. `None` without a peer.
@@ -87,26 +115,30 @@ impl Network {
         Ok(wanted.min(room))
     }
 
-    pub(super) fn send_unix_datagram(&mut self, id: Id, to: Option<Address>, bytes: Vec<u8>) -> Outcome<()> {
+    pub(super) fn admit_unix_datagram(&mut self, id: Id, wanted: usize) -> Outcome<usize> {
         let socket = &mut self.sockets[&id];
-        ensure(bytes.len() < socket.send_capacity.bytes, EMSGSIZE)?;
+        ensure(wanted < socket.send_capacity.bytes, EMSGSIZE)?;
         socket.take_error()?;
         ensure(!socket.is_write_shut, EPIPE)?;
+        Ok(wanted)
+    }
+
+    pub(super) fn send_unix_datagram(&mut self, id: Id, to: Option<Address>, bytes: Vec<u8>) -> Outcome<()> {
+        let socket = &self.sockets[&id];
         ensure(to.is_some() || socket.peer.is_some(), ENOTCONN)?;
         let sender = Some(socket.local.clone());
         let receiver = match (to, self.partner(id)) {
             (Some(address), _) => self.find_unix(id, &address)?,
             (None, Some(peer)) => peer,
             (None, None) => {
-                self.sockets[&id].state = State::Unconnected;
-                self.sockets[&id].peer = None;
+                self.leave_peer(id);
                 return Err(ECONNREFUSED.into());
             }
         };
         self.ensure_welcome(id, receiver)?;
         ensure(!self.sockets[&receiver].is_read_shut, EPIPE)?;
         ensure(self.partner(id) != Some(receiver) || self.unix_room(id) != Some(0), EAGAIN)?;
-        self.sockets[&receiver].datagrams.push_back(Received { bytes, sender });
+        self.sockets[&receiver].datagrams.push_back(Received { bytes, sender, origin: Some(id) });
         self.changed.push(receiver);
         Ok(())
     }
@@ -130,10 +162,10 @@ impl Network {
         self.mark_senders(id);
     }
 
-    pub(super) fn close_unix(&mut self, id: Id, was_accepted: bool) {
+    pub(super) fn close_unix(&mut self, id: Id) {
         self.sockets[&id].shut_both_ways();
         self.shut_down_unix(id);
-        let loses_data = !was_accepted || !self.sockets[&id].unread.is_empty();
+        let loses_data = self.sockets[&id].awaits_accept || !self.sockets[&id].unread.is_empty();
         if let Some(peer) = self.partner(id).filter(|_| loses_data) {
             self.sockets[&peer].error = Some(ECONNRESET);
         }
