@@ -44,6 +44,13 @@ part_determinism() {
     DETERMINISM_SEEDS=$(amount 50 3) step "more seeds" tests_named determinism:: cargo test --locked --test seeds --
 }
 
+part_linux() {
+    local tests=(cargo test --locked --test linux --)
+    # Syncs cost nothing on tmpfs.
+    LINUX_SEEDS=0..$(amount 100000 500) TMPDIR=/dev/shm step "sequences on tmpfs" tests_named agrees "${tests[@]}"
+    LINUX_SEEDS=100000..$(amount 105000 100500) step "sequences on a disk, and the model alone" "${tests[@]}"
+}
+
 part_libraries() {
     need python3 gcc strace libraft-dev:/usr/include/raft.h "$etcd_in_go"
     need_go

@@ -1,0 +1,145 @@
+//! Stands in for the process on a simulated kernel. It follows the news, and checks each read and write
+//! against its forecast.
+
+use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
+
+use linux_raw_sys::{errno::EAGAIN, general::*};
+use wavetank_fs::simulated::disk::Files;
+use wavetank_linux::{Forecast, Kernel, MapChange, News, Outcome, Settings};
+
+use crate::request::{PAGE, Reply, Request, room};
+
+pub(crate) struct Process {
+    pub(crate) kernel: Kernel,
+    pub(crate) files: Rc<RefCell<Files>>,
+    /// The address of the memory of each call.
+    pub(crate) base: u64,
+    pub(crate) forecasts: BTreeMap<i32, Forecast>,
+    /// The accessible bytes of the map at each address.
+    pub(crate) maps: BTreeMap<u64, Vec<u8>>,
+    /// Whether a [`News::Retry`] has come.
+    pub(crate) may_retry: bool,
+}
+
+impl Process {
+    pub(crate) fn new(server: u64, seed: u64) -> Self {
+        Self::boot(Settings { server, seed, memory: 1 << 30, ..Settings::default() })
+    }
+
+    pub(crate) fn boot(settings: Settings) -> Self {
+        let files = Rc::default();
+        Self {
+            kernel: Kernel::new(settings, Rc::clone(&files)),
+            files,
+            base: PAGE as u64,
+            forecasts: BTreeMap::new(),
+            maps: BTreeMap::new(),
+            may_retry: false,
+        }
+    }
+
+    pub(crate) fn call(&mut self, request: Request) -> Reply {
+        self.perform(&request)
+    }
+
+    pub(crate) fn perform(&mut self, request: &Request) -> Reply {
+        self.take_news();
+        let (registers, mut image) = request.lay_out(self.base);
+        let outcome = self.kernel.call(request.number.into(), registers, &mut image);
+        let reply = image.reply(outcome);
+        if let ([buffer], Some(forecast)) = (&reply.buffers[..], self.forecasts.get_mut(&request.int(0))) {
+            let length = buffer.len();
+            if request.number == __NR_write && take_room(forecast, length) {
+                assert_eq!(reply.outcome, Ok(length as u64), "{request:?} contradicts its forecast");
+            } else if request.number == __NR_read
+                && let Some(expected) = take_unread(forecast, length)
+            {
+                assert_eq!(reply.data(), expected, "{request:?} contradicts its forecast");
+            }
+        }
+        self.take_news();
+        reply
+    }
+
+    /// Reads as a service does: from the forecast if possible, and then without getting any news.
+    pub(crate) fn read(&mut self, descriptor: i32, most: usize) -> Outcome<Vec<u8>> {
+        let Some(expected) = self.forecasts.get_mut(&descriptor).and_then(|it| take_unread(it, most)) else {
+            return call!(self, __NR_read, descriptor, room(most), most).data();
+        };
+        let count = expected.clone()?.len();
+        let reply = self.call_as_forecast(request!(__NR_read, descriptor, room(count), count));
+        assert_eq!(reply.data(), expected, "a read contradicts its forecast");
+        expected
+    }
+
+    /// The counterpart of [`read`](Self::read).
+    pub(crate) fn write(&mut self, descriptor: i32, bytes: &[u8]) -> Outcome {
+        let request = request!(__NR_write, descriptor, bytes.to_vec(), bytes.len());
+        if !self.forecasts.get_mut(&descriptor).is_some_and(|it| take_room(it, bytes.len())) {
+            return self.call(request).outcome;
+        }
+        let outcome = self.call_as_forecast(request).outcome;
+        assert_eq!(outcome, Ok(bytes.len() as u64), "a write contradicts its forecast");
+        outcome
+    }
+
+    fn call_as_forecast(&mut self, request: Request) -> Reply {
+        let (registers, mut image) = request.lay_out(self.base);
+        let outcome = self.kernel.call_as_forecast(request.number.into(), registers, &mut image);
+        image.reply(outcome)
+    }
+
+    pub(crate) fn take_news(&mut self) {
+        for news in self.kernel.take_news() {
+            match news {
+                News::Descriptor(number, forecast) => _ = self.forecasts.insert(number, forecast),
+                News::Map(MapChange::Resize(address, length)) => {
+                    let map = self.maps.entry(address).or_default();
+                    map.truncate(length as usize);
+                    map.append(&mut vec![0; length as usize - map.len()]);
+                }
+                News::Map(MapChange::Fill(address, bytes)) => self.fill(address, &bytes),
+                News::Retry => self.may_retry = true,
+                News::Use(_) => (),
+            }
+        }
+    }
+
+    fn mapped(&mut self, address: u64, length: usize) -> &mut [u8] {
+        let (start, map) = self.maps.range_mut(..=address).next_back().expect("no map has this address");
+        &mut map[(address - start) as usize..][..length]
+    }
+
+    fn fill(&mut self, address: u64, bytes: &[u8]) {
+        self.mapped(address, bytes.len()).copy_from_slice(bytes);
+    }
+
+    /// Stores to a shared map, and hands the changed pages to the kernel.
+    pub(crate) fn store(&mut self, address: u64, bytes: &[u8]) {
+        self.fill(address, bytes);
+        for start in (address - address % PAGE as u64..address + bytes.len() as u64).step_by(PAGE) {
+            let page = self.mapped(start, PAGE).to_vec();
+            self.kernel.store(start, &page).unwrap();
+        }
+        self.take_news();
+    }
+}
+
+/// Uses up room, if the forecast promises that a write of this length succeeds.
+fn take_room(forecast: &mut Forecast, length: usize) -> bool {
+    let fits = (1..=forecast.room).contains(&length);
+    if fits {
+        forecast.room -= length;
+        forecast.is_writable &= 0 < forecast.room;
+    }
+    fits
+}
+
+/// Uses up unread bytes, if the forecast has the result of a read.
+fn take_unread(forecast: &mut Forecast, most: usize) -> Option<Outcome<Vec<u8>>> {
+    let unread = forecast.unread.as_mut().filter(|_| 0 < most)?;
+    let bytes = unread[..most.min(unread.len())].to_vec();
+    unread.drain(..bytes.len());
+    forecast.is_readable &= !unread.is_empty();
+    Some(if bytes.is_empty() { Err(EAGAIN.into()) } else { Ok(bytes) })
+}
