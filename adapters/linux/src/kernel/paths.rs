@@ -197,7 +197,7 @@ impl Kernel {
         ensure(wanted & !(R_OK | W_OK | X_OK) == 0, EINVAL)?;
         let target = self.target_at(call, flags & !AT_EACCESS)?;
         let mode = self.status(target).attributes.mode;
-        let is_executable = mode & S_IFMT == S_IFDIR || mode & (S_IXUSR | S_IXGRP | S_IXOTH) != 0;
+        let is_executable = mode & S_IFMT == S_IFDIR || mode & S_IXUSR != 0;
         ensure(wanted & X_OK == 0 || is_executable, EACCES)?;
         Ok(0)
     }

@@ -213,7 +213,7 @@ impl<'h> Pair<'h> {
                 self.add(new, if is_folder { Kind::Folder } else { Kind::File })?;
             }
             __NR_pipe2 => {
-                reply.ends().into_iter().zip(PIPES).try_for_each(|(end, kind)| self.add(end, *kind))?
+                reply.ends().into_iter().zip(PIPES).try_for_each(|(end, kind)| self.add(end, *kind))?;
             }
             __NR_socket => self.add_socket(new, request)?,
             __NR_socketpair => reply.ends().into_iter().try_for_each(|end| self.add_socket(end, request))?,

@@ -124,7 +124,7 @@ fn damage(dice: &mut Dice, message: &mut Vec<u8>) {
         1 => *message = dice.bytes(place),
         2 => message[0] = dice.below(9) as u8,
         3 | 4 => {
-            message[place..].iter_mut().zip(number(dice).to_le_bytes()).for_each(|(old, new)| *old = new)
+            message[place..].iter_mut().zip(number(dice).to_le_bytes()).for_each(|(old, new)| *old = new);
         }
         _ => (),
     }

@@ -34,7 +34,15 @@ pub(super) fn open(pair: &mut Pair<'_>, dice: &mut Dice) -> Compared {
     let purpose = dice.pick(Row::Variants.limits(&[0, 0, O_CREAT, O_CREAT, O_DIRECTORY]));
     let others =
         dice.flags(7, &[O_EXCL, O_TRUNC, O_APPEND, O_NOFOLLOW, O_PATH, O_CLOEXEC, O_NONBLOCK, O_NOCTTY]);
-    call!(pair, __NR_openat, start, path, access | purpose | others, mode(dice) & !S_IXUSR).map(drop)
+    call!(
+        pair,
+        __NR_openat,
+        start,
+        path,
+        access | purpose | others,
+        mode(dice) & !dice.flags(2, &[S_IXUSR | S_IXGRP | S_IXOTH])
+    )
+    .map(drop)
 }
 
 pub(super) fn change(pair: &mut Pair<'_>, dice: &mut Dice) -> Compared {
