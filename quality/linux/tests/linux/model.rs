@@ -7,5 +7,6 @@ mod timeouts;
 mod endings;
 mod datagrams;
 mod waiting;
+mod forecasts;
 mod server;
 mod arbitrary;

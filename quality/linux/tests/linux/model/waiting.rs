@@ -12,21 +12,37 @@ use crate::{
     request::{PAGE, Request, ints, room, unix_address, words},
 };
 
+#[derive(Clone, Copy)]
+enum Kind {
+    Pipe,
+    UnixStream,
+    UnixDatagram,
+    File,
+    Udp,
+    UnixListener,
+    Tcp,
+}
+
+const OTHER_THAN_TCP: [Kind; 6] =
+    [Kind::Pipe, Kind::UnixStream, Kind::UnixDatagram, Kind::File, Kind::Udp, Kind::UnixListener];
+
 /// Opens two blocking descriptors whose calls affect each other, here or on the other server.
-fn open_two(process: &mut Process, kind: usize) -> [i32; 2] {
+fn open_two(process: &mut Process, kind: Kind) -> [i32; 2] {
     let descriptors = match kind {
-        0 => call!(process, __NR_pipe2, ints(&[0, 0]), 0).ends(),
-        1 => call!(process, __NR_socketpair, AF_UNIX, SOCK_STREAM, 0, ints(&[0, 0])).ends(),
-        2 => call!(process, __NR_socketpair, AF_UNIX, SOCK_DGRAM, 0, ints(&[0, 0])).ends(),
-        3 => [(); 2].map(|()| call!(process, __NR_openat, AT_FDCWD, "file", O_CREAT | O_RDWR, 0o600).value()),
-        4 => [process.bound(SOCK_DGRAM), process.socket(SOCK_DGRAM)],
-        5 => {
+        Kind::Pipe => call!(process, __NR_pipe2, ints(&[0, 0]), 0).ends(),
+        Kind::UnixStream => call!(process, __NR_socketpair, AF_UNIX, SOCK_STREAM, 0, ints(&[0, 0])).ends(),
+        Kind::UnixDatagram => call!(process, __NR_socketpair, AF_UNIX, SOCK_DGRAM, 0, ints(&[0, 0])).ends(),
+        Kind::File => {
+            [(); 2].map(|()| call!(process, __NR_openat, AT_FDCWD, "file", O_CREAT | O_RDWR, 0o600).value())
+        }
+        Kind::Udp => [process.bound(SOCK_DGRAM), process.socket(SOCK_DGRAM)],
+        Kind::UnixListener => {
             let sockets = [(); 2].map(|()| call!(process, __NR_socket, AF_UNIX, SOCK_STREAM, 0).value());
             call!(process, __NR_bind, sockets[0], unix_address("s"), unix_address("s").len()).value();
             call!(process, __NR_listen, sockets[0], 1).value();
             sockets
         }
-        _ => {
+        Kind::Tcp => {
             let socket = process.socket(SOCK_STREAM);
             process.set(socket, TCP, TCP_USER_TIMEOUT, 1_000);
             [process.listener(), socket]
@@ -70,7 +86,7 @@ fn no_wake_up_is_missed() {
         let _note = NoteOnPanic(seed);
         let (wire, dice) = (&mut Wire::new(seed), &mut Dice(seed));
         wire.faults.loss_percent = dice.pick(&[0, 0, 60]);
-        let kind = dice.below(10);
+        let kind = if dice.one_in(2) { Kind::Tcp } else { dice.pick(&OTHER_THAN_TCP) };
         let [one, other] = open_two(&mut wire.client, kind);
         open_two(&mut wire.server, kind);
         let accepted = one.max(other) + 1;
@@ -108,4 +124,18 @@ fn a_blocked_read_is_woken_by_data_and_not_by_an_acknowledgement() {
     wire.server.write(far, b"answer").unwrap();
     assert_eq!(wire.wait_until(|wire| wire.client.may_retry), MILLISECOND);
     assert_eq!(wire.client.read(near, 9), Ok(b"answer".to_vec()));
+}
+
+#[test]
+fn a_blocked_lock_is_woken_however_the_obstacle_goes() {
+    for (number, how) in [(__NR_flock, LOCK_UN), (__NR_flock, LOCK_SH), (__NR_close, 0)] {
+        let mut process = Process::new(CLIENT, 0);
+        let [holder, waiter] = open_two(&mut process, Kind::File);
+        call!(process, __NR_flock, holder, LOCK_EX).value();
+        let lock = request!(__NR_flock, waiter, LOCK_SH);
+        assert_eq!(process.perform(&lock).outcome, Err(Stop::Blocked));
+        assert!(!process.may_retry);
+        call!(process, number, holder, how).value();
+        assert!(repeat(&mut process, lock).is_none());
+    }
 }
