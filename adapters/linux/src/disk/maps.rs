@@ -8,8 +8,8 @@ use std::ops::Range;
 
 use wavetank_fs::disk::{Edit, PAGE};
 
-use super::Disk;
-use crate::call::Outcome;
+use super::{Disk, Lock, Owner};
+use crate::call::{Id, Outcome};
 
 /// A change that the process must make to the memory of a map.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +30,9 @@ pub(crate) struct Map {
     pub(crate) offset: u64,
     /// Whether it is private and writable. Later changes of the file must not overwrite its stores.
     pub(crate) is_detached: bool,
+    /// The open file from which it was made.
+    pub(crate) open: Id,
+    pub(crate) has_descriptor: bool,
 }
 
 impl Map {
@@ -73,8 +76,21 @@ impl Disk {
 
     /// Removes the maps that have any of these addresses.
     pub(crate) fn unmap(&mut self, addresses: Range<u64>) {
-        self.maps_at(addresses.clone()).iter().for_each(|map| self.let_go(map.file));
+        let removed = self.maps_at(addresses.clone());
         self.maps.retain(|map| !map.overlaps(&addresses));
+        for map in removed {
+            if map.has_descriptor { self.let_go(map.file) } else { self.close(map.file, map.open) }
+        }
+    }
+
+    /// Lets go of an open file that has no descriptor. As on Linux, its locks last as long as its maps.
+    pub(crate) fn close(&mut self, node: u64, open: Id) {
+        self.maps.iter_mut().filter(|map| map.open == open).for_each(|map| map.has_descriptor = false);
+        if self.maps.iter().all(|map| map.open != open) {
+            self.locks.release(node, Owner::Flock(open), Lock::WHOLE_FILE);
+            self.locks.release(node, Owner::OpenFile(open), Lock::WHOLE_FILE);
+        }
+        self.let_go(node);
     }
 
     pub(super) fn maps_of(&self, file: u64) -> Vec<Map> {

@@ -50,11 +50,7 @@ impl Kernel {
         self.report_closed(number);
         let Some(open) = unused else { return Ok(0) };
         match open.object {
-            Object::File(file) => {
-                self.disk.locks.release(file.node, Owner::Flock(open.id), Lock::WHOLE_FILE);
-                self.disk.locks.release(file.node, Owner::OpenFile(open.id), Lock::WHOLE_FILE);
-                self.disk.let_go(file.node);
-            }
+            Object::File(file) => self.disk.close(file.node, open.id),
             Object::Pipe(end) => self.changed.push(end.other),
             Object::Socket => self.network.close(open.id),
             Object::Device(_) => (),

@@ -99,7 +99,15 @@ impl Kernel {
         let is_detached = is_writable && kind == MAP_PRIVATE;
         ensure(open.may_read() && (open.may_write() || !is_writable || is_detached), EACCES)?;
         let file = open.node().filter(|node| !self.disk.is_folder(*node)).ok_or(ENODEV)?;
-        self.disk.map(Map { address, length: end - address, file, offset, is_detached });
+        self.disk.map(Map {
+            address,
+            length: end - address,
+            file,
+            offset,
+            is_detached,
+            open: open.id,
+            has_descriptor: true,
+        });
         // From now on, a write to this file changes the memory of the process.
         self.changed.extend(
             self.descriptors.open.values().filter(|open| open.node() == Some(file)).map(|open| open.id),

@@ -38,7 +38,7 @@ impl Network {
             let is_rival = *other_id != id
                 && other.is_stream == socket.is_stream
                 && !other.borrows_name
-                && !matches!(other.state, State::Disconnected);
+                && (other.keeps_port || !matches!(other.state, State::Disconnected));
             let overlaps = other.local.covers(address) || address.covers(&other.local);
             !(is_rival && overlaps) || may_share(socket, other)
         })
@@ -48,6 +48,7 @@ impl Network {
         ensure(self.server_at(*address.inet().ip()) == Some(self.server), EADDRNOTAVAIL)?;
         ensure(!self.sockets[&id].local.is_bound(), EINVAL)?;
         ensure(self.is_free_for(id, &address), EADDRINUSE)?;
+        self.sockets[&id].keeps_port = address.is_bound();
         self.sockets[&id].local = address;
         self.bind_if_unbound(id)?;
         self.announce_name(id);

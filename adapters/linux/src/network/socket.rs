@@ -75,6 +75,8 @@ pub(crate) struct Socket {
     pub(super) awaits_accept: bool,
     /// Whether it only shows the name of its listener, as an accepted Unix socket does.
     pub(super) borrows_name: bool,
+    /// Whether the process chose its port, which then stays in use after a connection has ended.
+    pub(super) keeps_port: bool,
 }
 
 impl Socket {
@@ -96,6 +98,7 @@ impl Socket {
             is_connecting: false,
             awaits_accept: false,
             borrows_name: false,
+            keeps_port: false,
         }
     }
 

@@ -41,8 +41,13 @@ impl Network {
         let server = self.server_at(*to.ip()).ok_or(ENETUNREACH)?;
         let [from, to] = self.route(id, to)?;
         let unconnected = self.sockets[&id].offspring(Address::Inet(from), Address::Inet(to));
+        let is_twin = |other: &Socket| {
+            other.connection().is_some() && other.local == unconnected.local && other.peer == unconnected.peer
+        };
+        ensure(!self.sockets.values().any(is_twin), EADDRNOTAVAIL)?;
+        let keeps_port = self.sockets[&id].keeps_port;
         let state = State::Tcp(Connection::new(server, 0, Phase::Opening));
-        self.sockets[&id] = Socket { state, is_connecting: true, ..unconnected };
+        self.sockets[&id] = Socket { state, is_connecting: true, keeps_port, ..unconnected };
         self.mark_due(id);
         Err(EINPROGRESS.into())
     }

@@ -139,6 +139,7 @@ impl<'h> Pair<'h> {
     fn may_be_time_wait(&self, request: &Request, real: &Reply) -> bool {
         self.is(request.int(0), &[Kind::Tcp])
             && matches!(real.outcome, Err(Stop::Error(EADDRINUSE | EADDRNOTAVAIL)))
+            && self.has_called(&[__NR_listen])
             && self.has_called(&[__NR_connect])
             && self.has_called(&[__NR_close, __NR_shutdown, __NR_dup2, __NR_dup3])
     }

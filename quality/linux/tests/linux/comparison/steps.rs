@@ -66,6 +66,7 @@ const MAPS: Theme = &[
     (4, maps::map),
     (5, maps::store),
     (3, maps::change),
+    (3, locks::lock_file),
     (4, transfer::write),
     (2, transfer::read),
     (3, files::resize),
