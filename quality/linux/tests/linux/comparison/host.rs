@@ -14,7 +14,7 @@ use linux_raw_sys::{general::*, net::*};
 use tempfile::TempDir;
 
 use super::raw::Linux;
-use crate::request::{inet_address, ints};
+use crate::request::{PAGE, inet_address, ints};
 
 const DESCRIPTORS: i32 = 40;
 const PORTS: usize = 3;
@@ -50,6 +50,8 @@ pub(super) struct Host {
     /// Since Linux 6.13, a change that follows a `stat` always gets a new time.
     pub(super) has_fine_times: bool,
     pub(super) allows_execution: bool,
+    /// On overlayfs, a map does not keep the locks of a closed file.
+    pub(super) maps_keep_locks: bool,
 
     pub(super) tally: BTreeMap<u32, Tally>,
     pub(super) excused: u64,
@@ -80,6 +82,7 @@ impl Host {
             has_fchmodat2: call!(linux, __NR_fchmodat2, AT_FDCWD, &*path, S_IRWXU, 0).outcome.is_ok(),
             has_fine_times,
             allows_execution: allows_execution(&mut linux, &path),
+            maps_keep_locks: maps_keep_locks(&mut linux, &path),
             tally: BTreeMap::new(),
             excused: 0,
             repeated: 0,
@@ -147,6 +150,18 @@ fn set_descriptors_aside(linux: &mut Linux) -> Range<i32> {
             return range;
         }
     }
+}
+
+fn maps_keep_locks(linux: &mut Linux, folder: &str) -> bool {
+    let open = request!(__NR_open, format!("{folder}/locked"), O_CREAT, S_IRWXU);
+    let [first, second] = [(); 2].map(|()| linux.perform(&open).value());
+    call!(linux, __NR_flock, first, LOCK_EX).value();
+    let map = call!(linux, __NR_mmap, 0, PAGE, PROT_READ, MAP_SHARED, first, 0).outcome.unwrap();
+    call!(linux, __NR_close, first).value();
+    let is_locked = call!(linux, __NR_flock, second, LOCK_EX | LOCK_NB).outcome.is_err();
+    call!(linux, __NR_close, second).value();
+    call!(linux, __NR_munmap, map, PAGE).value();
+    is_locked
 }
 
 fn allows_execution(linux: &mut Linux, folder: &str) -> bool {

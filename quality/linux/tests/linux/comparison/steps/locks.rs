@@ -16,7 +16,8 @@ use crate::{
 
 fn choose_file(pair: &Pair<'_>, dice: &mut Dice) -> i32 {
     let file = pair.choose(dice, ON_DISK);
-    if Row::Locks.excuses(!pair.is(file, ON_DISK)) { -1 } else { file }
+    let may_have_lost_locks = Row::Variants.excuses(!pair.host.maps_keep_locks && !pair.maps.is_empty());
+    if may_have_lost_locks || Row::Locks.excuses(!pair.is(file, ON_DISK)) { -1 } else { file }
 }
 
 /// A `struct flock`.
