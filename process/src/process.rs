@@ -504,6 +504,12 @@ pub trait Process {
         false
     }
 
+    /// Returns `true` if such a process waits for its `nth` sync all the same. It then gets no input for it.
+    #[doc(hidden)] // Internal.
+    fn waits_for_sync(&self, _nth: u64) -> bool {
+        false
+    }
+
     /// Returns what the peers notice of the end of this process. This is called when it is killed, is
     /// stopped or halts, but not at a power loss.
     #[doc(hidden)] // Internal.

@@ -11,6 +11,8 @@ pub const EXPECTED_EXIT: &str = "exits_as_expected";
 pub const EXIT_AFTER_OTHER_LINE: &str = "has_logged_more_before_its_exit";
 /// A server has had many such exits without a crash in between.
 pub const KEEPS_EXITING: &str = "keeps_exiting";
+/// The network delivers the next UDP datagram of this server twice, unless it loses one.
+pub const DATAGRAM_DUPLICATED: &str = "sends_a_datagram_twice";
 /// A server has begun to report that it leads.
 pub const BECOMES_LEADER: &str = "becomes_leader";
 

@@ -89,9 +89,7 @@ func (d *driver) run() {
 	k := d.kernel
 	time.Sleep(k.Settings.Delay)
 	tzdata.WavetankRegister()
-	k.IsInitializing = true
 	runtime.WavetankInitialize()
-	k.IsInitializing = false
 	if k.Settings.OnlyDeclares {
 		k.End(kernel.Declaration, encode(declare(registered)))
 	}

@@ -21,6 +21,8 @@ const (
 	requestTimeouts = 2
 	// samplesPerTimeout limits how often the status is read in one election timeout.
 	samplesPerTimeout = 20
+	// syncWaitDivisor gives the part of an election timeout for which syncs may delay the status.
+	syncWaitDivisor = 2
 )
 
 // The flags of a Status record.
@@ -103,6 +105,10 @@ func (d *driver) sampleStatus() {
 	if d.service.Status == nil || d.sampling.isRunning || d.kernel.Now() < d.sampling.next {
 		return
 	}
+	// The state is left out during a sync, so wait a while for a moment without one.
+	if d.kernel.IsSyncing() && d.kernel.Now() < d.sampling.next+d.service.electionTimeout()/syncWaitDivisor {
+		return
+	}
 	d.sampling.isRunning = true
 	d.sampling.next = d.kernel.Now() + d.service.electionTimeout()/samplesPerTimeout
 	go bubble.Shielded(func() {
@@ -112,7 +118,10 @@ func (d *driver) sampleStatus() {
 		}
 		d.sampling.isRunning = false
 	})
+	// Otherwise, a Status that commits a transaction would always be discarded.
+	d.kernel.SyncsStopProcess = true
 	d.kernel.Settle()
+	d.kernel.SyncsStopProcess = false
 }
 
 func (d *driver) reportStatus() error {
@@ -132,8 +141,8 @@ func (d *driver) reportStatus() error {
 		flags |= isLeader
 	}
 	var state []byte
-	// A preempted goroutine may have changed the state and not yet the index.
-	if status.State != nil && !d.goroutines.IsAnyHeld() {
+	// A goroutine that is preempted or syncs may have changed the state and not yet the index.
+	if status.State != nil && !d.goroutines.IsAnyHeld() && !d.kernel.IsSyncing() {
 		flags |= hasState
 		for _, key := range slices.Sorted(maps.Keys(status.State)) {
 			state = kernel.AppendPart(kernel.AppendPart(state, key), status.State[key])

@@ -56,6 +56,8 @@ pub(crate) struct Disk {
     /// Oldest first. Their addresses differ between runs, and must not decide any order.
     maps: Vec<Map>,
     pub(crate) map_changes: Vec<MapChange>,
+    /// The files whose maps have come, gone or changed their size.
+    pub(crate) remapped: Vec<u64>,
     pub(crate) locks: Locks,
     /// How many syncs have begun.
     pub(crate) syncs: u64,
@@ -94,6 +96,7 @@ impl Disk {
             last_parents: BTreeMap::new(),
             maps: Vec::new(),
             map_changes: Vec::new(),
+            remapped: Vec::new(),
             locks: Locks::default(),
             syncs: 0,
             digest: 0,

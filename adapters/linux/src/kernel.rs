@@ -23,7 +23,7 @@ use crate::{
     status::SECOND,
 };
 pub use calls::CALLS;
-pub use news::{Forecast, News};
+pub use news::{Forecast, News, Shortcut};
 
 /// The time at which a server's clock begins: 1 January 2026, in nanoseconds since 1970.
 pub const EPOCH: u64 = 1_767_225_600 * SECOND;

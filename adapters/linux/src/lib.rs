@@ -24,6 +24,6 @@ mod kernel;
 pub use {
     call::{Errno, Memory, Outcome, Stop},
     disk::MapChange,
-    kernel::{CALLS, EPOCH, Forecast, Kernel, News, Settings},
+    kernel::{CALLS, EPOCH, Forecast, Kernel, News, Settings, Shortcut},
     network::{Message, refuse, render},
 };

@@ -7,21 +7,20 @@ use std::{env, mem, sync::LazyLock};
 use wavetank_pipe::Subprocess;
 use wavetank_process::{CrashCause, CrashInfo, SnapshotOptions, raft_core::NodeId};
 
-use crate::record::{NoRecord, Order, Record, Report};
+use crate::record::{NoRecord, Order, Record, Report, push_record};
 
 /// The process inherits no variable, since a run must be the same on every computer.
-const ENVIRONMENT: [(&str, &str); 5] = [
+const ENVIRONMENT: [(&str, &str); 4] = [
     ("WAVETANK_SERVICE", "1"),
     ("GOMAXPROCS", "1"),
     // A collection would reorder goroutines. The process collects between inputs instead.
     ("GOGC", "off"),
     // The root is the only folder of an empty disk.
     ("HOME", "/"),
-    ("TMPDIR", "/"),
 ];
 
 /// The most memory of a process, in bytes.
-static MAX_MEMORY: LazyLock<u64> = LazyLock::new(|| {
+pub(crate) static MAX_MEMORY: LazyLock<u64> = LazyLock::new(|| {
     const USUAL_MIB: u64 = 2_048;
     let set = env::var("WAVETANK_SERVICE_MIB").ok().and_then(|mebibytes| mebibytes.parse().ok());
     set.filter(|mebibytes| 0 < *mebibytes).unwrap_or(USUAL_MIB).saturating_mul(1 << 20)
@@ -69,6 +68,8 @@ impl Start<'_> {
 /// A running process. It is killed when this is dropped.
 pub(crate) struct Child {
     subprocess: Subprocess,
+    /// Records that go out with the next input or answer.
+    queued: Vec<u8>,
     received: Vec<u8>,
     /// How many of these bytes belong to records that were returned.
     taken: usize,
@@ -80,10 +81,22 @@ pub(crate) struct Child {
 }
 
 impl Child {
-    pub(crate) fn spawn(command: &str) -> Result<Self, Ended> {
-        let subprocess = Subprocess::start(command, &ENVIRONMENT)
-            .map_err(|error| ended(CrashCause::Host, format!("the process cannot be started: {error}")))?;
-        Ok(Self { subprocess, received: Vec::new(), taken: 0, records: 0, bytes: 0, is_preemptible: true })
+    pub(crate) fn spawn(command: &str, may_have_own_kernel: bool) -> Result<Self, Ended> {
+        // Such a kernel lacks the usual temporary folder.
+        let temporary_folder = may_have_own_kernel.then_some(("TMPDIR", "/"));
+        let subprocess =
+            Subprocess::start(command, &[&ENVIRONMENT[..], temporary_folder.as_slice()].concat()).map_err(
+                |error| ended(CrashCause::Host, format!("the process cannot be started: {error}")),
+            )?;
+        Ok(Self {
+            subprocess,
+            queued: Vec::new(),
+            received: Vec::new(),
+            taken: 0,
+            records: 0,
+            bytes: 0,
+            is_preemptible: true,
+        })
     }
 
     /// Sends an input. The process then sends records until it is [idle](Report::Idle).
@@ -103,9 +116,20 @@ impl Child {
         self.answer(&Record::new(Order::EndPreemption, 0, 0, []))
     }
 
-    /// Sends the result of a file operation.
+    pub(crate) fn queue(&mut self, kind: Order, numbers: [u64; 2], data: &[u8]) {
+        push_record(&mut self.queued, kind, numbers, data);
+    }
+
+    pub(crate) fn discard_queued(&mut self) {
+        self.queued.clear();
+    }
+
+    /// Sends a record for which the process waits.
     pub(crate) fn answer(&mut self, result: &Record<Order>) -> Result<(), Ended> {
-        self.subprocess.write(&result.encode()).map_err(explain_memory)
+        self.queue(result.kind, [result.first, result.second], &result.data);
+        let written = self.subprocess.write(&self.queued);
+        self.queued.clear();
+        written.map_err(explain_memory)
     }
 
     /// Waits for the next record.

@@ -3,12 +3,17 @@
 use std::{collections::BTreeSet, rc::Rc};
 
 use serde::Deserialize;
-use wavetank_process::{SnapshotOptions, fs::simulated, raft_core::NodeId};
+use wavetank_linux::Settings;
+use wavetank_process::{
+    Choose, Context, Label, LocalTime, SnapshotOptions, fs::simulated, raft_core::NodeId,
+};
 
 use crate::{
-    child::{Child, Ended, Start},
-    files::OpenFiles,
-    record::{Order, Record, Report, VERSION},
+    child::{Child, Ended, MAX_MEMORY, Start},
+    linux::Linux,
+    own_kernel::OwnKernel,
+    record::{Order, Record, Report, VERSION, VERSION_WITH_OWN_KERNEL},
+    system::System,
 };
 
 /// How often init functions may wait for a timer.
@@ -61,6 +66,10 @@ impl Declared {
         declared.problem().map_or(Ok(declared), Err)
     }
 
+    pub(crate) fn has_own_kernel(&self) -> bool {
+        self.version == VERSION_WITH_OWN_KERNEL
+    }
+
     /// In nanoseconds.
     pub(crate) fn election_timeout(&self) -> u64 {
         self.election_timeout.unsigned_abs()
@@ -72,7 +81,7 @@ impl Declared {
     }
 
     fn problem(&self) -> Option<String> {
-        if self.version != VERSION {
+        if self.version != VERSION && !self.has_own_kernel() {
             return Some("it was built with another version of wavetank. Build it again".to_owned());
         }
         if !self.problem.is_empty() {
@@ -87,6 +96,15 @@ impl Declared {
     }
 }
 
+/// Nothing unusual happens while a service declares itself.
+struct NoChoices;
+
+impl Choose for NoChoices {
+    fn choose(&mut self, _: Label, _: u64) -> u64 {
+        0
+    }
+}
+
 fn ask(command: &str) -> Result<Result<Declared, String>, Ended> {
     let start = Start {
         now: 0,
@@ -97,13 +115,20 @@ fn ask(command: &str) -> Result<Result<Declared, String>, Ended> {
         delay: 0,
         only_declares: true,
     };
-    let mut child = Child::spawn(command)?;
-    let mut files = OpenFiles::default();
+    let mut child = Child::spawn(command, true)?;
+    let (outputs, choices) = (&mut Vec::new(), &mut NoChoices);
+    let context = &mut Context::new(LocalTime(0), outputs, choices);
+    // Only the declaration says which of the two the process needs.
+    let mut own_kernel = OwnKernel::default();
+    let mut linux =
+        Linux::new(Settings { server: 1, memory: *MAX_MEMORY, reports_uses: true, ..Settings::default() });
     let mut uses_in_init = Vec::new();
     let mut timers = 0;
+    let mut now = 0;
     child.begin(&start.order())?;
     loop {
-        let record = child.next()?;
+        let Some(record) = linux.serve(child.next()?, &mut child, context)? else { continue };
+        let Some(record) = own_kernel.serve(record, &mut child, context)? else { continue };
         match record.kind {
             Report::Declaration => {
                 let declared = serde_json::from_slice(&record.data).map_err(|error| error.to_string());
@@ -111,15 +136,17 @@ fn ask(command: &str) -> Result<Result<Declared, String>, Ended> {
             }
             Report::Unsupported => return Ok(Err(format!("it {}", record.text()))),
             Report::Warning => uses_in_init.push(record.text()),
+            Report::Idle if linux.has_urgent_news() => {
+                linux.prepare_input(&mut child, now);
+                child.answer(&Record::new(Order::Timer, now, 0, []))?;
+            }
             Report::Idle if record.second == 0 || MAX_TIMERS <= timers => {
                 return Ok(Err("one of its init functions never returns".to_owned()));
             }
             Report::Idle => {
                 timers += 1;
-                child.begin(&Record::new(Order::Timer, record.first, 0, []))?;
-            }
-            kind if kind.is_file_operation() => {
-                files.serve(&record).map_or(Ok(()), |result| child.answer(&result))?;
+                now = record.first;
+                child.begin(&Record::new(Order::Timer, now, 0, []))?;
             }
             _ => (),
         }

@@ -1,16 +1,18 @@
 //! Runs an unchanged Go service, such as etcd, in the simulator.
 //!
 //! Each start of a server is a real process, and a crash kills it. The Go package `wavetank/service`
-//! catches the system calls of that process. It passes file operations and TCP frames to this crate,
-//! which makes the process one more [`Process`](wavetank_process::Process) of the simulator.
+//! catches the system calls of that process. It forwards them to this crate, which answers them with
+//! [`wavetank_linux`], and makes the process one more
+//! [`Process`](wavetank_process::Process) of the simulator.
 //!
 //! Only the `wavetank` command uses this crate, and its interface may change in any version.
 
 mod record;
 mod child;
-mod files;
-mod frame;
-mod link;
+mod system;
+mod memory;
+mod linux;
+mod own_kernel;
 mod declaration;
 mod process;
 mod service;

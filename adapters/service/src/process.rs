@@ -2,26 +2,27 @@
 
 use std::{collections::BTreeMap, iter, mem, panic::panic_any};
 
-use litemap::LiteMap;
 use serde::Deserialize;
+use wavetank_linux::Settings;
 use wavetank_process::{
-    Boot, Choose, ClientId, Context, Control, CrashInfo, Input, Label, LastError, LocalTime, Observation,
-    Outcome, Output, Process, RequestId, Unsupported,
+    Boot, ClientId, Context, Control, CrashInfo, Input, Label, LastError, LocalTime, Observation, Outcome,
+    Output, Process, RequestId, Unsupported,
     logging::{self, Level},
     preemption::{Preempted, Preemption, PreemptionOrder},
     raft_core::{LogIndex, MemberChange, NodeId},
-    service::{Confirmation, Status},
+    service::{Confirmation, Remains, Status},
     service_branches,
 };
 use wavetank_store::{self as kv, Command, Reply};
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
 
 use crate::{
-    child::{Child, Ended, Start},
+    child::{Child, Ended, MAX_MEMORY, Start},
     declaration::Declared,
-    files::OpenFiles,
-    link::Link,
+    linux::Linux,
+    own_kernel::OwnKernel,
     record::{Order, Record, Report, source, take_part},
+    system::System,
 };
 
 /// A process starts within this part of an election timeout. Otherwise, the tickers of all servers would
@@ -42,15 +43,14 @@ const QUOTED_CHARACTERS: usize = 2_000;
 pub(crate) struct ServiceProcess {
     boot: Boot,
     election_timeout: u64,
-    members_change: bool,
+    has_own_kernel: bool,
     /// Each branch with the parts of the log lines that show it.
     logged_branches: [(&'static str, Vec<String>); 2],
     /// `None` while a supervisor waits to restart the service after an expected exit.
     child: Option<Child>,
     /// The time of the child's next timer, or else of its restart.
     timer: Option<u64>,
-    files: OpenFiles,
-    links: LiteMap<NodeId, Link>,
+    system: Box<dyn System>,
     /// The last one that the child has sent.
     status: Option<Record<Report>>,
     /// The last thing that the child has printed during the present input.
@@ -59,8 +59,6 @@ pub(crate) struct ServiceProcess {
     exit: Option<bool>,
     expected_exits: u64,
     last_error: Option<LastError>,
-    /// A digest of all file operations. Messages and replies are in the run's hash anyway.
-    digest: u64,
     preemption: Preemption,
     /// The servers that the child was last asked to add and to remove. Its reports do not repeat them.
     joining: Option<NodeId>,
@@ -76,15 +74,6 @@ struct PreemptionNews {
     preempted: Vec<Preempted>,
 }
 
-/// Lets a link make its choices through the context of an input.
-struct LinkChoices<'l, 'c>(&'l mut Context<'c>);
-
-impl Choose for LinkChoices<'_, '_> {
-    fn choose(&mut self, label: Label, bound: u64) -> u64 {
-        self.0.choose(label, bound)
-    }
-}
-
 /// The beginning of a text's first line.
 fn quoted(text: &[u8]) -> Option<String> {
     Some(String::from_utf8_lossy(text).trim().lines().next()?.chars().take(QUOTED_CHARACTERS).collect())
@@ -93,23 +82,21 @@ fn quoted(text: &[u8]) -> Option<String> {
 impl ServiceProcess {
     pub(crate) fn new(boot: Boot, declared: &Declared) -> Self {
         Self {
+            system: Box::new(OwnKernel::new(&boot, declared.members_change)),
             boot,
             election_timeout: declared.election_timeout(),
-            members_change: declared.members_change,
+            has_own_kernel: declared.has_own_kernel(),
             logged_branches: [
                 (service_branches::SNAPSHOT_TAKEN, declared.snapshot_logs.clone()),
                 (service_branches::SNAPSHOT_RESTORED, declared.restore_logs.clone()),
             ],
             child: None,
             timer: None,
-            files: OpenFiles::default(),
-            links: LiteMap::new(),
             status: None,
             last_log: Vec::new(),
             exit: None,
             expected_exits: 0,
             last_error: None,
-            digest: 0,
             preemption: Preemption::default(),
             joining: None,
             leaving: None,
@@ -117,38 +104,38 @@ impl ServiceProcess {
         }
     }
 
-    fn link(&mut self, peer: NodeId) -> &mut Link {
-        self.links.entry(peer).or_insert_with(|| Link::new(self.boot.incarnation))
+    fn choose_seed(&self, context: &mut Context<'_>) -> u64 {
+        // In a scenario, the choice is 0 for every process.
+        let numbers = [context.choose(Label::SEED, 1 << 32), self.boot.id.number(), self.boot.incarnation];
+        xxh3_64_with_seed(&numbers.map(u64::to_le_bytes).concat(), 0)
     }
 
-    /// Tells the other servers that the connections of an earlier process are gone.
-    fn greet_peers(&mut self) {
-        // The spare may have joined.
-        let servers = self.boot.voters.len() as u64 + u64::from(self.members_change);
-        for peer in (1..=servers).filter_map(NodeId::new) {
-            if peer != self.boot.id {
-                self.link(peer).greet();
-            }
+    /// A kernel needs a seed, so it cannot boot before the first input.
+    fn boot_linux(&mut self, seed: u64) {
+        if !self.has_own_kernel {
+            let (server, boots) = (self.boot.id.number(), self.boot.incarnation);
+            self.system = Box::new(Linux::new(Settings {
+                server,
+                boots,
+                seed,
+                memory: *MAX_MEMORY,
+                reports_uses: false,
+            }));
         }
     }
 
-    fn start(&mut self, context: &mut Context<'_>) {
-        let Boot { id, incarnation, .. } = self.boot;
-        let now = context.now().0;
-        // In a scenario, the choice is 0 for every process.
-        let numbers = [context.choose(Label::SEED, 1 << 32), id.number(), incarnation];
-        let seed = xxh3_64_with_seed(&numbers.map(u64::to_le_bytes).concat(), 0);
+    fn start(&mut self, seed: u64, context: &mut Context<'_>) {
         let start = Start {
-            now,
+            now: context.now().0,
             seed,
-            id,
+            id: self.boot.id,
             founders: self.boot.voters.len(),
             snapshots: &self.boot.options.snapshots,
             delay: seed % (self.election_timeout / DELAY_DIVISOR),
             only_declares: false,
         };
         let order = start.order();
-        match Child::spawn(&self.boot.program) {
+        match Child::spawn(&self.boot.program, self.has_own_kernel) {
             Ok(child) => self.child = Some(child),
             Err(crash) => return self.end(*crash, context),
         }
@@ -179,24 +166,20 @@ impl ServiceProcess {
         if self.preemption.is_over {
             child.end_preemption()?;
         }
+        let now = context.now().0;
+        self.system.prepare_input(child, now);
         child.begin(input)?;
         loop {
-            let record = child.next()?;
-            if record.kind == Report::Idle {
+            let Some(record) = self.system.serve(child.next()?, child, context)? else { continue };
+            if record.kind != Report::Idle {
+                self.handle_report(record, context);
+            } else if self.system.has_urgent_news() {
+                // This continues the same input, whose limits end an endless loop.
+                self.system.prepare_input(child, now);
+                child.answer(&Record::new(Order::Timer, now, 0, []))?;
+            } else {
                 self.timer = (record.second != 0).then_some(record.first);
                 return Ok(());
-            }
-            if !record.kind.is_file_operation() {
-                self.handle_report(record, context);
-                continue;
-            }
-            if record.kind.changes_disk() {
-                // What was sent before this operation leaves even if a crash interrupts the operation.
-                child.count_bytes(self.send(context))?;
-                self.digest = xxh3_64_with_seed(&record.data, self.digest ^ record.second);
-            }
-            if let Some(result) = self.files.serve(&record) {
-                child.answer(&result)?;
             }
         }
     }
@@ -208,11 +191,6 @@ impl ServiceProcess {
             self.last_error = None;
         }
         match record.kind {
-            Report::Send => {
-                if let Some(peer) = NodeId::new(record.first) {
-                    self.link(peer).push(record.data);
-                }
-            }
             Report::Value => {
                 context.emit(reply(Reply::Value(Some(record.text()).filter(|it| !it.is_empty()))));
             }
@@ -288,7 +266,7 @@ impl ServiceProcess {
 
     /// The child has ended. Unless that is expected, so does the run.
     fn end(&mut self, mut crash: CrashInfo, context: &mut Context<'_>) {
-        self.send(context);
+        self.system.send(context);
         let exit = self.exit.take();
         if exit == Some(true) {
             logging::write(Level::Info, "wavetank", "the process exits as expected, and will be restarted");
@@ -297,7 +275,7 @@ impl ServiceProcess {
             if self.expected_exits == MANY_EXITS {
                 context.emit(Output::Reached { branch: service_branches::KEEPS_EXITING });
             }
-            self.links.iter_mut().for_each(|(_, link)| link.break_off());
+            self.system.end_process();
             self.timer = Some(context.now().0 + self.election_timeout);
             return;
         }
@@ -326,29 +304,14 @@ impl ServiceProcess {
         panic_any(CrashInfo { report, has_exited: exit.is_some(), ..crash })
     }
 
-    /// Returns the number of bytes sent.
-    fn send(&mut self, context: &mut Context<'_>) -> usize {
-        let mut bytes = 0;
-        for (peer, link) in &mut self.links {
-            if let Some(message) = link.message(context.now().0) {
-                bytes += message.len();
-                context.emit(Output::Send { to: *peer, bytes: message.into() });
-            }
-        }
-        bytes
-    }
-
     fn wake(&mut self, context: &mut Context<'_>) {
         let now = context.now().0;
-        for peer in self.links.keys().copied().collect::<Vec<_>>() {
-            if let Some(frames) = self.link(peer).wake(now, &mut LinkChoices(context)) {
-                logging::write(Level::Info, "wavetank", format_args!("the connections to {peer} time out"));
-                self.send_input(Order::Frames, peer.number(), frames, context);
-            }
+        while let Some(input) = self.system.wake(context) {
+            self.deliver(&input, context);
         }
         match (self.timer.is_some_and(|timer| timer <= now), &self.child) {
             (true, Some(_)) => self.send_input(Order::Timer, 0, [], context),
-            (true, None) => self.start(context),
+            (true, None) => self.start(self.choose_seed(context), context),
             (false, _) => (),
         }
     }
@@ -379,16 +342,19 @@ impl Process for ServiceProcess {
         }
         match input {
             Input::Start => {
-                if 0 < self.boot.incarnation {
-                    self.greet_peers();
-                }
-                self.start(context);
+                let seed = self.choose_seed(context);
+                self.boot_linux(seed);
+                self.start(seed, context);
             }
-            // Without a child, no frame may be acknowledged.
-            Input::Message { from, bytes } if self.child.is_some() => {
-                let frames = self.link(from).receive(context.now().0, &bytes);
-                if !frames.is_empty() {
-                    self.send_input(Order::Frames, from.number(), frames, context);
+            Input::Message { from, bytes } => {
+                if let Some(input) = self.system.receive(from, &bytes, self.child.is_some(), context.now().0)
+                {
+                    self.deliver(&input, context);
+                }
+            }
+            Input::Disk { id, .. } => {
+                if let Some(input) = self.system.end_sync(id.0, context.now().0) {
+                    self.deliver(&input, context);
                 }
             }
             Input::Request { id, bytes } => self.request(id, &bytes, context),
@@ -405,13 +371,16 @@ impl Process for ServiceProcess {
                 _ => (),
             },
             Input::Timer => self.wake(context),
-            Input::Message { .. } | Input::Control(_) | Input::Disk { .. } => (),
+            Input::Control(_) => (),
         }
-        self.send(context);
+        if self.system.has_urgent_news() {
+            self.send_input(Order::Timer, 0, [], context);
+        }
+        self.system.send(context);
     }
 
     fn deadline(&self) -> Option<LocalTime> {
-        self.links.values().filter_map(Link::deadline).chain(self.timer).min().map(LocalTime)
+        self.system.deadline().into_iter().chain(self.timer).min().map(LocalTime)
     }
 
     fn observe(&self) -> Option<Observation> {
@@ -432,7 +401,7 @@ impl Process for ServiceProcess {
     }
 
     fn digest(&self) -> u128 {
-        self.digest.into()
+        self.system.digest().into()
     }
 
     fn contents(&self) -> BTreeMap<String, String> {
@@ -443,6 +412,18 @@ impl Process for ServiceProcess {
 
     fn preemption(&mut self) -> Option<&mut Preemption> {
         Some(&mut self.preemption)
+    }
+
+    fn syncs_in_background(&self) -> bool {
+        !self.has_own_kernel
+    }
+
+    fn waits_for_sync(&self, nth: u64) -> bool {
+        self.system.waits_for_sync(nth)
+    }
+
+    fn remains(&self) -> Option<Remains> {
+        self.system.remains()
     }
 
     fn last_error(&self) -> Option<&LastError> {

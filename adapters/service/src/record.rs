@@ -4,7 +4,10 @@
 //! are little-endian. The Go side is `adapters/go/internal/kernel/records.go`.
 
 /// Identifies the kinds and their contents.
-pub(crate) const VERSION: u64 = 2;
+pub(crate) const VERSION: u64 = 3;
+
+/// In this version, the process sends frames and file operations instead of system calls.
+pub(crate) const VERSION_WITH_OWN_KERNEL: u64 = 2;
 
 /// Where the text of a [`Report::Log`] comes from. Any other number stands for the user's `Status`.
 pub(crate) mod source {
@@ -13,7 +16,7 @@ pub(crate) mod source {
     pub(crate) const REQUEST: u64 = 1;
 }
 
-/// The most data in a record: a whole file of the simulated disk.
+/// The most data in a record: more than one system call transfers.
 const MAX_DATA: usize = 1 << 28;
 
 /// What a process receives. The first number of an input is the time on the server's clock.
@@ -23,7 +26,7 @@ pub(crate) enum Order {
     Start,
     /// The second number is the sender. Each part of the data is a frame.
     Frames,
-    /// Only time has passed.
+    /// Only time has passed, or there are news.
     Timer,
     /// The data is a client's request as JSON.
     Request,
@@ -41,6 +44,31 @@ pub(crate) enum Order {
     Succeeded,
     /// The first number is the `errno` of a file operation.
     Failed,
+    /// An input. The second number is the ticket of a call whose syncs have ended, and the data its result.
+    Synced,
+
+    /// This and the next three are [news](wavetank_linux::News), which come before an input or an answer.
+    /// The numbers are a descriptor and flags. The data is five numbers, and then the unread bytes.
+    Forecast,
+    Retry,
+    /// The numbers are the address of a map and its accessible length.
+    ResizeMap,
+    /// The first number is the address of the data.
+    FillMap,
+
+    /// Asks for a [`Report::Memory`]. The numbers are an address and a length, which is 0 for a string.
+    ReadMemory,
+    /// The first number is the address of the data.
+    WriteMemory,
+    /// The data says which path or port the call has used.
+    Use,
+    /// This and the next four answer a call. The first number is the result, or a negated `errno`.
+    Returned,
+    Syncing,
+    Blocked,
+    /// The data names the feature.
+    UnsupportedFeature,
+    UnknownCall,
 }
 
 /// Makes the enum, whose variants are numbered in order, and the way from a number to a variant.
@@ -108,6 +136,13 @@ reports! {
     Resize,
     /// The first number is a file. The second one is 1 for `fdatasync`.
     Sync,
+    /// The numbers are that of a system call, and the process's date. The data has flags, a ticket and six
+    /// arguments in 64 bits each, and then regions of memory.
+    Call,
+    /// The data is a region of memory.
+    Memory,
+    /// The first number is the address of a page in a map, to which the process has stored.
+    StoredPage,
 }
 
 impl Report {
@@ -133,17 +168,17 @@ pub(crate) struct Record<Kind> {
     pub(crate) data: Vec<u8>,
 }
 
-impl Record<Order> {
-    pub(crate) fn new(kind: Order, first: u64, second: u64, data: impl Into<Vec<u8>>) -> Self {
+impl<Kind> Record<Kind> {
+    pub(crate) fn new(kind: Kind, first: u64, second: u64, data: impl Into<Vec<u8>>) -> Self {
         Self { kind, first, second, data: data.into() }
     }
+}
 
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut bytes =
-            [&[self.kind as u8][..], &self.first.to_le_bytes(), &self.second.to_le_bytes()].concat();
-        push_part(&mut bytes, &self.data);
-        bytes
-    }
+pub(crate) fn push_record(bytes: &mut Vec<u8>, kind: Order, [first, second]: [u64; 2], data: &[u8]) {
+    bytes.push(kind as u8);
+    bytes.extend_from_slice(&first.to_le_bytes());
+    bytes.extend_from_slice(&second.to_le_bytes());
+    push_part(bytes, data);
 }
 
 /// Why bytes do not begin with a record.
@@ -202,7 +237,8 @@ mod tests {
     #[test]
     fn a_record_is_taken_only_when_it_is_complete() {
         // An order has the same layout as a report. `Frames` and `Send` both have the number 1.
-        let bytes = Record::new(Order::Frames, 7, 8, *b"abc").encode();
+        let mut bytes = Vec::new();
+        push_record(&mut bytes, Order::Frames, [7, 8], b"abc");
         for length in 0..bytes.len() {
             assert_eq!(Record::take(&mut &bytes[..length]), Err(NoRecord::Incomplete));
         }

@@ -5,10 +5,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use litemap::LiteMap;
 use wavetank_process::{BlackBox, Boot, Declaration, DeclarationSyntax, Process, Service};
 
-use crate::{declaration::Declared, link, process::ServiceProcess};
+use crate::{declaration::Declared, own_kernel, process::ServiceProcess};
 
 /// The most uses of files and sockets in init functions that are listed.
 const MAX_WARNINGS: usize = 3;
+
+const OUTDATED: &str = "this executable was built with an earlier wavetank, in whose Linux a sync stops the \
+    whole process, a write never blocks, and a crash closes no connection. Build it again to find more bugs";
 
 /// The services that have been started, by their command lines.
 static KNOWN: Mutex<LiteMap<String, Result<Arc<GoService>, String>>> = Mutex::new(LiteMap::new());
@@ -36,6 +39,22 @@ impl GoService {
             Err(problem) => Err(format!("cannot run the service {command}: {problem}")),
         };
         known.entry(command.to_owned()).or_insert_with(read).clone().map(Some)
+    }
+
+    fn warning_about_added_file(&self) -> Option<String> {
+        if self.declared.expected_exits.iter().any(|part| part.trim().is_empty()) {
+            return Some("ExpectedExits has a blank string, which excuses nearly every exit. List a part of a log line".to_owned());
+        }
+        let mut uses = self.declared.uses_in_init.clone();
+        uses.dedup();
+        uses.truncate(MAX_WARNINGS);
+        (!uses.is_empty()).then(|| {
+            format!(
+                "during package initialisation, {}. That happens on the simulated disk and network, before \
+                 Args can prepare them",
+                uses.join("; ")
+            )
+        })
     }
 }
 
@@ -72,22 +91,12 @@ impl BlackBox for GoService {
     }
 
     fn render(&self, bytes: &[u8]) -> String {
-        link::render(bytes)
+        if self.declared.has_own_kernel() { own_kernel::render(bytes) } else { wavetank_linux::render(bytes) }
     }
 
     fn warning(&self) -> Option<String> {
-        if self.declared.expected_exits.iter().any(|part| part.trim().is_empty()) {
-            return Some("ExpectedExits has a blank string, which excuses nearly every exit. List a part of a log line".to_owned());
-        }
-        let mut uses = self.declared.uses_in_init.clone();
-        uses.dedup();
-        uses.truncate(MAX_WARNINGS);
-        (!uses.is_empty()).then(|| {
-            format!(
-                "during package initialisation, {}. That happens on the simulated disk and network, before \
-                 Args can prepare them",
-                uses.join("; ")
-            )
-        })
+        let is_outdated = self.declared.has_own_kernel().then(|| OUTDATED.to_owned());
+        let warnings = Vec::from_iter(self.warning_about_added_file().into_iter().chain(is_outdated));
+        (!warnings.is_empty()).then(|| warnings.join(". Also, "))
     }
 }

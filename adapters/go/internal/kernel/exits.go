@@ -29,9 +29,8 @@ type message struct {
 	uptime time.Duration
 }
 
-// log passes on what the service has printed.
-func (k *Kernel) log(data []byte) {
-	k.Tell(Log, 0, 0, data)
+// rememberMessage keeps what the service has printed.
+func (k *Kernel) rememberMessage(data []byte) {
 	if text := strings.TrimSpace(string(data)); text != "" {
 		kept := k.lastMessages[max(0, len(k.lastMessages)+1-keptMessages):]
 		k.lastMessages = append(kept, message{text, k.uptime})

@@ -24,55 +24,43 @@ type Settings struct {
 	OnlyDeclares bool
 }
 
-// A Kernel is the operating system of one process.
+// A Kernel is the connection of the process to its operating system.
 type Kernel struct {
 	pipe
 	Settings Settings
 	// ExpectedExits are the words by which one of the last log lines shows that an exit is not a failure.
 	ExpectedExits []string
-	// IsInitializing is true while init functions run.
-	IsInitializing bool
+	// SyncsStopProcess makes a sync hold up all goroutines, so that no input arrives during it.
+	SyncsStopProcess bool
 	// IsPreemptionOver is true once the simulator has said that it will hold no more goroutines.
 	IsPreemptionOver bool
 
-	now            uint64 // the nanoseconds since the run began, on this server's clock
-	descriptors    map[int]descriptor
-	lastDescriptor int
-	lastMessages   []message // oldest first
+	now          uint64    // the nanoseconds since the run began, on this server's clock
+	lastMessages []message // oldest first
 	// uptime leaves out the time for which a pause or a slow disk has kept a timer from firing.
 	uptime time.Duration
 
-	workingFolder string
-	nodes         map[uint64]*node
-	addedBytes    int             // by which this process has made files grow
-	syncs         []chan struct{} // each wakes a goroutine that is about to sync
+	scratch     []byte // for the data of a record
+	descriptors []*descriptor
+	retry       signal              // for the calls that are blocked
+	ticket      uint64              // the number of the last call
+	syncs       map[uint64]chan int // by their tickets
+	due         []*signal
 
-	listeners   map[endpoint]*socket
-	connections map[connection]*socket
-	sockets     uint32 // how many have been created
-}
-
-// A descriptor is an open file, device or socket.
-type descriptor interface {
-	// serve answers a system call whose first argument is this descriptor.
-	serve(c call) (int, syscall.Errno)
-	close()
+	views []*view
+	// stored has the pages of views that the simulator does not know yet, and then unused room.
+	stored      []uintptr
+	storedCount int
 }
 
 // Boot waits for the simulator's first record, and then takes over the system calls of the process.
 // The caller must be the first goroutine of the bubble.
 func Boot() *Kernel {
-	k := &Kernel{workingFolder: "/", lastDescriptor: syscall.Stderr}
-	start := k.receiveInput()
+	k := &Kernel{syncs: map[uint64]chan int{}}
+	start := k.receiveAfterNews()
 	k.Settings = readSettings(start.Data)
-	k.nodes = map[uint64]*node{}
-	k.listeners = map[endpoint]*socket{}
-	k.connections = map[connection]*socket{}
-	k.descriptors = map[int]descriptor{
-		syscall.Stdin:  &device{kernel: k},
-		syscall.Stdout: &device{kernel: k, isLog: true},
-		syscall.Stderr: &device{kernel: k, isLog: true},
-	}
+	// Without a run, nothing would end a sync.
+	k.SyncsStopProcess = k.Settings.OnlyDeclares
 	// This fails if the limit is lower already.
 	_ = syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: k.Settings.MaxMemory, Max: k.Settings.MaxMemory})
 
@@ -82,6 +70,7 @@ func Boot() *Kernel {
 	runtime.WavetankKernel = k.trap
 	runtime.WavetankOnExit = k.beforeExit
 	runtime.WavetankOnPanic = k.flush
+	runtime.WavetankOnFault = k.noteStore
 	return k
 }
 
@@ -92,17 +81,6 @@ func readSettings(data []byte) Settings {
 		return number
 	}
 	return Settings{next(), next(), next(), next(), time.Duration(next()), next(), next() != 0}
-}
-
-// receiveInput waits for the next input. An endPreemption record only sets a flag: handling it as an
-// input would fire timers and change the run.
-func (k *Kernel) receiveInput() Record {
-	record := k.receive()
-	if record.Kind == endPreemption {
-		k.IsPreemptionOver = true
-		return k.receive()
-	}
-	return record
 }
 
 // begin sets the clock to the time of an input. The order of goroutines depends on that time and not
@@ -117,17 +95,15 @@ func (k *Kernel) begin(input Record) {
 func (k *Kernel) Now() time.Duration { return time.Duration(k.now) }
 
 // Settle returns when all other goroutines are blocked.
-//
-// A sync begins only when nothing else can run. Whatever other goroutines send in the meantime thus
-// leaves before the data is durable, as it may on a real server.
-func (k *Kernel) Settle() {
-	for runtime.WavetankWait(); len(k.syncs) > 0; runtime.WavetankWait() {
-		close(k.syncs[0])
-		k.syncs = k.syncs[1:]
-	}
+func (k *Kernel) Settle() { runtime.WavetankWait() }
+
+// Tell sends a record. Stores to mapped files come first, so that no crash keeps the record without them.
+func (k *Kernel) Tell(kind Kind, first, second uint64, data []byte) {
+	k.sendStores()
+	k.pipe.Tell(kind, first, second, data)
 }
 
-// Next ends the current input and waits for the next one. It delivers frames itself.
+// Next ends the current input and waits for the next one. It wakes goroutines in system calls itself.
 func (k *Kernel) Next() Record {
 	wait := time.Duration(runtime.WavetankNextTimer())
 	if wait >= 0 {
@@ -135,19 +111,16 @@ func (k *Kernel) Next() Record {
 	} else {
 		k.Tell(idle, 0, 0, nil)
 	}
-	input := k.receiveInput()
+	input := k.receiveAfterNews()
 	passed := time.Duration(input.First) - k.Now()
 	if wait >= 0 {
 		passed = min(passed, wait)
 	}
 	k.uptime += passed
 	k.begin(input)
-	if input.Kind == Frames {
-		for frames := input.Data; len(frames) > 0; {
-			var frame []byte
-			frame, frames = cutPart(frames)
-			k.arrive(input.Second, frame)
-		}
+	k.wake()
+	if input.Kind == synced {
+		k.endSync(input)
 	}
 	return input
 }
@@ -157,11 +130,4 @@ func (k *Kernel) End(kind Kind, data []byte) {
 	k.Tell(kind, 0, 0, data)
 	k.flush()
 	syscall.Exit(0)
-}
-
-// add returns the number of a new descriptor.
-func (k *Kernel) add(d descriptor) int {
-	k.lastDescriptor++
-	k.descriptors[k.lastDescriptor] = d
-	return k.lastDescriptor
 }

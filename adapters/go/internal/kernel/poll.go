@@ -2,10 +2,11 @@
 
 package kernel
 
-// This file replaces Go's network poller, in which a goroutine waits until a socket is ready.
+// This file replaces Go's network poller, in which a goroutine waits until a descriptor is ready.
 
 import (
 	"runtime"
+	"syscall"
 	"time"
 )
 
@@ -16,24 +17,16 @@ const (
 	pollTimeout
 )
 
-// A waiter is the goroutine that reads from a socket, or the one that writes to it. Go allows only
+// A waiter is the goroutine that reads from a descriptor, or the one that writes to it. Go allows only
 // one of each at a time.
 type waiter struct {
 	deadline time.Time
-	woken    chan struct{} // nil unless the goroutine waits
-}
-
-func (w *waiter) wake() {
-	if w.woken != nil {
-		close(w.woken)
-		w.woken = nil
-	}
+	signal
 }
 
 // sleep returns after the next call of wake, or at the deadline.
 func (w *waiter) sleep() {
-	woken := make(chan struct{})
-	w.woken = woken
+	woken := w.channel()
 	if w.deadline.IsZero() {
 		<-woken
 		return
@@ -54,43 +47,49 @@ func (w *waiter) setDeadline(after time.Duration) {
 	w.wake()
 }
 
-func (s *socket) poll(c call) int {
+func (d *descriptor) poll(c *call) int {
 	// The mode is 'r', 'w' or their sum.
 	mode := c.int(1)
 	switch c.Number {
+	case runtime.WavetankPollOpen:
+		if !d.has(isPollable) {
+			return int(syscall.EPERM)
+		}
+		// The number may have been used before.
+		d.reader, d.writer, d.isEvicted = waiter{}, waiter{}, false
 	case runtime.WavetankPollEvict:
-		s.isEvicted = true
-		s.reader.wake()
-		s.writer.wake()
+		d.isEvicted = true
+		d.reader.wake()
+		d.writer.wake()
 	case runtime.WavetankPollDeadline:
 		if mode != 'w' {
-			s.reader.setDeadline(time.Duration(c.int(2)))
+			d.reader.setDeadline(time.Duration(c.int(2)))
 		}
 		if mode != 'r' {
-			s.writer.setDeadline(time.Duration(c.int(2)))
+			d.writer.setDeadline(time.Duration(c.int(2)))
 		}
 	case runtime.WavetankPollPrepare:
-		return s.obstacle(s.waiterFor(mode))
+		return d.obstacle(d.waiterFor(mode))
 	case runtime.WavetankPollWait:
-		w := s.waiterFor(mode)
-		for s.obstacle(w) == pollReady && !s.isReadyFor(w) {
+		w := d.waiterFor(mode)
+		for d.obstacle(w) == pollReady && !d.isReadyFor(w) {
 			w.sleep()
 		}
-		return s.obstacle(w)
+		return d.obstacle(w)
 	}
 	return pollReady
 }
 
-func (s *socket) waiterFor(mode int) *waiter {
+func (d *descriptor) waiterFor(mode int) *waiter {
 	if mode == 'w' {
-		return &s.writer
+		return &d.writer
 	}
-	return &s.reader
+	return &d.reader
 }
 
 // obstacle returns the reason why an operation must not begin, or pollReady.
-func (s *socket) obstacle(w *waiter) int {
-	if s.isEvicted {
+func (d *descriptor) obstacle(w *waiter) int {
+	if d.isEvicted {
 		return pollClosing
 	}
 	if !w.deadline.IsZero() && !time.Now().Before(w.deadline) {
@@ -99,9 +98,9 @@ func (s *socket) obstacle(w *waiter) int {
 	return pollReady
 }
 
-func (s *socket) isReadyFor(w *waiter) bool {
-	if w == &s.writer {
-		return s.isEstablished || s.err != 0
+func (d *descriptor) isReadyFor(w *waiter) bool {
+	if w == &d.writer {
+		return d.has(isWritable)
 	}
-	return len(s.received) > 0 || len(s.backlog) > 0 || s.hasEnded || s.err != 0
+	return d.has(isReadable)
 }

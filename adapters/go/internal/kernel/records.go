@@ -14,15 +14,15 @@ import (
 )
 
 // Version identifies the kinds and their contents.
-const Version = 2
+const Version = 3
 
 // A Kind is the first byte of a record.
 type Kind byte
 
-// The inputs of a service, and the answers to its file operations.
+// The inputs of a service, and the answers to its system calls. The gaps are kinds of version 2.
 const (
 	Start Kind = iota
-	Frames
+	_
 	Timer
 	Request
 	AddMember
@@ -30,14 +30,28 @@ const (
 	Hold
 	Resume
 	endPreemption
-	succeeded
-	failed
+	_
+	_
+	synced
+
+	newForecast
+	retry
+	resizeMap
+	fillMap
+
+	readMemory
+	writeMemory
+	use
+	returned
+	syncing
+	blocked
+	unsupportedFeature
 )
 
 // What a service reports.
 const (
 	idle Kind = iota
-	send
+	_
 	Log
 	Declaration
 	Warning
@@ -51,16 +65,13 @@ const (
 	MemberAdded
 	MemberRemoved
 	Preemption
+)
 
-	openPath
-	listFolder
-	createFolder
-	removePath
-	renamePath
-	readFile
-	writeFile
-	resizeFile
-	syncFile
+// The records for system calls.
+const (
+	systemCall Kind = 24 + iota
+	memory
+	storedPage
 )
 
 // A Record has two numbers and some bytes, whose meaning depends on its kind.
@@ -82,7 +93,7 @@ const (
 type pipe struct {
 	unsent   []byte
 	received []byte
-	consumed int // the length of the record that was returned last
+	consumed int // how many of these bytes belong to records that were returned
 }
 
 // Tell sends a record. It may wait in a buffer until an answer is needed.
@@ -101,13 +112,6 @@ func AppendPart[Part string | []byte](to []byte, part Part) []byte {
 	return append(binary.LittleEndian.AppendUint32(to, uint32(len(part))), part...)
 }
 
-// cutPart returns the first part that [AppendPart] has written, and the bytes after it.
-func cutPart(parts []byte) (part, rest []byte) {
-	const lengthBytes = 4
-	end := lengthBytes + int(binary.LittleEndian.Uint32(parts))
-	return parts[lengthBytes:end], parts[end:]
-}
-
 func (p *pipe) flush() {
 	writeReal(syscall.Stdout, p.unsent)
 	p.unsent = p.unsent[:0]
@@ -115,36 +119,29 @@ func (p *pipe) flush() {
 
 // receive waits for the next record. No other goroutine runs meanwhile.
 func (p *pipe) receive() Record {
-	p.flush()
-	p.received = slices.Delete(p.received, 0, p.consumed)
 	p.fill(headerBytes)
-	p.consumed = headerBytes + int(binary.LittleEndian.Uint32(p.received[headerBytes-4:]))
-	p.fill(p.consumed)
+	length := headerBytes + int(binary.LittleEndian.Uint32(p.received[p.consumed+headerBytes-4:]))
+	p.fill(length)
+	record := p.received[p.consumed:][:length]
+	p.consumed += length
 	return Record{
-		Kind:   Kind(p.received[0]),
-		First:  binary.LittleEndian.Uint64(p.received[1:]),
-		Second: binary.LittleEndian.Uint64(p.received[9:]),
-		Data:   p.received[headerBytes:p.consumed],
+		Kind:   Kind(record[0]),
+		First:  binary.LittleEndian.Uint64(record[1:]),
+		Second: binary.LittleEndian.Uint64(record[9:]),
+		Data:   record[headerBytes:],
 	}
 }
 
-// fill reads until this many bytes have been received.
+// fill reads until this many bytes wait to be consumed.
 func (p *pipe) fill(length int) {
-	for len(p.received) < length {
+	for len(p.received)-p.consumed < length {
+		p.flush()
+		p.received = slices.Delete(p.received, 0, p.consumed)
+		p.consumed = 0
 		p.received = slices.Grow(p.received, chunkBytes)
 		count := transfer(syscall.SYS_READ, syscall.Stdin, p.received[len(p.received):cap(p.received)])
 		p.received = p.received[:len(p.received)+count]
 	}
-}
-
-// ask sends a file operation, and returns the simulator's answer.
-func (p *pipe) ask(kind Kind, first, second uint64, data []byte) (Record, syscall.Errno) {
-	p.Tell(kind, first, second, data)
-	answer := p.receive()
-	if answer.Kind == failed {
-		return Record{}, syscall.Errno(answer.First)
-	}
-	return answer, 0
 }
 
 func writeReal(fd int, data []byte) {
@@ -172,10 +169,13 @@ func transfer(number uintptr, fd int, buffer []byte) int {
 }
 
 // callLinux makes a real system call. Its arguments must not point into Go's memory.
-func callLinux(number uintptr, args [6]uintptr) (int, syscall.Errno) {
+func callLinux(number uintptr, args [6]uintptr) int {
 	kernel := runtime.WavetankKernel
 	runtime.WavetankKernel = nil
 	result, _, errno := syscall.RawSyscall6(number, args[0], args[1], args[2], args[3], args[4], args[5])
 	runtime.WavetankKernel = kernel
-	return int(result), errno
+	if errno != 0 {
+		return failure(errno)
+	}
+	return int(result)
 }

@@ -31,6 +31,9 @@ var serviceRuntimeFile string
 //go:embed runtime_linked.go.txt
 var linkedRuntimeFile string
 
+//go:embed syscall.go.txt
+var syscallFile string
+
 // A Toolchain describes a Go installation. Its fields come from `go env -json`.
 type Toolchain struct {
 	GOVERSION, GOROOT, GOMODCACHE string
@@ -64,6 +67,7 @@ func (t Toolchain) patched() (map[string]string, error) {
 		filepath.Join(source, "runtime", "wavetank.go"):         runtimeFile,
 		filepath.Join(source, "runtime", "wavetank_service.go"): serviceRuntimeFile,
 		filepath.Join(source, "runtime", "wavetank_linked.go"):  linkedRuntimeFile,
+		filepath.Join(source, "syscall", "wavetank_linux.go"):   syscallFile,
 	}
 	for _, p := range slices.Concat(patches, linkedPatches, servicePatches, gapPatches, patchesByVersion[language]) {
 		if err := p.apply(source, texts); err != nil {

@@ -18,6 +18,11 @@ var servicePatches = []patch{
 	// The clock may jump past timers: see WavetankSetClock.
 	{"runtime/synctest.go", 1, `throw("time went backwards")`, "next = bubble.now"},
 
+	// Some libraries link to these two clocks. The runtime uses them only for statistics.
+	virtualClock("runtime/asm_amd64.s", "TEXT runtime·cputicks(SB),NOSPLIT,$0-0", "MOVQ AX, ret+0(FP)"),
+	virtualClock("runtime/time_linux_amd64.s", "TEXT time·now<ABIInternal>(SB),NOSPLIT,$16-24",
+		"MOVQ AX, CX; MOVQ $1000000000, BX; XORL DX, DX; DIVQ BX; MOVQ DX, BX"),
+
 	// System calls. golang.org/x/sys/unix jumps to these functions too.
 	{systemCalls, 1, "package syscall", importRuntime},
 	{systemCalls, 1, "func Syscall(trap, a1, a2, a3" + results, divert("0, 0, 0")},
@@ -25,26 +30,25 @@ var servicePatches = []patch{
 	{systemCalls, 1, "func RawSyscall6(trap, a1, a2, a3, a4, a5, a6" + results, divert("a4, a5, a6")},
 	{systemCalls, 1, "func AllThreadsSyscall(trap, a1, a2, a3" + results, divert("0, 0, 0")},
 	{systemCalls, 1, "func AllThreadsSyscall6(trap, a1, a2, a3, a4, a5, a6" + results, divert("a4, a5, a6")},
-	// These calls, such as getpid, would bypass the functions above.
+	// These calls, such as getpid, would bypass the functions above. See also [AssemblerFlag].
 	{"syscall/zsyscall_linux_amd64.go", 8, "rawSyscallNoError(", "wavetankNoError("},
-	{systemCalls, 1, "func rawSyscallNoError(trap, a1, a2, a3 uintptr) (r1, r2 uintptr)",
-		"$0; func wavetankNoError(trap, a1, a2, a3 uintptr) (r1, r2 uintptr) {" +
-			" if " + hasKernel + " { r1, r2, _ = RawSyscall(trap, a1, a2, a3); return };" +
-			" return rawSyscallNoError(trap, a1, a2, a3) }"},
 	{"syscall/syscall_linux_amd64.go", 1, "package syscall", importRuntime + `; import wavetankunsafe "unsafe"`},
 	{"syscall/syscall_linux_amd64.go", 1, "func Gettimeofday(tv *Timeval) (err error) {",
 		"$0 if " + hasKernel + " { RawSyscall(SYS_GETTIMEOFDAY, uintptr(wavetankunsafe.Pointer(tv)), 0, 0); return };"},
 	{"syscall/syscall_linux_amd64.go", 1, "errno := gettimeofday(&tv)",
 		"var errno Errno; if " + hasKernel + " { Gettimeofday(&tv) } else { errno = gettimeofday(&tv) }"},
+	// This makes its system calls in assembly.
+	{"syscall/exec_unix.go", 1, "func forkExec(argv0 string, argv []string, attr *ProcAttr) (pid int, err error) {",
+		"$0 if runtime.WavetankIsService() { runtime.WavetankSyscall(SYS_EXECVE, 0, 0, 0, 0, 0, 0) };"},
 	// io.Copy would create a pipe before it learns that there is no splice.
 	{"internal/poll/splice_linux.go", 1, "handled bool, err error) {", "$0 if runtime.WavetankIsService() { return };"},
 
-	// The network poller. The context of a simulated socket is its descriptor.
+	// The network poller.
 	{poller, 1, "package poll", importRuntime},
 	{poller, 1, "serverInit.Do(runtime_pollServerInit)",
-		"if " + isService + " { errno := " + poll("Open", "uintptr(fd.Sysfd), 0, 0") + ";" +
+		"if " + isService + " { errno := " + poll("Open", "uintptr(fd.Sysfd)+1, 0, 0") + ";" +
 			" if errno != 0 { return errnoErr(syscall.Errno(errno)) };" +
-			" pd.runtimeCtx = uintptr(fd.Sysfd); return nil }; $0"},
+			" pd.runtimeCtx = uintptr(fd.Sysfd)+1; return nil }; $0"},
 	{poller, 1, "runtime_pollClose(pd.runtimeCtx)", "if !" + isService + " { $0 }"},
 	{poller, 1, "runtime_pollUnblock(pd.runtimeCtx)",
 		"if " + isService + " { " + poll("Evict", "pd.runtimeCtx, 0, 0") + " } else { $0 }"},
@@ -54,6 +58,16 @@ var servicePatches = []patch{
 		"if " + isService + " { return convertErr(" + poll("Wait", "pd.runtimeCtx, mode, 0") + ", isFile) }; $0"},
 	{poller, 1, "runtime_pollSetDeadline(fd.pd.runtimeCtx, d, mode)",
 		"if " + isService + " { " + poll("Deadline", "fd.pd.runtimeCtx, mode, d") + " } else { $0 }"},
+
+	// No file on the simulated disk can be polled. To find that out would take four calls.
+	{"os/file_unix.go", 1, "pollable := kind == kindOpenFile", "$0 && !runtime.WavetankIsService()"},
+
+	// Stores to mapped files.
+	{"runtime/signal_unix.go", 1, "func sighandler(sig uint32, info *siginfo, ctxt unsafe.Pointer, gp *g) {",
+		"$0 if sig == _SIGSEGV && WavetankOnFault != nil && WavetankOnFault((&sigctxt{info, ctxt}).fault()) { return };"},
+	{"runtime/os_linux.go", 1, "func osinit() {",
+		"func WavetankProtect(address, length uintptr, access int32) {" +
+			" if _, errno := mprotect(unsafe.Pointer(address), length, access); errno != 0 { WavetankOutOfMemory() } }; $0"},
 
 	// What the service has done so far must reach the simulator before the process ends.
 	{"os/proc.go", 1, "if code != 0 { runtime.WavetankPrintExit() };",
@@ -87,10 +101,24 @@ var servicePatches = []patch{
 	{"net/fd_unix.go", 1, "d, rsa, errcall, err := fd.pfd.Accept()", "runtime.WavetankOpensSocket(true); $0"},
 }
 
-// divert passes a system call to the kernel. lastArguments are its fourth to sixth arguments.
+// AssemblerFlag is an argument of the go command. It renames the two functions of golang.org/x/sys/unix
+// that make system calls in assembly, so that syscall.go.txt can define them. An overlay cannot replace
+// the files of a module.
+const AssemblerFlag = "-asmflags=golang.org/x/sys/unix=" +
+	"-D=·SyscallNoError=·realSyscallNoError -D=·RawSyscallNoError=·realRawSyscallNoError"
+
+// virtualClock makes a function in assembly return the time of a service. The instructions in results
+// get that time in AX.
+func virtualClock(file, function, results string) patch {
+	return patch{file, 1, function,
+		"$0; MOVQ runtime·wavetankClock(SB), AX; TESTQ AX, AX; JZ real; " + results + "; RET; real:"}
+}
+
+// divert passes a system call to the kernel. lastArguments are its fourth to sixth arguments. The second
+// result is the register of the third argument, which Linux preserves. Badger relies on that.
 func divert(lastArguments string) string {
 	return fmt.Sprintf("$0 if %s { result, errno := wavetankruntime.WavetankSyscall(trap, a1, a2, a3, %s);"+
-		" return result, 0, Errno(errno) };", hasKernel, lastArguments)
+		" return result, a3, Errno(errno) };", hasKernel, lastArguments)
 }
 
 // poll returns the expression that passes an operation of the network poller to the kernel.

@@ -34,6 +34,7 @@ type stack [10]uintptr
 // Looking up names is slow, so each result is kept for all servers.
 var (
 	sitesByStack = map[bubble.Returns]*site{}
+	framesByCall = map[uintptr]runtime.Frame{}
 	sites        = map[site]*site{}
 )
 
@@ -191,11 +192,14 @@ func framesOf(calls []uintptr) []runtime.Frame {
 	if end := slices.Index(calls, 0); end >= 0 {
 		calls = calls[:end]
 	}
-	var all []runtime.Frame
-	frames := runtime.CallersFrames(slices.Clone(calls))
-	for more := len(calls) > 0; more; {
-		var frame runtime.Frame
-		frame, more = frames.Next()
+	// siteOf appends two frames.
+	all := make([]runtime.Frame, 0, len(calls)+2)
+	for _, call := range calls {
+		frame, ok := framesByCall[call]
+		if !ok {
+			frame, _ = runtime.CallersFrames([]uintptr{call}).Next()
+			framesByCall[call] = frame
+		}
 		all = append(all, frame)
 	}
 	return all

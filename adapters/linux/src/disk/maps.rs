@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use wavetank_fs::disk::{Edit, PAGE};
 
-use super::{Disk, Lock, Owner};
+use super::{Disk, Lock, MAX_FILE_BYTES, Owner};
 use crate::call::{Id, Outcome};
 
 /// A change that the process must make to the memory of a map.
@@ -64,6 +64,7 @@ impl Disk {
     }
 
     fn load(&mut self, map: Map) {
+        self.remapped.push(map.file);
         self.map_changes.push(MapChange::Resize(map.address, map.accessible(self.size(map.file))));
         for Range { start, end } in self.written_within(map.file, map.offset..map.offset + map.length) {
             self.map_changes.extend(map.fill(start, &self.read(map.file, start, (end - start) as usize)));
@@ -79,6 +80,7 @@ impl Disk {
         let removed = self.maps_at(addresses.clone());
         self.maps.retain(|map| !map.overlaps(&addresses));
         for map in removed {
+            self.remapped.push(map.file);
             if map.has_descriptor { self.let_go(map.file) } else { self.close(map.file, map.open) }
         }
     }
@@ -97,6 +99,16 @@ impl Disk {
         self.maps.iter().filter(|map| map.file == file && !map.is_detached).copied().collect()
     }
 
+    /// Returns the offset up to which a write changes at most the bytes of one map, and the address of that
+    /// map or 0.
+    pub(crate) fn plain_range(&self, file: u64) -> Option<(u64, u64)> {
+        match self.maps_of(file)[..] {
+            [] => Some((MAX_FILE_BYTES / 2, 0)),
+            [map] if map.offset == 0 => Some((map.accessible(self.size(file)), map.address)),
+            _ => None,
+        }
+    }
+
     pub(super) fn reload_maps(&mut self, file: u64) {
         for map in self.maps_of(file) {
             self.map_changes.push(MapChange::Resize(map.address, 0));
@@ -109,6 +121,7 @@ impl Disk {
         for map in self.maps_of(file) {
             let accessible = map.accessible(edit.resized(size));
             if accessible != map.accessible(size) {
+                self.remapped.push(file);
                 self.map_changes.push(MapChange::Resize(map.address, accessible));
             }
             let cleared = match *edit {
@@ -137,10 +150,14 @@ impl Disk {
         let last = (first..old.len()).rfind(differs).unwrap_or(first);
         let earlier = self.map_changes.len();
         self.write(map.file, offset + first as u64, page[first..=last].to_vec())?;
-        // This map has the bytes already.
+        self.forget_own_fill(earlier);
+        Ok(())
+    }
+
+    /// Drops the change after these earlier ones, if there is just one. The process has made it itself.
+    pub(crate) fn forget_own_fill(&mut self, earlier: usize) {
         if matches!(self.map_changes[earlier..], [MapChange::Fill(..)]) {
             self.map_changes.pop();
         }
-        Ok(())
     }
 }

@@ -108,10 +108,6 @@ impl Kernel {
             open: open.id,
             has_descriptor: true,
         });
-        // From now on, a write to this file changes the memory of the process.
-        self.changed.extend(
-            self.descriptors.open.values().filter(|open| open.node() == Some(file)).map(|open| open.id),
-        );
         Ok(address)
     }
 

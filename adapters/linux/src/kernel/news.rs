@@ -7,7 +7,7 @@
 
 use std::mem;
 
-use linux_raw_sys::general::O_NONBLOCK;
+use linux_raw_sys::general::{O_APPEND, O_DIRECT, O_DSYNC, O_NONBLOCK};
 
 use super::Kernel;
 use crate::{
@@ -51,6 +51,30 @@ pub struct Forecast {
     pub room: usize,
     /// Calls of `read` return these bytes, and then fail with `EAGAIN`.
     pub unread: Option<Vec<u8>>,
+    /// What else is certain.
+    pub shortcut: Shortcut,
+}
+
+/// The part of a [`Forecast`] that depends on the kind of descriptor.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Shortcut {
+    /// Nothing.
+    #[default]
+    None,
+    /// `File(end, map)`: `fsync` begins a sync, and `pwrite` succeeds in full up to the offset `end`. Unless
+    /// `map` is 0, the file is mapped at that address, and the process must copy the bytes there.
+    File(u64, u64),
+    /// Small positive values for `TCP_NODELAY` and the options of keep-alive are accepted. `close` succeeds,
+    /// and a local peer may learn of it late.
+    Tcp,
+    /// `Loopback(room, reader)`: those options too, and calls of `write` succeed in full up to `room`
+    /// bytes. The process must add those to the unread bytes of the descriptor `reader`.
+    Loopback(usize, i32),
+}
+
+/// Two descriptors would use up the same bytes, and a blocking one does not fail with `EAGAIN`.
+fn is_predictable(socket: &Open) -> bool {
+    socket.descriptors.len() == 1 && socket.flags & O_NONBLOCK != 0
 }
 
 impl Kernel {
@@ -76,24 +100,60 @@ impl Kernel {
             _ if !open.may_write() => (),
             Object::File(file) if file.has_plain_writes(&self.disk, open.flags) => forecast.room = AMPLE_ROOM,
             Object::Device(_) => forecast.room = AMPLE_ROOM,
-            // Two descriptors would use up the same bytes.
-            Object::Socket if open.descriptors.len() == 1 && open.flags & O_NONBLOCK != 0 => {
+            Object::Socket if is_predictable(open) => {
                 forecast.room = self.network.certain_room(open.id);
                 forecast.unread = self.network.sockets[&open.id].preview(MAX_PREVIEW);
             }
             _ => (),
         }
-        forecast
+        Forecast { shortcut: self.shortcut(open).unwrap_or_default(), ..forecast }
     }
 
-    /// Performs a `read` or `write` whose result the process has taken from a forecast.
+    fn shortcut(&self, open: &Open) -> Option<Shortcut> {
+        match &open.object {
+            Object::File(file) if open.may_write() && open.flags & (O_APPEND | O_DSYNC | O_DIRECT) == 0 => {
+                self.disk.plain_range(file.node).map(|(end, map)| Shortcut::File(end, map))
+            }
+            Object::Socket if self.network.sockets[&open.id].is_tcp() => {
+                self.loopback(open).or(Some(Shortcut::Tcp))
+            }
+            _ => None,
+        }
+    }
+
+    fn loopback(&self, writer: &Open) -> Option<Shortcut> {
+        let (reader, room) = self.network.local_peer(writer.id)?;
+        let reader = self.descriptors.open.get(&reader)?;
+        let has_preview = |open: &Open| {
+            is_predictable(open) && self.network.sockets[&open.id].preview(MAX_PREVIEW).is_some()
+        };
+        (has_preview(writer) && has_preview(reader)).then(|| Shortcut::Loopback(room, reader.descriptors[0]))
+    }
+
+    /// Adds the open files whose shortcuts depend on something that has changed.
+    fn spread_changes(&mut self) {
+        for file in mem::take(&mut self.disk.remapped) {
+            self.changed.extend(
+                self.descriptors.open.values().filter(|open| open.node() == Some(file)).map(|open| open.id),
+            );
+        }
+        self.changed.dedup();
+        let peers =
+            self.changed.iter().filter_map(|id| Some(self.network.local_peer(*id)?.0)).collect::<Vec<_>>();
+        self.changed.extend(peers);
+    }
+
+    /// Performs a call whose result the process has taken from a forecast.
     pub fn call_as_forecast(&mut self, number: u64, args: [u64; 6], memory: &mut dyn Memory) -> Outcome {
         let id = self.descriptors.descriptor(args[0] as i32)?.id;
         let [was_readable, was_writable] = self.descriptors.open[&id].known_readiness;
+        let earlier = self.disk.map_changes.len();
         let outcome = self.perform(number, args, memory);
+        self.disk.forget_own_fill(earlier);
+        let Some(open) = self.descriptors.open.get(&id) else { return outcome };
         // A read may let more bytes in from a local writer, although the process has used up its forecast.
         let may_have_more = self.changed.contains(&id);
-        let [is_readable, is_writable] = self.readiness(&self.descriptors.open[&id]);
+        let [is_readable, is_writable] = self.readiness(open);
         self.descriptors.open[&id].known_readiness =
             [was_readable && is_readable && !may_have_more, was_writable && is_writable];
         outcome
@@ -115,6 +175,7 @@ impl Kernel {
             news.push(News::Retry);
         }
         news.extend(self.disk.map_changes.drain(..).map(News::Map));
+        self.spread_changes();
         let mut told = Vec::new();
         for id in mem::take(&mut self.changed) {
             let Some(open) = self.descriptors.open.get(&id).filter(|_| !told.contains(&id)) else { continue };

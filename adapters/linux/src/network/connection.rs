@@ -91,6 +91,11 @@ impl Connection {
         self.end.unwrap_or(self.acknowledged + self.unacknowledged.len() as u64)
     }
 
+    /// How many more bytes the peer takes without having to read any.
+    pub(super) fn peer_room(&self) -> usize {
+        self.peer_window_end.saturating_sub(self.written()) as usize
+    }
+
     pub(super) fn end_stream(&mut self) {
         self.end = Some(self.written());
     }

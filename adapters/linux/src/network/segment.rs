@@ -18,6 +18,13 @@ pub struct Message {
     pub bytes: Vec<u8>,
 }
 
+impl Message {
+    /// Returns `true` for a UDP datagram.
+    pub fn is_datagram(&self) -> bool {
+        self.bytes.first() == Some(&(Kind::Datagram as u8))
+    }
+}
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Kind {
     /// Asks for a connection. The payload has the two addresses.

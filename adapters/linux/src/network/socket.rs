@@ -102,7 +102,7 @@ impl Socket {
         }
     }
 
-    pub(super) fn is_tcp(&self) -> bool {
+    pub(crate) fn is_tcp(&self) -> bool {
         self.is_stream && !self.local.is_unix()
     }
 

@@ -50,6 +50,13 @@ impl Network {
         }
     }
 
+    /// Returns the other end of a TCP connection within this server, and how many bytes would reach it at once.
+    pub(crate) fn local_peer(&self, id: Id) -> Option<(Id, usize)> {
+        let socket = self.sockets.get(&id)?;
+        let connection = socket.connection().filter(|connection| connection.server == self.server)?;
+        Some((connection.remote, socket.tcp_room().min(connection.peer_room())))
+    }
+
     pub(crate) fn deliver_loopback(&mut self) {
         while let Some(segment) = self.loopback.pop_front() {
             self.receive_segment(self.server, &segment);

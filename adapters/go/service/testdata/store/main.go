@@ -5,6 +5,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -186,8 +187,8 @@ func misbehave() {
 	switch {
 	case has("escapes"):
 		escape(words[len(words)-1])
-	case has("udp"):
-		_, _ = net.ListenPacket("udp4", "127.0.0.1:9")
+	case has("raw-socket"):
+		_, _ = net.ListenPacket("ip4:icmp", "127.0.0.1")
 	case has("chroot"):
 		_ = syscall.Chroot("/")
 	case has("exec"):
@@ -237,10 +238,11 @@ func misbehave() {
 	case has("bypasses-kernel"):
 		runtime.WavetankKernel = nil
 		_, _ = syscall.Write(syscall.Stdout, []byte("a banner\n"))
-	case has("preallocates"):
+	case has("fills-disk"):
+		data := bytes.Repeat([]byte{1}, 16<<20)
 		for i := 0; ; i++ {
-			must(os.WriteFile(fmt.Sprint(i), nil, 0o600))
-			must(os.Truncate(fmt.Sprint(i), 200<<20))
+			must(os.WriteFile(fmt.Sprint(i), data, 0o600))
+			time.Sleep(time.Millisecond)
 		}
 	case has("hoards"):
 		for {

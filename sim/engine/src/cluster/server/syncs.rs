@@ -35,14 +35,20 @@ pub(super) struct OpenSync {
 }
 
 impl SimulatedServer {
-    /// Notes that a sync begins, and returns its id at the disk.
+    /// Counts a sync, and returns whether the process waits for it.
+    pub(super) fn begins_blocking_sync(&mut self) -> bool {
+        self.syncs.begun += 1;
+        let waits = self.process.as_ref().is_some_and(|process| process.waits_for_sync(self.syncs.begun));
+        waits || !self.disk.syncs_in_background
+    }
+
+    /// Notes that a background sync begins, and returns its id at the disk.
     pub(super) fn open_sync(
         &mut self,
         world: &mut World,
         operation: &Operation,
         told: Option<What>,
     ) -> RequestId {
-        self.syncs.begun += 1;
         let id = RequestId(BLOCKING.0 - self.syncs.begun);
         if let Some(What::File { file, .. }) = &told {
             let words = match operation {

@@ -9,10 +9,8 @@ use std::collections::VecDeque;
 
 use wavetank_process::{Choose, Label};
 
-use crate::{
-    frame::{self, BREAK, GREETING},
-    record::{push_part, take_number, take_part},
-};
+use super::frame::{self, BREAK, GREETING};
+use crate::record::{push_part, take_number, take_part};
 
 /// Decides whether a link breaks instead of resending.
 const BREAKS: Label = Label(10);

@@ -4,11 +4,15 @@ use std::{
     ffi::OsStr,
     io::{self, ErrorKind},
     os::unix::{ffi::OsStrExt as _, fs::FileExt as _},
+    panic::panic_any,
     path::Path,
 };
 
 use litemap::LiteMap;
-use wavetank_process::fs::{self, File};
+use wavetank_process::{
+    Unsupported,
+    fs::{self, File},
+};
 
 use crate::record::{Order, Record, Report, take_number};
 
@@ -26,8 +30,13 @@ impl OpenFiles {
     /// Performs an operation. Returns its result, unless the process does not wait for one.
     pub(crate) fn serve(&mut self, operation: &Record<Report>) -> Option<Record<Order>> {
         let result = self.perform(operation);
-        // The process has checked everything that could make these fail.
+        // The process has checked everything that could make these fail, and has gone on.
         if matches!(operation.kind, Report::Write | Report::Resize) {
+            if let Err(error) = result {
+                panic_any(Unsupported(format!(
+                    "cannot be told that a write has failed ({error}). Build it again"
+                )));
+            }
             return None;
         }
         Some(result.unwrap_or_else(|error| Record::new(Order::Failed, errno(&error), 0, [])))

@@ -1,5 +1,5 @@
 //! The frames that the two ends of a TCP connection exchange. This crate only passes them on, and shows
-//! them in traces. The Go side is `adapters/go/internal/kernel/connections.go`.
+//! them in traces.
 //!
 //! A frame has a byte for its kind, the number of its connection in 32 bits, and a payload.
 
