@@ -7,6 +7,7 @@ test_go() {
     need_go "$1"
     step "the command" build_command
     step "Go $1" .ci/test_go "$CARGO_TARGET_DIR/debug/wavetank"
+    step "the simulated Linux" .ci/test_linux "$CARGO_TARGET_DIR/debug/wavetank" relay calls
 }
 
 part_go() {
@@ -18,6 +19,7 @@ part_services() {
     need_go
     step "the command" build_command
     local example service wavetank=$CARGO_TARGET_DIR/debug/wavetank
+    step "memberlist and Badger" .ci/test_linux "$wavetank" gossip badger
     for example in hashicorp-service raftexample etcd-server; do
         service=./examples/$example/$example
         step "compiling $example" "examples/$example/build"

@@ -1,0 +1,72 @@
+//go:build wavetank
+
+// Calls uses Linux through Go's libraries. It tests what lies between those and the kernel: waiting,
+// forecasts, and the memory of the process. It prints "all calls work" at the end.
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"time"
+	_ "unsafe" // for go:linkname
+
+	"golang.org/x/sys/unix"
+
+	"wavetank/service"
+)
+
+func init() {
+	service.Register(service.Service{
+		Args:         func(service.Server) []string { return nil },
+		Get:          func(context.Context, string) (string, error) { return "", service.ErrRefused },
+		Put:          func(context.Context, string, string) error { return service.ErrRefused },
+		ClusterSizes: []int{1},
+	})
+}
+
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func value[T any](result T, err error) T {
+	must(err)
+	return result
+}
+
+func equal[T comparable](actual, expected T) {
+	if actual != expected {
+		log.Panicf("got %v, expected %v", actual, expected)
+	}
+}
+
+//go:linkname now time.now
+func now() (seconds int64, nanoseconds int32, monotonic int64)
+
+//go:linkname cputicks runtime.cputicks
+func cputicks() int64
+
+func nothingIsReal() {
+	equal(unix.Getpid(), os.Getpid())
+	before := cputicks()
+	time.Sleep(time.Second)
+	equal(time.Duration(cputicks()-before).Round(time.Millisecond), time.Second)
+	seconds, nanoseconds, _ := now()
+	equal(time.Since(time.Unix(seconds, int64(nanoseconds))).Round(time.Millisecond), 0)
+}
+
+func main() {
+	if _, err := os.Stat("/synced"); err == nil {
+		reportSurvivors()
+		select {}
+	}
+	must(os.Chdir(value(os.MkdirTemp("", "calls"))))
+	for _, test := range []func(){nothingIsReal, streams, datagrams, blockingCalls, maps, largeFiles, leaveSurvivors} {
+		test()
+	}
+	fmt.Println("all calls work")
+	select {}
+}
