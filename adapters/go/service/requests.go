@@ -141,8 +141,9 @@ func (d *driver) reportStatus() error {
 		flags |= isLeader
 	}
 	var state []byte
-	// A goroutine that is preempted or syncs may have changed the state and not yet the index.
-	if status.State != nil && !d.goroutines.IsAnyHeld() && !d.kernel.IsSyncing() {
+	// A goroutine that is held up in one of these ways may have changed the state and not yet the index.
+	isMidway := d.goroutines.IsAnyHeld() || d.kernel.IsSyncing() || d.kernel.IsWriteBlocked()
+	if status.State != nil && !isMidway {
 		flags |= hasState
 		for _, key := range slices.Sorted(maps.Keys(status.State)) {
 			state = kernel.AppendPart(kernel.AppendPart(state, key), status.State[key])

@@ -145,6 +145,10 @@ impl Call<'_> {
 
     /// Reads the first `count` bytes of these buffers.
     pub(crate) fn gather(&mut self, buffers: &Buffers, count: usize) -> Outcome<Vec<u8>> {
+        // Nearly every write has one buffer, which needs no second copy.
+        if let [(address, _)] = buffers.0[..] {
+            return self.read(address, count);
+        }
         let mut bytes = Vec::with_capacity(count);
         for &(address, length) in &buffers.0 {
             bytes.append(&mut self.read(address, length.min(count - bytes.len()))?);

@@ -58,7 +58,7 @@ pub(crate) struct Descriptor {
 #[derive(Debug, Default)]
 pub(crate) struct Descriptors {
     table: Vec<Option<Descriptor>>,
-    pub(crate) open: LiteMap<Id, Open>,
+    pub(crate) open: LiteMap<Id, Box<Open>>,
 }
 
 impl Descriptors {
@@ -92,7 +92,7 @@ impl Descriptors {
     pub(crate) fn add(&mut self, number: i32, id: Id, flags: u32, object: Object) {
         let kept = flags & !(O_CREAT | O_EXCL | O_NOCTTY | O_TRUNC | O_CLOEXEC);
         let open = Open { id, flags: kept, object, descriptors: Vec::new(), known_readiness: [false; 2] };
-        self.open.insert(id, open);
+        self.open.insert(id, Box::new(open));
         self.insert(number, Descriptor { id, closes_on_exec: flags & O_CLOEXEC != 0 });
     }
 
@@ -103,7 +103,7 @@ impl Descriptors {
     }
 
     /// Removes a descriptor. If it was the last of its open file, returns that file.
-    pub(crate) fn remove(&mut self, number: i32) -> Outcome<Option<Open>> {
+    pub(crate) fn remove(&mut self, number: i32) -> Outcome<Option<Box<Open>>> {
         let open = self.any(number)?;
         open.descriptors.retain(|other| *other != number);
         let unused = open.descriptors.is_empty().then_some(open.id);

@@ -58,6 +58,11 @@ pub(crate) struct Disk {
     pub(crate) map_changes: Vec<MapChange>,
     /// The files whose maps have come, gone or changed their size.
     pub(crate) remapped: Vec<u64>,
+    /// The files whose maps must be loaded again. That waits for the next news, since the process may
+    /// change them until then.
+    stale: Vec<u64>,
+    /// The files whose next sync reports the failure of a sync of the whole disk.
+    owed_errors: Vec<u64>,
     pub(crate) locks: Locks,
     /// How many syncs have begun.
     pub(crate) syncs: u64,
@@ -97,6 +102,8 @@ impl Disk {
             maps: Vec::new(),
             map_changes: Vec::new(),
             remapped: Vec::new(),
+            stale: Vec::new(),
+            owed_errors: Vec::new(),
             locks: Locks::default(),
             syncs: 0,
             digest: 0,
@@ -194,7 +201,7 @@ impl Disk {
         self.files.borrow_mut().edit(file, edit).map_err(stop)?;
         // A failed write-back may bring the old content back.
         if !owed_error && self.files.borrow().owes_error() {
-            self.reload_maps(file);
+            self.stale.push(file);
         }
         self.mark_modified(file);
         if MAX_USED_MIB << 20 < self.files.borrow().used_bytes() {
@@ -227,12 +234,19 @@ impl Disk {
 
     /// Begins a sync, and returns the result that it will have.
     pub(crate) fn sync(&mut self, node: u64, is_data_only: bool) -> Outcome {
+        let result = self.begin_sync(node, is_data_only);
+        ensure(self.owed_errors.extract_if(.., |other| *other == node).count() == 0, EIO)?;
+        result
+    }
+
+    fn begin_sync(&mut self, node: u64, is_data_only: bool) -> Outcome {
         self.syncs += 1;
         let result = self.files.borrow_mut().sync(node, is_data_only);
         // A failed sync may bring the old content back.
         if result.is_err() {
-            self.reload_maps(node);
+            self.stale.push(node);
         }
+
         result.map(|()| 0).map_err(stop)
     }
 
@@ -244,7 +258,7 @@ impl Disk {
             if let Ok(names) = self.files.borrow().names().names(node) {
                 nodes.extend(names.values());
             }
-            result = result.and(self.sync(node, false));
+            result = result.and(self.begin_sync(node, false).inspect_err(|_| self.owed_errors.push(node)));
         }
         result
     }

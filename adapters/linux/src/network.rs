@@ -35,7 +35,8 @@ pub(crate) struct Network {
     tcp_buffer_bytes: usize,
     last_id: Id,
     last_port: u16,
-    pub(crate) sockets: LiteMap<Id, Socket>,
+    /// A socket is large, and a search would otherwise touch a cache line for each one.
+    pub(crate) sockets: LiteMap<Id, Box<Socket>>,
     /// The sockets whose readiness may have changed, in that order.
     pub(crate) changed: Vec<Id>,
     /// The connections to other servers that may have something to send.
@@ -69,7 +70,8 @@ impl Network {
         let is_tcp = is_stream && !is_unix;
         let bytes = if is_tcp { self.tcp_buffer_bytes } else { options::MAX_BUFFER as usize };
         let id = self.next_id();
-        self.sockets.insert(id, Socket::new(is_stream, local, Capacity { bytes, is_fixed: !is_tcp }));
+        self.sockets
+            .insert(id, Box::new(Socket::new(is_stream, local, Capacity { bytes, is_fixed: !is_tcp })));
         id
     }
 
@@ -89,7 +91,9 @@ impl Network {
 
     /// Lets a socket wait to be accepted. Returns `false` if the listener is gone.
     fn offer(&mut self, listener: Id, id: Id) -> bool {
-        let Some(Socket { state: State::Listening(backlog), .. }) = self.sockets.get_mut(&listener) else {
+        let Some(Socket { state: State::Listening(backlog), .. }) =
+            self.sockets.get_mut(&listener).map(Box::as_mut)
+        else {
             return false;
         };
         backlog.push_back(id);

@@ -139,7 +139,8 @@ impl Child {
             match Record::take(&mut rest) {
                 Ok(record) => {
                     self.taken = self.received.len() - rest.len();
-                    self.records += 1;
+                    // Most calls leave nothing behind. Those that do are counted when they are served.
+                    self.records += u64::from(!matches!(record.kind, Report::Call | Report::Memory));
                     self.count_bytes(record.data.len())?;
                     return Ok(record);
                 }
@@ -158,6 +159,11 @@ impl Child {
                 }
             }
         }
+    }
+
+    /// Counts a call that has printed, or changed a file.
+    pub(crate) fn count_effect(&mut self) {
+        self.records += 1;
     }
 
     /// Counts bytes that the present input has led to.

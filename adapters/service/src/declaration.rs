@@ -25,6 +25,7 @@ const MAX_FOUNDERS: u64 = 8;
 /// The shortest and the longest election timeout, in nanoseconds. Latencies do not scale with it.
 const MIN_TIMEOUT: i64 = 50_000_000;
 const MAX_TIMEOUT: i64 = 60_000_000_000;
+const USUAL_TIMEOUT: u64 = 1_000_000_000;
 
 /// The fields of `service.Service` that runs depend on.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -35,7 +36,7 @@ pub(crate) struct Declared {
     problem: String,
     election_timeout: i64,
     pub(crate) expected_exits: Vec<String>,
-    pub(crate) recovery_factor: Option<u64>,
+    recovery_factor: Option<u64>,
     cluster_sizes: Option<Vec<i64>>,
     pub(crate) has_delete: bool,
     pub(crate) has_append: bool,
@@ -73,6 +74,13 @@ impl Declared {
     /// In nanoseconds.
     pub(crate) fn election_timeout(&self) -> u64 {
         self.election_timeout.unsigned_abs()
+    }
+
+    /// After a power loss, only keep-alive ends a peer's idle connection, which takes 15 or 30 s in Go. So a
+    /// service gets at least the time to recover that one with the usual election timeout has.
+    pub(crate) fn recovery_factor(&self) -> Option<u64> {
+        let least = USUAL_TIMEOUT.div_ceil(self.election_timeout());
+        self.recovery_factor.max((1 < least && !self.has_own_kernel()).then_some(least))
     }
 
     /// The numbers of founders that the user has listed.

@@ -138,7 +138,11 @@ impl Linux {
             }
         }
         let printed = self.kernel.take_printed();
-        Ok((!printed.is_empty()).then(|| Record::new(Report::Log, source::SERVICE, 0, printed)))
+        if printed.is_empty() {
+            return Ok(None);
+        }
+        child.count_effect();
+        Ok(Some(Record::new(Report::Log, source::SERVICE, 0, printed)))
     }
 
     /// Sends messages after this many of the file operations. Returns the number of bytes.
@@ -178,6 +182,7 @@ impl System for Linux {
         };
         // What was sent before a file operation leaves even if a crash interrupts the operation.
         if operations < simulated::count_operations() {
+            child.count_effect();
             child.count_bytes(self.send_after(operations, context))?;
         }
         Ok(rest)

@@ -70,7 +70,7 @@ impl BlackBox for GoService {
         declaration.vocabulary.declarations = DeclarationSyntax::Go;
         declaration.is_preemptible = true;
         declaration.setup.cluster_sizes = declared.cluster_sizes();
-        declaration.setup.recovery_factor = declared.recovery_factor;
+        declaration.setup.recovery_factor = declared.recovery_factor();
         Service {
             election_timeout: declared.election_timeout(),
             has_status: declared.has_status,

@@ -75,7 +75,19 @@ func replay(txn *badger.Txn) error {
 	return nil
 }
 
+// removeEmptyFiles cleans up after a crash between the creation of a file and its first resize, or between
+// its last resize and its removal. Badger refuses to start with such a file.
+func removeEmptyFiles() {
+	entries, _ := os.ReadDir("log")
+	for _, entry := range entries {
+		if status, err := entry.Info(); err == nil && status.Size() == 0 {
+			must(os.Remove("log/" + entry.Name()))
+		}
+	}
+}
+
 func main() {
+	removeEmptyFiles()
 	var err error
 	db, err = badger.Open(badger.DefaultOptions("log").WithSyncWrites(syncs))
 	must(err)

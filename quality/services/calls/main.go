@@ -7,7 +7,9 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"log"
+	"net"
 	"os"
 	"time"
 	_ "unsafe" // for go:linkname
@@ -22,8 +24,25 @@ func init() {
 		Args:         func(service.Server) []string { return nil },
 		Get:          func(context.Context, string) (string, error) { return "", service.ErrRefused },
 		Put:          func(context.Context, string, string) error { return service.ErrRefused },
+		Status:       status,
 		ClusterSizes: []int{1},
 	})
+}
+
+// status syncs, and sends more over loopback than a buffer holds. Neither may take any time.
+func status(context.Context) (service.Status, error) {
+	began := time.Now()
+	must(value(os.Create("/status")).Sync())
+	listener := value(net.Listen("tcp", "localhost:0"))
+	defer listener.Close()
+	sender := value(net.Dial("tcp", listener.Addr().String()))
+	go func() {
+		value(sender.Write(make([]byte, 300<<10)))
+		must(sender.Close())
+	}()
+	equal(value(io.Copy(io.Discard, value(listener.Accept()))), 300<<10)
+	equal(time.Since(began), 0)
+	return service.Status{}, nil
 }
 
 func must(err error) {
@@ -54,6 +73,7 @@ func nothingIsReal() {
 	before := cputicks()
 	time.Sleep(time.Second)
 	equal(time.Duration(cputicks()-before).Round(time.Millisecond), time.Second)
+	equal(int64(value(unix.Time(nil))), time.Now().Unix())
 	seconds, nanoseconds, _ := now()
 	equal(time.Since(time.Unix(seconds, int64(nanoseconds))).Round(time.Millisecond), 0)
 }

@@ -69,8 +69,8 @@ func (b *builder) withOverlay(gopath, verb string, args ...string) (*exec.Cmd, e
 	if err != nil {
 		return nil, err
 	}
-	own := []string{verb, "-overlay", list, overlay.AssemblerFlag, "-tags", withTag(tags, "wavetank")}
-	command := b.goCommand(append(own, args...)...)
+	own := []string{verb, "-overlay", list, "-tags", withTag(tags, "wavetank")}
+	command := b.goCommand(append(own, withLastFlag(args, overlay.AssemblerFlag)...)...)
 	command.Stdout = os.Stdout
 	command.Stderr = os.Stderr
 	command.Env = append(command.Environ(), "CGO_ENABLED=0", "GOROOT="+b.GOROOT)

@@ -75,3 +75,18 @@ func withTag(tags, tag string) string {
 	isSeparator := func(r rune) bool { return r == ',' || r == ' ' }
 	return strings.Join(append(strings.FieldsFunc(tags, isSeparator), tag), ",")
 }
+
+// withLastFlag adds a flag that takes a value after all others of its name.
+func withLastFlag(args []string, flag string) []string {
+	position := 0
+	for i, arg := range args {
+		if flagName(arg) != flagName(flag) {
+			continue
+		}
+		position = i + 1
+		if !strings.Contains(arg, "=") {
+			position = min(i+2, len(args))
+		}
+	}
+	return slices.Concat(args[:position], []string{flag}, args[position:])
+}

@@ -101,6 +101,7 @@ func (k *Kernel) forward(c *call) int {
 		k.wake()
 		switch answer.Kind {
 		case returned:
+			k.noteResult(c, int(answer.First))
 			return int(answer.First)
 		case syncing:
 			return k.awaitSync()

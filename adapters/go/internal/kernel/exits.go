@@ -23,17 +23,29 @@ const (
 	beforeSuccess    = time.Minute
 )
 
-// A message is one write to the log. It may have several lines.
-type message struct {
-	text   string
+// An announcement is a line that matches ExpectedExits.
+type announcement struct {
+	line   string
 	uptime time.Duration
+	// later counts the messages since. A slow disk must not use up the excuse, so those during a sync are left out.
+	later int
 }
 
-// rememberMessage keeps what the service has printed.
+// rememberMessage looks at one write to the log. It may have several lines.
 func (k *Kernel) rememberMessage(data []byte) {
-	if text := strings.TrimSpace(string(data)); text != "" {
-		kept := k.lastMessages[max(0, len(k.lastMessages)+1-keptMessages):]
-		k.lastMessages = append(kept, message{text, k.uptime})
+	text := strings.TrimSpace(string(data))
+	if text == "" {
+		return
+	}
+	k.lastMessage = text
+	if !k.IsSyncing() {
+		k.announcement.later++
+	}
+	for line := range strings.Lines(text) {
+		if slices.ContainsFunc(k.ExpectedExits, func(part string) bool { return strings.Contains(line, part) }) {
+			k.announcement = announcement{line: line, uptime: k.uptime}
+			return
+		}
 	}
 }
 
@@ -47,22 +59,18 @@ func (k *Kernel) beforeExit(code int) {
 	k.Tell(exit, uint64(code), isExpected, []byte(line))
 	k.flush()
 	// The report of a crash is read from the real standard error.
-	if len(k.lastMessages) > 0 {
-		first, _, _ := strings.Cut(k.lastMessages[len(k.lastMessages)-1].text, "\n")
+	if k.lastMessage != "" {
+		first, _, _ := strings.Cut(k.lastMessage, "\n")
 		println(first)
 	}
 }
 
 // lastAnnouncement returns the latest line that matches ExpectedExits, or "" if there is none.
 func (k *Kernel) lastAnnouncement() (line string, age time.Duration) {
-	for _, m := range slices.Backward(k.lastMessages) {
-		for line := range strings.Lines(m.text) {
-			if slices.ContainsFunc(k.ExpectedExits, func(part string) bool { return strings.Contains(line, part) }) {
-				return line, k.uptime - m.uptime
-			}
-		}
+	if k.announcement.later >= keptMessages {
+		return "", 0
 	}
-	return "", 0
+	return k.announcement.line, k.uptime - k.announcement.uptime
 }
 
 // timeToExit returns how soon the caller's exit must follow its announcement.

@@ -35,9 +35,10 @@ type Kernel struct {
 	// IsPreemptionOver is true once the simulator has said that it will hold no more goroutines.
 	IsPreemptionOver bool
 
-	now          uint64    // the nanoseconds since the run began, on this server's clock
-	lastMessages []message // oldest first
-	// uptime leaves out the time for which a pause or a slow disk has kept a timer from firing.
+	now          uint64 // the nanoseconds since the run began, on this server's clock
+	lastMessage  string
+	announcement announcement
+	// uptime leaves out syncs, and the time for which a pause has kept a timer from firing.
 	uptime time.Duration
 
 	scratch     []byte // for the data of a record
@@ -116,7 +117,9 @@ func (k *Kernel) Next() Record {
 	if wait >= 0 {
 		passed = min(passed, wait)
 	}
-	k.uptime += passed
+	if !k.IsSyncing() {
+		k.uptime += passed
+	}
 	k.begin(input)
 	k.wake()
 	if input.Kind == synced {

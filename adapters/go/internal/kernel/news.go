@@ -4,13 +4,19 @@ package kernel
 
 // This file applies the news that come before each input and each answer, and wakes goroutines.
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+	"syscall"
+)
 
 // A descriptor has the simulator's forecast, and the goroutines that wait in Go's poller.
 type descriptor struct {
 	forecast
 	reader, writer waiter
-	isEvicted      bool
+	// hasBeenFull tells a writer from a goroutine that only waits to connect.
+	hasBeenFull bool
+	isEvicted   bool
 }
 
 // descriptor returns an empty one if the number is not in use.
@@ -99,3 +105,14 @@ func (k *Kernel) endSync(input Record) {
 
 // IsSyncing reports whether a goroutine waits for a sync.
 func (k *Kernel) IsSyncing() bool { return len(k.syncs) > 0 }
+
+func (k *Kernel) noteResult(c *call, result int) {
+	if result == failure(syscall.EAGAIN) && (c.Number == syscall.SYS_WRITE || c.Number == syscall.SYS_WRITEV) {
+		k.descriptor(c.int(0)).hasBeenFull = true
+	}
+}
+
+// IsWriteBlocked reports whether a goroutine waits for room in a buffer.
+func (k *Kernel) IsWriteBlocked() bool {
+	return slices.ContainsFunc(k.descriptors, func(d *descriptor) bool { return d.hasBeenFull && d.writer.woken != nil })
+}

@@ -36,6 +36,7 @@ func (w *waiter) sleep() {
 	select {
 	case <-woken:
 	case <-timer.C:
+		w.woken = nil
 	}
 }
 
@@ -56,7 +57,7 @@ func (d *descriptor) poll(c *call) int {
 			return int(syscall.EPERM)
 		}
 		// The number may have been used before.
-		d.reader, d.writer, d.isEvicted = waiter{}, waiter{}, false
+		*d = descriptor{forecast: d.forecast}
 	case runtime.WavetankPollEvict:
 		d.isEvicted = true
 		d.reader.wake()

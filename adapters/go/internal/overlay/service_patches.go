@@ -21,7 +21,7 @@ var servicePatches = []patch{
 	// Some libraries link to these two clocks. The runtime uses them only for statistics.
 	virtualClock("runtime/asm_amd64.s", "TEXT runtime·cputicks(SB),NOSPLIT,$0-0", "MOVQ AX, ret+0(FP)"),
 	virtualClock("runtime/time_linux_amd64.s", "TEXT time·now<ABIInternal>(SB),NOSPLIT,$16-24",
-		"MOVQ AX, CX; MOVQ $1000000000, BX; XORL DX, DX; DIVQ BX; MOVQ DX, BX"),
+		"MOVQ AX, CX; "+divideBy(1e9)+"MOVQ DX, BX"),
 
 	// System calls. golang.org/x/sys/unix jumps to these functions too.
 	{systemCalls, 1, "package syscall", importRuntime},
@@ -32,11 +32,8 @@ var servicePatches = []patch{
 	{systemCalls, 1, "func AllThreadsSyscall6(trap, a1, a2, a3, a4, a5, a6" + results, divert("a4, a5, a6")},
 	// These calls, such as getpid, would bypass the functions above. See also [AssemblerFlag].
 	{"syscall/zsyscall_linux_amd64.go", 8, "rawSyscallNoError(", "wavetankNoError("},
-	{"syscall/syscall_linux_amd64.go", 1, "package syscall", importRuntime + `; import wavetankunsafe "unsafe"`},
-	{"syscall/syscall_linux_amd64.go", 1, "func Gettimeofday(tv *Timeval) (err error) {",
-		"$0 if " + hasKernel + " { RawSyscall(SYS_GETTIMEOFDAY, uintptr(wavetankunsafe.Pointer(tv)), 0, 0); return };"},
-	{"syscall/syscall_linux_amd64.go", 1, "errno := gettimeofday(&tv)",
-		"var errno Errno; if " + hasKernel + " { Gettimeofday(&tv) } else { errno = gettimeofday(&tv) }"},
+	virtualClock("syscall/asm_linux_amd64.s", "TEXT ·gettimeofday(SB),NOSPLIT,$0-16",
+		divideBy(1e3)+divideBy(1e6)+"MOVQ tv+0(FP), DI; MOVQ AX, 0(DI); MOVQ DX, 8(DI); XORL AX, AX; MOVQ AX, err+8(FP)"),
 	// This makes its system calls in assembly.
 	{"syscall/exec_unix.go", 1, "func forkExec(argv0 string, argv []string, attr *ProcAttr) (pid int, err error) {",
 		"$0 if runtime.WavetankIsService() { runtime.WavetankSyscall(SYS_EXECVE, 0, 0, 0, 0, 0, 0) };"},
@@ -61,6 +58,9 @@ var servicePatches = []patch{
 
 	// No file on the simulated disk can be polled. To find that out would take four calls.
 	{"os/file_unix.go", 1, "pollable := kind == kindOpenFile", "$0 && !runtime.WavetankIsService()"},
+
+	// A process is short-lived and seldom collects, so most of its allocations would cause page faults.
+	{"runtime/mem_linux.go", 1, "if debug.disablethp != 0 {", "if wavetankService != nil { sysHugePageOS(v, n) }; $0"},
 
 	// Stores to mapped files.
 	{"runtime/signal_unix.go", 1, "func sighandler(sig uint32, info *siginfo, ctxt unsafe.Pointer, gp *g) {",
@@ -112,6 +112,11 @@ const AssemblerFlag = "-asmflags=golang.org/x/sys/unix=" +
 func virtualClock(file, function, results string) patch {
 	return patch{file, 1, function,
 		"$0; MOVQ runtime·wavetankClock(SB), AX; TESTQ AX, AX; JZ real; " + results + "; RET; real:"}
+}
+
+// divideBy returns instructions that divide AX, and leave the remainder in DX.
+func divideBy(divisor int) string {
+	return fmt.Sprintf("MOVQ $%d, BX; XORL DX, DX; DIVQ BX; ", divisor)
 }
 
 // divert passes a system call to the kernel. lastArguments are its fourth to sixth arguments. The second

@@ -4,12 +4,12 @@
 //! hands over the pages to which it has stored before it does anything else that can be seen. From then on
 //! they are ordinary writes, which a kill keeps and a power loss may not.
 
-use std::ops::Range;
+use std::{mem, ops::Range};
 
 use wavetank_fs::disk::{Edit, PAGE};
 
 use super::{Disk, Lock, MAX_FILE_BYTES, Owner};
-use crate::call::{Id, Outcome};
+use crate::call::{Id, Outcome, unsupported};
 
 /// A change that the process must make to the memory of a map.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -109,8 +109,9 @@ impl Disk {
         }
     }
 
-    pub(super) fn reload_maps(&mut self, file: u64) {
-        for map in self.maps_of(file) {
+    pub(crate) fn reload_stale_maps(&mut self) {
+        let stale = mem::take(&mut self.stale);
+        for map in stale.iter().flat_map(|file| self.maps_of(*file)).collect::<Vec<_>>() {
             self.map_changes.push(MapChange::Resize(map.address, 0));
             self.load(map);
         }
@@ -143,6 +144,15 @@ impl Disk {
     pub(crate) fn store(&mut self, address: u64, page: &[u8]) -> Outcome<()> {
         let Some(map) = self.maps_at(address..address.saturating_add(1)).pop() else { return Ok(()) };
         let offset = map.offset + (address - map.address);
+        // This page lacks a store through another map, and would undo it.
+        let addresses = address..address + page.len() as u64;
+        if self
+            .map_changes
+            .iter()
+            .any(|change| matches!(change, MapChange::Fill(at, _) if addresses.contains(at)))
+        {
+            return unsupported("stores to one page of a file through two maps at once");
+        }
         // What is stored past the end of the file is not written.
         let old = self.read(map.file, offset, page.len());
         let differs = |place: &usize| old[*place] != page[*place];

@@ -64,8 +64,7 @@ pub enum Shortcut {
     /// `File(end, map)`: `fsync` begins a sync, and `pwrite` succeeds in full up to the offset `end`. Unless
     /// `map` is 0, the file is mapped at that address, and the process must copy the bytes there.
     File(u64, u64),
-    /// Small positive values for `TCP_NODELAY` and the options of keep-alive are accepted. `close` succeeds,
-    /// and a local peer may learn of it late.
+    /// Small positive values for `TCP_NODELAY` and the options of keep-alive are accepted. `close` succeeds.
     Tcp,
     /// `Loopback(room, reader)`: those options too, and calls of `write` succeed in full up to `room`
     /// bytes. The process must add those to the unread bytes of the descriptor `reader`.
@@ -102,11 +101,16 @@ impl Kernel {
             Object::Device(_) => forecast.room = AMPLE_ROOM,
             Object::Socket if is_predictable(open) => {
                 forecast.room = self.network.certain_room(open.id);
-                forecast.unread = self.network.sockets[&open.id].preview(MAX_PREVIEW);
+                forecast.unread = self.preview(open);
             }
             _ => (),
         }
         Forecast { shortcut: self.shortcut(open).unwrap_or_default(), ..forecast }
+    }
+
+    fn preview(&self, socket: &Open) -> Option<Vec<u8>> {
+        let is_complete = is_predictable(socket) && !self.network.holds_up_local_writer(socket.id);
+        self.network.sockets[&socket.id].preview(MAX_PREVIEW).filter(|_| is_complete)
     }
 
     fn shortcut(&self, open: &Open) -> Option<Shortcut> {
@@ -114,20 +118,21 @@ impl Kernel {
             Object::File(file) if open.may_write() && open.flags & (O_APPEND | O_DSYNC | O_DIRECT) == 0 => {
                 self.disk.plain_range(file.node).map(|(end, map)| Shortcut::File(end, map))
             }
-            Object::Socket if self.network.sockets[&open.id].is_tcp() => {
-                self.loopback(open).or(Some(Shortcut::Tcp))
-            }
+            Object::Socket if self.network.sockets[&open.id].is_tcp() => self.shortcut_of_tcp(open),
             _ => None,
         }
     }
 
-    fn loopback(&self, writer: &Open) -> Option<Shortcut> {
-        let (reader, room) = self.network.local_peer(writer.id)?;
-        let reader = self.descriptors.open.get(&reader)?;
-        let has_preview = |open: &Open| {
-            is_predictable(open) && self.network.sockets[&open.id].preview(MAX_PREVIEW).is_some()
+    fn shortcut_of_tcp(&self, writer: &Open) -> Option<Shortcut> {
+        let local = self.network.local_peer(writer.id);
+        let Some((reader, room)) =
+            local.and_then(|(peer, room)| Some((self.descriptors.open.get(&peer)?, room)))
+        else {
+            return Some(Shortcut::Tcp);
         };
-        (has_preview(writer) && has_preview(reader)).then(|| Shortcut::Loopback(room, reader.descriptors[0]))
+        self.preview(writer)?;
+        self.preview(reader)?;
+        Some(Shortcut::Loopback(room, reader.descriptors[0]))
     }
 
     /// Adds the open files whose shortcuts depend on something that has changed.
@@ -151,7 +156,7 @@ impl Kernel {
         let outcome = self.perform(number, args, memory);
         self.disk.forget_own_fill(earlier);
         let Some(open) = self.descriptors.open.get(&id) else { return outcome };
-        // A read may let more bytes in from a local writer, although the process has used up its forecast.
+        // The forecast of a descriptor that has changed for another reason is out of date.
         let may_have_more = self.changed.contains(&id);
         let [is_readable, is_writable] = self.readiness(open);
         self.descriptors.open[&id].known_readiness =
@@ -163,7 +168,7 @@ impl Kernel {
     pub fn has_urgent_news(&self) -> bool {
         let has_become_ready =
             |open: &Open| self.readiness(open).iter().zip(open.known_readiness).any(|(is, was)| *is && !was);
-        self.changed.iter().filter_map(|id| self.descriptors.open.get(id)).any(has_become_ready)
+        self.changed.iter().filter_map(|id| self.descriptors.open.get(id)).any(|open| has_become_ready(open))
     }
 
     /// Takes the news. The process needs them with each result and each input.
@@ -174,6 +179,7 @@ impl Kernel {
             self.has_blocked = false;
             news.push(News::Retry);
         }
+        self.disk.reload_stale_maps();
         news.extend(self.disk.map_changes.drain(..).map(News::Map));
         self.spread_changes();
         let mut told = Vec::new();

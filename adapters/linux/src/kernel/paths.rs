@@ -59,6 +59,8 @@ impl Kernel {
             let temporary = Path { start: TOP, text: TEMPORARY_FOLDER.to_vec() };
             if self.disk.find(&temporary, Follow::Never).is_err() {
                 self.disk.create(&temporary, S_IFDIR | S_IRWXU)?;
+                // No program would think of making it durable.
+                self.disk.sync(TOP, false)?;
             }
         }
         Ok(Path { start, text })

@@ -44,10 +44,10 @@ impl Network {
         let is_twin = |other: &Socket| {
             other.connection().is_some() && other.local == unconnected.local && other.peer == unconnected.peer
         };
-        ensure(!self.sockets.values().any(is_twin), EADDRNOTAVAIL)?;
+        ensure(!self.sockets.values().any(|other| is_twin(other)), EADDRNOTAVAIL)?;
         let keeps_port = self.sockets[&id].keeps_port;
         let state = State::Tcp(Connection::new(server, 0, Phase::Opening));
-        self.sockets[&id] = Socket { state, is_connecting: true, keeps_port, ..unconnected };
+        *self.sockets[&id] = Socket { state, is_connecting: true, keeps_port, ..unconnected };
         self.mark_due(id);
         Err(EINPROGRESS.into())
     }
@@ -79,7 +79,11 @@ impl Network {
         let socket = &mut self.sockets[&id];
         let resets = resets_on_close(socket);
         match &mut socket.state {
-            State::Tcp(connection) if connection.is_open() && resets => self.abort(id),
+            State::Tcp(connection) if connection.is_open() && resets => {
+                // Linux would have sent the last writes already.
+                self.transmit(id);
+                self.abort(id);
+            }
             State::Tcp(connection) if connection.is_open() && !connection.has_delivered_all() => {
                 connection.phase = Phase::Orphaned;
                 connection.end_stream();
@@ -123,7 +127,7 @@ impl Network {
         let is_same =
             |connection: &Connection| (connection.server, connection.remote) == (server, segment.sender);
         // The answer to the first copy is resent anyway.
-        if self.sockets.values().filter_map(Socket::connection).any(is_same) {
+        if self.sockets.values().filter_map(|socket| socket.connection()).any(is_same) {
             return Some(());
         }
         let (from, to, _) = segment.addresses()?;
@@ -131,7 +135,7 @@ impl Network {
         let socket = self.sockets[&listener].offspring(Address::Inet(to), Address::Inet(from));
         let state = State::Tcp(Connection::new(server, segment.sender, Phase::Accepting(listener)));
         let id = self.next_id() | ACCEPTED;
-        self.sockets.insert(id, Socket { state, ..socket });
+        self.sockets.insert(id, Box::new(Socket { state, ..socket }));
         self.mark_due(id);
         Some(())
     }

@@ -57,6 +57,12 @@ impl Network {
         Some((connection.remote, socket.tcp_room().min(connection.peer_room())))
     }
 
+    /// Whether a read of this socket would let in more bytes from a writer on this server.
+    pub(crate) fn holds_up_local_writer(&self, id: Id) -> bool {
+        let writer = self.local_peer(id).and_then(|(peer, _)| self.sockets.get(&peer)?.connection());
+        writer.is_some_and(|writer| !writer.unacknowledged.is_empty())
+    }
+
     pub(crate) fn deliver_loopback(&mut self) {
         while let Some(segment) = self.loopback.pop_front() {
             self.receive_segment(self.server, &segment);

@@ -154,7 +154,7 @@ impl Network {
 
     /// Tells the peer of a stream which directions are shut.
     pub(super) fn shut_down_unix(&mut self, id: Id) {
-        let Socket { is_stream, is_read_shut, is_write_shut, .. } = self.sockets[&id];
+        let Socket { is_stream, is_read_shut, is_write_shut, .. } = *self.sockets[&id];
         if let Some(peer) = self.partner(id).filter(|_| is_stream) {
             self.sockets[&peer].is_read_shut |= is_write_shut;
             self.sockets[&peer].is_write_shut |= is_read_shut;

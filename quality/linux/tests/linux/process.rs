@@ -5,9 +5,9 @@ use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
 
 use linux_raw_sys::{errno::EAGAIN, general::*};
 use wavetank_fs::simulated::disk::Files;
-use wavetank_linux::{Forecast, Kernel, MapChange, News, Outcome, Settings};
+use wavetank_linux::{Forecast, Kernel, MapChange, News, Outcome, Settings, Shortcut};
 
-use crate::request::{PAGE, Reply, Request, room};
+use crate::request::{Arg, PAGE, Reply, Request, room};
 
 pub(crate) struct Process {
     pub(crate) kernel: Kernel,
@@ -19,6 +19,13 @@ pub(crate) struct Process {
     pub(crate) maps: BTreeMap<u64, Vec<u8>>,
     /// Whether a [`News::Retry`] has come.
     pub(crate) may_retry: bool,
+}
+
+struct Promised {
+    result: u64,
+    maps: BTreeMap<u64, Vec<u8>>,
+    /// A descriptor and its unread bytes.
+    unread: Option<(i32, Vec<u8>)>,
 }
 
 impl Process {
@@ -45,6 +52,7 @@ impl Process {
     pub(crate) fn perform(&mut self, request: &Request) -> Reply {
         self.take_news();
         let (registers, mut image) = request.lay_out(self.base);
+        let promised = self.take_shortcut(request);
         let outcome = self.kernel.call(request.number.into(), registers, &mut image);
         let reply = image.reply(outcome);
         if let ([buffer], Some(forecast)) = (&reply.buffers[..], self.forecasts.get_mut(&request.int(0))) {
@@ -58,7 +66,38 @@ impl Process {
             }
         }
         self.take_news();
+        if let Some(Promised { result, maps, unread }) = promised {
+            assert_eq!(reply.outcome, Ok(result), "{request:?} contradicts its shortcut");
+            assert!(maps == self.maps, "{request:?} changes other memory than its shortcut says");
+            if let Some((reader, expected)) = unread
+                && let Some(actual) = &self.forecasts[&reader].unread
+            {
+                assert_eq!(*actual, expected, "{request:?} does not reach its reader");
+            }
+        }
         reply
+    }
+
+    /// Returns what a service would assume about a write, if that has a shortcut.
+    fn take_shortcut(&mut self, request: &Request) -> Option<Promised> {
+        let [_, Arg::Bytes(bytes), Arg::Number(count), rest @ ..] = &request.args[..] else { return None };
+        let bytes = bytes.get(..*count as usize).filter(|bytes| !bytes.is_empty())?;
+        let mut unread = None;
+        match (request.number, self.forecasts.get(&request.int(0))?.shortcut, rest) {
+            (__NR_pwrite64, Shortcut::File(end, map), [Arg::Number(offset), ..])
+                if offset.saturating_add(*count) <= end =>
+            {
+                if map != 0 {
+                    self.fill(map + offset, bytes);
+                }
+            }
+            (__NR_write, Shortcut::Loopback(room, reader), _) if bytes.len() <= room => {
+                let before = self.forecasts[&reader].unread.as_ref().expect("a reader has a preview");
+                unread = Some((reader, [before, bytes].concat()));
+            }
+            _ => return None,
+        }
+        Some(Promised { result: *count, maps: self.maps.clone(), unread })
     }
 
     /// Reads as a service does: from the forecast if possible, and then without getting any news.

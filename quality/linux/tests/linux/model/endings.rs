@@ -46,6 +46,18 @@ fn unread_bytes_and_unaccepted_connections_cause_a_reset() {
 }
 
 #[test]
+fn the_last_write_comes_before_the_reset_of_a_close() {
+    let (mut wire, near, far) = Wire::connected();
+    wire.client.write(near, b"unread").unwrap();
+    wire.wait(MOMENT);
+    wire.server.write(far, b"reply").unwrap();
+    call!(wire.server, __NR_close, far).value();
+    wire.wait(MOMENT);
+    assert_eq!(wire.client.read(near, 9), Ok(b"reply".to_vec()));
+    assert_eq!(wire.client.read(near, 9), Err(ECONNRESET.into()));
+}
+
+#[test]
 fn lost_bytes_are_resent_after_an_exit_but_not_after_a_kill() {
     for (end, expected) in ENDINGS.into_iter().zip([Err(ECONNRESET.into()), Ok(b"lost".to_vec())]) {
         let (mut wire, near, far) = Wire::connected();

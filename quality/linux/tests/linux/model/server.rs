@@ -85,7 +85,7 @@ fn every_way_to_sync_reports_a_failure() {
     let process = &mut Process::new(1, 0);
     let file = open(process, "file", O_CREAT | O_RDWR | O_DSYNC);
     call!(process, __NR_mmap, MAP, PAGE, PROT_READ, MAP_SHARED, file, 0).value();
-    let plain = [__NR_fsync, __NR_fdatasync, __NR_syncfs].map(|number| request!(number, file));
+    let plain = [__NR_fsync, __NR_fdatasync].map(|number| request!(number, file));
     for request in plain
         .iter()
         .chain(&[request!(__NR_write, file, room(1), 1), request!(__NR_msync, MAP, PAGE, MS_SYNC)])
@@ -93,5 +93,12 @@ fn every_way_to_sync_reports_a_failure() {
         process.files.borrow_mut().set_failing(true, false);
         assert_eq!(process.perform(request).outcome, Err(EIO.into()), "{request:?}");
         process.perform(request).value();
+    }
+    // These do not take the error away from the file's own sync.
+    for (number, outcome) in [(__NR_syncfs, Err(EIO.into())), (__NR_sync, Ok(0))] {
+        process.files.borrow_mut().set_failing(true, false);
+        assert_eq!(call!(process, number, file).outcome, outcome);
+        assert_eq!(call!(process, __NR_fsync, file).outcome, Err(EIO.into()));
+        call!(process, __NR_fsync, file).value();
     }
 }
