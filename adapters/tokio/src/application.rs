@@ -15,11 +15,14 @@ use wavetank_store::Kv;
 
 use crate::{
     network::{Answer, Network, Receiver, Sender},
+    read_back::ReadBack,
     view::LogView,
 };
 
 /// The simulator has fewer clients than this, and each sends fewer requests.
 const MOST_REQUESTS: u64 = 1 << 24;
+
+pub(crate) const NO_SUCH_REQUEST: &str = "a Raft on tokio has no such request";
 
 /// The settings passed to a server when it starts.
 #[derive(Clone, Debug)]
@@ -107,6 +110,15 @@ pub trait Application: Send + Sync + Sized + 'static {
     /// Returns an error if the files cannot be opened. The process then halts.
     fn open(boot: &Boot) -> io::Result<Self::Storage>;
 
+    /// Completes [`open`](Self::open) for the checks, if a part of the storage can only be read with
+    /// tasks, timers or threads. The checks see the future's result instead of `opened`.
+    ///
+    /// The future runs on a copy of the disk, in a runtime that ends with it, so its result must be in
+    /// memory. A server that starts has to read that part itself, in [`start`](Self::start).
+    fn read_back(_opened: &Self::Storage) -> Option<ReadBack<Self::Storage>> {
+        None
+    }
+
     /// Starts the server and all its tasks.
     ///
     /// # Errors
@@ -186,6 +198,15 @@ pub trait Application: Send + Sync + Sized + 'static {
     /// Returns an error if there is no snapshot.
     fn compact(&self) -> impl Future<Output = Result<(), String>> + Send {
         async { Err(format!("{} does not compact its log on request", Self::NAME)) }
+    }
+
+    /// Reports that the connection to a peer is broken. Random runs do so for some of the links that they
+    /// cut, and occasionally for a working one.
+    ///
+    /// # Errors
+    /// Returns an error if the Raft has no use for this report.
+    fn report_unreachable(&self, _peer: u64) -> Result<(), String> {
+        Err(NO_SUCH_REQUEST.to_owned())
     }
 
     /// Returns the state that the checks inspect. Before the server has started, `server` is `None`

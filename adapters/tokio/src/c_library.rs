@@ -148,6 +148,7 @@ replace! {
             libc::SYS_getrandom => unsafe { fill(a as *mut c_void, b) }.map(|()| b as c_long),
             // SAFETY: the arguments are those of the system call.
             libc::SYS_futex => unsafe { waits::futex(a, b as c_int, c as u32, d as *const libc::timespec) },
+            libc::SYS_fcntl => locks::refuse_range(a as c_int, b as c_int),
             _ => None,
         }
     }

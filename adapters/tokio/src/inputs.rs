@@ -12,7 +12,7 @@ use wavetank_process::{
 use wavetank_store::Kv;
 
 use crate::{
-    application::Application,
+    application::{Application, NO_SUCH_REQUEST},
     network,
     operator::Reply,
     wire::{Arrival, Wire},
@@ -95,9 +95,8 @@ impl<A: Application> Parts<A> {
             Control::Change(change) => server.propose_change(change).await,
             Control::Snapshot => server.take_snapshot().await,
             Control::Compact => server.compact().await,
-            Control::ForgetLeader | Control::Unreachable(_) => {
-                Err("a Raft on tokio has no such request".to_owned())
-            }
+            Control::Unreachable(peer) => server.report_unreachable(peer.number()),
+            Control::ForgetLeader => Err(NO_SUCH_REQUEST.to_owned()),
         }
     }
 }

@@ -26,6 +26,8 @@ use crate::{
     message::Message,
     network::Network,
     operator::{OpenRequests, Reply},
+    progress::Progress,
+    read_back,
     restoring::Stored,
     system,
     view::LogView,
@@ -45,6 +47,7 @@ pub struct Tokio<A: Application> {
     /// `None` before the server runs, and once it has restored this.
     unrestored: Option<Stored>,
     open_requests: OpenRequests,
+    progress: Progress,
 }
 
 enum Phase<A: Application> {
@@ -75,7 +78,12 @@ fn open_for_checks<A: Application>(boot: &Boot, now: u64) -> io::Result<A::Stora
     } else {
         runtime.shutdown_background();
     }
-    opened
+    let opened = opened?;
+    A::read_back(&opened).map_or(Ok(opened), |reading| read_back::run(reading, flavor::<A>()))
+}
+
+fn flavor<A: Application>() -> Flavor {
+    if A::BLOCKS_IN_PLACE { Flavor::Worker } else { Flavor::CurrentThread }
 }
 
 impl<A: Application> Tokio<A> {
@@ -102,8 +110,7 @@ impl<A: Application> Tokio<A> {
         if A::BLOCKS_IN_PLACE && !cfg!(all(target_os = "linux", target_env = "gnu")) {
             Fatal::Unsupported("calls `block_in_place`. This needs Linux with glibc".to_owned()).report();
         }
-        let flavor = if A::BLOCKS_IN_PLACE { Flavor::Worker } else { Flavor::CurrentThread };
-        let host = Host::start(seed, flavor, Arc::clone(&parts));
+        let host = Host::start(seed, flavor::<A>(), Arc::clone(&parts));
         #[cfg(feature = "tonic")]
         host.attach(&parts.grpc);
         self.phase = Phase::Running(Arc::clone(&parts), host);
@@ -215,6 +222,7 @@ impl<A: Application> Process for Tokio<A> {
             }
             context.emit_after(operations, output);
         }
+        self.progress.show(A::NAME, self.boot.id, self.now);
         self.notice_restoration();
         self.notice_overdue_request(awake, context);
     }
@@ -312,6 +320,7 @@ impl<A: Application> Server for Tokio<A> {
             phase: Phase::Off,
             unrestored: None,
             open_requests: OpenRequests::default(),
+            progress: Progress::start(),
         }
     }
 

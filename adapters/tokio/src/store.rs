@@ -73,9 +73,9 @@ impl<E> fmt::Debug for Store<E> {
 impl<E: Clone + Serialize> Inner<E> {
     /// Changes the state, and appends the change to the file.
     fn append(&mut self, record: Record<E>) {
-        let bytes = journal::encode(&record);
+        let write = self.path.as_ref().map(|path| (path, journal::encode(&record)));
         Arc::make_mut(&mut self.state).change(record);
-        let Some(path) = &self.path else { return };
+        let Some((path, bytes)) = write else { return };
         let append = || {
             let mut file = fs::File::options().append(true).open(path)?;
             file.write_all(&bytes)?;
@@ -152,6 +152,14 @@ impl<E: Clone + Serialize + DeserializeOwned + Send + Sync + 'static> Store<E> {
         state.change(Record::Base { entry: EntryId::ORIGIN, members });
         let inner = Inner { state: Arc::new(state), path: None, machine: Box::new(Absent), applied: 0 };
         Self(Arc::new(Mutex::new(inner)))
+    }
+
+    /// Like [`in_memory`](Self::in_memory), but starts with this store's vote, log and snapshot. Later changes
+    /// to one of the two stores do not affect the other.
+    #[must_use]
+    pub fn copy_in_memory(&self) -> Self {
+        let state = Arc::clone(&lock(&self.0).state);
+        Self(Arc::new(Mutex::new(Inner { state, path: None, machine: Box::new(Absent), applied: 0 })))
     }
 
     fn hosting(

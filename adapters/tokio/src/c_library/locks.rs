@@ -3,7 +3,7 @@
 //! conflict with the server's own locks.
 
 use std::{
-    ffi::c_int,
+    ffi::{c_int, c_long},
     sync::{Arc, Mutex, Weak},
 };
 
@@ -26,6 +26,12 @@ fn is_free(file: FileId, wants_exclusive: bool) -> bool {
         other.file == file && 0 < other.holder.strong_count() && (other.is_exclusive || wants_exclusive)
     };
     !lock(&LOCKS).iter().any(is_in_the_way)
+}
+
+/// Answers a raw `fcntl` as a kernel without open file description locks does. redb then uses `flock`.
+pub(super) fn refuse_range(descriptor: c_int, command: c_int) -> Option<c_long> {
+    find(descriptor)?;
+    matches!(command, libc::F_OFD_GETLK | libc::F_OFD_SETLK | libc::F_OFD_SETLKW).then(|| fail(libc::EINVAL))
 }
 
 replace! {
