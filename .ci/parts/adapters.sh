@@ -84,7 +84,7 @@ part_openraft() {
     cd adapters/openraft-tokio || return
     step "lints" cargo clippy --locked --workspace --all-targets -- -D warnings
     step "rustdoc" env RUSTDOCFLAGS="-D warnings" cargo doc --locked --no-deps
-    step "planted bugs, the exam and the example" cargo test --locked --workspace --no-fail-fast --tests
+    step "planted bugs, redb, the exam and the example" cargo test --locked --workspace --no-fail-fast --tests
     step "the example without its bug" cargo test --locked --workspace --test simulation --features fixed
 }
 

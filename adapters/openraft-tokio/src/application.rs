@@ -3,6 +3,7 @@
 mod machine;
 
 use std::{
+    any::type_name,
     io::{self, Cursor},
     sync::Arc,
 };
@@ -19,7 +20,9 @@ use tokio::sync::{Mutex, MutexGuard};
 use wavetank_tokio::{State, process::RequestId};
 
 use crate::{
+    connections::Connections,
     log_store::LogStore,
+    shared::Shared,
     storage::Storage,
     types::{Types, from_json, to_json},
 };
@@ -31,6 +34,15 @@ pub use machine::Watched;
 pub trait Application: Sized + 'static {
     /// The application's name in reports.
     const NAME: &'static str;
+
+    /// Whether the state machine keeps its state or its snapshots on the disk. If so, a server halts when it
+    /// restarts without the effect of entries that its log has purged. By default, it then installs this
+    /// crate's copy of the latest snapshot, which a state machine in memory needs.
+    const IS_PERSISTENT: bool = false;
+
+    /// Whether the checks [open your log store](Self::open_log) during all of its writes, instead of a sample.
+    /// This finds a rarely missing sync in fewer seeds, but is slow for a database.
+    const AUDITS_EVERY_WRITE: bool = false;
 
     /// The type that `declare_raft_types!` has declared.
     type Types: Types;
@@ -67,8 +79,8 @@ pub trait Application: Sized + 'static {
     /// Opens your own log store, with its files under [`DISK`](crate::DISK), instead of the built-in one.
     /// Either return `built_in` unchanged, or drop it: it cannot be wrapped.
     ///
-    /// The checks also call this to read a copy of the disk, so opening and reading the log must neither
-    /// start threads nor wait. Use `std::fs` for both, and not `tokio::fs`.
+    /// The store may wait, start threads, and [share](crate::shared()) a database with the state machine. The
+    /// checks also call this to read copies of the disk, so its threads must end when it is dropped.
     ///
     /// # Errors
     /// Returns an error if the files cannot be opened. The server then halts.
@@ -85,6 +97,8 @@ pub struct Server<A: Application> {
     pub(crate) metrics: WatchReceiverOf<A::Types, RaftMetrics<A::Types>>,
     pub(crate) machine: Arc<Mutex<A::Machine>>,
     pub(crate) storage: Storage,
+    pub(crate) connections: Connections,
+    pub(crate) shared: Shared,
 }
 
 impl<A: Application> Server<A> {
@@ -94,8 +108,24 @@ impl<A: Application> Server<A> {
     }
 
     /// Locks the state machine for a read. No entries are applied while the guard exists.
+    ///
+    /// This waits for `apply` to return, which hides a response that is sent before its effect is visible. If
+    /// your handlers read through a handle of their own, use [`shared`](Self::shared) instead.
     pub async fn machine(&self) -> MutexGuard<'_, A::Machine> {
         self.machine.lock().await
+    }
+
+    /// Returns the value that [`shared`](crate::shared()) has created for this server.
+    ///
+    /// # Panics
+    /// Panics if there is no value of this type.
+    pub fn shared<T: Clone + 'static>(&self) -> T {
+        self.shared.get().unwrap_or_else(|| {
+            panic!(
+                "the server has no shared `{}`. Create it with `shared` in `Application::open`",
+                type_name::<T>()
+            )
+        })
     }
 }
 

@@ -15,20 +15,27 @@
 //!   own log, because `Raft::initialize` supports no learners, and starts an election immediately.
 //! - **Heartbeats** are sent three times per election timeout, as by default. openraft also uses their
 //!   interval as a deadline for RPCs, so the run's shorter interval would not work.
-//! - **Membership changes** use `Raft::append_membership`. `Raft::change_membership` skips the joint
-//!   configuration for some changes of several voters, which the checks cannot represent.
+//! - **Membership changes** of several members always have a joint configuration, even where
+//!   `Raft::change_membership` would skip it.
 //! - **Pre-votes** do not appear in openraft's metrics. A server counts as a pre-candidate from its first
 //!   request until it hears from a leader, or its term changes.
 
 mod types;
 mod storage;
-mod log_store;
+mod shared;
+mod connections;
 mod network;
+mod members;
+mod log_store;
+mod audits;
+mod stored;
+mod mirrored;
 mod application;
 mod server;
 
 pub use application::{Application, Reply, Request, Server, SnapshotBytes, Unserved, Watched};
 pub use log_store::LogStore;
+pub use shared::shared;
 pub use types::{LeaderId, Types};
 pub use wavetank_tokio::{DISK, State};
 

@@ -25,8 +25,9 @@ use wavetank_tokio::{
 };
 
 use crate::{
+    connections::Connections,
     storage::Storage,
-    types::{Ballot, Payload, Types, Written, entry_id, log_id, pack, unpack},
+    types::{Ballot, Payload, Types, Written, entry_id, log_id, pack, render_command, shown_command, unpack},
 };
 
 /// A request from one server to another.
@@ -84,7 +85,7 @@ impl Call {
                     let id = EntryId::new(*term, index);
                     match payload {
                         Payload::Blank => format!("{id} no-op"),
-                        Payload::Command(json) => format!("{id} {}", String::from_utf8_lossy(json)),
+                        Payload::Command(json) => format!("{id} {}", render_command(&shown_command(json))),
                         Payload::Members(members) => {
                             let ids = members.members().iter().map(NodeId::to_string).collect::<Vec<_>>();
                             format!(
@@ -192,13 +193,19 @@ impl Appended {
 pub(crate) struct Peers {
     pub(crate) network: Network<Call>,
     pub(crate) storage: Storage,
+    pub(crate) connections: Connections,
 }
 
 impl<C: Types> RaftNetworkFactory<C> for Peers {
     type Network = Peer;
 
     async fn new_client(&mut self, id: u64, _node: &C::Node) -> Peer {
-        Peer { network: self.network.clone(), storage: self.storage.clone(), id }
+        Peer {
+            network: self.network.clone(),
+            storage: self.storage.clone(),
+            connections: self.connections.clone(),
+            id,
+        }
     }
 }
 
@@ -206,6 +213,7 @@ impl<C: Types> RaftNetworkFactory<C> for Peers {
 pub(crate) struct Peer {
     network: Network<Call>,
     storage: Storage,
+    connections: Connections,
     id: u64,
 }
 
@@ -218,8 +226,14 @@ impl Peer {
     ) -> Result<R, RPCError<C>> {
         let call = Call { vote: Ballot::of::<C>(vote), body };
         let answer = self.network.call(self.id, call.kind().name(), call.vote.term, &call);
-        let answer = tokio::time::timeout(option.soft_ttl(), answer).await.unwrap_or(Err(Unanswered));
-        answer.map_err(|error| NetworkError::new(&error).into())
+        let answer = tokio::time::timeout(option.soft_ttl(), answer);
+        // The connection comes first, so that nothing is sent on a broken one.
+        match select(pin!(self.connections.broken(self.id)), pin!(answer)).await {
+            Either::Left((error, _)) => Err(error),
+            Either::Right((answer, _)) => {
+                answer.unwrap_or(Err(Unanswered)).map_err(|error| NetworkError::new(&error).into())
+            }
+        }
     }
 
     async fn ask<C: Types>(

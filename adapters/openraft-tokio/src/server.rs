@@ -1,29 +1,38 @@
 //! Starts openraft on the tokio host, and passes it the requests of clients and operators.
 
-use std::{any::Any, collections::BTreeSet, io, sync::Arc};
+use std::{any::TypeId, collections::BTreeSet, io, sync::Arc};
 
 use bytes::Bytes;
-use futures_util::FutureExt as _;
 use openraft::{
-    Config, EntryPayload, Precondition, Raft, ServerState, SnapshotPolicy, alias::LogIdOf,
-    async_runtime::WatchReceiver as _, storage::RaftLogStorageExt as _,
+    Config, Raft, ServerState, SnapshotPolicy,
+    async_runtime::WatchReceiver as _,
+    storage::{RaftLogStorage, RaftLogStorageExt as _},
 };
 use wavetank_tokio::{
-    Answer, LogView, Network, Settings,
+    Answer, LogView, Network, ReadBack, Settings,
     process::{
         Boot, Declaration, InForce, LastingFault, Observation, Outcome, Role, Semantics,
-        raft_core::{ConfChange, Configuration, EntryId, Leave, LogIndex, MemberChange, NodeId},
+        raft_core::{ConfChange, EntryId, LogIndex, NodeId},
         unframe_command,
     },
 };
 
 use crate::{
     application::{Application, Reply, Request, STATE_CHANGED, Server, Unserved, Watched},
-    log_store::{self, LogStore, Mirrored},
+    audits::{self, Audits},
+    connections::Connections,
+    log_store::LogStore,
+    members,
+    mirrored::Mirrored,
     network::{Call, Peers},
+    shared::Shared,
     storage::Storage,
-    types::{Ballot, FIRST_TERM, Payload, Written, entry_id, membership},
+    stored::Stored,
+    types::{Ballot, FIRST_TERM, Payload, Types, Written, entry_id, render_command},
 };
+
+/// A late flush waits for this part of an election timeout. It must end well before the RPC's deadline.
+const FLUSHES_PER_TIMEOUT: u32 = 10;
 
 /// The assumed size of an entry, since openraft limits a message by the number of its entries.
 const ENTRY_BYTES: u64 = 64;
@@ -45,42 +54,72 @@ fn config(settings: &Settings) -> Config {
     }
 }
 
-/// The members after a change.
-///
-/// # Errors
-/// When the change does not fit, or openraft's log could not show it.
-fn changed(now: &Configuration, change: &ConfChange) -> Result<Configuration, String> {
-    let next = change.apply_to(now).map_err(|rejection| rejection.to_string())?.configuration;
-    if change.changes.iter().any(|step| matches!(step, MemberChange::Update(_))) {
-        Err("members have no addresses that could change".to_owned())
-    } else if next == *now {
-        Err("the members would stay the same".to_owned())
-    } else if next.voters().outgoing() == Some(next.voters().incoming()) {
-        Err("openraft changes learners without a joint configuration".to_owned())
-    } else if !next.learners_next().is_empty() {
-        Err("openraft's log does not record which old voters will be learners".to_owned())
-    } else {
-        Ok(next)
+/// Whether `open_log` returns another type than the built-in store.
+fn has_own_log<A: Application>() -> bool {
+    fn type_of_log<B, L: 'static, F: Future<Output = io::Result<L>>>(_open: fn(B) -> F) -> TypeId {
+        TypeId::of::<L>()
     }
+    type_of_log(A::open_log) != TypeId::of::<LogStore<A::Types>>()
+}
+
+/// Opens an application's own log store for the checks. If it has lost something that it has confirmed, they
+/// see what it really has.
+async fn audit<A: Application>(storage: Storage) -> io::Result<Storage> {
+    let mut log = A::open_log(LogStore::new(&storage, None)).await?;
+    let stored = Stored::read(&mut log, storage.covered()).await?;
+    if stored.loss(&storage).is_some() {
+        storage.adopt(stored.vote, stored.entries);
+    }
+    Ok(storage)
+}
+
+/// Brings the storage up to an application's own log store, which may have writes that it never confirmed.
+/// Returns the last index that the store has purged.
+async fn recover<C: Types>(log: &mut impl RaftLogStorage<C>, storage: &Storage) -> io::Result<LogIndex> {
+    let stored = Stored::read(log, storage.covered()).await?;
+    if let Some(loss) = stored.loss(storage) {
+        return Err(io::Error::other(loss));
+    }
+    storage.adopt(stored.vote, stored.entries);
+    // No entry on the disk may be of a later term than the vote.
+    storage.flush_vote();
+    storage.flush();
+    Ok(stored.purged)
 }
 
 impl<A: Application> Server<A> {
-    async fn run(settings: Settings, storage: Storage, network: Network<Call>) -> io::Result<Self> {
+    async fn run(
+        settings: Settings,
+        storage: Storage,
+        network: Network<Call>,
+        shared: Shared,
+    ) -> io::Result<Self> {
         let mut config = config(&settings);
         A::configure(&mut config);
         let config = Arc::new(config.validate().map_err(io::Error::other)?);
 
-        let log = A::open_log(LogStore::new(&storage)).await?;
-        let mut log = Mirrored { log, copy: storage.has_own_log().then(|| storage.clone()) };
+        let flushes_late = settings.boot.options.tuning.apply_before_durable;
+        let flush_delay = flushes_late.then(|| settings.election_timeout / FLUSHES_PER_TIMEOUT);
+        let audits = storage
+            .has_own_log()
+            .then(|| Audits::start(&settings.boot, A::AUDITS_EVERY_WRITE))
+            .transpose()?;
+        let mut log = A::open_log(LogStore::new(&storage, flush_delay)).await?;
+        let purged =
+            if storage.has_own_log() { recover(&mut log, &storage).await? } else { storage.ends().0.index };
+        let mut log = Mirrored { log, storage: storage.clone(), network: network.clone(), audits };
         let founding = settings.boot.founding().map_err(io::Error::other)?;
         if storage.ends().1 == EntryId::ORIGIN && founding.contains(settings.boot.id) {
             let first = [Written { term: FIRST_TERM, payload: Payload::Members(founding) }];
             log.blocking_append(Written::entries::<A::Types>(0, &first)).await.map_err(io::Error::other)?;
         }
 
-        let watched = Watched::<A>::open(storage.clone(), network.clone(), settings.heartbeat).await?;
+        let watched =
+            Watched::<A>::open(storage.clone(), network.clone(), settings.heartbeat, purged).await?;
         let machine = Arc::clone(&watched.machine);
-        let peers = Peers { network: network.clone(), storage: storage.clone() };
+        let connections = Connections::new(settings.election_timeout);
+        let peers =
+            Peers { network: network.clone(), storage: storage.clone(), connections: connections.clone() };
         let raft = Raft::new(settings.id(), config, peers, log, watched).await;
         let raft = raft.map_err(io::Error::other)?;
 
@@ -93,7 +132,7 @@ impl<A: Application> Server<A> {
                 }
             }
         });
-        Ok(Self { metrics: raft.metrics(), raft, machine, storage })
+        Ok(Self { metrics: raft.metrics(), raft, machine, storage, connections, shared })
     }
 
     fn leads(&self) -> bool {
@@ -102,18 +141,6 @@ impl<A: Application> Server<A> {
 
     fn is_voter(&self, server: u64) -> bool {
         NodeId::new(server).is_some_and(|server| self.storage.members().is_voter(server))
-    }
-
-    /// Appends these members, unless the entry `listed` no longer has the latest ones. Returns the new entry.
-    async fn append_members(
-        &self,
-        members: &Configuration,
-        listed: Option<LogIdOf<A::Types>>,
-    ) -> Result<LogIdOf<A::Types>, String> {
-        let unchanged = Precondition::LastMembershipLogId { last_membership_log_id: listed };
-        let appended =
-            self.raft.append_membership(membership::<A::Types>(members), EntryPayload::Blank, [unchanged]);
-        appended.await.map(|response| response.log_id).map_err(|error| error.to_string())
     }
 }
 
@@ -142,23 +169,22 @@ impl<A: Application> wavetank_tokio::Application for Server<A> {
     }
 
     fn open(boot: &Boot) -> io::Result<Storage> {
-        let storage = Storage::open(boot)?;
-        let opened = async move {
-            let mut log = A::open_log(LogStore::new(&storage)).await?;
-            if (&log as &dyn Any).is::<LogStore<A::Types>>() {
-                return Ok(storage);
-            }
-            let storage = storage.for_own_log(boot)?;
-            log_store::copy(&mut log, &storage).await.map(|()| storage)
-        };
-        let waits = "the log store waits while it is opened or read. See `Application::open_log`";
-        tokio::task::coop::unconstrained(opened)
-            .now_or_never()
-            .unwrap_or_else(|| Err(io::Error::other(waits)))
+        Storage::open(boot, has_own_log::<A>())
+    }
+
+    fn read_back(storage: &Storage) -> Option<ReadBack<Storage>> {
+        if !storage.has_own_log() || !audits::is_on() {
+            return None;
+        }
+        Some(Box::pin(Shared::default().scope(audit::<A>(storage.clone()))))
     }
 
     async fn start(settings: Settings, storage: Storage, network: Network<Call>) -> Result<Self, String> {
-        Self::run(settings, storage, network).await.map_err(|error| error.to_string())
+        let shared = Shared::default();
+        shared
+            .scope(Self::run(settings, storage, network, shared.clone()))
+            .await
+            .map_err(|error| error.to_string())
     }
 
     async fn answer(&self, call: Call) -> Option<Answer> {
@@ -201,12 +227,11 @@ impl<A: Application> wavetank_tokio::Application for Server<A> {
     }
 
     async fn propose_change(&self, change: ConfChange) -> Result<(), String> {
-        let next = changed(&self.storage.members(), &change)?;
-        let listed = self.metrics.borrow_watched().membership_config.log_id().clone();
-        let listed = self.append_members(&next, listed).await?;
-        if next.leave() == Some(Leave::Automatic) {
-            self.append_members(&changed(&next, &ConfChange::leave_joint())?, Some(listed)).await?;
-        }
+        members::change(&self.raft, &self.storage, &change).await
+    }
+
+    fn report_unreachable(&self, peer: u64) -> Result<(), String> {
+        self.connections.disconnect(peer);
         Ok(())
     }
 
@@ -249,6 +274,6 @@ impl<A: Application> wavetank_tokio::Application for Server<A> {
     }
 
     fn render_command(command: &[u8]) -> String {
-        String::from_utf8_lossy(command).into_owned()
+        render_command(command)
     }
 }

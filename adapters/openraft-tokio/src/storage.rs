@@ -1,4 +1,10 @@
 //! What a server has on its disk and in its state machine, as the checks see it.
+//!
+//! The vote, the log and the latest snapshot are kept twice: in memory as openraft has submitted them, and on
+//! the disk as far as they are flushed. The built-in log store consists of these two. For an application's
+//! own store they are a mirror, whose disk has what that store has confirmed as durable.
+//!
+//! Invariant: the log on the disk is a prefix of the one in memory.
 
 use std::{
     collections::BTreeMap,
@@ -23,11 +29,10 @@ const WON: u64 = 1 << 32;
 /// The storage of one server. Clones refer to the same storage.
 #[derive(Clone)]
 pub struct Storage {
-    /// The vote, the log and the latest snapshot. If the application has its own log store, this is a copy
-    /// in memory, which begins after that snapshot.
     log: Store<Written>,
-    /// Where the snapshot is on the disk, if `log` is such a copy.
-    snapshots: Option<Store<Written>>,
+    disk: Store<Written>,
+    /// Whether this mirrors an application's own log store. The log then begins after the latest snapshot.
+    has_own_log: bool,
     progress: Arc<Mutex<Progress>>,
 }
 
@@ -44,28 +49,58 @@ pub(crate) struct Progress {
     pub(crate) pre_voting_in: Option<u64>,
     /// Whether an operator waits for the next snapshot.
     pub(crate) is_snapshot_requested: bool,
+    /// Whether an operator has asked this process for a membership change.
+    pub(crate) has_requested_change: bool,
 }
 
 impl Storage {
-    pub(crate) fn open(boot: &Boot) -> io::Result<Self> {
-        Ok(Self { log: Store::open_log(boot, Written::describe)?, snapshots: None, progress: Arc::default() })
-    }
-
-    /// The same storage for an application that has its own log store. The copy of its log is still empty.
-    pub(crate) fn for_own_log(self, boot: &Boot) -> io::Result<Self> {
-        let log = Store::in_memory(boot.founding().map_err(io::Error::other)?, Written::describe);
-        if let Some(snapshot) = self.log.latest_snapshot() {
-            log.install_snapshot(snapshot);
-        }
-        Ok(Self { log, snapshots: Some(self.log), ..self })
+    pub(crate) fn open(boot: &Boot, has_own_log: bool) -> io::Result<Self> {
+        let disk = Store::open_log(boot, Written::describe)?;
+        Ok(Self { log: disk.copy_in_memory(), disk, has_own_log, progress: Arc::default() })
     }
 
     pub(crate) fn has_own_log(&self) -> bool {
-        self.snapshots.is_some()
+        self.has_own_log
     }
 
     pub(crate) fn progress(&self) -> MutexGuard<'_, Progress> {
-        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.progress)
+    }
+
+    /// Replaces the vote and all entries in memory with those that an application's own store has.
+    pub(crate) fn adopt(&self, vote: Option<Ballot>, entries: Vec<Written>) {
+        match vote {
+            Some(vote) => self.set_vote(vote),
+            None => self.log.save_vote(0, None),
+        }
+        self.log.append(self.log.base().index.0 + 1, entries);
+    }
+
+    /// Makes all entries and the vote durable. openraft requires a store to complete its writes in order, so
+    /// a durable vote implies that the earlier entries are durable.
+    pub(crate) fn flush(&self) {
+        self.flush_entries(self.log.last());
+        self.flush_vote();
+    }
+
+    pub(crate) fn flush_vote(&self) {
+        let (term, vote) = self.log.vote();
+        if self.disk.vote() != (term, vote) {
+            self.disk.save_vote(term, vote);
+        }
+    }
+
+    /// Makes the entries up to `last` durable, unless that one has been removed in the meantime.
+    pub(crate) fn flush_entries(&self, last: EntryId) {
+        let first = self.disk.last().index.0 + 1;
+        if first <= last.index.0 && self.holds(last) {
+            self.disk.append(first, self.log.entries(first..=last.index.0));
+        }
+    }
+
+    /// Whether this entry is in the log, or right before it.
+    fn holds(&self, entry: EntryId) -> bool {
+        self.log.id(entry.index.0) == Some(entry)
     }
 
     pub(crate) fn vote(&self) -> Option<Ballot> {
@@ -77,7 +112,8 @@ impl Storage {
         self.log.vote().0.max(FIRST_TERM)
     }
 
-    pub(crate) fn save_vote(&self, Ballot { term, candidate, won }: Ballot) {
+    /// Changes the vote in memory.
+    pub(crate) fn set_vote(&self, Ballot { term, candidate, won }: Ballot) {
         self.log.save_vote(term, Some(if won { candidate | WON } else { candidate }));
     }
 
@@ -92,21 +128,26 @@ impl Storage {
         (after, self.log.entries(after + 1..=to))
     }
 
-    /// Replaces all entries after the index `after`.
+    /// Replaces all entries after the index `after`. The new ones are only in memory.
     pub(crate) fn append(&self, after: u64, entries: Vec<Written>) {
+        self.truncate(after);
         self.log.append(after + 1, entries);
     }
 
     pub(crate) fn truncate(&self, after: u64) {
         let after = after.max(self.log.base().index.0);
-        if after < self.log.last().index.0 {
-            self.append(after, Vec::new());
+        for store in [&self.log, &self.disk] {
+            if after < store.last().index.0 {
+                store.append(after + 1, Vec::new());
+            }
         }
     }
 
+    /// Removes entries that a snapshot covers. They were flushed when it was saved.
     pub(crate) fn purge(&self, to: u64) {
         if self.log.base().index.0 < to {
             self.log.compact(to);
+            self.disk.compact(to);
         }
     }
 
@@ -131,12 +172,12 @@ impl Storage {
         if snapshot.last.index <= self.covered() && !self.latest_snapshot().is_some_and(is_rebuilt) {
             return;
         }
-        if let Some(snapshots) = &self.snapshots {
-            snapshots.install_snapshot(snapshot.clone());
-        }
-        if is_received || self.has_own_log() {
+        if is_received || self.has_own_log || !self.holds(snapshot.last) {
+            self.disk.install_snapshot(snapshot.clone());
             self.log.install_snapshot(snapshot);
         } else {
+            self.flush_entries(snapshot.last);
+            self.disk.save_snapshot(snapshot.clone());
             self.log.save_snapshot(snapshot);
         }
     }
@@ -153,8 +194,7 @@ impl Storage {
         let last = self.log.last();
         let mut progress = self.progress();
         // openraft may commit entries that still wait for their turn to be written.
-        let is_written = self.log.id(committed.index.0) == Some(committed);
-        let written = if is_written { committed.index } else { LogIndex(0) };
+        let written = if self.holds(committed) { committed.index } else { LogIndex(0) };
         progress.commit = progress.commit.max(written).max(progress.applied).max(self.log.base().index);
         Observation {
             term: Term(self.term()),
@@ -166,6 +206,11 @@ impl Storage {
             ..Observation::default()
         }
     }
+}
+
+/// Locks a mutex, even if its last holder has panicked.
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Whether [`Storage::save_placeholder`] has made this snapshot. Any other has at least its metadata as data.

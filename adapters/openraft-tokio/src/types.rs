@@ -14,10 +14,11 @@ use openraft::{
 };
 use serde::{Deserialize, Serialize};
 use wavetank_tokio::{
-    Content, Snapshot,
+    Content, Kv, Snapshot,
     process::{
-        message,
+        RequestId, StateMachine as _, message,
         raft_core::{Configuration, EntryId, Leave, LogIndex, Majority, NodeId, Term, Voters},
+        unframe_command,
     },
 };
 
@@ -59,6 +60,9 @@ pub(crate) const FIRST_TERM: u64 = 1;
 /// Server ids are below this number.
 const SERVERS: u64 = 100;
 
+/// The simulator has fewer clients than this, and each sends fewer requests.
+const MOST_REQUESTS: u64 = 1 << 24;
+
 /// One of openraft's two kinds of leader ids.
 pub trait LeaderId: RaftLeaderId<Term = u64, NodeId = u64> {
     /// Returns the term that the checks see for this leader.
@@ -91,7 +95,7 @@ impl LeaderId for leader_id_std::LeaderId<u64, u64> {
 }
 
 /// One of openraft's votes.
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Ballot {
     pub(crate) term: u64,
     pub(crate) candidate: u64,
@@ -143,13 +147,13 @@ pub(crate) fn membership<C: Types>(members: &Configuration) -> Members<C> {
 }
 
 /// A log entry, without its index.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Written {
     pub(crate) term: u64,
     pub(crate) payload: Payload,
 }
 
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Payload {
     Blank,
     /// In JSON, which supports all of serde's attributes.
@@ -183,11 +187,32 @@ impl Written {
     pub(crate) fn describe(&self) -> (u64, Content) {
         let content = match &self.payload {
             Payload::Blank => Content::Noop,
-            Payload::Command(json) => Content::Command(json.clone()),
+            Payload::Command(json) => Content::Command(shown_command(json)),
             Payload::Members(members) => Content::Members(members.clone()),
         };
         (self.term, content)
     }
+}
+
+/// A command as the checks see it. If the application has proposed the bytes of `frame_command`, they see
+/// those instead of their JSON, and so can trace the entry back to its request.
+pub(crate) fn shown_command(json: &Bytes) -> Bytes {
+    let bytes = json.starts_with(b"[").then(|| serde_json::from_slice::<Vec<u8>>(json).ok()).flatten();
+    bytes.filter(|bytes| request_in(bytes).is_some()).map_or_else(|| json.clone(), Bytes::from)
+}
+
+fn request_in(command: &[u8]) -> Option<(RequestId, &[u8])> {
+    unframe_command(command).filter(|(id, _)| id.client.0.max(id.sequence) < MOST_REQUESTS)
+}
+
+/// Renders the result of [`shown_command`].
+pub(crate) fn render_command(command: &[u8]) -> String {
+    let Some((id, request)) = request_in(command) else {
+        return String::from_utf8_lossy(command).into_owned();
+    };
+    let json = serde_json::from_slice::<serde_json::Value>(request);
+    let words = json.map_or_else(|_| Kv::render(request), |json| json.to_string());
+    format!("{} #{} {words}", id.client, id.sequence)
 }
 
 /// Fields are sorted. Otherwise a command with a hash map would be a different entry on each server.
@@ -218,4 +243,24 @@ pub(crate) fn unpack<C: Types>(snapshot: &Snapshot) -> (SnapshotMetaOf<C>, Bytes
         StoredMembership::new(Some(listed), membership::<C>(&snapshot.members))
     });
     (SnapshotMeta { last_log_id: log_id::<C>(snapshot.last), last_membership }, data)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_framed_request_is_shown_without_its_json() {
+        let render = |bytes: &[u8]| render_command(&shown_command(&to_json(&bytes)));
+        let framed = [&2_u64.to_le_bytes()[..], &7_u64.to_le_bytes(), b"true"].concat();
+        assert_eq!(render(&framed), "c2 #7 true");
+        assert_eq!(render(&[1; 16]), "[1,1,1,1,1,1,1,1,1,1,1,1,1,1,1,1]");
+    }
+
+    #[test]
+    fn floats_pass_through_json_unchanged() {
+        for float in (0..1_000).map(|number| f64::from(number) / 7.0) {
+            assert_eq!(from_json::<f64>(&to_json(&float)), float);
+        }
+    }
 }

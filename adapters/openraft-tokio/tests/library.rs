@@ -38,10 +38,10 @@ impl Data<Types> for Kv {
     }
 }
 
-struct Store;
+struct Store<const USES_LEASES: bool = false>;
 
-impl Application for Store {
-    const NAME: &'static str = "openraft-0.10";
+impl<const USES_LEASES: bool> Application for Store<USES_LEASES> {
+    const NAME: &'static str = if USES_LEASES { "openraft-0.10-leases" } else { "openraft-0.10" };
     type Types = Types;
     type Machine = Memory<Types, Kv>;
 
@@ -55,7 +55,8 @@ impl Application for Store {
 
     async fn serve(server: &Server<Self>, request: Request) -> Result<Reply, Unserved> {
         if Kv::is_query(&request.bytes) {
-            server.raft().ensure_linearizable(ReadPolicy::ReadIndex).await?;
+            let policy = if USES_LEASES { ReadPolicy::LeaseRead } else { ReadPolicy::ReadIndex };
+            server.raft().ensure_linearizable(policy).await?;
             return Ok(Reply(server.machine().await.0.lock().await.data.query(&request.bytes)));
         }
         let command = Framed(frame_command(request.id, &request.bytes).into());
@@ -71,4 +72,19 @@ fn random_runs_pass() {
 #[test]
 fn the_exam_passes() {
     Harness::server::<Openraft<Store>>().exam();
+}
+
+#[test]
+fn lease_reads_pass_in_random_runs() {
+    Harness::server::<Openraft<Store<true>>>().seeds(200..300).run();
+}
+
+#[test]
+fn lease_reads_pass_all_questions() {
+    Harness::server::<Openraft<Store<true>>>().exam();
+}
+
+#[test]
+fn flushes_can_be_late_and_connections_can_break() {
+    assert_eq!(Harness::server::<Openraft<Store>>().play_folder("tests/scenarios").len(), 2);
 }

@@ -14,7 +14,7 @@ use tokio::{
     sync::Mutex,
     task::{coop, yield_now},
 };
-use wavetank_tokio::Network;
+use wavetank_tokio::{Network, process::raft_core::LogIndex};
 
 use super::{Application, SnapshotBytes};
 use crate::{
@@ -47,24 +47,26 @@ pub struct Watched<A: Application> {
 }
 
 impl<A: Application> Watched<A> {
-    /// Opens the state machine, and brings it up to the latest snapshot.
-    pub(crate) async fn open(storage: Storage, network: Network<Call>, pause: Duration) -> io::Result<Self> {
+    /// Opens the state machine. If its own files are behind the latest snapshot, it installs that one.
+    /// The log store lacks the entries up to `purged`.
+    pub(crate) async fn open(
+        storage: Storage,
+        network: Network<Call>,
+        pause: Duration,
+        purged: LogIndex,
+    ) -> io::Result<Self> {
         let mut machine = A::open().await?;
         let unchanged = Some(A::state(&machine).await.digest());
-        // The last process may have crashed after the state machine had saved this, and before we did.
-        if let Some(own) = machine.get_current_snapshot().await? {
-            let Snapshot { meta, snapshot } = in_bytes::<A>(own).await?;
-            storage.save_snapshot(pack::<A::Types>(&meta, snapshot), false);
+        let restorable = record_own_files::<A>(&mut machine, &storage).await?;
+        if A::IS_PERSISTENT && restorable < purged {
+            return Err(io::Error::other(format!(
+                "the state machine and its snapshot end at index {restorable}, but the log is purged up to index \
+                 {purged}. Sync one of them before `build_snapshot` and `install_snapshot` return"
+            )));
         }
-        let (applied, members) = machine.applied_state().await?;
-        let applied = entry_id::<A::Types>(applied.as_ref());
-        // A committed entry may be applied before the log has flushed it. After a crash, openraft then purges
-        // the log up to the applied entry, and only afterwards builds a snapshot.
-        if storage.has_own_log() && storage.ends().1.index < applied.index {
-            storage.save_placeholder(applied, configuration::<A::Types>(members.membership()));
-        }
-        let saved = storage.latest_snapshot().filter(|saved| applied.index < saved.last.index);
+        let saved = storage.latest_snapshot().filter(|saved| restorable < saved.last.index);
         if let Some(lost) = saved.as_ref().filter(|saved| is_placeholder(saved)) {
+            let applied = entry_id::<A::Types>(machine.applied_state().await?.0.as_ref());
             return Err(io::Error::other(format!(
                 "the state machine has gone back from {} to {applied}, and the log lacks those entries. Sync \
                  the state that `Application::open` finds before you return it",
@@ -103,6 +105,43 @@ impl<A: Application> Watched<A> {
     }
 }
 
+/// Brings the storage up to what a state machine has found in its own files. Returns the index up to which
+/// openraft can restore the state from them.
+async fn record_own_files<A: Application>(
+    machine: &mut A::Machine,
+    storage: &Storage,
+) -> io::Result<LogIndex> {
+    let (applied, members) = machine.applied_state().await?;
+    let applied = entry_id::<A::Types>(applied.as_ref());
+    let mut restorable = applied.index;
+    if let Some(own) = machine.get_current_snapshot().await? {
+        restorable = restorable.max(entry_id::<A::Types>(own.meta.last_log_id.as_ref()).index);
+        // The last process may have crashed after the state machine had saved this, and before we did.
+        save::<A>(own, storage).await?;
+    }
+    // A committed entry may be applied before the log has flushed it.
+    if storage.ends().1.index < applied.index {
+        if storage.has_own_log() {
+            // openraft purges the log up to the applied entry, and only afterwards builds a snapshot.
+            storage.save_placeholder(applied, configuration::<A::Types>(members.membership()));
+        } else {
+            // The application has not chosen a log that flushes late, so its state need not be durable yet.
+            save::<A>(machine.get_snapshot_builder().await.build_snapshot().await?, storage).await?;
+        }
+    }
+    Ok(restorable)
+}
+
+/// Saves a copy of a state machine's own snapshot.
+async fn save<A: Application>(
+    own: SnapshotOf<A::Types, Data<A>>,
+    storage: &Storage,
+) -> io::Result<SnapshotOf<A::Types, Bytes>> {
+    let own = in_bytes::<A>(own).await?;
+    storage.save_snapshot(pack::<A::Types>(&own.meta, own.snapshot.clone()), false);
+    Ok(own)
+}
+
 async fn in_bytes<A: Application>(
     own: SnapshotOf<A::Types, Data<A>>,
 ) -> io::Result<SnapshotOf<A::Types, Bytes>> {
@@ -139,7 +178,7 @@ impl<A: Application> RaftStateMachine<A::Types> for Watched<A> {
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMetaOf<A::Types>, data: Bytes) -> io::Result<()> {
-        self.storage.save_snapshot(pack::<A::Types>(meta, data.clone()), true);
+        let copy = pack::<A::Types>(meta, data.clone());
         let mut machine = Arc::clone(&self.machine).lock_owned().await;
         machine.install_snapshot(meta, Data::<A>::from_bytes(data.into()).await?).await?;
         let (applied, _) = machine.applied_state().await?;
@@ -153,6 +192,8 @@ impl<A: Application> RaftStateMachine<A::Types> for Watched<A> {
             self.network.halt(&reason);
             return Err(io::Error::other(reason));
         }
+        // This purges the built-in log, so the state machine must have had its chance to persist the snapshot.
+        self.storage.save_snapshot(copy, true);
         self.show(&mut machine).await
     }
 
@@ -173,9 +214,7 @@ impl<A: Application> RaftSnapshotBuilder<A::Types> for Builder<A> {
     type SnapshotData = Bytes;
 
     async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<A::Types, Bytes>> {
-        let built = in_bytes::<A>(slowly(self.builder.build_snapshot(), self.pause).await?).await?;
-        self.storage.save_snapshot(pack::<A::Types>(&built.meta, built.snapshot.clone()), false);
-        Ok(built)
+        save::<A>(slowly(self.builder.build_snapshot(), self.pause).await?, &self.storage).await
     }
 }
 

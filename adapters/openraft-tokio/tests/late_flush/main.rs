@@ -10,20 +10,37 @@ use std::io;
 use openraft::storage::RaftLogStorage;
 use sum::Sum;
 use wavetank::{Commands, Failure, Harness, commands::Client};
-use wavetank_openraft_tokio::{Application, LogStore, Openraft, State};
+use wavetank_openraft_tokio::{
+    Application, LogStore, Openraft, Reply, Request, Server, State, Unserved, shared,
+};
 
 openraft::declare_raft_types!(Types: D = u64, R = u64);
 
 /// For this command, the log store calls back without a flush, which is a bug.
 const HASTY: u64 = 100;
 
+/// For this command, the state machine responds before the new total is visible, which is a bug.
+const EARLY: u64 = 102;
+
+/// From this total on, the state machine does not save its snapshots, which is a bug.
+const FORGETFUL: u64 = 1_000_000;
+
 impl Application for Sum {
     const NAME: &'static str = "sum";
+    const IS_PERSISTENT: bool = true;
     type Types = Types;
     type Machine = Self;
 
     async fn open() -> io::Result<Self> {
-        Self::load()
+        shared(async { Self::load() }).await
+    }
+
+    async fn serve(server: &Server<Self>, request: Request) -> Result<Reply, Unserved> {
+        let total = server.raft().client_write(request.decode()).await?.data;
+        let visible = server.shared::<Self>().total();
+        assert!(total <= server.machine().await.total(), "`machine` has not waited for `apply`");
+        assert!(total <= visible, "a completed write is not visible");
+        Ok(Reply::new(&total))
     }
 
     async fn state(sum: &Self) -> State {
@@ -31,7 +48,7 @@ impl Application for Sum {
     }
 
     async fn open_log(_built_in: LogStore<Types>) -> io::Result<impl RaftLogStorage<Types>> {
-        log::Log::open()
+        tokio::task::spawn_blocking(log::Log::open).await?
     }
 }
 
@@ -54,4 +71,27 @@ fn a_callback_before_the_flush_is_found() {
     let failure = harness(|_| HASTY).try_run().unwrap_err();
     let Failure::Run(run) = &failure else { panic!("{failure}") };
     assert!(["Promises", "CommitDurability"].contains(&&*run.violation().unwrap().check), "{failure}");
+}
+
+fn assert_fails_with(words: &str, failure: Option<Failure>) {
+    let Some(Failure::Run(run)) = &failure else { panic!("no run has failed") };
+    let message = &run.violation().unwrap().message;
+    assert!(message.contains(words), "{message}");
+}
+
+#[test]
+fn a_response_before_its_effect_is_found() {
+    assert_fails_with("a completed write is not visible", harness(|_| EARLY).try_run().err());
+}
+
+#[test]
+fn a_lost_snapshot_is_found() {
+    assert_fails_with("but the log is purged up to", harness(|_| FORGETFUL).try_run().err());
+}
+
+#[test]
+fn a_loss_between_audits_is_found_at_the_restart() {
+    let played = harness(|_| 1).try_play("tests/late_flush/an_unaudited_entry_is_lost.ron");
+    let report = played.expect_err("the scenario has passed").to_string();
+    assert!(report.contains("violates CommitDurability") && report.contains("restart(n1)"), "{report}");
 }

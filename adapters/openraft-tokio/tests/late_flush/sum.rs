@@ -3,6 +3,7 @@
 use std::{
     io,
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
 use futures_util::{Stream, TryStreamExt as _};
@@ -14,7 +15,7 @@ use openraft::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Types,
+    EARLY, FORGETFUL, Types,
     files::{load, save},
 };
 
@@ -55,7 +56,9 @@ impl RaftSnapshotBuilder<Types> for Sum {
     async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<Types, Vec<u8>>> {
         let mut content = self.0.lock().unwrap();
         content.snapshot = Some(content.now.clone());
-        save("sum", &*content)?;
+        if content.now.total < FORGETFUL {
+            save("sum", &*content)?;
+        }
         Ok(content.now.to_snapshot())
     }
 }
@@ -77,7 +80,14 @@ impl RaftStateMachine<Types> for Sum {
     where
         S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + Send,
     {
-        let entries: Vec<_> = entries.try_collect().await?;
+        let mut entries: Vec<_> = entries.try_collect().await?;
+        if let Some((entry, responder)) = entries.first_mut()
+            && matches!(entry.payload, EntryPayload::Normal(EARLY))
+            && let Some(responder) = responder.take()
+        {
+            responder.send(self.total() + EARLY);
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
         let mut content = self.0.lock().unwrap();
         let mut has_odd = false;
         for (entry, responder) in entries {

@@ -1,0 +1,108 @@
+//! Wraps the log store that openraft uses, and repeats the changes of an application's own store on the
+//! [`Storage`].
+//!
+//! Invariant: the storage's disk has nothing that a correct store could lose. So an addition is recorded
+//! after the store has confirmed it and before openraft learns of that, and a truncation is recorded first.
+
+use std::io;
+
+use futures_util::FutureExt as _;
+use openraft::{
+    LogState,
+    alias::{EntryOf, LogIdOf, VoteOf},
+    storage::{IOFlushed, RaftLogStorage},
+    type_config::TypeConfigExt as _,
+};
+use wavetank_tokio::Network;
+
+use crate::{
+    audits::{Audits, Write},
+    log_store, members,
+    network::Call,
+    storage::Storage,
+    types::{Ballot, Types, entry_id},
+};
+
+pub(crate) struct Mirrored<L> {
+    pub(crate) log: L,
+    pub(crate) storage: Storage,
+    pub(crate) network: Network<Call>,
+    /// `None` for the built-in store, which changes the storage itself.
+    pub(crate) audits: Option<Audits>,
+}
+
+impl<C: Types, L: RaftLogStorage<C>> RaftLogStorage<C> for Mirrored<L> {
+    type LogReader = L::LogReader;
+
+    async fn get_log_state(&mut self) -> io::Result<LogState<C>> {
+        self.log.get_log_state().await
+    }
+
+    async fn get_log_reader(&mut self) -> L::LogReader {
+        self.log.get_log_reader().await
+    }
+
+    async fn save_vote(&mut self, vote: &VoteOf<C>) -> io::Result<()> {
+        let Some(audits) = &mut self.audits else { return self.log.save_vote(vote).await };
+        audits.before(Write::Vote)?;
+        self.storage.set_vote(Ballot::of::<C>(vote));
+        self.log.save_vote(vote).await?;
+        self.storage.flush();
+        Ok(())
+    }
+
+    async fn save_committed(&mut self, committed: Option<LogIdOf<C>>) -> io::Result<()> {
+        self.log.save_committed(committed).await
+    }
+
+    async fn read_committed(&mut self) -> io::Result<Option<LogIdOf<C>>> {
+        self.log.read_committed().await
+    }
+
+    async fn append<I>(&mut self, entries: I, flushed: IOFlushed<C>) -> io::Result<()>
+    where
+        I: IntoIterator<Item = EntryOf<C>, IntoIter: Send> + Send,
+    {
+        let entries = entries.into_iter().collect::<Vec<_>>();
+        if let Err(reason) = members::check_end_of_joint::<C>(&self.storage, &entries) {
+            // openraft would bury the reason in a long error of its own.
+            self.network.halt(&reason);
+            return Err(io::Error::other(reason));
+        }
+        let Some(audits) = &mut self.audits else { return self.log.append(entries, flushed).await };
+        audits.before(Write::Append)?;
+        let last = log_store::append::<C>(&self.storage, &entries);
+        let (callback, called_back) = C::oneshot();
+        self.log.append(entries, IOFlushed::signal(callback)).await?;
+
+        let storage = self.storage.clone();
+        let mut forward = Box::pin(async move {
+            let Ok(result) = called_back.await else { return };
+            if result.is_ok() {
+                storage.flush_entries(last);
+            }
+            flushed.io_completed(result);
+        });
+        // If the store has called back before it returned, so does this wrapper.
+        if forward.as_mut().now_or_never().is_none() {
+            tokio::spawn(forward);
+        }
+        Ok(())
+    }
+
+    async fn truncate_after(&mut self, last: Option<LogIdOf<C>>) -> io::Result<()> {
+        if let Some(audits) = &mut self.audits {
+            audits.before(Write::Truncate)?;
+            self.storage.truncate(entry_id::<C>(last.as_ref()).index.0);
+        }
+        self.log.truncate_after(last).await
+    }
+
+    /// The storage has dropped these entries when their snapshot was saved.
+    async fn purge(&mut self, last: LogIdOf<C>) -> io::Result<()> {
+        if let Some(audits) = &mut self.audits {
+            audits.before(Write::Purge)?;
+        }
+        self.log.purge(last).await
+    }
+}

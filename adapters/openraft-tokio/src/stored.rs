@@ -1,0 +1,66 @@
+//! Reads an application's own log store, and compares it with what the store has confirmed.
+
+use std::io;
+
+use openraft::{LogState, RaftLogReader as _, storage::RaftLogStorage};
+use wavetank_tokio::process::raft_core::{EntryId, LogIndex};
+
+use crate::{
+    storage::Storage,
+    types::{Ballot, Types, Written, entry_id},
+};
+
+/// What a log store has found on the disk.
+pub(crate) struct Stored {
+    pub(crate) vote: Option<Ballot>,
+    pub(crate) purged: LogIndex,
+    /// The entries after the latest snapshot.
+    pub(crate) entries: Vec<Written>,
+}
+
+impl Stored {
+    /// The latest snapshot ends at the index `covered`.
+    pub(crate) async fn read<C: Types>(
+        log: &mut impl RaftLogStorage<C>,
+        covered: LogIndex,
+    ) -> io::Result<Self> {
+        let mut reader = log.get_log_reader().await;
+        let vote = reader.read_vote().await?.as_ref().map(Ballot::of::<C>);
+        let LogState { last_purged_log_id, last_log_id } = log.get_log_state().await?;
+        let [purged, last] = [last_purged_log_id, last_log_id].map(|id| entry_id::<C>(id.as_ref()).index);
+        if covered < purged {
+            return Err(io::Error::other(format!(
+                "the log is purged up to index {purged}, but the latest snapshot ends at index {covered}"
+            )));
+        }
+        let wanted = covered.0..last.0;
+        let entries =
+            if wanted.is_empty() { Vec::new() } else { reader.try_get_log_entries(wanted.clone()).await? };
+        if !entries.iter().map(|entry| entry.log_id.index).eq(wanted) {
+            return Err(io::Error::other(format!("the log has a gap between indexes {covered} and {last}")));
+        }
+        Ok(Self { vote, purged, entries: entries.iter().map(Written::of::<C>).collect() })
+    }
+
+    /// Describes the first thing that the store has confirmed, but does not have. It may have more, since a
+    /// write is durable before it is confirmed.
+    pub(crate) fn loss(&self, confirmed: &Storage) -> Option<String> {
+        let rank = |vote: Ballot| (vote.term, vote.won);
+        if let Some(vote) = confirmed.vote()
+            && self.vote != Some(vote)
+            && self.vote.map(rank) <= Some(rank(vote))
+        {
+            return Some(format!(
+                "the log store has lost its vote in t{}. Sync a vote before `save_vote` returns",
+                vote.term
+            ));
+        }
+        let (covered, entries) = confirmed.entries(0, u64::MAX);
+        let kept = entries.iter().zip(&self.entries).take_while(|(entry, found)| entry == found).count();
+        let lost = EntryId::new(entries.get(kept)?.term, covered + kept as u64 + 1);
+        Some(format!(
+            "the log store has lost or changed the entry {lost}. Sync entries before you call back or save a \
+             later vote, and sync what `open_log` finds"
+        ))
+    }
+}
