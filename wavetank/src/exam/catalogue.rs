@@ -219,6 +219,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "follower-ignores-a-change-in-its-log"
         "changes-of-members-overlap"
         "change-before-own-commit"
+        "heartbeat-replaces-own-commit"
         "members-not-rolled-back"
         "restart-ignores-changes-in-log"
         "leader-outside-the-members-ignored"
@@ -316,6 +317,7 @@ const QUESTIONS: &[QuestionFile] = questions! {
         "read-joins-round-under-way"
         "read-joins-round-after-transfer"
         "read-confirmed-in-an-earlier-term"
+        "restarted-voter-breaks-a-lease"
         "removed-leader-confirms-its-own-read"
         "read-confirmed-by-half-a-joint-configuration";
     "availability":
