@@ -1,6 +1,6 @@
 //! openraft's RPCs on the simulated network: how they are sent, answered and shown.
 
-use std::pin::pin;
+use std::{pin::pin, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::{Either, select};
@@ -29,6 +29,10 @@ use crate::{
     storage::Storage,
     types::{Ballot, Payload, Types, Written, entry_id, log_id, pack, render_command, shown_command, unpack},
 };
+
+/// How long a call with entries waits at least: openraft's default deadline. Its answer needs a flush, and with
+/// the deadline of a run's shortest timeouts, a store that takes 20 ms for that would always be too late.
+const MIN_APPEND_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// A request from one server to another.
 #[derive(Serialize, Deserialize)]
@@ -226,7 +230,11 @@ impl Peer {
     ) -> Result<R, RPCError<C>> {
         let call = Call { vote: Ballot::of::<C>(vote), body };
         let answer = self.network.call(self.id, call.kind().name(), call.vote.term, &call);
-        let answer = tokio::time::timeout(option.soft_ttl(), answer);
+        let timeout = match call.kind() {
+            MessageKind::AppendEntries => option.soft_ttl().max(MIN_APPEND_TIMEOUT),
+            _ => option.soft_ttl(),
+        };
+        let answer = tokio::time::timeout(timeout, answer);
         // The connection comes first, so that nothing is sent on a broken one.
         match select(pin!(self.connections.broken(self.id)), pin!(answer)).await {
             Either::Left((error, _)) => Err(error),
