@@ -126,7 +126,10 @@ async fn record_own_files<A: Application>(
             storage.save_placeholder(applied, configuration::<A::Types>(members.membership()));
         } else {
             // The application has not chosen a log that flushes late, so its state need not be durable yet.
-            save::<A>(machine.get_snapshot_builder().await.build_snapshot().await?, storage).await?;
+            let builder = machine.try_create_snapshot_builder(true).await;
+            let mut builder =
+                builder.ok_or_else(|| io::Error::other("the state machine refused a forced snapshot"))?;
+            save::<A>(builder.build_snapshot().await?, storage).await?;
         }
     }
     Ok(restorable)
