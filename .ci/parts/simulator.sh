@@ -45,10 +45,10 @@ part_determinism() {
 }
 
 part_linux() {
-    local tests=(cargo test --locked --test linux --)
+    local linux_tests=(cargo test --locked --test linux --)
     # Syncs cost nothing on tmpfs.
-    LINUX_SEEDS=0..$(amount 100000 500) TMPDIR=/dev/shm step "sequences on tmpfs" tests_named agrees "${tests[@]}"
-    LINUX_SEEDS=100000..$(amount 105000 100500) step "sequences on a disk, and the model alone" "${tests[@]}"
+    LINUX_SEEDS=0..$(amount 100000 500) TMPDIR=/dev/shm step "sequences on tmpfs" tests_named agrees "${linux_tests[@]}"
+    LINUX_SEEDS=100000..$(amount 105000 100500) step "sequences on a disk, and the model alone" "${linux_tests[@]}"
 }
 
 part_libraries() {
