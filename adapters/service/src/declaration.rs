@@ -124,7 +124,8 @@ fn ask(command: &str) -> Result<Result<Declared, String>, Ended> {
         only_declares: true,
     };
     let mut child = Child::spawn(command, true)?;
-    let (outputs, choices) = (&mut Vec::new(), &mut NoChoices);
+    let outputs = &mut Vec::new();
+    let choices = &mut NoChoices;
     let context = &mut Context::new(LocalTime(0), outputs, choices);
     // Only the declaration says which of the two the process needs.
     let mut own_kernel = OwnKernel::default();

@@ -19,7 +19,7 @@ const IS_FORECAST: u64 = 1;
 const STOPS_PROCESS: u64 = 2;
 const IS_CERTAIN_TO_SYNC: u64 = 4;
 
-/// Decides whether a datagram is duplicated, which one in this many is. The network does not duplicate the
+/// One in `DUPLICATE_ODDS` datagrams is duplicated. The network does not duplicate the
 /// messages of a service, because for TCP that would only use up events.
 const DUPLICATES: Label = Label(11);
 const DUPLICATE_ODDS: u64 = 16;
@@ -104,7 +104,8 @@ impl Linux {
     }
 
     fn call(&mut self, record: &Record<Report>, child: &mut Child) -> Result<Option<Record<Report>>, Ended> {
-        let (number, date) = (record.first, record.second.cast_signed());
+        let number = record.first;
+        let date = record.second.cast_signed();
         let mut regions = &record.data[..];
         let [flags, ticket, args @ ..] = [(); 8].map(|()| take_number(&mut regions).unwrap_or_default());
         self.kernel.advance_date(date);

@@ -113,7 +113,8 @@ impl ServiceProcess {
     /// A kernel needs a seed, so it cannot boot before the first input.
     fn boot_linux(&mut self, seed: u64) {
         if !self.has_own_kernel {
-            let (server, boots) = (self.boot.id.number(), self.boot.incarnation);
+            let server = self.boot.id.number();
+            let boots = self.boot.incarnation;
             self.system = Box::new(Linux::new(Settings {
                 server,
                 boots,

@@ -29,7 +29,7 @@ type forecast struct {
 	room int
 	// A file can be written up to the offset end. It is mapped at that address, unless that is 0.
 	end, mappedAt int
-	// This many bytes would reach the descriptor localReader at once.
+	// This many bytes would reach the descriptor localReader immediately.
 	localRoom, localReader int
 }
 

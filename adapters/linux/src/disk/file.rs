@@ -93,7 +93,7 @@ impl File {
         Ok(count)
     }
 
-    /// Whether writes of any ordinary size succeed at once, and change no memory of the process.
+    /// Whether writes of any ordinary size succeed immediately, and change no memory of the process.
     pub(crate) fn has_plain_writes(&self, disk: &Disk, flags: u32) -> bool {
         let is_far_from_limit = self.offset.max(disk.size(self.node)) < MAX_FILE_BYTES / 2;
         flags & (O_DSYNC | O_DIRECT) == 0 && is_far_from_limit && disk.maps_of(self.node).is_empty()
@@ -133,7 +133,8 @@ impl File {
             FALLOC_FL_PUNCH_HOLE if keeps_size => true,
             _ => return Err(EOPNOTSUPP.into()),
         };
-        let (end, size) = (start + length, disk.size(self.node));
+        let end = start + length;
+        let size = disk.size(self.node);
         ensure(end <= MAX_FILE_BYTES, EFBIG)?;
         if clears && start < size {
             disk.edit(self.node, Edit::Clear(start, end.min(size), false))?;

@@ -140,11 +140,11 @@ impl Disk {
         }
     }
 
-    /// Writes what the process has changed in this page of a shared map.
+    /// Writes back a dirty page of a shared map.
     pub(crate) fn store(&mut self, address: u64, page: &[u8]) -> Outcome<()> {
         let Some(map) = self.maps_at(address..address.saturating_add(1)).pop() else { return Ok(()) };
         let offset = map.offset + (address - map.address);
-        // This page lacks a store through another map, and would undo it.
+        // The page is stale: writing it back would undo a store through another map.
         let addresses = address..address + page.len() as u64;
         if self
             .map_changes

@@ -37,7 +37,8 @@ impl Disk {
     pub(super) fn create_at(&mut self, place: &Place, mode: u32) -> Outcome {
         ensure(self.has_name(place.folder), ENOENT)?;
         let node = self.apply(Naming::Create(place.entry(), mode & S_IFMT == S_IFDIR))?;
-        let (mode, now) = (mode & !self.umask, self.now);
+        let mode = mode & !self.umask;
+        let now = self.now;
         self.change(node, |new| {
             *new = Attributes { mode, accessed: now, modified: now, changed: now, target: None }
         });

@@ -86,7 +86,9 @@ impl Kernel {
     }
 
     pub(super) fn fcntl(&mut self, call: &mut Call<'_>) -> Outcome {
-        let (number, command, argument) = (call.int(0), call.flags(1), call.flags(2));
+        let number = call.int(0);
+        let command = call.flags(1);
+        let argument = call.flags(2);
         let descriptor = self.descriptors.descriptor(number)?;
         match command {
             F_DUPFD | F_DUPFD_CLOEXEC => {
@@ -116,7 +118,8 @@ impl Kernel {
         let kind = how & !LOCK_NB;
         ensure(matches!(kind, LOCK_SH | LOCK_EX | LOCK_UN), EINVAL)?;
         let open = self.descriptors.usable(number)?;
-        let (node, owner) = (open.node().ok_or(EINVAL)?, Owner::Flock(open.id));
+        let node = open.node().ok_or(EINVAL)?;
+        let owner = Owner::Flock(open.id);
         // As flock(2) says, a conversion gives up the old lock first.
         self.disk.locks.release(node, owner, Lock::WHOLE_FILE);
         if kind == LOCK_UN {
@@ -142,7 +145,8 @@ impl Kernel {
         let Object::File(file) = &open.object else { return Err(EINVAL.into()) };
         let [head, distance, length, process] = call.read_words(call.args[2])?;
         ensure(owner == Owner::Process || process as u32 == 0, EINVAL)?;
-        let (kind, whence) = (u32::from(head as u16), head as u32 >> u16::BITS);
+        let kind = u32::from(head as u16);
+        let whence = head as u32 >> u16::BITS;
         let start = file.position(&self.disk, distance.cast_signed(), whence)?;
         let end = if length == 0 {
             u64::MAX

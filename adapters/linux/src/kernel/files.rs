@@ -52,7 +52,8 @@ impl Kernel {
 
     pub(super) fn fallocate(&mut self, call: &Call<'_>) -> Outcome {
         let open = self.descriptors.usable(call.int(0))?;
-        let (start, length) = (call.offset(2)?, call.offset(3)?);
+        let start = call.offset(2)?;
+        let length = call.offset(3)?;
         ensure(0 < length, EINVAL)?;
         ensure(open.may_write(), EBADF)?;
         match &open.object {

@@ -1,7 +1,7 @@
 //! What the kernel tells the process without being asked.
 //!
 //! A call costs the process a round trip to the simulator. Most calls are plain reads and writes, so the
-//! kernel forecasts their results. The process then returns at once, and sends the call along later.
+//! kernel forecasts their results. The process then returns immediately, and sends the call later.
 //!
 //! Invariant: a forecast stays true until the process next waits for the kernel.
 
@@ -23,7 +23,7 @@ const MAX_PREVIEW: usize = 16 << 10;
 /// The room of a descriptor without a buffer that could fill.
 const AMPLE_ROOM: usize = 1 << 24;
 
-/// Something that the process must know before it goes on.
+/// A notification that the process must apply before it resumes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum News {
     /// Replaces the forecast for a descriptor. A closed one gets the default.

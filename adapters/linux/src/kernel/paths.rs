@@ -245,7 +245,8 @@ impl Kernel {
             )),
             _ => Err(EINVAL),
         };
-        let (accessed, modified) = (time(times[0], times[1])?, time(times[2], times[3])?);
+        let accessed = time(times[0], times[1])?;
+        let modified = time(times[2], times[3])?;
         self.disk.change(target.node()?, |attributes| {
             attributes.accessed = accessed.unwrap_or(attributes.accessed);
             attributes.modified = modified.unwrap_or(attributes.modified);
@@ -276,8 +277,11 @@ impl Kernel {
 
 /// Stores a `struct statfs` of a large and empty ext4.
 pub(super) fn statfs(call: &mut Call<'_>) -> Outcome {
-    let (block, count) = (PAGE as u64, MAX_FILE_BYTES / PAGE as u64);
-    let (blocks, inodes, flags_and_spare) = ([count; 3], [count; 2], [0; 5]);
+    let block = PAGE as u64;
+    let count = MAX_FILE_BYTES / PAGE as u64;
+    let blocks = [count; 3];
+    let inodes = [count; 2];
+    let flags_and_spare = [0; 5];
     let fields = [
         &[EXT4_SUPER_MAGIC.into(), block][..],
         &blocks,

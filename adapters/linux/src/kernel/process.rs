@@ -76,9 +76,13 @@ impl Kernel {
     }
 
     pub(super) fn sysinfo(&self, call: &mut Call<'_>) -> Outcome {
-        let (uptime, loads) = ([self.network.now / SECOND], [0; 3]);
-        let (total_and_free, other_memory) = ([self.settings.memory; 2], [0; 4]);
-        let (processes, high_memory, unit) = ([1], [0; 2], [1]);
+        let uptime = [self.network.now / SECOND];
+        let loads = [0; 3];
+        let total_and_free = [self.settings.memory; 2];
+        let other_memory = [0; 4];
+        let processes = [1];
+        let high_memory = [0; 2];
+        let unit = [1];
         let fields = [&uptime[..], &loads, &total_and_free, &other_memory, &processes, &high_memory, &unit];
         call.write_words(call.args[0], &fields.concat())
     }

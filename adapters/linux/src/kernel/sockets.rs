@@ -26,7 +26,9 @@ const MAX_OPTION_BYTES: usize = 1_024;
 
 /// Returns whether the socket that a call asks for is a Unix socket, and whether it is a stream.
 fn kind_of_socket(call: &Call<'_>) -> Outcome<(bool, bool)> {
-    let (family, kind, protocol) = (call.flags(0), call.flags(1) & !TYPE_FLAGS, call.flags(2));
+    let family = call.flags(0);
+    let kind = call.flags(1) & !TYPE_FLAGS;
+    let protocol = call.flags(2);
     ensure(kind <= MAX_TYPE, EINVAL)?;
     let usual_protocol = match (family, kind) {
         // Go tries IPv6 first, and libraries ask netlink for the addresses of the computer.

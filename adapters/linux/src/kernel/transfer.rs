@@ -55,7 +55,8 @@ impl Kernel {
         ensure(at.is_none() || has_offsets(open), ESPIPE)?;
         ensure(open.may_read(), EBADF)?;
         let Some(buffers) = layout.buffers(call, at)? else { return Ok(0) };
-        let (id, most) = (open.id, buffers.len());
+        let id = open.id;
+        let most = buffers.len();
         let read = match &mut open.object {
             Object::File(file) => file.read(&self.disk, open.flags, at, most),
             Object::Device(device) => Ok(device.read(at, most, &mut self.random)),
@@ -75,7 +76,8 @@ impl Kernel {
         ensure(at.is_none() || has_offsets(open), ESPIPE)?;
         ensure(open.may_write(), EBADF)?;
         let Some(buffers) = layout.buffers(call, at)? else { return Ok(0) };
-        let (id, wanted) = (open.id, buffers.len());
+        let id = open.id;
+        let wanted = buffers.len();
         let written = match &mut open.object {
             Object::File(file) => file.write(&mut self.disk, open.flags, at, call.gather(&buffers, wanted)?),
             Object::Device(Device::Log) => {
@@ -164,7 +166,8 @@ impl Kernel {
 
     pub(super) fn recvmsg(&mut self, call: &mut Call<'_>) -> Outcome {
         self.socket_of(call)?;
-        let (header, flags) = (call.args[1], call.flags(2));
+        let header = call.args[1];
+        let flags = call.flags(2);
         let field = |offset: usize| header + offset as u64;
         let [name, _, vectors, count] = call.read_words(header)?;
         let buffers = call.vectors(vectors, count)?;

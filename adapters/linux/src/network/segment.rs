@@ -59,7 +59,7 @@ const KINDS: [Kind; 8] = [
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Segment {
     pub(super) kind: Kind,
-    /// Whether the receiver should answer at once.
+    /// Whether the receiver should answer immediately.
     pub(super) wants_answer: bool,
     /// The sockets at both ends. Their ids are never reused, so a late segment cannot reach a new connection.
     pub(super) sender: Id,

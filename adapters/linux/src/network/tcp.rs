@@ -21,7 +21,8 @@ fn resets_on_close(socket: &Socket) -> bool {
 /// The last segment of a connection whose process is killed now.
 pub(super) fn last_segment(id: Id, socket: &Socket, connection: &Connection) -> Segment {
     let kind = if resets_on_close(socket) || socket.awaits_accept { Kind::Reset } else { Kind::Killed };
-    let (offset, acknowledged) = (connection.written(), connection.received);
+    let offset = connection.written();
+    let acknowledged = connection.received;
     Segment { kind, sender: id, receiver: connection.remote, offset, acknowledged, ..Segment::default() }
 }
 

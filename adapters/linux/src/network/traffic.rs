@@ -50,7 +50,7 @@ impl Network {
         }
     }
 
-    /// Returns the other end of a TCP connection within this server, and how many bytes would reach it at once.
+    /// Returns the peer of a loopback connection, and how many bytes would reach it immediately.
     pub(crate) fn local_peer(&self, id: Id) -> Option<(Id, usize)> {
         let socket = self.sockets.get(&id)?;
         let connection = socket.connection().filter(|connection| connection.server == self.server)?;

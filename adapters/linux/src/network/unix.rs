@@ -62,7 +62,8 @@ impl Network {
 
     pub(super) fn connect_unix(&mut self, id: Id, address: &Address) -> Outcome {
         let found = self.find_unix(id, address)?;
-        let (socket, listener) = (&self.sockets[&id], &self.sockets[&found]);
+        let socket = &self.sockets[&id];
+        let listener = &self.sockets[&found];
         if !socket.is_stream {
             self.ensure_welcome(id, found)?;
             if matches!(socket.state, State::Paired(old) if old != found) {
