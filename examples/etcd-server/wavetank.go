@@ -1,6 +1,6 @@
 //go:build wavetank
 
-// This is the only file that is added to the etcd server.
+// This file connects the etcd server to wavetank.
 package main
 
 import (
@@ -12,7 +12,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.etcd.io/etcd/server/v3/storage/wal"
 
 	"wavetank/service"
 )
@@ -32,13 +31,12 @@ listen-peer-urls: http://0.0.0.0:2380
 initial-advertise-peer-urls: http://%[1]s:2380
 initial-cluster: %[2]s
 snapshot-count: %[3]d
-snapshot-catchup-entries: %[4]d
 quota-backend-bytes: 900000
-`
+` + thresholds
 
 func args(s service.Server) []string {
 	// Each WAL file would otherwise take 64 MB.
-	wal.SegmentSizeBytes = 16 << 10
+	*segmentBytes = 16 << 10
 
 	var peers []string
 	for id := 1; id <= s.Founders; id++ {
@@ -47,6 +45,7 @@ func args(s service.Server) []string {
 	// To etcd, 0 kept entries means its default of 5000.
 	text := fmt.Sprintf(configuration, service.Host(s.ID), strings.Join(peers, ","), s.SnapshotEntries, max(1, s.KeptEntries))
 	must(os.WriteFile("etcd.yml", []byte(text), 0o600))
+	go operate()
 	return []string{"--config-file", "etcd.yml"}
 }
 
@@ -55,6 +54,8 @@ var client = sync.OnceValue(func() *clientv3.Client {
 	must(err)
 	return c
 })
+
+func maintenance() pb.MaintenanceClient { return pb.NewMaintenanceClient(client().ActiveConnection()) }
 
 func get(ctx context.Context, key string) (string, error) {
 	response, err := client().Get(ctx, key)
@@ -75,7 +76,7 @@ func remove(ctx context.Context, key string) error {
 }
 
 func status(ctx context.Context) (service.Status, error) {
-	own, err := pb.NewMaintenanceClient(client().ActiveConnection()).Status(ctx, &pb.StatusRequest{})
+	own, err := maintenance().Status(ctx, &pb.StatusRequest{})
 	if err != nil {
 		return service.Status{}, err
 	}

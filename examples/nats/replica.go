@@ -1,0 +1,73 @@
+//go:build wavetank
+
+package main
+
+// This file reads this server's replica of the stream, which no public function of NATS reaches.
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"time"
+	"unsafe"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+//go:linkname lookupStream github.com/nats-io/nats-server/v2/server.(*Account).lookupStream
+func lookupStream(*server.Account, string) (unsafe.Pointer, error)
+
+//go:linkname storeOf github.com/nats-io/nats-server/v2/server.(*stream).Store
+func storeOf(unsafe.Pointer) server.StreamStore
+
+var errNoReplica = errors.New("this server has no replica of the stream")
+
+// replica returns nil if this server has none.
+func replica() server.StreamStore {
+	if s := running.Load(); s != nil {
+		if found, err := lookupStream(s.GlobalAccount(), stream); err == nil {
+			return storeOf(found)
+		}
+	}
+	return nil
+}
+
+func lastSequence(store server.StreamStore) uint64 {
+	var state server.StreamState
+	store.FastState(&state)
+	return state.LastSeq
+}
+
+// localMessages returns all messages of the replica, from sequence number 1 on.
+func localMessages() ([]string, error) {
+	store := replica()
+	if store == nil {
+		return nil, errNoReplica
+	}
+	var buffer server.StoreMsg
+	body := reflect.ValueOf(&buffer).Elem().FieldByName("msg")
+	messages := make([]string, lastSequence(store))
+	for i := range messages {
+		switch _, err := store.LoadMsg(uint64(i+1), &buffer); {
+		case err == nil:
+			messages[i] = string(body.Bytes())
+		// NATS does not export the second error.
+		case errors.Is(err, server.ErrStoreMsgNotFound), err.Error() == "deleted message":
+			messages[i] = "(missing)"
+		default:
+			return nil, err
+		}
+	}
+	return messages, nil
+}
+
+// awaitMessages returns the first count messages, once the replica has them.
+func awaitMessages(ctx context.Context, count uint64) ([]string, error) {
+	for pause := 50 * time.Millisecond; ctx.Err() == nil; pause *= 2 {
+		if messages, err := localMessages(); err == nil && count <= uint64(len(messages)) {
+			return messages[:count], nil
+		}
+		time.Sleep(pause)
+	}
+	return nil, ctx.Err()
+}
