@@ -105,6 +105,7 @@ func (d *driver) run() {
 		KeptEntries:     k.Settings.KeptEntries,
 	})...)
 	d.goroutines = preempt.WatchService()
+	k.BeforeFileOperation = d.goroutines.BeforeFileOperation
 	d.service = s
 	d.stopWatchingIfOver()
 	close(d.started)

@@ -62,7 +62,32 @@ func (k *Kernel) trap(raw runtime.WavetankCall) (uintptr, uintptr) {
 	return uintptr(result), 0
 }
 
+// fileOperation names a call before which a goroutine can be held. It is empty for the others.
+func (c *call) fileOperation() string {
+	switch c.Number {
+	case syscall.SYS_OPENAT:
+		if c.int(2)&syscall.O_CREAT != 0 {
+			return "create"
+		}
+	case syscall.SYS_PWRITE64:
+		return "write"
+	case syscall.SYS_FTRUNCATE:
+		return "truncate"
+	case syscall.SYS_FSYNC, syscall.SYS_FDATASYNC:
+		return "sync"
+	case syscall.SYS_RENAMEAT:
+		return "rename"
+	case syscall.SYS_UNLINKAT:
+		return "remove"
+	}
+	return ""
+}
+
 func (k *Kernel) serve(c *call) int {
+	mayHold := k.BeforeFileOperation != nil && !k.IsPreemptionOver && !k.SyncsStopProcess
+	if operation := c.fileOperation(); mayHold && operation != "" {
+		k.BeforeFileOperation(operation)
+	}
 	switch c.Number {
 	case syscall.SYS_READ:
 		return k.read(c)

@@ -34,6 +34,8 @@ type Kernel struct {
 	SyncsStopProcess bool
 	// IsPreemptionOver is true once the simulator has said that it will hold no more goroutines.
 	IsPreemptionOver bool
+	// BeforeFileOperation may hold a goroutine that is about to change a file or a folder.
+	BeforeFileOperation func(operation string)
 
 	now          uint64 // the nanoseconds since the run began, on this server's clock
 	lastMessage  string

@@ -4,8 +4,8 @@
 // handled between an Unlock and the next Lock. `go test -race` also misses such races, because every
 // access holds the lock.
 //
-// A goroutine is only preempted while it holds no lock. Otherwise the whole server would stall as if
-// paused, and would expose state that no other goroutine can observe.
+// At a lock or a send, a goroutine is only preempted while it holds no lock. Otherwise the whole server
+// would stall as if paused, and would expose state that no other goroutine can observe.
 package preempt
 
 import (
@@ -36,9 +36,12 @@ type Goroutines struct {
 	// scenarios may use. These sites are numbered within their function, in the order of arrival.
 	ordinals map[*site]string
 	numbered map[string]int
-	reported map[string]bool // the places that wavetank knows
+	places   map[string]*visited
+	order    []*visited      // the same places, by their first visit
+	storing  map[uint64]bool // the goroutines that have changed files
 
 	wanted  map[string]bool // the places at which the next one is held
+	lottery *lottery
 	held    int
 	resumed chan struct{}
 	news    News
@@ -50,7 +53,8 @@ func Watch() *Goroutines {
 		concurrent: map[string]bool{},
 		ordinals:   map[*site]string{},
 		numbered:   map[string]int{},
-		reported:   map[string]bool{},
+		places:     map[string]*visited{},
+		storing:    map[uint64]bool{},
 		wanted:     map[string]bool{},
 		resumed:    make(chan struct{}),
 	}
@@ -73,12 +77,17 @@ func WatchService() *Goroutines {
 // StopWatching ends the tracking in the caller's bubble. Goroutines that are held can still be resumed.
 func StopWatching() { bubble.OnLockOrSend(nil) }
 
-// HoldAt preempts the next goroutine that reaches the given place.
-func (g *Goroutines) HoldAt(place string) { g.wanted[place] = true }
+// HoldAt preempts the next goroutine that reaches the given place, or a place of the given class.
+func (g *Goroutines) HoldAt(place string) {
+	if !g.holdInClass(place) {
+		g.wanted[place] = true
+	}
+}
 
 // Resume resumes all preempted goroutines and cancels pending preemptions.
 func (g *Goroutines) Resume() {
 	clear(g.wanted)
+	g.lottery = nil
 	close(g.resumed)
 	g.resumed = make(chan struct{})
 	g.held = 0
@@ -103,10 +112,17 @@ func (g *Goroutines) arrive(uintptr) {
 	if !g.concurrent[at.folder] && at.showsConcurrency() && ownsGoroutine(at.folder) {
 		g.concurrent[at.folder] = true
 	}
-	if !g.concurrent[at.folder] {
-		return
+	if g.concurrent[at.folder] {
+		g.reach(at)
 	}
-	g.note(at)
+}
+
+// reach holds the calling goroutine if its site is wanted.
+func (g *Goroutines) reach(at *site) {
+	if g.lottery.wins(g.note(at)) {
+		g.lottery = nil
+		g.wanted[at.place] = true
+	}
 	place := at.place
 	if ordinal, ok := g.ordinals[at]; ok && g.wanted[ordinal] {
 		place = ordinal
@@ -127,16 +143,22 @@ func (g *Goroutines) arrive(uintptr) {
 }
 
 // note records that a site was reached.
-func (g *Goroutines) note(at *site) {
+func (g *Goroutines) note(at *site) *visited {
 	if _, ok := g.ordinals[at]; at.isBlocking && !ok {
 		g.numbered[at.function]++
 		g.ordinals[at] = at.function + "#" + strconv.Itoa(g.numbered[at.function])
 	}
 	// Two operations on one line share their place.
-	if !g.reported[at.place] {
-		g.reported[at.place] = true
+	place := g.places[at.place]
+	if place == nil {
+		place = &visited{name: at.place, folder: at.folder}
+		g.places[at.place] = place
+		g.order = append(g.order, place)
 		g.news.Places = append(g.news.Places, at.place)
 	}
+	place.visits++
+	place.isStorage = place.isStorage || g.storing[bubble.Goroutine()]
+	return place
 }
 
 // holders has the first argument of each running call of [Around], by its goroutine.

@@ -1,0 +1,94 @@
+package preempt
+
+// This file chooses places for the simulator, which would learn of a rare place only after it was passed.
+//
+// A service has a thousand places, and most of them are in its transport. So the simulator names a class
+// of places and a seed, as in "?storage 17". The goroutine is always held at its first arrival, so a
+// scenario that names the chosen place gives the same run.
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	// A place is rare until it has been reached more often than this.
+	rareVisits = 3
+	// One in this many rare places is chosen. With even odds, the end of a rare task would get no holds.
+	rareStorageOdds = 12
+	rareOdds        = 96
+)
+
+// A visited is a place that some goroutine has reached.
+type visited struct {
+	name   string
+	folder string
+	visits int
+	// isStorage is true once a goroutine that changes files has reached it.
+	isStorage bool
+}
+
+// A lottery waits for a rare place.
+type lottery struct {
+	random *rand.Rand
+	drawn  map[*visited]bool
+}
+
+// wins gives each rare place one chance.
+func (l *lottery) wins(place *visited) bool {
+	if l == nil || place.visits > rareVisits || l.drawn[place] {
+		return false
+	}
+	l.drawn[place] = true
+	if place.isStorage {
+		return l.random.IntN(rareStorageOdds) == 0
+	}
+	return l.random.IntN(rareOdds) == 0
+}
+
+// holdInClass chooses a place, and reports whether the request names a class.
+func (g *Goroutines) holdInClass(request string) bool {
+	class, digits, _ := strings.Cut(request, " ")
+	seed, err := strconv.ParseUint(digits, 10, 64)
+	if err != nil {
+		return false
+	}
+	random := rand.New(rand.NewPCG(seed, 0))
+	frequent := only(g.order, func(place *visited) bool { return place.visits > rareVisits })
+	var candidates []*visited
+	switch class {
+	case "?rare":
+		g.lottery = &lottery{random, map[*visited]bool{}}
+	case "?storage":
+		candidates = only(frequent, func(place *visited) bool { return place.isStorage })
+	case "?any":
+		candidates = inOnePackage(frequent, random)
+	default:
+		return false
+	}
+	if len(candidates) > 0 {
+		g.wanted[candidates[random.IntN(len(candidates))].name] = true
+	}
+	return true
+}
+
+// inOnePackage gives a package with many places no more holds than one with a few.
+func inOnePackage(places []*visited, random *rand.Rand) []*visited {
+	var folders []string
+	for _, place := range places {
+		if !slices.Contains(folders, place.folder) {
+			folders = append(folders, place.folder)
+		}
+	}
+	if len(folders) == 0 {
+		return nil
+	}
+	folder := folders[random.IntN(len(folders))]
+	return only(places, func(place *visited) bool { return place.folder == folder })
+}
+
+func only(places []*visited, isKept func(*visited) bool) []*visited {
+	return slices.DeleteFunc(slices.Clone(places), func(place *visited) bool { return !isKept(place) })
+}
