@@ -46,7 +46,7 @@ func compact(ctx context.Context) error {
 }
 
 func defragment(ctx context.Context) error {
-	_, err := maintenance().Defragment(ctx, &pb.DefragmentRequest{})
+	_, err := pb.NewMaintenanceClient(client().ActiveConnection()).Defragment(ctx, &pb.DefragmentRequest{})
 	return err
 }
 

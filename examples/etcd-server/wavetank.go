@@ -5,12 +5,13 @@ package main
 
 import (
 	"context"
+	"encoding/json"
+	"expvar"
 	"fmt"
 	"os"
 	"strings"
 	"sync"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"wavetank/service"
@@ -35,8 +36,8 @@ quota-backend-bytes: 900000
 ` + thresholds
 
 func args(s service.Server) []string {
-	// Each WAL file would otherwise take 64 MB.
-	*segmentBytes = 16 << 10
+	// Each WAL file would otherwise take 64 MB, and no run would fill one.
+	*segmentBytes = 4 << 10
 
 	var peers []string
 	for id := 1; id <= s.Founders; id++ {
@@ -54,8 +55,6 @@ var client = sync.OnceValue(func() *clientv3.Client {
 	must(err)
 	return c
 })
-
-func maintenance() pb.MaintenanceClient { return pb.NewMaintenanceClient(client().ActiveConnection()) }
 
 func get(ctx context.Context, key string) (string, error) {
 	response, err := client().Get(ctx, key)
@@ -76,10 +75,6 @@ func remove(ctx context.Context, key string) error {
 }
 
 func status(ctx context.Context) (service.Status, error) {
-	own, err := maintenance().Status(ctx, &pb.StatusRequest{})
-	if err != nil {
-		return service.Status{}, err
-	}
 	// A serializable read asks no other server. Its revision identifies the state.
 	all, err := client().Get(ctx, "", clientv3.WithPrefix(), clientv3.WithSerializable())
 	if err != nil {
@@ -87,10 +82,13 @@ func status(ctx context.Context) (service.Status, error) {
 	}
 	state := map[string]string{}
 	for _, pair := range all.Kvs {
-		state[string(pair.Key)] = fmt.Sprintf("%s, version %d", pair.Value, pair.Version)
+		state[string(pair.Key)] = fmt.Sprintf("%s, version %d, revision %d", pair.Value, pair.Version, pair.ModRevision)
 	}
-	isLeader := own.Leader == own.Header.MemberId
-	return service.Status{IsLeader: isLeader, Applied: uint64(all.Header.Revision), State: state}, nil
+	// This is much cheaper than the Status call of etcd's API.
+	var node struct{ RaftState string }
+	err = json.Unmarshal([]byte(expvar.Get("raft.status").String()), &node)
+	isLeader := node.RaftState == "StateLeader"
+	return service.Status{IsLeader: isLeader, Applied: uint64(all.Header.Revision), State: state}, err
 }
 
 func must(err error) {

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -96,7 +97,12 @@ func get(ctx context.Context, key string) (string, error) {
 	}
 	messages, err := awaitMessages(ctx, marker)
 	value := ""
-	for _, message := range messages {
+	for i, message := range messages {
+		// Without a message ID, NATS promises only at-least-once: a publish may reach two leaders. Every
+		// written value is new, so an equal message is such a copy.
+		if slices.Contains(messages[:i], message) {
+			continue
+		}
 		if written, ok := strings.CutPrefix(message, "put "+key+" "); ok {
 			value = written
 		} else if appended, ok := strings.CutPrefix(message, "append "+key+" "); ok {

@@ -42,3 +42,26 @@ pub struct Preempted {
     /// The source location of the place, such as `the lock at raft.go:213`.
     pub before: String,
 }
+
+/// A set of places from which a service chooses one itself.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)] // Internal.
+pub enum PlaceClass {
+    /// The frequent places of threads that change files.
+    Storage,
+    /// The places that the process has seldom or never reached.
+    Rare,
+    /// The frequent places of one random package.
+    Any,
+}
+
+impl PlaceClass {
+    /// Returns what [`PreemptionOrder::HoldAt`] takes instead of a place.
+    pub fn request(self, seed: u64) -> String {
+        match self {
+            Self::Storage => format!("?storage {seed}"),
+            Self::Rare => format!("?rare {seed}"),
+            Self::Any => format!("?any {seed}"),
+        }
+    }
+}

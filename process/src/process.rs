@@ -264,9 +264,14 @@ impl<'a> Context<'a> {
     /// Returns a confirmation that takes effect after the file operations so far.
     #[doc(hidden)] // Internal.
     pub fn confirmation(&mut self, change: MemberChange) -> Confirmation {
+        Confirmation { change, file_operations: self.count_file_operations() }
+    }
+
+    /// Returns the number of file operations that this input has caused so far.
+    #[doc(hidden)] // Internal.
+    pub fn count_file_operations(&mut self) -> usize {
         self.file_operations(u64::MAX);
-        let file_operations = self.outputs.iter().filter(|output| matches!(output, Output::File(_))).count();
-        Confirmation { change, file_operations }
+        self.outputs.iter().filter(|output| matches!(output, Output::File(_))).count()
     }
 
     /// Lets everything overtake the operations on files so far, except replies to clients.
@@ -494,6 +499,12 @@ pub trait Process {
     /// input.
     #[doc(hidden)] // Internal.
     fn take_confirmations(&mut self) -> Vec<Confirmation> {
+        Vec::new()
+    }
+
+    /// Takes the lines that a service has logged during the last input.
+    #[doc(hidden)] // Internal.
+    fn take_log(&mut self) -> Vec<crate::service::Logged> {
         Vec::new()
     }
 

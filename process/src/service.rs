@@ -2,6 +2,8 @@
 
 use raft_core::{LogIndex, MemberChange, NodeId};
 
+use crate::logging::Line;
+
 /// What a service declares about itself.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Service {
@@ -23,6 +25,8 @@ pub struct Service {
     /// Whether its processes report when they take a snapshot, and when they restore one.
     pub reports_snapshots: bool,
     pub reports_restores: bool,
+    /// Whether its processes understand a [class of places](crate::preemption::PlaceClass).
+    pub chooses_places: bool,
 }
 
 impl Service {
@@ -47,6 +51,14 @@ pub struct Confirmation {
     pub change: MemberChange,
     /// The number of file operations of the same input that came first. The report counts only once they
     /// are done.
+    pub file_operations: usize,
+}
+
+/// A line of a service's log.
+#[derive(Clone, Debug)]
+pub struct Logged {
+    pub line: Line,
+    /// The number of file operations of the same input that came first.
     pub file_operations: usize,
 }
 

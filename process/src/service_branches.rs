@@ -32,3 +32,4 @@ pub const VALUE_READ: &str = "get_returned_a_value";
 pub const PUT_SUCCEEDED: &str = "put_succeeded";
 pub const DELETE_SUCCEEDED: &str = "delete_succeeded";
 pub const APPEND_SUCCEEDED: &str = "append_succeeded";
+pub const WRITES_SUCCEEDED: [&str; 3] = [PUT_SUCCEEDED, DELETE_SUCCEEDED, APPEND_SUCCEEDED];

@@ -16,7 +16,10 @@ use std::mem;
 use wavetank_process::DeclarationSyntax;
 use wavetank_sim::{
     checking::{checks::Violation, invariants},
-    cluster::{backdrop::Backdrop, event::Event},
+    cluster::{
+        backdrop::Backdrop,
+        event::{Event, What},
+    },
     environment::time::Time,
     failure::story::{self, Level, Stall},
     random::{
@@ -59,8 +62,8 @@ impl ShrunkFailure {
 
     /// A note if the steps may have a different cause than the run that was shrunk.
     pub(crate) fn origin_note(&self) -> Vec<Line> {
-        let note = "note: these steps are a new run that fails in the same way, not a reduction of the original \
-                    run. After a fix, replay the original too.";
+        let note = "note: these steps fail in the same way as the original run, but may have another \
+                    cause. After a fix, replay the original too.";
         if self.is_rebuilt { paragraph(note) } else { Vec::new() }
     }
 
@@ -194,7 +197,7 @@ fn rule(violation: &Violation, trace: &[Event]) -> Option<String> {
 /// The steps and events that led to a violation, the final state, and a legend for both.
 fn story(violation: &Violation, trace: &[Event]) -> Vec<Line> {
     let outline = story::for_report(violation, trace);
-    let lines = outline.iter().flat_map(|(level, line)| story_line(*level, &line.text)).collect();
+    let lines = outline.iter().flat_map(|(level, line)| story_line(*level, line)).collect();
     let rule = rule(violation, trace).as_deref().map(paragraph).unwrap_or_default();
     [lines, state(violation), legend(&outline, violation, trace), rule].concat()
 }
@@ -215,12 +218,15 @@ fn state(violation: &Violation) -> Vec<Line> {
 type Outline<'t> = [(Level, story::Line<'t>)];
 
 /// A step or an event. If it is too long for one line, it continues on further ones.
-fn story_line(level: Level, text: &str) -> Vec<Line> {
+fn story_line(level: Level, line: &story::Line<'_>) -> Vec<Line> {
     let styled = match level {
         Level::Step => Line::strong,
         Level::Consequence => Line::plain,
     };
-    let mut rest = format!("{STORY_INDENT}{}", cut(text, MAX_SENTENCE));
+    // The trace has limited the length of a log line already.
+    let is_logged = line.event.is_some_and(|event| matches!(event.what, What::Logged { .. }));
+    let most = if is_logged { usize::MAX } else { MAX_SENTENCE };
+    let mut rest = format!("{STORY_INDENT}{}", cut(&line.text, most));
     let mut lines = Vec::new();
     while WIDTH < rest.chars().count() {
         let end = split_at_width(&mut rest);
@@ -388,7 +394,7 @@ impl<'a> Drawing<'a> {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_sim::{checking::checks::About, cluster::event::What};
+    use wavetank_sim::checking::checks::About;
 
     use wavetank_sim::script::Step;
 

@@ -21,6 +21,8 @@ const (
 	requestTimeouts = 2
 	// samplesPerTimeout limits how often the status is read in one election timeout.
 	samplesPerTimeout = 20
+	// While the status stays the same, up to this many samples in a row are skipped.
+	maxSkipped = 3
 	// syncWaitDivisor gives the part of an election timeout for which syncs may delay the status.
 	syncWaitDivisor = 2
 )
@@ -96,6 +98,9 @@ func (d *driver) changeMembers(kind kernel.Kind, id uint64) {
 type sampling struct {
 	isRunning bool
 	next      time.Duration
+	// last is the previous status without its state, and repeats says how often it has stayed the same.
+	last    Status
+	repeats int
 	// problem is the last one that was logged. The same one usually repeats many times.
 	problem string
 }
@@ -124,6 +129,17 @@ func (d *driver) sampleStatus() {
 	d.kernel.SyncsStopProcess = false
 }
 
+// slowDownIfSame saves time on an idle server, where the status would cost more than everything else.
+func (d *driver) slowDownIfSame(status Status) {
+	s := &d.sampling
+	s.repeats++
+	if status.Applied != s.last.Applied || status.IsLeader != s.last.IsLeader {
+		s.repeats = 0
+	}
+	s.last = Status{IsLeader: status.IsLeader, Applied: status.Applied}
+	s.next += time.Duration(min(s.repeats, maxSkipped)) * d.service.electionTimeout() / samplesPerTimeout
+}
+
 func (d *driver) reportStatus() error {
 	ctx, cancel := d.newContext()
 	defer cancel()
@@ -136,6 +152,7 @@ func (d *driver) reportStatus() error {
 	if input != d.inputs {
 		return errors.New("it waited for another server or a timer")
 	}
+	d.slowDownIfSame(status)
 	var flags uint64
 	if status.IsLeader {
 		flags |= isLeader

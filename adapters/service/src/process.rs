@@ -1,16 +1,16 @@
 //! One server of a service, as a process of the simulator.
 
-use std::{collections::BTreeMap, iter, mem, panic::panic_any};
+use std::{collections::BTreeMap, fmt::Display, iter, mem, panic::panic_any};
 
 use serde::Deserialize;
 use wavetank_linux::Settings;
 use wavetank_process::{
     Boot, ClientId, Context, Control, CrashInfo, Input, Label, LastError, LocalTime, Observation, Outcome,
     Output, Process, RequestId, Unsupported,
-    logging::{self, Level},
+    logging::{self, Level, Line},
     preemption::{Preempted, Preemption, PreemptionOrder},
     raft_core::{LogIndex, MemberChange, NodeId},
-    service::{Confirmation, Remains, Status},
+    service::{Confirmation, Logged, Remains, Status},
     service_branches,
 };
 use wavetank_store::{self as kv, Command, Reply};
@@ -64,6 +64,7 @@ pub(crate) struct ServiceProcess {
     joining: Option<NodeId>,
     leaving: Option<NodeId>,
     confirmations: Vec<Confirmation>,
+    logged: Vec<Logged>,
 }
 
 /// The data of [`Report::Preemption`].
@@ -101,6 +102,7 @@ impl ServiceProcess {
             joining: None,
             leaving: None,
             confirmations: Vec::new(),
+            logged: Vec::new(),
         }
     }
 
@@ -202,7 +204,7 @@ impl ServiceProcess {
             Report::MemberRemoved => self.confirm(self.leaving.map(MemberChange::Remove), context),
             Report::Status => {
                 if self.status.as_ref().is_none_or(|before| before.first != record.first) {
-                    logging::write(Level::Info, "status", format_args!("applied {}", record.first));
+                    self.trace("status", format_args!("applied {}", record.first), context);
                 }
                 self.status = Some(record);
             }
@@ -246,12 +248,20 @@ impl ServiceProcess {
         }
     }
 
+    /// Adds a line to the trace, after the file operations so far.
+    fn trace(&mut self, target: &str, message: impl Display, context: &mut Context<'_>) {
+        if logging::is_collecting() {
+            let line = Line { level: Level::Info, target: target.to_owned(), message: message.to_string() };
+            self.logged.push(Logged { line, file_operations: context.count_file_operations() });
+        }
+    }
+
     fn log(&mut self, record: Record<Report>, context: &mut Context<'_>) {
         let is_of_service = record.first == source::SERVICE;
         if logging::is_collecting() {
             let target = if is_of_service { "log" } else { "wavetank" };
             for line in record.text().lines().filter(|line| !line.trim().is_empty()) {
-                logging::write(Level::Info, target, line.trim_end().replace('\t', "  "));
+                self.trace(target, line.trim_end().replace('\t', "  "), context);
             }
         }
         // After an exit, requests fail because the service is starting again.
@@ -270,7 +280,7 @@ impl ServiceProcess {
         self.system.send(context);
         let exit = self.exit.take();
         if exit == Some(true) {
-            logging::write(Level::Info, "wavetank", "the process exits as expected, and will be restarted");
+            self.trace("wavetank", "the process exits as expected, and will be restarted", context);
             context.emit(Output::Reached { branch: service_branches::EXPECTED_EXIT });
             self.expected_exits += 1;
             if self.expected_exits == MANY_EXITS {
@@ -399,6 +409,10 @@ impl Process for ServiceProcess {
 
     fn take_confirmations(&mut self) -> Vec<Confirmation> {
         mem::take(&mut self.confirmations)
+    }
+
+    fn take_log(&mut self) -> Vec<Logged> {
+        mem::take(&mut self.logged)
     }
 
     fn digest(&self) -> u128 {

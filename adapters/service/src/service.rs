@@ -83,6 +83,7 @@ impl BlackBox for GoService {
             retries: declared.retries,
             reports_snapshots: !declared.snapshot_logs.is_empty(),
             reports_restores: !declared.restore_logs.is_empty(),
+            chooses_places: !declared.has_own_kernel(),
         }
     }
 

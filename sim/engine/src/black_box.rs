@@ -70,7 +70,8 @@ impl Implementation for ServiceImplementation {
 
     fn offers(&self, capability: Capability) -> bool {
         match capability {
-            Capability::Restarts => true,
+            Capability::Restarts | Capability::LateMessages => true,
+            Capability::VisibleLeader => self.service.has_status,
             Capability::MembershipChanges => self.declaration.members_change,
             Capability::FailedSyncs => self.service.has_failing_syncs,
             Capability::Preemption => self.declaration.is_preemptible,

@@ -3,13 +3,15 @@
 //! A violation identifies the servers, entries, terms and request involved. Events that created,
 //! changed or removed any of these have the highest priority, no matter how long ago they happened
 //! (`topic.rs`). The remaining space is filled with the most direct causes of the last event
-//! (`distance.rs`). If the cluster is stuck, `stall.rs` reports where progress stopped.
+//! (`distance.rs`). If the cluster is stuck, `stall.rs` reports where progress stopped. A service shows
+//! none of this, so `black_box.rs` selects its events.
 
 mod logs;
 mod distance;
 mod stall;
 mod topic;
 mod wording;
+mod black_box;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -77,7 +79,9 @@ const EFFECTS: usize = 24;
 /// Returns the steps that led to a violation, each followed by its most relevant effects.
 #[doc(hidden)] // Internal.
 pub fn for_report<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<(Level, Line<'t>)> {
-    with_effects(violation, build_steps(violation, trace), EFFECTS)
+    // The selection for a service has its own limits.
+    let effects = if black_box::applies_to(trace) { usize::MAX } else { EFFECTS };
+    with_effects(violation, build_steps(violation, trace), effects)
 }
 
 /// Returns at most `most` lines that describe how a violation came about: the steps of the scenario,
@@ -191,6 +195,21 @@ fn explaining(
     chosen
 }
 
+/// Returns the distances of the events to show, and the texts that replace the usual ones, by position.
+fn select(violation: &Violation, trace: &[Event]) -> (BTreeMap<usize, usize>, BTreeMap<usize, String>) {
+    if black_box::applies_to(trace) {
+        let events = black_box::events(violation, trace);
+        let distances = events.keys().map(|position| (*position, 0)).collect();
+        return (
+            distances,
+            events.into_iter().filter_map(|(position, text)| Some((position, text?))).collect(),
+        );
+    }
+    let changes = logs::changes(trace);
+    let early = topic::early_arrivals(trace);
+    (explaining(violation, trace, &changes, &early), wording::texts(violation, trace, &changes, &early))
+}
+
 enum ToldAs {
     Step,
     /// With its distance from the violation.
@@ -199,12 +218,9 @@ enum ToldAs {
 
 /// All steps, each with everything that followed and explains the violation.
 fn build_steps<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<StoryStep<'t>> {
-    let changes = logs::changes(trace);
-    let early = topic::early_arrivals(trace);
-    let chosen = explaining(violation, trace, &changes, &early);
+    let (chosen, mut texts) = select(violation, trace);
     let needed = chosen.keys().map(|place| &trace[*place]).collect::<Vec<_>>();
     let has_steps = needed.iter().any(|event| matches!(event.what, What::Step { .. }));
-    let mut texts = wording::texts(violation, trace, &changes, &early);
     let mut steps = vec![StoryStep::default()];
     let mut tell = |text: String, event: &'t Event, told_as: ToldAs| {
         let line = Line { text, event: Some(event) };

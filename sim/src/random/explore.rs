@@ -22,6 +22,7 @@ use wavetank_engine::{
         run::{self, Report, Verdict},
     },
 };
+use wavetank_process::service_branches;
 
 #[doc(hidden)]
 pub use crate::compat::explore::*;
@@ -165,6 +166,12 @@ pub struct Richness {
     pub acknowledged: u64,
     /// The number of crashes that lost data.
     pub lossy_crashes: u64,
+    /// The number of acknowledged writes. Only the runs of a service count this and the next figure.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub writes: u64,
+    /// The number of snapshots taken.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub snapshots: u64,
 }
 
 impl Summary {
@@ -188,6 +195,8 @@ impl Summary {
             elections: median(|run| run.elections),
             acknowledged: median(|run| run.acknowledged),
             lossy_crashes: median(|run| run.lossy_crashes),
+            writes: median(|run| run.writes),
+            snapshots: median(|run| run.snapshots),
         })
     }
 
@@ -339,11 +348,14 @@ impl Summary {
     /// The summary of a single run.
     fn of(seed: u64, report: Report) -> Self {
         let Report { verdict, hash, events, tally, .. } = report;
+        let count = |name| report.branches.get(name).copied().unwrap_or(0);
         let richness = Richness {
             events,
             elections: tally.elections,
             acknowledged: report.operations.completed,
             lossy_crashes: tally.lossy_crashes,
+            writes: service_branches::WRITES_SUCCEEDED.into_iter().map(count).sum(),
+            snapshots: count(service_branches::SNAPSHOT_TAKEN),
         };
         let warning = |rule: &str| (rule.to_owned(), Warned { runs: 1, seeds: vec![seed] });
         let mut summary = Self {

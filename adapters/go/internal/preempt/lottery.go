@@ -33,15 +33,15 @@ type visited struct {
 // A lottery waits for a rare place.
 type lottery struct {
 	random *rand.Rand
-	drawn  map[*visited]bool
+	drawn  map[string]bool
 }
 
 // wins gives each rare place one chance.
 func (l *lottery) wins(place *visited) bool {
-	if l == nil || place.visits > rareVisits || l.drawn[place] {
+	if l == nil || place.visits > rareVisits || l.drawn[place.name] {
 		return false
 	}
-	l.drawn[place] = true
+	l.drawn[place.name] = true
 	if place.isStorage {
 		return l.random.IntN(rareStorageOdds) == 0
 	}
@@ -60,7 +60,7 @@ func (g *Goroutines) holdInClass(request string) bool {
 	var candidates []*visited
 	switch class {
 	case "?rare":
-		g.lottery = &lottery{random, map[*visited]bool{}}
+		g.lottery = &lottery{random, map[string]bool{}}
 	case "?storage":
 		candidates = only(frequent, func(place *visited) bool { return place.isStorage })
 	case "?any":
@@ -69,7 +69,12 @@ func (g *Goroutines) holdInClass(request string) bool {
 		return false
 	}
 	if len(candidates) > 0 {
-		g.wanted[candidates[random.IntN(len(candidates))].name] = true
+		// The less busy of two, since the busiest places belong to timers and heartbeats.
+		place := candidates[random.IntN(len(candidates))]
+		if other := candidates[random.IntN(len(candidates))]; other.visits < place.visits {
+			place = other
+		}
+		g.wanted[place.name] = true
 	}
 	return true
 }

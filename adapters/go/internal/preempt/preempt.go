@@ -34,7 +34,7 @@ type Goroutines struct {
 	concurrent map[string]bool
 	// ordinals has a second name for each blocking site that was reached, such as Start#2, which saved
 	// scenarios may use. These sites are numbered within their function, in the order of arrival.
-	ordinals map[*site]string
+	ordinals map[int]string
 	numbered map[string]int
 	places   map[string]*visited
 	order    []*visited      // the same places, by their first visit
@@ -51,7 +51,7 @@ type Goroutines struct {
 func Watch() *Goroutines {
 	g := &Goroutines{
 		concurrent: map[string]bool{},
-		ordinals:   map[*site]string{},
+		ordinals:   map[int]string{},
 		numbered:   map[string]int{},
 		places:     map[string]*visited{},
 		storing:    map[uint64]bool{},
@@ -124,7 +124,7 @@ func (g *Goroutines) reach(at *site) {
 		g.wanted[at.place] = true
 	}
 	place := at.place
-	if ordinal, ok := g.ordinals[at]; ok && g.wanted[ordinal] {
+	if ordinal, ok := g.ordinals[at.number]; ok && g.wanted[ordinal] {
 		place = ordinal
 	}
 	if !g.wanted[place] {
@@ -144,9 +144,9 @@ func (g *Goroutines) reach(at *site) {
 
 // note records that a site was reached.
 func (g *Goroutines) note(at *site) *visited {
-	if _, ok := g.ordinals[at]; at.isBlocking && !ok {
+	if _, ok := g.ordinals[at.number]; at.isBlocking && !ok {
 		g.numbered[at.function]++
-		g.ordinals[at] = at.function + "#" + strconv.Itoa(g.numbered[at.function])
+		g.ordinals[at.number] = at.function + "#" + strconv.Itoa(g.numbered[at.function])
 	}
 	// Two operations on one line share their place.
 	place := g.places[at.place]

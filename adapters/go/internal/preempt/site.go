@@ -22,6 +22,8 @@ type site struct {
 	words      string // such as "the lock at raft.go:213"
 	isLock     bool
 	isBlocking bool
+	// number counts the locks and sends from 1. Pointers would be slow as keys, since all have one hash.
+	number int
 }
 
 // showsConcurrency is false for a TryLock and a Once. They count only in a package that also waits
@@ -51,7 +53,9 @@ func callerSite() *site {
 	depth := runtime.Callers(ownCalls, calls[:])
 	if found, ok := siteOf(calls[:depth]); ok {
 		if sites[found] == nil {
-			sites[found] = &found
+			numbered := found
+			numbered.number = len(sites) + 1
+			sites[found] = &numbered
 		}
 		known = sites[found]
 	}
@@ -126,7 +130,7 @@ func siteOf(calls []uintptr) (site, bool) {
 		place = placeIn(callerFunction, caller) + "/" + place
 		words += ", called at " + lineOf(caller)
 	}
-	return site{folderOf(frame), place, function, words, isLock, op.isBlocking}, true
+	return site{folderOf(frame), place, function, words, isLock, op.isBlocking, 0}, true
 }
 
 // placeIn names the line of a frame by its distance from the first line of its function.

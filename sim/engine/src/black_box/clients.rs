@@ -16,11 +16,12 @@ use wavetank_process::{
     raft_core::NodeId,
     service_branches::{APPEND_SUCCEEDED, DELETE_SUCCEEDED, PUT_SUCCEEDED, VALUE_READ},
 };
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::writes::Writes;
 use crate::environment::{
     choices::labels,
-    client::{KvWorkload, Recorder, Retries, Turn, Unsettled, recorder},
+    client::{ClientOptions, KvWorkload, Recorder, Retries, Turn, Unsettled, recorder},
     kv::{self, Command, Reply},
     time::Time,
 };
@@ -28,7 +29,10 @@ use crate::environment::{
 /// Most requests go to a run's few busy keys, where they race. One in this many goes to any of [`KEYS`]
 /// keys. Those are rarely overwritten, so what a snapshot or a restart has done to them stays visible.
 const QUIET_KEY_ODDS: u64 = 3;
-const KEYS: u64 = 16;
+const KEYS: u64 = 12;
+
+/// Half of those writes go to a new key with this prefix instead. Nothing hides the loss of such a write.
+const ONCE: &str = "once";
 
 /// The percentages of writes that are deletes and appends, if the service has them.
 const DELETE_PERCENT: u64 = 20;
@@ -49,6 +53,10 @@ pub(crate) struct Clients {
     writes: LiteMap<String, Writes>,
     seen: LiteMap<ClientId, Seen>,
     probers: Vec<ClientId>,
+    /// The number of keys that are written only once.
+    once_keys: u64,
+    /// The last of these that the fault injector has written.
+    injected_key: String,
     /// A read that has returned a value that was never written.
     invented: Option<String>,
     /// Whether a read has returned a value that no puts and appends can have produced.
@@ -86,6 +94,17 @@ fn success(command: &Command, reply: Option<&Reply>) -> Option<&'static str> {
     }
 }
 
+fn new_value(turn: &Turn<'_>) -> String {
+    format!("c{}.{}", turn.client.0, turn.sequence)
+}
+
+/// Whether a prober has to read a key. There are many keys that are written once, so the probers share them.
+fn is_assigned(key: &str, prober: ClientId, probers: &[ClientId]) -> bool {
+    let count = probers.len() as u64;
+    // The probers have consecutive numbers.
+    !key.starts_with(ONCE) || xxh3_64(key.as_bytes()) % count == prober.0 % count
+}
+
 fn probe_key(client: ClientId) -> String {
     format!("{PROBE}{}", client.0)
 }
@@ -105,20 +124,39 @@ impl Clients {
             writes: LiteMap::new(),
             seen: LiteMap::new(),
             probers: Vec::new(),
+            once_keys: 0,
+            injected_key: ONCE.to_owned(),
             invented: None,
             has_read_garbage: false,
             successes: LiteMap::new(),
         }
     }
 
-    fn any_command(&self, turn: &mut Turn<'_>) -> Command {
+    fn new_key(&mut self) -> String {
+        self.once_keys += 1;
+        format!("{ONCE}{}", self.once_keys)
+    }
+
+    /// The fault injector writes new keys, and reads the last one.
+    fn injected_command(&mut self, turn: &Turn<'_>) -> Command {
+        if 0 < turn.options.read_percent {
+            return Command::Get { key: self.injected_key.clone() };
+        }
+        self.injected_key = self.new_key();
+        Command::Put { key: self.injected_key.clone(), value: new_value(turn) }
+    }
+
+    fn any_command(&mut self, turn: &mut Turn<'_>) -> Command {
         let is_quiet = turn.choose(labels::CLIENT_KEY, QUIET_KEY_ODDS) == QUIET_KEY_ODDS - 1;
         let keys = if is_quiet { KEYS } else { turn.options.keys };
         let key = format!("k{}", 1 + turn.choose(labels::CLIENT_KEY, keys));
         if turn.choose(labels::CLIENT_OPERATION, 100) < turn.options.read_percent {
             return Command::Get { key };
         }
-        let value = format!("c{}.{}", turn.client.0, turn.sequence);
+        let value = new_value(turn);
+        if is_quiet && turn.choose(labels::CLIENT_KEY, 2) == 1 {
+            return Command::Put { key: self.new_key(), value };
+        }
         let percent = turn.choose(labels::CLIENT_OPERATION, 100);
         if percent < DELETE_PERCENT && self.declared.has_delete {
             Command::Delete { key }
@@ -164,7 +202,9 @@ impl Clients {
     }
 
     fn reread(&self, prober: ClientId, key: &str, probers: &[ClientId]) -> Option<Reread<'_>> {
-        let Some(value) = self.last_read(prober, key) else { return Some(Reread::Unread) };
+        let Some(value) = self.last_read(prober, key) else {
+            return is_assigned(key, prober, probers).then_some(Reread::Unread);
+        };
         // The history has this answer, and is checked.
         if self.declared.is_linearizable() {
             return None;
@@ -188,8 +228,11 @@ impl Clients {
 
 impl Recorder for Clients {
     fn choose(&mut self, turn: &mut Turn<'_>) -> Bytes {
-        let is_prober = turn.options.only.is_some();
-        kv::encode(&if is_prober { self.probing_command(turn) } else { self.any_command(turn) })
+        kv::encode(&match turn.options {
+            ClientOptions { only: Some(_), .. } => self.probing_command(turn),
+            ClientOptions { operations: 0, .. } => self.injected_command(turn),
+            _ => self.any_command(turn),
+        })
     }
 
     fn invoke(&mut self, client: ClientId, request: &[u8], now: Time) -> OperationId {

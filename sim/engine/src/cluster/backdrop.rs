@@ -21,6 +21,8 @@ pub struct Backdrop {
     pub servers: u64,
     /// The minimum election timeout.
     pub election_timeout: Span,
+    /// Whether the servers show nothing but their answers, files and log lines.
+    pub is_black_box: bool,
     /// The vocabulary of the first implementation.
     pub vocabulary: Vocabulary,
     /// The command in each entry that a leader has appended, if its implementation can describe it.

@@ -117,6 +117,10 @@ impl View for BlackBoxView {
                 // etcd and HashiCorp's Raft rely on this.
                 server.disk.keeps_new_names = true;
                 server.exits_when_retired = true;
+                if let Some(backdrop) = world.backdrop() {
+                    backdrop.is_black_box = true;
+                    server.disk.undone = Some(Vec::new());
+                }
             }
             Activity::FinishedInput => self.read_status(server, world),
             Activity::BeganFileOperation(operation) => files::record(operation, server),
@@ -193,6 +197,26 @@ impl Cluster {
     #[doc(hidden)] // Internal.
     pub fn timeline(&self) -> &[Moment] {
         &self.timeline
+    }
+
+    /// Returns the members that have to recover.
+    pub(crate) fn remaining_members(&self) -> Vec<NodeId> {
+        self.roster().members().into_iter().filter(|id| !self.is_lost(*id)).collect()
+    }
+
+    /// Returns `true` if the cluster has shown that it depends on no single founder.
+    pub(crate) fn has_formed(&self) -> bool {
+        self.black_box().is_some_and(|view| view.statuses.borrow().has_formed(&self.roster().members()))
+    }
+
+    pub(crate) fn chooses_places(&self) -> bool {
+        self.black_box().is_some_and(|view| view.service.chooses_places)
+    }
+
+    /// Returns the place at which this request has held a thread. They differ if the request names a class.
+    #[doc(hidden)] // Internal.
+    pub fn struck_place(&self, server: NodeId, request: &str) -> Option<&String> {
+        self.simulated[server].preemptions.outcomes.get(request)
     }
 
     /// The highest index that a running server reports.

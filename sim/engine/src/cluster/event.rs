@@ -45,6 +45,10 @@ const FAILED_WRITE_BACK: &str = "failed_write_back";
 /// The [operation](What::File) for the beginning of a sync that runs in the background.
 pub(crate) const BEGIN_SYNC: &str = "begin_sync";
 
+/// The [operation](What::File) for something that a power loss has destroyed.
+#[doc(hidden)] // Internal.
+pub const UNDONE: &str = "undone";
+
 /// The operations that end such a sync, as `wavetank_fs` names them.
 pub(crate) const SYNC_ENDS: [&str; 3] = ["sync", "sync_folder", FAILED_SYNC];
 

@@ -166,6 +166,10 @@ pub trait Implementation: Send + Sync {
             | Capability::Datagrams
             | Capability::Transfers
             | Capability::AnyFileSystem => true,
+            Capability::VisibleLeader => self.offers(Capability::VisibleState),
+            Capability::LateMessages => {
+                self.offers(Capability::VisibleMessages) && self.offers(Capability::UnorderedLinks)
+            }
             Capability::Restarts => !self.setup().lacks_persistence,
             Capability::StateOnDisk => self.keeps_state(),
             Capability::UnorderedLinks => self.semantics().links != Links::Ordered,

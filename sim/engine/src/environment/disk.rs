@@ -28,6 +28,7 @@
 
 mod content;
 mod power_loss;
+mod undone;
 mod file_system;
 mod file;
 mod blocking;
@@ -180,6 +181,8 @@ pub struct SectorDisk {
     faults: Faults<FileName>,
     /// Whether the sync of a new file also makes its name durable, as on ext4, unless the disk is strict.
     pub(crate) keeps_new_names: bool,
+    /// What the last power loss has undone, if the trace is to show that.
+    pub(crate) undone: Option<Vec<undone::Undone>>,
 }
 
 /// Request counters for a disk.
@@ -469,6 +472,7 @@ impl SectorDisk {
         };
         let mut torn = false;
         if crash != Crash::Process {
+            let before = self.undone.is_some().then(|| self.names.clone());
             let mut lost = self.names.unsynced() as u64;
             self.names.lose_power(self.options.strict, || {
                 let keeps = loss.keeps();
@@ -476,10 +480,17 @@ impl SectorDisk {
                 keeps
             });
             loss.report.bytes_lost += lost;
+            self.undone = before.map(|before| undone::names(&before, &self.names));
         }
-        for (_, file) in &mut self.files {
+        for (name, file) in &mut self.files {
             if crash != Crash::Process {
+                let lost_before = loss.report.bytes_lost;
                 torn |= file.lose_power(&mut loss, self.faults.tear());
+                if let Some(undone) = &mut self.undone
+                    && let Some(number) = blocking::number_of(name)
+                {
+                    undone.extend(undone::data(number, loss.report.bytes_lost - lost_before, &self.names));
+                }
             }
             let writes = file.open.iter().filter(|open| matches!(open.operation, FileOperation::Edit(_)));
             loss.report.writes_abandoned += writes.count() as u64;

@@ -32,6 +32,7 @@ mod quiet_period;
 mod losses;
 mod snapshots;
 mod terms;
+mod episodes;
 mod tactics;
 mod black_box;
 mod summing;
@@ -62,6 +63,7 @@ use crate::{
 };
 use black_box::BlackBoxTactics;
 use counters::Proof;
+use episodes::Episode;
 use late_replies::Awaited;
 use losses::Predecessor;
 use phases::Phase;
@@ -81,7 +83,7 @@ pub use crate::compat::fault_injector::*;
 #[derive(Clone, Copy, Debug)]
 struct Planned {
     kind: FaultKind,
-    /// The fault strikes at this event or later.
+    /// The fault strikes when the run has made this much [progress](Tactics::progress), or later.
     event: u64,
     phase: Phase,
 }
@@ -160,6 +162,8 @@ pub struct FaultInjector {
     terms: Option<Terms>,
     /// In a run in which threads are held: where, and for how long.
     preemptions: Option<Preemptions>,
+    episodes: Vec<Episode>,
+    budget: Budget,
     tactics: Arc<dyn Tactics>,
     /// Whether the recovery phase has begun.
     is_over: bool,
@@ -193,8 +197,14 @@ impl FaultInjector {
         let may_corrupt = disks::may_corrupt(cluster) && 0 < changes + lost_servers;
         let rotten_disks = if may_corrupt { budget.rotten_disks } else { 0 };
         let budget = Budget { changes, lost_servers, rotten_disks, ..budget.clone() };
-        let terms = (0 < budget.short_terms).then(|| Terms::plan(&budget, cluster, &mut choices));
-        let preemptions = Preemptions::plan(budget.preemptions);
+        let tactics: Arc<dyn Tactics> = match cluster.service() {
+            Some(service) => Arc::new(BlackBoxTactics::new(service, &mut choices)),
+            None => Arc::new(RaftTactics),
+        };
+        let has_terms = 0 < budget.short_terms && tactics.lasts_whole_run(FaultKind::ShortTerm);
+        let terms = has_terms.then(|| Terms::plan(&budget, cluster, &mut choices));
+        let preemptions =
+            Preemptions::plan(budget.preemptions).filter(|_| tactics.lasts_whole_run(FaultKind::Preemption));
         let budget = match &terms {
             // Only the loss of a server strikes as in other runs: when the recovery phase begins.
             Some(terms) => Budget {
@@ -205,26 +215,20 @@ impl FaultInjector {
             },
             None => budget,
         };
-        let tactics: Arc<dyn Tactics> = match cluster.service() {
-            Some(service) => Arc::new(BlackBoxTactics::new(service)),
-            None => Arc::new(RaftTactics),
-        };
         let mut planned = Vec::new();
         let mut has_unsynced_start = false;
         let mut counters = LiteMap::new();
         for (kind, _, count) in budget.counts() {
             // Most implementations notice no mistake and keep no state on disk, and some hand over no
             // leadership or take no lock. These kinds of faults count as planned only when they take effect.
-            let is_optional =
-                matches!(kind, FaultKind::Return | FaultKind::Preemption | FaultKind::StrayRequest)
-                    || late_replies::holds_replies(kind)
-                    || matches!(kind, FaultKind::Mistake | FaultKind::Stop | FaultKind::ShortTerm)
-                        && count == 0;
+            let is_optional = matches!(kind, FaultKind::Return | FaultKind::StrayRequest)
+                || kind == FaultKind::Preemption && tactics.lasts_whole_run(kind)
+                || late_replies::holds_replies(kind)
+                || matches!(kind, FaultKind::Mistake | FaultKind::Stop | FaultKind::ShortTerm) && count == 0;
             if !is_optional {
                 counters.insert(kind.name(), FaultCounters { armed: count, ..FaultCounters::default() });
             }
-            let mut left =
-                if matches!(kind, FaultKind::ShortTerm | FaultKind::Preemption) { 0 } else { count };
+            let mut left = if tactics.lasts_whole_run(kind) { 0 } else { count };
             while 0 < left {
                 let site = Site::of(labels::FAULT_PLACE, kind as u64);
                 let event = choices.choose(site, budget.events.max(1));
@@ -274,6 +278,8 @@ impl FaultInjector {
             quiet_period: None,
             terms,
             preemptions,
+            episodes: Vec::new(),
+            budget,
             tactics,
             is_over: false,
             lets_joint_last: false,
@@ -305,7 +311,7 @@ impl FaultInjector {
             return;
         }
         self.transfers_leadership = 0 < budget.transfers;
-        planned.retain(|fault| cluster.events() <= fault.event);
+        planned.retain(|fault| self.progress(cluster) <= fault.event);
         self.planned = planned;
         self.terms = self.terms.take().or(terms);
         self.preemptions = self.preemptions.take().or(preemptions);
@@ -327,6 +333,11 @@ impl FaultInjector {
                 self.keep(OngoingFault { kind, until, actions: end, proof, shown: 0 });
             }
         }
+    }
+
+    /// See [`Tactics::progress`].
+    pub(crate) fn progress(&self, cluster: &Cluster) -> u64 {
+        self.tactics.progress(cluster)
     }
 
     /// Whether this is a run of short terms, and its recovery phase has not begun.
@@ -358,6 +369,9 @@ impl FaultInjector {
                 return false;
             }
         }
+        if self.advance_episode(cluster) {
+            return cluster.violation().is_none();
+        }
         if let Some(OngoingFault { until, .. }) = self.lasting.first()
             && cluster.next_event().is_none_or(|next| *until <= next)
         {
@@ -371,8 +385,10 @@ impl FaultInjector {
         }
         self.watch_elections(cluster);
         self.switch_removed(cluster);
-        self.tactics.watch(cluster);
-        if self.quiet_period.is_none() && !self.strike_at_snapshot(cluster) {
+        self.episodes.iter_mut().for_each(|episode| episode.watch(cluster));
+        let faults_wait = self.quiet_period.is_some() || self.is_in_episode();
+        self.tactics.watch(cluster, faults_wait);
+        if !faults_wait && !self.strike_at_snapshot(cluster) {
             self.watch_held_replies(cluster);
             self.preempt(cluster);
             self.strike_due(cluster);
@@ -409,6 +425,7 @@ impl FaultInjector {
         let is_change = |fault: &OngoingFault| fault.kind == FaultKind::Change;
         let (changes, faults) = std::mem::take(&mut self.lasting).into_iter().partition(is_change);
         self.lasting = changes;
+        self.episodes.clear();
         // If an operator has only copied a disk so far, to use the copy by mistake later, this
         // mistake is dropped.
         let begins_mistake = |fault: &OngoingFault| {
@@ -460,7 +477,8 @@ impl FaultInjector {
 
     /// Injects the first fault whose event and moment have come.
     fn strike_due(&mut self, cluster: &mut Cluster) {
-        let due = self.planned.iter().take_while(|fault| fault.event <= cluster.events()).count();
+        let progress = self.progress(cluster);
+        let due = self.planned.iter().take_while(|fault| fault.event <= progress).count();
         for position in 0..due {
             let fault = self.planned[position];
             if fault.kind == FaultKind::LostServer {
@@ -480,9 +498,15 @@ impl FaultInjector {
                 return self.wait_no_longer(cluster.events());
             }
             let kind = fault.kind;
-            if let Some(victim) = self.victim(fault.phase, cluster)
-                && let Some(fault) = Arc::clone(&self.tactics).strike(self, kind, victim, cluster)
+            let Some(victim) = self.victim(fault.phase, cluster) else { continue };
+            if let Some(episode) =
+                self.tactics.episode(fault, cluster.servers()[victim].id, cluster, &mut self.choices)
             {
+                self.planned.remove(position);
+                self.counter(kind).fired += 1;
+                return self.episodes.push(episode);
+            }
+            if let Some(fault) = Arc::clone(&self.tactics).strike(self, kind, victim, cluster) {
                 let requests = requests::choose(kind, victim, &fault, cluster, &mut self.choices);
                 if self.carry_out(kind, fault, cluster) {
                     self.planned.remove(position);

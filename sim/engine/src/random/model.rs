@@ -424,7 +424,7 @@ table! {
         /// A leader is asked to transfer its leadership.
         transfers[27] = Sometimes(1..=3), Transfer "transfer", needs [Transfers];
         /// Messages of one kind are held back until a new leader is elected.
-        holds[29] = Sometimes(1..=6), Hold "hold", needs [VisibleMessages, UnorderedLinks];
+        holds[29] = Sometimes(1..=6), Hold "hold", needs [LateMessages];
         /// An operator requests a membership change that adds, removes, promotes or demotes
         /// servers, either one at a time or through joint consensus. Unless removed servers are
         /// shut down, this requires PreVote or CheckQuorum to keep them from disrupting the cluster
@@ -444,7 +444,7 @@ table! {
         /// One server is permanently lost before the recovery phase, provided that the others form
         /// a quorum. The lost server may be a newly elected leader, in which case the previous
         /// leader comes back. This only occurs in runs without membership changes.
-        lost_servers[51] = Sometimes(1..=1), LostServer "lost_server", needs [VisibleState, Restarts];
+        lost_servers[51] = Sometimes(1..=1), LostServer "lost_server", needs [VisibleLeader, Restarts];
         /// Durable data is corrupted by a flipped bit or a lost sector, and the server restarts. If
         /// its log and current snapshot are intact, it continues. Otherwise it halts permanently
         /// and is replaced by another server. Without membership changes, this fault only occurs in
@@ -473,7 +473,7 @@ table! {
         /// disabled if `partitions`, `pauses`, `holds` or `drift_ppm` is `NONE`. They are also
         /// disabled if the model requires every run to have a feature that they omit, such as
         /// message loss, clock drift, a lasting fault or a custom disk latency.
-        short_terms[64] = OneOf(vec![0, 0, 0, 4, 0, 0, 0, 8, 0, 0, 0, 16]), ShortTerm "short_term", needs [VisibleState];
+        short_terms[64] = OneOf(vec![0, 0, 0, 4, 0, 0, 0, 8, 0, 0, 0, 16]), ShortTerm "short_term", needs [VisibleLeader];
         /// Each server repeatedly suspends the next goroutine that reaches one of this many lock or
         /// send operations, while its other goroutines keep running. This only applies to Rafts
         /// written in Go.

@@ -401,7 +401,7 @@ impl Run {
         match self.stage {
             Stage::Faults => {
                 let lasts = self.injector.has_short_terms()
-                    || self.cluster.events() < self.options.faults.events
+                    || self.injector.progress(&self.cluster) < self.options.faults.events
                     || self.injector.awaits_successor(&mut self.cluster);
                 let goes_on = lasts && self.injector.step(&mut self.cluster);
                 if !goes_on && !self.injector.recovers() {

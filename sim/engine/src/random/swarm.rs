@@ -82,14 +82,11 @@ impl RunOptions {
     /// # Panics
     /// Panics if the model is not [valid](FaultModel::validate).
     pub fn choose_from(model: &FaultModel, program: &dyn Implementation, choices: &mut Choices) -> Self {
-        let mut choose = |model: &FaultModel| {
-            let chosen = model.choose(&mut |address, amount| amount.choose(address, choices));
-            Self::supported(chosen, model, program, choices)
-        };
-        let Some(service) = program.declaration().service else { return choose(model) };
-        let mut options = choose(&black_box::model(model, service, &program.setup()));
-        black_box::adapt(&mut options.tank, service);
-        options
+        if let Some(service) = program.declaration().service {
+            return black_box::choose(model, service, program, choices);
+        }
+        let chosen = model.choose(&mut |address, amount| amount.choose(address, choices));
+        Self::supported(chosen, model, program, choices)
     }
 
     /// Builds a configuration from the chosen amounts, omitting anything the implementation does

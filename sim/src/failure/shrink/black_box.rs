@@ -5,12 +5,14 @@
 //! works from large parts to small ones, and tries every kind of step before it tries smaller parts.
 
 pub(super) mod timeline;
+mod roles;
+mod endings;
 
-use std::ops::ControlFlow;
+use std::{ops::ControlFlow, sync::OnceLock};
 
 use wavetank_engine::{
     environment::{disk::Fate, time::Span},
-    script::{ScenarioCluster, Script, Shrinking, Step},
+    script::{ScenarioCluster, Shrinking, Step},
 };
 
 use super::{
@@ -19,17 +21,23 @@ use super::{
     oracle::{Failing, Oracle},
     with_low_numbers,
 };
+use roles::Cast;
 
 pub(super) const METHOD: Method =
     Method { simplify, builds_other_runs: false, starts_processes: true, suits_other_rafts: false };
 
 fn simplify(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
     let simplest = simplest(whole, oracle, budget);
-    Failing { script: with_low_numbers(simplest.script, oracle), ..simplest }
+    // Unlike a panic, a wrong answer or state of a service looks the same for many bugs.
+    let is_rebuilt = !simplest.violation.ends_process() && simplest.script != whole.script;
+    Failing { script: with_low_numbers(simplest.script, oracle), is_rebuilt, ..simplest }
 }
 
 /// The steps of a kind are split into at most this many parts, in the first rounds.
 const PARTS: [usize; 3] = [2, 8, 32];
+
+/// The endings of a script are tried only if it has more steps than this.
+const SHORT: usize = 40;
 
 /// Single steps are edited only in a script of at most this length.
 const FEW_STEPS: usize = 60;
@@ -41,7 +49,7 @@ const ROUND_WAITS: [u64; 9] = [10, 50, 100, 200, 500, 1_000, 2_000, 3_000, 5_000
 const KINDS: [fn(&Step) -> bool; 5] = [
     |_| true,
     |step| matches!(step, Step::Preempt(..)),
-    |step| !is_request(step) && !is_wait(step) && *step != Step::Recover,
+    is_fault,
     |step| matches!(step, Step::Get(_)),
     is_request,
 ];
@@ -70,74 +78,99 @@ fn is_request(step: &Step) -> bool {
     step.shrinking() == Shrinking::Request
 }
 
+fn is_fault(step: &Step) -> bool {
+    !is_request(step) && !is_wait(step) && *step != Step::Recover
+}
+
 fn is_wait(step: &Step) -> bool {
     matches!(step, Step::RunFor(_) | Step::RunUntilDisk { .. })
 }
 
 /// Returns the simplest script that is found within the budget.
 fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
-    let mut search = Search { best: whole.clone(), oracle, budget };
+    let mut search =
+        Search { best: whole.clone(), cast: Cast::without_leaders(&whole.script), rounds: 0, oracle, budget };
     _ = search.run();
     search.best
 }
 
 struct Search<'s, 'o, 'a, 'b> {
     best: Failing,
+    /// The same steps, with their leaders.
+    cast: Cast,
+    /// How often endings were tried.
+    rounds: u64,
     oracle: &'s Oracle<'o, 'a>,
     budget: &'s mut Budget<'b>,
 }
 
 impl Search<'_, '_, '_, '_> {
     fn run(&mut self) -> ControlFlow<()> {
+        // This finds out who leads at each step.
+        self.adopt_first(&[self.cast.clone()])?;
         for parts in PARTS {
             self.round(parts)?;
         }
         loop {
-            let before = self.best.script.clone();
+            let before = self.cast.steps.len();
             self.round(usize::MAX)?;
-            if self.best.script == before {
+            if before <= self.cast.steps.len() {
                 return ControlFlow::Continue(());
             }
         }
     }
 
     fn round(&mut self, most_parts: usize) -> ControlFlow<()> {
+        self.keep_only_ending()?;
         for simplify in SETTINGS {
-            let mut script = self.best.script.clone();
+            let mut script = self.cast.clone();
             simplify(&mut script.cluster, ScenarioCluster::default());
-            if script != self.best.script {
+            if script != self.cast {
                 self.adopt_first(&[script])?;
             }
         }
         for is_of_kind in KINDS {
             self.leave_out(is_of_kind, most_parts)?;
         }
-        if self.best.script.steps.len() <= FEW_STEPS {
+        if self.cast.steps.len() <= FEW_STEPS.min(most_parts) {
             self.simplify_steps()?;
         }
         ControlFlow::Continue(())
     }
 
+    fn keep_only_ending(&mut self) -> ControlFlow<()> {
+        if self.cast.steps.len() <= SHORT {
+            return ControlFlow::Continue(());
+        }
+        for batch in endings::of(&self.cast, self.rounds).chunks(BATCH) {
+            if self.adopt_first(batch)?.is_some() {
+                break;
+            }
+        }
+        self.rounds += 1;
+        ControlFlow::Continue(())
+    }
+
     /// Tries to leave out all steps of a kind, then each half of them, and so on.
     fn leave_out(&mut self, is_of_kind: fn(&Step) -> bool, most_parts: usize) -> ControlFlow<()> {
-        let positions = |script: &Script| {
+        let positions = |script: &Cast| {
             (0..script.steps.len())
-                .filter(|position| is_of_kind(&script.steps[*position]))
+                .filter(|position| is_of_kind(&script.steps[*position].0))
                 .collect::<Vec<_>>()
         };
-        let mut size = positions(&self.best.script).len();
+        let mut size = positions(&self.cast).len();
         while 0 < size {
             let mut next = 0;
             loop {
-                let all = positions(&self.best.script);
+                let all = positions(&self.cast);
                 let parts = all.get(next..).unwrap_or_default().chunks(size).take(BATCH);
-                let candidates = parts.map(|part| without(&self.best.script, part)).collect::<Vec<_>>();
+                let candidates = parts.map(|part| without(&self.cast, part)).collect::<Vec<_>>();
                 if candidates.is_empty() {
                     break;
                 }
                 next += size * self.adopt_first(&candidates)?.unwrap_or(BATCH);
             }
-            let count = positions(&self.best.script).len();
+            let count = positions(&self.cast).len();
             if size == 1 || most_parts <= count / size {
                 break;
             }
@@ -148,10 +181,10 @@ impl Search<'_, '_, '_, '_> {
 
     fn simplify_steps(&mut self) -> ControlFlow<()> {
         let mut position = 0;
-        while let Some(step) = self.best.script.steps.get(position) {
+        while let Some((step, _)) = self.cast.steps.get(position) {
             let replaced = |plainer| {
-                let mut script = self.best.script.clone();
-                script.steps[position] = plainer;
+                let mut script = self.cast.clone();
+                script.steps[position].0 = plainer;
                 script
             };
             let candidates = plainer(step).into_iter().map(replaced).collect::<Vec<_>>();
@@ -164,34 +197,41 @@ impl Search<'_, '_, '_, '_> {
     }
 
     /// Adopts the first candidate that fails, and returns its position.
-    fn adopt_first(&mut self, candidates: &[Script]) -> ControlFlow<(), Option<usize>> {
+    fn adopt_first(&mut self, candidates: &[Cast]) -> ControlFlow<(), Option<usize>> {
         let progress = Progress::of_script(&self.best.script);
-        let found = self.budget.try_scripts(progress, candidates, |script| self.oracle.attempt(script))?;
+        let mut candidates = Vec::from_iter(candidates.iter().map(|cast| (cast, OnceLock::new())));
+        let found = self.budget.try_scripts(progress, &candidates, |(cast, result)| {
+            let (mut attempt, taken) = cast.attempt(self.oracle);
+            // Waits for a leader may have taken the place of what was left out.
+            let most = cast.steps.len().max(self.cast.steps.len().saturating_sub(1));
+            match taken.filter(|taken| taken.steps.len() <= most) {
+                Some(taken) => _ = result.set(taken),
+                None => attempt.failing = None,
+            }
+            attempt
+        })?;
         ControlFlow::Continue(found.map(|(position, failing)| {
-            self.best = failing;
+            self.cast = candidates[position].1.take().expect("it has failed");
+            self.best = Failing { script: self.cast.script(), ..failing };
             position
         }))
     }
 }
 
 /// The script without the steps at these sorted positions. Waits that then follow each other become one.
-fn without(script: &Script, positions: &[usize]) -> Script {
+fn without(script: &Cast, positions: &[usize]) -> Cast {
     let mut steps = Vec::new();
-    for (position, step) in script.steps.iter().enumerate() {
+    for (position, (step, leader)) in script.steps.iter().enumerate() {
         let is_left_out = |position| positions.binary_search(&position).is_ok();
         // Such a wait usually serves only the crash after it. A single step is left out alone, since a later
         // one may need the time that has passed.
         let is_unneeded =
             matches!(step, Step::RunUntilDisk { .. }) && is_left_out(position + 1) && 1 < positions.len();
-        if is_left_out(position) || is_unneeded {
-            continue;
-        }
-        match (steps.last_mut(), step) {
-            (Some(Step::RunFor(before)), Step::RunFor(span)) => *before += *span,
-            _ => steps.push(step.clone()),
+        if !is_left_out(position) && !is_unneeded {
+            steps.push((step.clone(), *leader));
         }
     }
-    Script { cluster: script.cluster.clone(), steps }
+    Cast::new(script.cluster.clone(), steps)
 }
 
 /// The steps that could replace this one, the plainest first. Repeated replacement comes to an end.

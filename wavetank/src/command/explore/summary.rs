@@ -128,7 +128,24 @@ fn print_gaps(found: &Exploration<'_>, output: &mut Output) {
     }
     if let Some(evidence) = evidence {
         output.report(&report::paragraph(&evidence.paragraph()));
+        print_depth(found.summary, output);
     }
+}
+
+/// Says how much a typical run has done. A service may report neither its elections nor its snapshots.
+fn print_depth(summary: &Summary, output: &mut Output) {
+    let Some(Richness { writes, elections, snapshots, .. }) = summary.median() else { return };
+    let Some(most) = summary.richness.iter().map(|run| run.writes).max().filter(|most| 0 < *most) else {
+        return;
+    };
+    let mut parts = vec![count(writes, "acknowledged write")];
+    parts.extend((0 < elections).then(|| count(elections, "election")));
+    parts.extend((0 < snapshots).then(|| count(snapshots, "snapshot")));
+    output.line(format_args!(
+        "depth of the median run: {}; deepest: {}",
+        parts.join(", "),
+        count(most, "write")
+    ));
 }
 
 fn print_faults(summary: &Summary, output: &mut Output) {
@@ -156,7 +173,9 @@ fn print_checks(summary: &Summary, output: &mut Output) {
 }
 
 fn print_median(summary: &Summary, output: &mut Output) {
-    let Some(Richness { events, elections, acknowledged, lossy_crashes }) = summary.median() else { return };
+    let Some(Richness { events, elections, acknowledged, lossy_crashes, .. }) = summary.median() else {
+        return;
+    };
     output.line(format_args!(
         "median run: {}, {}, {} acknowledged, {} with data loss",
         count(events, "event"),

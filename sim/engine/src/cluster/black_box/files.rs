@@ -16,6 +16,11 @@ impl Cluster {
         &self.simulated[server].file_operations
     }
 
+    /// Returns the number of syncs that the present process of a server has begun.
+    pub(crate) fn begun_syncs(&self, server: NodeId) -> u64 {
+        self.simulated[server].begun_syncs()
+    }
+
     /// Returns the position among these from which on none has ended.
     #[doc(hidden)] // Internal.
     pub fn next_file_operation(&self, server: NodeId) -> usize {

@@ -6,12 +6,13 @@ use wavetank_process::{
 };
 
 use crate::{
-    checking::{checks::About, names},
+    checking::{checks::About, members::listed, names},
     cluster::{Cluster, action::Demand},
     environment::client::Unsettled,
 };
 
 const CHANGE_UNFINISHED: &str = "change-unfinished";
+const MEMBERS_DISAGREE: &str = "members-disagree";
 
 const INVARIANT: &str =
     "once all faults are healed, every member serves clients and has all acknowledged writes";
@@ -38,17 +39,35 @@ pub(super) fn unsettled(cluster: &Cluster, demand: Demand) -> Option<Unsettled> 
 }
 
 fn lagging_member(cluster: &Cluster, index: LogIndex) -> Option<Unsettled> {
-    cluster.roster().members().into_iter().find_map(|id| {
+    let lagging = cluster.remaining_members().into_iter().find_map(|id| {
         let (kind, words) = match cluster.shown(id) {
             Some(shown) if index <= shown.applied => return None,
-            Some(shown) => (
-                "members-disagree",
-                format!("{id} has only applied index {}, and not {index}", shown.applied),
-            ),
+            Some(shown) => {
+                (MEMBERS_DISAGREE, format!("{id} has only applied index {}, and not {index}", shown.applied))
+            }
             None => ("no-status", format!("{id} reports no status")),
         };
         Some(Unsettled { kind, servers: vec![id], words })
-    })
+    })?;
+    // A majority that agrees is more likely to be right than the one server that is ahead of it.
+    Some(outlier(cluster).filter(|outlier| outlier.kind == lagging.kind).unwrap_or(lagging))
+}
+
+/// Returns a member that has applied more than a majority which agrees on its index.
+fn outlier(cluster: &Cluster) -> Option<Unsettled> {
+    let members = cluster.remaining_members();
+    let applied = |id: &NodeId| cluster.shown(*id).map(|shown| shown.applied);
+    let agreeing =
+        |one| Vec::from_iter(members.iter().filter(|other| applied(other) == applied(one)).copied());
+    let majority = members.iter().map(agreeing).find(|group| members.len() < 2 * group.len())?;
+    let usual = applied(&majority[0])?;
+    let ahead = *members.iter().find(|id| Some(usual) < applied(id))?;
+    let words = format!(
+        "{ahead} reports index {}, but the majority ({}) stays at {usual}",
+        applied(&ahead)?,
+        listed(&majority)
+    );
+    Some(Unsettled { kind: MEMBERS_DISAGREE, servers: vec![ahead], words })
 }
 
 /// Reports a violation of liveness unless a service meets a demand.
@@ -58,6 +77,7 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
     about.symptom = symptom(cluster, kind, has_status).map(Box::from);
     about.error = root_error(cluster, &servers).map(Box::from);
     let mut message = format!("{words}, although all faults were healed long ago");
+    message.extend(cluster.lost_member().map(|lost| format!(", except that {lost} stays down")));
     for id in cluster.ids() {
         match last_error(cluster, id) {
             Some(LastError::Call(error)) => message += &format!("\n  {id} last failed with: {error}"),
@@ -90,7 +110,7 @@ fn symptom(cluster: &Cluster, kind: &str, has_status: bool) -> Option<String> {
 
 /// Returns the cause with which calls fail on the blamed servers, or on all members if none is blamed.
 fn root_error(cluster: &Cluster, blamed: &[NodeId]) -> Option<String> {
-    let servers = if blamed.is_empty() { cluster.roster().members() } else { blamed.to_vec() };
+    let servers = if blamed.is_empty() { cluster.remaining_members() } else { blamed.to_vec() };
     let root = |server| match last_error(cluster, server)? {
         // By convention, each caller puts its own words and a colon before an error.
         LastError::Call(error) => error.rsplit(": ").next().map(str::to_owned),

@@ -1,5 +1,7 @@
 //! Follows the statuses that the servers of a service report, and compares their states.
 
+use std::collections::BTreeSet;
+
 use litemap::LiteMap;
 use wavetank_process::{
     Observation, Role,
@@ -12,6 +14,7 @@ use super::past::{Past, Pasts};
 use crate::{
     checking::{
         checks::{About, CheckCounters, ObservedServer, STATES_DIFFER, states_differ},
+        members::listed,
         names,
     },
     cluster::{server::SimulatedServer, world::World},
@@ -21,15 +24,19 @@ use crate::{
 pub(super) struct Statuses {
     /// The server that won each election.
     elected: Vec<NodeId>,
+    /// The servers whose applied index has grown while they were running.
+    following: BTreeSet<NodeId>,
     /// The first state that was reported for each applied index.
     states: LiteMap<LogIndex, ReportedState>,
     pub(super) comparisons: CheckCounters,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 struct ReportedState {
     digest: u128,
     server: NodeId,
+    /// All servers that have reported it.
+    agreeing: BTreeSet<NodeId>,
     /// What may have made this state wrong. It is empty once another server has reported the same state.
     past: Past,
 }
@@ -60,6 +67,12 @@ impl Statuses {
         self.elected.iter().copied().rfind(|id| leads(world.observed[*id].observation))
     }
 
+    /// Returns `true` if all members follow the log, and more than one of them has led.
+    pub(super) fn has_formed(&self, members: &[NodeId]) -> bool {
+        let has_failed_over = self.elected.windows(2).any(|pair| pair[0] != pair[1]);
+        has_failed_over && members.iter().all(|member| self.following.contains(member))
+    }
+
     pub(super) fn record(
         &mut self,
         status: Status,
@@ -76,6 +89,7 @@ impl Statuses {
         count(service_branches::STATUS_REPORTED, world);
         if before.is_some_and(|before| LogIndex(0) < before.applied && before.applied < now.applied) {
             count(service_branches::APPLIED_GREW, world);
+            self.following.insert(id);
         }
         if status.is_leader && !leads(before) {
             self.elected.push(id);
@@ -86,7 +100,8 @@ impl Statuses {
         count(service_branches::STATE_REPORTED, world);
         world.contents.difference = None;
         // The status already contains the state as text, so this is cheap enough to do without a trace.
-        if world.contents.has_room() {
+        let is_known = self.states.get(&status.applied).is_some_and(|first| first.digest == digest);
+        if !is_known && world.contents.has_room() {
             let contents = server.shown(|process| Some(process.contents()));
             world.contents.note(id, status.applied, contents.unwrap_or_default());
         }
@@ -108,11 +123,16 @@ impl Statuses {
         if has_changed {
             count(service_branches::STATE_CHANGED, world);
         }
-        let first =
-            self.states.entry(index).or_insert(ReportedState { digest, server, past: pasts.of(server) });
+        let first = self.states.entry(index).or_insert(ReportedState {
+            digest,
+            server,
+            agreeing: BTreeSet::new(),
+            past: pasts.of(server),
+        });
         self.comparisons.evaluations += 1;
         self.comparisons.non_trivial += u64::from(has_changed && first.server != server);
         if first.digest == digest {
+            first.agreeing.insert(server);
             if first.server != server {
                 first.past = Past::default();
                 pasts.clear(server);
@@ -125,12 +145,16 @@ impl Statuses {
         let symptom = Some(first.past.or(pasts.of(server)).name().into());
         let mut message = states_differ(first.server, server, index);
         message.extend(world.contents.difference.take().map(|difference| format!(": {difference}")));
+        let mut blamed = vec![first.server, server];
+        if world.options.voters < 2 * first.agreeing.len() as u64 && !first.agreeing.contains(&server) {
+            message += &format!(
+                "\n{server} differs from what a majority ({}) has reported",
+                listed(&first.agreeing)
+            );
+            blamed = vec![server];
+        }
         let about = About { kind: Some(STATES_DIFFER.into()), symptom, ..About::default() };
-        world.violate(
-            names::STATE_MACHINE_SAFETY,
-            message,
-            about.servers([first.server, server]).indexes([index]),
-        );
+        world.violate(names::STATE_MACHINE_SAFETY, message, about.servers(blamed).indexes([index]));
     }
 }
 

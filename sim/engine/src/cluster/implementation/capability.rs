@@ -13,6 +13,10 @@ pub enum Capability {
     StateOnDisk,
     /// The simulator can read the terms, logs and members of the servers.
     VisibleState,
+    /// The simulator can tell which server leads.
+    VisibleLeader,
+    /// Messages can arrive long after they were sent: single ones, or all that TCP has to resend.
+    LateMessages,
     /// The simulator can tell the kind of a message.
     VisibleMessages,
     /// Servers receive the network's messages directly. TCP would turn most faults of single messages

@@ -9,7 +9,7 @@ use crate::{
     checking::checks::Fact,
     cluster::{
         action::{Action, Applied, Effect, Impossible, possible},
-        event::{Loss, What},
+        event::{Loss, UNDONE, What},
         view::Activity,
         world::World,
     },
@@ -212,6 +212,9 @@ impl SimulatedServer {
 
     /// Lets the peers and the checks notice a crash, once it has been counted as an event.
     pub(in crate::cluster) fn announce_crash(&mut self, world: &mut World) {
+        for (file, words) in self.disk.undone.iter_mut().flat_map(mem::take) {
+            world.note(None, || What::File { server: self.id, operation: UNDONE, file, words });
+        }
         self.send_last_messages(world);
         self.audit_afresh(world);
         self.check(world, &Fact::Crashed);

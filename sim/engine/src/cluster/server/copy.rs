@@ -34,6 +34,7 @@ impl Fork for SimulatedServer {
             before_mistake: self.before_mistake.clone(),
             refusal: self.refusal.clone(),
             logs: self.logs.clone(),
+            log_limit: self.log_limit.clone(),
             file_operations: self.file_operations.clone(),
             confirmations: self.confirmations.clone(),
             ..*self

@@ -3,16 +3,22 @@
 //! A library that logs at the level `TRACE` writes hundreds of megabytes in one run. The limits never
 //! affect the run itself.
 
-use std::{env, sync::LazyLock};
+use std::{collections::VecDeque, env, sync::LazyLock};
 
-use wavetank_process::logging::{Level, Line};
+use wavetank_process::{
+    logging::{Level, Line},
+    service::Logged,
+};
 
 /// The environment variable that removes the limits if it is `all`.
 const VARIABLE: &str = "WAVETANK_LOGS";
 
 /// The most lines for one input, and the most characters of each.
 const MAX_LINES: usize = 100;
-const MAX_CHARACTERS: usize = 500;
+pub(super) const MAX_CHARACTERS: usize = 500;
+
+/// A service often logs JSON, which has the reason for an error at its end.
+pub(super) const MAX_SERVICE_CHARACTERS: usize = 4_000;
 
 /// The most bytes that a process logs between its start and its end.
 const MAX_BYTES: usize = 1 << 20;
@@ -21,14 +27,30 @@ static IS_UNLIMITED: LazyLock<bool> =
     LazyLock::new(|| env::var_os(VARIABLE).is_some_and(|value| value == "all"));
 
 /// How much one process has logged.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct LogLimit {
     logged_bytes: usize,
+    /// The lines that wait for file operations, and how many of those have passed.
+    waiting: VecDeque<Logged>,
+    file_operations: usize,
 }
 
 impl LogLimit {
+    /// Keeps the lines of an input until they are due. If the process has failed, the run ends before that.
+    pub(super) fn queue(&mut self, lines: Vec<Logged>, has_failed: bool) {
+        self.waiting = lines.into();
+        self.file_operations = if has_failed { usize::MAX } else { 0 };
+    }
+
+    /// Returns the lines before the next file operation.
+    pub(super) fn take_due(&mut self) -> Vec<Line> {
+        let due = self.waiting.partition_point(|logged| logged.file_operations <= self.file_operations);
+        self.file_operations = self.file_operations.saturating_add(1);
+        self.waiting.drain(..due).map(|logged| logged.line).collect()
+    }
+
     /// Returns the part of one input's log lines that the trace keeps, and a note if any are omitted.
-    pub(super) fn apply(&mut self, mut lines: Vec<Line>) -> Vec<Line> {
+    pub(super) fn apply(&mut self, mut lines: Vec<Line>, most_characters: usize) -> Vec<Line> {
         if lines.is_empty() || *IS_UNLIMITED {
             return lines;
         }
@@ -38,7 +60,7 @@ impl LogLimit {
         let has_too_many = MAX_LINES < lines.len();
         lines.truncate(MAX_LINES);
         for Line { message, .. } in &mut lines {
-            if let Some((end, _)) = message.char_indices().nth(MAX_CHARACTERS) {
+            if let Some((end, _)) = message.char_indices().nth(most_characters) {
                 message.replace_range(end.., "…");
             }
             self.logged_bytes += message.len();
@@ -63,7 +85,7 @@ mod tests {
 
     fn kept(limit: &mut LogLimit, lines: usize, characters: usize) -> Vec<String> {
         let line = Line { level: Level::Trace, target: "raft".to_owned(), message: "x".repeat(characters) };
-        limit.apply(vec![line; lines]).into_iter().map(|line| line.message).collect()
+        limit.apply(vec![line; lines], MAX_CHARACTERS).into_iter().map(|line| line.message).collect()
     }
 
     #[test]

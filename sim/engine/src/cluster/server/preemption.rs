@@ -1,6 +1,9 @@
 //! The simulator's side of [preemption](wavetank_process::preemption).
 
-use std::{collections::BTreeSet, mem};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem,
+};
 
 use wavetank_process::{
     Input, LocalTime,
@@ -22,6 +25,10 @@ pub(in crate::cluster) struct Preemptions {
     /// The place of each thread that is held. `None` unless its process was told to hold one, and not yet to
     /// resume.
     pub(in crate::cluster) held_threads: Option<Vec<String>>,
+    /// The last request, until a thread is held.
+    request: Option<String>,
+    /// The place of the first thread that was held after each request.
+    pub(in crate::cluster) outcomes: BTreeMap<String, String>,
     /// By the server's clock.
     excused_until: LocalTime,
 }
@@ -45,6 +52,7 @@ impl SimulatedServer {
         let preemption = self.preemption().ok_or(Impossible::NotPreemptible)?;
         preemption.orders.push(PreemptionOrder::HoldAt(place.to_owned()));
         self.preemptions.held_threads.get_or_insert_default();
+        self.preemptions.request = Some(place.to_owned());
         Ok(())
     }
 
@@ -81,6 +89,9 @@ impl SimulatedServer {
             // A process that waits for its disk may get its order to resume only after this input.
             if let Some(held) = &mut self.preemptions.held_threads {
                 held.push(place.clone());
+            }
+            if let Some(request) = self.preemptions.request.take() {
+                self.preemptions.outcomes.insert(request, place.clone());
             }
             self.preemptions.struck.insert(place.clone());
             world.note(None, || What::Preempted { server: self.id, place, before });

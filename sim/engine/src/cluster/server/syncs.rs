@@ -42,6 +42,10 @@ impl SimulatedServer {
         waits || !self.disk.syncs_in_background
     }
 
+    pub(in crate::cluster) fn begun_syncs(&self) -> u64 {
+        self.syncs.begun
+    }
+
     /// Notes that a background sync begins, and returns its id at the disk.
     pub(super) fn open_sync(
         &mut self,

@@ -4,6 +4,9 @@
 //! file operations that are rare: a crash that waits for one hits them far more often than a crash at a
 //! random time, which nearly always meets an idle server or an append to its log.
 
+mod progress;
+mod plans;
+
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use litemap::LiteMap;
@@ -13,33 +16,40 @@ use wavetank_process::{
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::{Fault, FaultInjector, FaultKind, Phase, Planned, Proof, QuietPeriod, Tactics};
+use super::{
+    Fault, FaultInjector, FaultKind, Phase, Planned, Proof, QuietPeriod, Tactics,
+    episodes::{Episode, Plan, Stage},
+};
 use crate::{
     cluster::{Cluster, Status, action::Action, position},
     environment::choices::{Choices, Site, labels},
 };
+use progress::Progress;
 
 const SITE: Site = Site::global(labels::FAULT_SERVICE);
 
-/// One in this many crashes at a file operation comes while the cluster first starts.
-const BOOTSTRAP_ODDS: u64 = 16;
+/// In one of this many runs, faults strike before the first writes.
+const EARLY_ODDS: u64 = 8;
 
-/// The first starts take about this many events.
-const BOOTSTRAP_EVENTS: u64 = 100;
+/// In such a run, one in this many crashes at a file operation comes while the cluster first starts.
+const BOOTSTRAP_ODDS: u64 = 3;
+
+/// The first starts make about this much progress.
+const BOOTSTRAP_PROGRESS: u64 = 16;
 
 /// A waiting crash strikes at one in this many operations that were never seen before. With even odds,
 /// it would seldom get to the last operation of a snapshot.
 const NEW_OPERATION_ODDS: u64 = 4;
 
-/// One in this many power losses strikes all servers. Nothing else destroys every copy of a write that
+/// One in this many crashes strikes all servers. Nothing else destroys every copy of a write that
 /// was acknowledged before it was synced.
-const OUTAGE_ODDS: u64 = 5;
+const OUTAGE_ODDS: u64 = 7;
 
-/// A founder is removed only from a cluster of at least this size.
-const LEAST_TO_SHRINK: u64 = 3;
+/// A cluster of at least this size works without one of its servers.
+const LEAST_WITH_MINORITY: u64 = 3;
 
 /// A service may answer reads without a leader, so a single answer would not show that it has recovered.
-const RECOVERED_ANSWERS: u64 = 30;
+const RECOVERED_ANSWERS: u64 = 15;
 
 #[derive(Debug)]
 pub(super) struct BlackBoxTactics {
@@ -48,8 +58,10 @@ pub(super) struct BlackBoxTactics {
 }
 
 impl BlackBoxTactics {
-    pub(super) fn new(service: Service) -> Self {
-        Self { service, memory: Mutex::default() }
+    pub(super) fn new(service: Service, choices: &mut Choices) -> Self {
+        let mut memory = Memory::default();
+        memory.progress.begins_early = choices.chance(SITE, 1, EARLY_ODDS);
+        Self { service, memory: Mutex::new(memory) }
     }
 
     fn memory(&self) -> MutexGuard<'_, Memory> {
@@ -60,20 +72,64 @@ impl BlackBoxTactics {
 impl Tactics for BlackBoxTactics {
     fn aim(&self, planned: Planned, choices: &mut Choices) -> Planned {
         let is_crash = matches!(planned.kind, FaultKind::Crash | FaultKind::PowerLoss);
-        if is_crash && choices.chance(SITE, 1, 2) {
-            let is_early = choices.chance(SITE, 1, BOOTSTRAP_ODDS);
-            let event = if is_early { choices.choose(SITE, BOOTSTRAP_EVENTS) } else { planned.event };
+        if is_crash && choices.chance(SITE, 2, 3) {
+            let is_early = self.memory().progress.begins_early && choices.chance(SITE, 1, BOOTSTRAP_ODDS);
+            let event = if is_early { choices.choose(SITE, BOOTSTRAP_PROGRESS) } else { planned.event };
             return Planned { event, phase: Phase::RareOperation, ..planned };
         }
         match planned.phase {
             Phase::UnsyncedWrite => planned,
-            Phase::FreshLeader if self.service.has_status => planned,
+            Phase::FreshLeader if self.service.has_status && planned.kind != FaultKind::LostServer => planned,
             _ => Planned { phase: Phase::Any, ..planned },
         }
     }
 
-    fn watch(&self, cluster: &Cluster) {
-        self.memory().watch_file_operations(cluster);
+    fn watch(&self, cluster: &Cluster, faults_wait: bool) {
+        let mut memory = self.memory();
+        memory.watch_file_operations(cluster);
+        memory.progress.update(cluster, faults_wait);
+    }
+
+    fn progress(&self, _cluster: &Cluster) -> u64 {
+        self.memory().progress.counted()
+    }
+
+    fn lasts_whole_run(&self, _kind: FaultKind) -> bool {
+        false
+    }
+
+    fn episode(
+        &self,
+        Planned { kind, phase, .. }: Planned,
+        victim: NodeId,
+        cluster: &Cluster,
+        choices: &mut Choices,
+    ) -> Option<Episode> {
+        let has_minority = LEAST_WITH_MINORITY <= cluster.options().voters;
+        let can_hold =
+            *cluster.status(position(victim)) == Status::Up && cluster.held_threads(victim).is_none();
+        let plan: Plan = match kind {
+            FaultKind::Pause if has_minority && choices.chance(SITE, 3, 4) => plans::pause_leader,
+            FaultKind::PowerLoss if phase == Phase::Any && choices.chance(SITE, 1, 2) => {
+                plans::cut_power_after_write
+            }
+            FaultKind::Hold => plans::hold_links,
+            FaultKind::ShortTerm => plans::change_leaders,
+            FaultKind::Preemption if can_hold && choices.chance(SITE, 2, 3) => plans::interrupt_write,
+            FaultKind::Preemption if can_hold => {
+                return Some(Episode::concurrent(
+                    kind,
+                    vec![Stage::Then(plans::hold_thread, victim)],
+                    cluster,
+                ));
+            }
+            _ => return None,
+        };
+        Some(Episode::exclusive(kind, plan, victim, cluster))
+    }
+
+    fn may_lose(&self, _injector: &FaultInjector, _server: NodeId, cluster: &Cluster) -> bool {
+        cluster.has_formed()
     }
 
     fn victim_at_file_operation(&self, choices: &mut Choices) -> Option<usize> {
@@ -89,8 +145,8 @@ impl Tactics for BlackBoxTactics {
         cluster: &Cluster,
     ) -> Option<Fault> {
         match kind {
-            FaultKind::PowerLoss => {
-                Some(lose_power(&mut injector.choices, cluster.servers()[victim].id, cluster))
+            FaultKind::Crash | FaultKind::PowerLoss => {
+                Some(crash(kind, &mut injector.choices, cluster.servers()[victim].id, cluster))
             }
             FaultKind::Change => change_members(&mut injector.choices, victim, cluster),
             FaultKind::SlowDisk => injector.strike(kind, victim, cluster).map(with_constant_latency),
@@ -114,6 +170,7 @@ impl Tactics for BlackBoxTactics {
 /// What the injector remembers about a service.
 #[derive(Debug, Default)]
 struct Memory {
+    progress: Progress,
     /// How often each file operation has followed each other one, by a hash of both names.
     counts: LiteMap<u64, u64>,
     /// The number of file operations that have been counted for each server.
@@ -176,15 +233,20 @@ fn with_constant_latency(mut fault: Fault) -> Fault {
     fault
 }
 
-/// Cuts the power of this server, or of all.
-fn lose_power(choices: &mut Choices, victim: NodeId, cluster: &Cluster) -> Fault {
+/// Kills this server or all of them, or cuts their power.
+fn crash(kind: FaultKind, choices: &mut Choices, victim: NodeId, cluster: &Cluster) -> Fault {
     let is_outage = choices.chance(SITE, 1, OUTAGE_ODDS);
     let others = cluster.ids().filter(|id| is_outage && *id != victim);
     let servers = [victim].into_iter().chain(others).collect::<Vec<_>>();
+    let action = |&server: &NodeId| match kind {
+        FaultKind::PowerLoss => Action::LosePower { server, fate: None },
+        _ => Action::Crash(server),
+    };
     Fault {
-        actions: servers.iter().map(|&server| Action::LosePower { server, fate: None }).collect(),
+        actions: servers.iter().map(action).collect(),
         end: servers.into_iter().map(Action::Start).collect(),
-        within: 4,
+        // Only a server that stays down while the others work falls behind.
+        within: if is_outage || choices.chance(SITE, 1, 2) { 1 } else { 4 },
         proof: Proof::AtOnce,
     }
 }
@@ -193,7 +255,7 @@ fn lose_power(choices: &mut Choices, victim: NodeId, cluster: &Cluster) -> Fault
 fn change_members(choices: &mut Choices, asked: usize, cluster: &Cluster) -> Option<Fault> {
     let founders = cluster.options().voters;
     let spare = cluster.ids().nth(founders as usize);
-    let founder = NodeId::new(choices.range(SITE, 1, founders)).filter(|_| LEAST_TO_SHRINK <= founders);
+    let founder = NodeId::new(choices.range(SITE, 1, founders)).filter(|_| LEAST_WITH_MINORITY <= founders);
     let mut changes = Vec::from_iter(spare.map(MemberChange::AddVoter));
     changes.extend(founder.map(MemberChange::Remove));
     changes.retain(|change| !cluster.roster().has_change_like(*change));

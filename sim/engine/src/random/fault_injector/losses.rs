@@ -69,16 +69,8 @@ impl FaultInjector {
             let site = Site::global(labels::FAULT_VICTIM);
             down.unwrap_or_else(|| self.choices.choose(site, servers as u64) as usize)
         });
-        let server = &cluster.servers()[place];
-        let lost = server.id;
-        // Before the first entry arrives, the others of some implementations do not know their cluster.
-        let has_no_entry = |id| {
-            let observation = cluster.servers()[position(id)].observation;
-            observation.is_some_and(|shown| shown.last.index == LogIndex(0))
-        };
-        if !server.members().is_quorum(|id| id != lost && !has_no_entry(id))
-            || self.misses_member(server.members(), cluster)
-        {
+        let lost = cluster.servers()[place].id;
+        if !self.tactics.may_lose(self, lost, cluster) {
             return;
         }
         // The server may be down already.
@@ -87,6 +79,16 @@ impl FaultInjector {
             let counter = self.counter(FaultKind::LostServer);
             (counter.fired, counter.effective) = (1, 1);
         }
+    }
+
+    pub(super) fn has_quorum_without(&self, lost: NodeId, cluster: &Cluster) -> bool {
+        // Before the first entry arrives, the others of some implementations do not know their cluster.
+        let has_no_entry = |id| {
+            let observation = cluster.servers()[position(id)].observation;
+            observation.is_some_and(|shown| shown.last.index == LogIndex(0))
+        };
+        let members = cluster.servers()[position(lost)].members();
+        members.is_quorum(|id| id != lost && !has_no_entry(id)) && !self.misses_member(members, cluster)
     }
 
     /// The leader that has replaced the one that was cut off. The messages of the new leader are

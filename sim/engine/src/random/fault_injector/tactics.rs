@@ -2,7 +2,9 @@
 
 use std::{fmt::Debug, panic::RefUnwindSafe};
 
-use super::{Fault, FaultInjector, FaultKind, Planned, QuietPeriod};
+use wavetank_process::raft_core::NodeId;
+
+use super::{Fault, FaultInjector, FaultKind, Planned, QuietPeriod, episodes::Episode};
 use crate::{cluster::Cluster, environment::choices::Choices};
 
 /// Tactics are called with the injector that holds them, so they keep their own state behind a lock. The bounds
@@ -13,8 +15,28 @@ pub(super) trait Tactics: Debug + Send + Sync + RefUnwindSafe {
         planned
     }
 
-    /// Is called after each event.
-    fn watch(&self, _cluster: &Cluster) {}
+    /// Is called after each event. Planned faults wait during a quiet period, and during some episodes.
+    fn watch(&self, _cluster: &Cluster, _faults_wait: bool) {}
+
+    /// Returns how far the run has come, in the unit in which its faults are planned.
+    fn progress(&self, cluster: &Cluster) -> u64 {
+        cluster.events()
+    }
+
+    /// Returns `true` if this fault is a property of a run, and does not strike at planned moments.
+    fn lasts_whole_run(&self, kind: FaultKind) -> bool {
+        matches!(kind, FaultKind::ShortTerm | FaultKind::Preemption)
+    }
+
+    /// Returns an episode to play instead of this simple fault.
+    fn episode(&self, _: Planned, _victim: NodeId, _: &Cluster, _: &mut Choices) -> Option<Episode> {
+        None
+    }
+
+    /// Returns `true` if the cluster has to recover without this server.
+    fn may_lose(&self, injector: &FaultInjector, server: NodeId, cluster: &Cluster) -> bool {
+        injector.has_quorum_without(server, cluster)
+    }
 
     /// Returns the server whose file operation a waiting crash interrupts now.
     fn victim_at_file_operation(&self, _choices: &mut Choices) -> Option<usize> {

@@ -42,7 +42,7 @@ impl Run {
     fn probe_members(&mut self) -> Option<Stage> {
         let until = self.service_deadline();
         let election_timeout = self.cluster.election_timeout();
-        let members = self.cluster.roster().members();
+        let members = self.cluster.remaining_members();
         for member in members {
             let prober = ClientOptions {
                 only: Some(member),

@@ -2,33 +2,89 @@
 
 use wavetank_process::{RaftOptions, Service, Setup, SnapshotOptions};
 
+use super::RunOptions;
 use crate::{
-    cluster::ClusterOptions,
-    environment::time::Span,
+    cluster::{ClusterOptions, implementation::Implementation},
+    environment::{choices::Choices, client::ClientOptions, time::Span},
     random::model::{Amount, FaultModel},
 };
 
 /// The clients of the built-in model suit an election timeout of this length, and are slowed to match.
-const USUAL_TIMEOUT: Span = Span::from_millis(100);
+const USUAL_TIMEOUT: Span = Span::from_millis(50);
 
 /// A client stops waiting for an operation after this many election timeouts.
 const CLIENT_TIMEOUTS: u64 = 2;
 
+/// The progress for which the faults last. A few runs are long enough for slow background work.
+const LENGTHS: [u64; 3] = [3_000, 2_000, 3_500];
+const LONG: u64 = 15_000;
+
+/// A smaller cluster cannot replace its leader.
+const LEAST_TO_FAIL_OVER: u64 = 3;
+
+pub(super) fn choose(
+    given: &FaultModel,
+    service: Service,
+    program: &dyn Implementation,
+    choices: &mut Choices,
+) -> RunOptions {
+    let model = model(given, service, &program.setup());
+    let mut chosen = model.choose(&mut |address, amount| amount.choose(address, choices));
+    chosen.keep_offered(program);
+    // For a Raft, these would replace all other faults, and stop the clocks.
+    let short_terms = std::mem::take(&mut chosen.short_terms);
+    let mut options = RunOptions::supported(chosen, &model, program, choices);
+    let can_fail_over = LEAST_TO_FAIL_OVER <= options.tank.voters;
+    if can_fail_over && model.partitions.bounds() != Some((0, 0)) {
+        options.faults.short_terms = short_terms;
+    } else {
+        options.faults.holds = 0;
+    }
+    if !can_fail_over {
+        options.faults.lost_servers = 0;
+    }
+    adapt(&mut options.tank, service);
+    options
+}
+
 /// Replaces the default amounts of a model with those that suit a service.
-pub(super) fn model(given: &FaultModel, service: Service, setup: &Setup) -> FaultModel {
+fn model(given: &FaultModel, service: Service, setup: &Setup) -> FaultModel {
     let default = FaultModel::default();
     let unless_set = |amount: fn(&FaultModel) -> &Amount, suitable| {
         if amount(given) == amount(&default) { suitable } else { amount(given).clone() }
     };
-    let sizes = Vec::from_iter(setup.cluster_sizes.iter().copied());
-    let sizes = if sizes.is_empty() { vec![3, 3, 3, 5, 3, 3, 3, 1] } else { sizes };
+    let mut sizes = Vec::from_iter(setup.cluster_sizes.iter().copied());
+    if sizes.is_empty() {
+        sizes = vec![3, 5, 1];
+    }
+    // Three servers show most bugs, at less than half the cost of five.
+    if sizes.contains(&LEAST_TO_FAIL_OVER) {
+        sizes.extend([LEAST_TO_FAIL_OVER; 5]);
+    }
     FaultModel {
         voters: unless_set(|model| &model.voters, Amount::OneOf(sizes)),
         spares: Amount::exactly(1),
         changes: unless_set(|model| &model.changes, Amount::OneOf(vec![0, 2, 0, 1])),
-        clients: unless_set(|model| &model.clients, Amount::Within(2..=4)),
-        // An entry takes several TCP segments and file operations.
-        storm_events: unless_set(|model| &model.storm_events, Amount::Within(3_000..=7_000)),
+        clients: unless_set(|model| &model.clients, Amount::Within(2..=3)),
+        read_percent: unless_set(|model| &model.read_percent, Amount::Within(10..=50)),
+        // TCP turns a loss into a delay, so it mostly slows a run down.
+        loss_permille: unless_set(|model| &model.loss_permille, Amount::OneOf(vec![0, 0, 5, 0, 0, 50])),
+        storm_events: unless_set(
+            |model| &model.storm_events,
+            Amount::OneOf([&LENGTHS.repeat(6)[..], &[LONG]].concat()),
+        ),
+        // Each kind is missing from half of the runs, since a bug that one fault shows easily hides all others.
+        crashes: unless_set(|model| &model.crashes, Amount::Sometimes(2..=6)),
+        power_losses: unless_set(|model| &model.power_losses, Amount::Sometimes(2..=6)),
+        partitions: unless_set(|model| &model.partitions, Amount::Sometimes(1..=3)),
+        one_way_cuts: unless_set(|model| &model.one_way_cuts, Amount::OneOf(vec![0, 1, 0, 0, 2])),
+        pauses: unless_set(|model| &model.pauses, Amount::Sometimes(2..=4)),
+        holds: unless_set(|model| &model.holds, Amount::Sometimes(1..=2)),
+        short_terms: unless_set(|model| &model.short_terms, Amount::OneOf(vec![0, 1, 0, 0])),
+        preemptions: unless_set(|model| &model.preemptions, Amount::Sometimes(6..=18)),
+        lulls: unless_set(|model| &model.lulls, Amount::OneOf(vec![0, 1, 0])),
+        // The final checks do not see a lost server.
+        lost_servers: unless_set(|model| &model.lost_servers, Amount::OneOf(vec![0, 0, 1, 0, 0, 0])),
         // A process keeps its memory maps and file sizes, which data that reverts would contradict.
         failed_syncs: Amount::Within(
             0..=u64::from(service.has_failing_syncs && given.failed_syncs != Amount::NONE),
@@ -38,7 +94,7 @@ pub(super) fn model(given: &FaultModel, service: Service, setup: &Setup) -> Faul
 }
 
 /// Removes the settings that do not reach a service, and slows the clients to its election timeout.
-pub(super) fn adapt(cluster: &mut ClusterOptions, service: Service) {
+fn adapt(cluster: &mut ClusterOptions, service: Service) {
     // These are the only settings that reach a service.
     let SnapshotOptions { snapshot_every_entries, keep_entries_behind_snapshot, .. } = cluster.raft.snapshots;
     let snapshots = SnapshotOptions {
@@ -61,4 +117,7 @@ pub(super) fn adapt(cluster: &mut ClusterOptions, service: Service) {
         // A refusal names no leader.
         client.tries_every_server = true;
     }
+    // The fault injector sends its own requests through this one.
+    let idle = cluster.clients.last().map(|client| ClientOptions { operations: 0, ..client.clone() });
+    cluster.clients.extend(idle);
 }

@@ -175,7 +175,11 @@ impl<'o> Converter<'o> {
             Action::Crash(server) => Step::Crash(Server::from(*server)),
             Action::LosePower { server, .. } => Step::LosePower(Server::from(*server), Fate::Chosen.into()),
             Action::Pause(server) => Step::Pause(Server::from(*server)),
-            Action::Preempt { server, place } => Step::Preempt(Server::from(*server), place.clone()),
+            Action::Preempt { server, place } => {
+                let place = self.original.struck_place(*server, place).unwrap_or(place);
+                Step::Preempt(Server::from(*server), place.clone())
+            }
+            Action::Abandon(server) => Step::Abandon(Server::from(*server)),
             Action::Resume(server) => Step::Resume(Server::from(*server)),
             Action::Order { server, control } => order(*server, control)?,
             Action::SetDisk { server, options } => Step::Slow(Server::from(*server), options.latency_mean),

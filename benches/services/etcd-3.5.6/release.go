@@ -1,0 +1,1 @@
+../etcd-3.5.2/release.go

@@ -1,0 +1,214 @@
+//! The [episodes](super::super::episodes) of a service. Each tests one thing that every Raft has to get right.
+
+use wavetank_process::{preemption::PlaceClass, raft_core::NodeId};
+
+use crate::{
+    cluster::action::Action,
+    environment::{disk::DiskOptions, time::Span},
+    random::fault_injector::episodes::{Goal, SITE, Stage, Turn},
+};
+
+/// How many election timeouts an episode waits for a new leader.
+const SUCCESSION_TIMEOUTS: u64 = 4;
+
+/// A request that is forwarded and confirmed by a quorum takes this many messages in a row.
+const REQUEST_HOPS: u64 = 4;
+
+/// How many election timeouts a server waits for a thread to reach a rare place.
+const RARE_TIMEOUTS: u64 = 8;
+
+/// A long hold lasts for up to two to the power of this many election timeouts.
+const MAX_DOUBLINGS: u64 = 4;
+
+/// The most leaders that are deposed in a row.
+const MAX_TERMS: u64 = 4;
+
+type Link = (NodeId, NodeId);
+
+fn cut(links: &[Link]) -> impl Iterator<Item = Stage> {
+    links.iter().map(|&(from, to)| Stage::Do(Action::Cut { from, to }))
+}
+
+fn mend(links: &[Link]) -> impl Iterator<Item = Stage> {
+    links.iter().map(|&(from, to)| Stage::Do(Action::Mend { from, to }))
+}
+
+impl Turn<'_> {
+    fn latency(&self) -> Span {
+        self.cluster.options().network.latency_mean
+    }
+
+    fn links_of(&self, server: NodeId) -> Vec<Link> {
+        let others = self.cluster.ids().filter(|other| *other != server);
+        others.flat_map(|other| [(server, other), (other, server)]).collect()
+    }
+
+    fn await_successor(&self, leader: NodeId) -> Stage {
+        Stage::Await(Goal::LeaderOtherThan(leader), self.timeout() * SUCCESSION_TIMEOUTS)
+    }
+
+    /// Returns a crash and the restart after it, or nothing in a run without crashes.
+    fn restart(&mut self, server: NodeId) -> Vec<Stage> {
+        let crash = match (self.budget.crashes, self.budget.power_losses) {
+            (0, 0) => return Vec::new(),
+            (_, 0) => Action::Crash(server),
+            _ => Action::LosePower { server, fate: None },
+        };
+        vec![Stage::Do(crash), self.sleep_up_to(self.timeout() / 4), Stage::Do(Action::Start(server))]
+    }
+
+    fn preempt(&mut self, server: NodeId, class: PlaceClass) -> Stage {
+        let known = self.cluster.places();
+        let place = if self.cluster.chooses_places() || known.is_empty() {
+            class.request(self.choices.choose(SITE, 1 << 32))
+        } else {
+            self.choices.pick(SITE, known).clone()
+        };
+        Stage::Do(Action::Preempt { server, place })
+    }
+}
+
+/// Pauses the leader while it handles a request. It resumes with a read of what its successor has written.
+pub(super) fn pause_leader(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
+    let leader = turn.leader().unwrap_or(victim);
+    let asked = turn.others(None).pop().unwrap_or(leader);
+    vec![
+        if turn.one_in(4) { Stage::Write(asked) } else { Stage::Read(asked) },
+        Stage::Sleep(turn.latency()),
+        turn.sleep_up_to(turn.latency() * (REQUEST_HOPS - 1)),
+        Stage::Do(Action::Pause(leader)),
+        turn.await_successor(leader),
+        Stage::commit(Some(leader)),
+        Stage::Proof(Goal::Acknowledged),
+        Stage::Read(leader),
+        Stage::Sleep(turn.latency() * REQUEST_HOPS),
+        Stage::Do(Action::Resume(leader)),
+        Stage::Await(Goal::Answered, turn.timeout() / 2),
+    ]
+}
+
+/// Holds what the leader sends to a minority, until it has a successor.
+///
+/// TCP resends what a cut link drops, so those followers get old messages in a new term. Meanwhile, the last
+/// write depends on the few followers that have it, and these may restart.
+pub(super) fn hold_links(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
+    let leader = turn.leader().unwrap_or(victim);
+    let followers = turn.others(Some(leader));
+    let (lagging, current) = followers.split_at(followers.len() / 2);
+    let held = lagging.iter().map(|follower| (leader, *follower)).collect::<Vec<_>>();
+    let all = turn.links_of(leader);
+
+    let mut stages = Vec::from_iter(cut(&held));
+    stages.extend([Stage::Write(leader), Stage::Await(Goal::Answered, turn.timeout() / 2)]);
+    stages.extend(cut(&all));
+    match current.first().filter(|_| turn.one_in(2)) {
+        Some(follower) => stages.extend(turn.restart(*follower)),
+        None => stages.push(Stage::Write(leader)),
+    }
+    stages.extend([
+        turn.await_successor(leader),
+        Stage::commit(Some(leader)),
+        Stage::Proof(Goal::Acknowledged),
+    ]);
+    stages.push(Stage::Read(leader));
+    // The old leader is heard before it hears of its successor.
+    stages.extend(mend(&held));
+    stages.push(turn.sleep_up_to(turn.timeout()));
+    stages.extend(mend(&all));
+    stages
+}
+
+/// Deposes several leaders in a row, each of them with an entry that it cannot commit.
+pub(super) fn change_leaders(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
+    let terms = turn.choices.range(SITE, 2, MAX_TERMS);
+    let mut stages = Vec::from_iter((0..terms).map(|_| Stage::Then(depose, victim)));
+    stages.push(Stage::Do(Action::MendAll));
+    stages
+}
+
+fn depose(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
+    let leader = turn.leader().unwrap_or(victim);
+    let mut stages = vec![Stage::Do(Action::MendAll)];
+    // The previous leader may have begun to catch up.
+    if turn.one_in(2) {
+        stages.extend([Stage::Write(leader), turn.sleep_up_to(turn.timeout() / 4)]);
+    }
+    stages.extend(cut(&turn.links_of(leader)));
+    stages.extend([Stage::Write(leader), turn.await_successor(leader)]);
+    stages.push(Stage::Proof(Goal::LeaderOtherThan(leader)));
+    stages
+}
+
+/// Cuts the power of all servers when a write has just been acknowledged.
+///
+/// A server that answers before its sync is caught only if its disk is slower than the network.
+pub(super) fn cut_power_after_write(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
+    let leader = turn.leader().unwrap_or(victim);
+    let all = turn.others(None);
+    let usual = &turn.cluster.options().disk;
+    let latency = usual.latency_mean + turn.latency() * REQUEST_HOPS;
+    let slow = DiskOptions { latency_min: latency, latency_mean: latency, ..usual.clone() };
+    // A leader that waits for its own slow disk would give the followers time.
+    let is_slowed = |server: &&NodeId| 0 < turn.budget.slow_disks && (**server != leader || all.len() == 1);
+    let set_disks = |options: &DiskOptions| {
+        let action = |&server| Stage::Do(Action::SetDisk { server, options: options.clone() });
+        all.iter().filter(is_slowed).map(action).collect::<Vec<_>>()
+    };
+    let mut stages = set_disks(&slow);
+    stages.extend([Stage::Write(leader), Stage::Await(Goal::Answered, turn.timeout() / 2)]);
+    stages.push(Stage::Proof(Goal::Acknowledged));
+    stages.extend(all.iter().map(|&server| Stage::Do(Action::LosePower { server, fate: None })));
+    stages.extend(set_disks(usual));
+    stages.extend(all.iter().map(|&server| Stage::Do(Action::Start(server))));
+    stages
+}
+
+/// Holds a thread that stores a write, and crashes its server once another thread has synced.
+///
+/// That shows whether the other thread makes half of an update durable.
+pub(super) fn interrupt_write(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
+    // Followers store writes too, and their crashes cost no election.
+    let spared = turn.leader().filter(|_| !turn.one_in(4));
+    let is_free = |server: &NodeId, turn: &Turn<'_>| turn.cluster.held_threads(*server).is_none();
+    let server = turn.others(spared).into_iter().find(|server| is_free(server, turn)).unwrap_or(victim);
+    vec![
+        turn.preempt(server, PlaceClass::Storage),
+        Stage::Write(turn.leader().unwrap_or(server)),
+        Stage::Await(Goal::Held(server), turn.timeout() / 4),
+        Stage::Proof(Goal::Held(server)),
+        Stage::If(Goal::Held(server), crash_after_sync, server),
+        Stage::Do(Action::Resume(server)),
+    ]
+}
+
+fn crash_after_sync(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let synced = Goal::Synced(server, turn.cluster.begun_syncs(server));
+    vec![Stage::Await(synced, turn.timeout() / 4), Stage::If(synced, crash_soon, server)]
+}
+
+/// A commit often takes several syncs.
+fn crash_soon(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let mut stages = vec![Stage::Sleep(turn.timeout() / 8), turn.sleep_up_to(turn.timeout() / 4)];
+    stages.extend(turn.restart(server));
+    stages
+}
+
+/// Holds a thread while the other faults continue, since only a change in its server makes a hold harmful.
+pub(super) fn hold_thread(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let class = if turn.one_in(3) { PlaceClass::Any } else { PlaceClass::Rare };
+    vec![
+        turn.preempt(server, class),
+        Stage::Await(Goal::Held(server), turn.timeout() * RARE_TIMEOUTS),
+        Stage::Proof(Goal::Held(server)),
+        Stage::If(Goal::Held(server), keep_holding, server),
+        Stage::Do(Action::Resume(server)),
+    ]
+}
+
+fn keep_holding(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    if turn.one_in(2) {
+        return if turn.one_in(2) { turn.restart(server) } else { crash_soon(turn, server) };
+    }
+    let timeouts = 1 << turn.choices.range(SITE, 0, MAX_DOUBLINGS);
+    vec![turn.sleep_up_to(turn.timeout() * timeouts)]
+}

@@ -1,0 +1,244 @@
+//! Plays faults that consist of several stages, each of which waits for the cluster to react.
+//!
+//! Many bugs need three or four things in the right order, such as a pause, an election, a write and a read.
+//! Independent faults would take millions of runs to line up like that. An *episode* lines them up. It uses
+//! only ordinary actions, so it is recorded, shrunk and replayed like any other fault.
+//!
+//! An episode acts between events, and never at the instant of one. So a scenario that waits for the same
+//! time gives the same run.
+
+use std::collections::VecDeque;
+
+use wavetank_process::raft_core::NodeId;
+
+use super::{Budget, FaultKind};
+use crate::{
+    cluster::{Cluster, Status, action::Action, position},
+    environment::{
+        choices::{Choices, Site, labels},
+        client,
+        time::{Span, Time},
+    },
+};
+
+pub(super) const SITE: Site = Site::of(labels::FAULT_SERVICE, 1);
+
+/// The time between an event and an episode's reaction to it.
+const REACTION: Span = Span::from_micros(1);
+
+/// How often a write is tried. Each attempt takes up to half an election timeout.
+const ATTEMPTS: u64 = 12;
+
+/// Returns the next stages, given the server that the episode is about.
+pub(super) type Plan = fn(&mut Turn<'_>, NodeId) -> Vec<Stage>;
+
+#[derive(Debug)]
+pub(super) enum Stage {
+    /// The action is skipped if it is impossible, for example because another fault has taken its server down.
+    Do(Action),
+    Sleep(Span),
+    /// Waits for at most this time.
+    Await(Goal, Span),
+    /// Sends a write of a new key, without waiting for the answer.
+    Write(NodeId),
+    /// Sends a read of the key that was written last.
+    Read(NodeId),
+    /// Writes until a server other than `except` acknowledges.
+    Commit {
+        except: Option<NodeId>,
+        attempt: u64,
+    },
+    /// The episode has taken effect if this goal is met now.
+    Proof(Goal),
+    Then(Plan, NodeId),
+    /// Follows the plan only if this goal is met now.
+    If(Goal, Plan, NodeId),
+}
+
+impl Stage {
+    pub(super) fn commit(except: Option<NodeId>) -> Self {
+        Self::Commit { except, attempt: 0 }
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Goal {
+    /// The last request was acknowledged or refused.
+    Answered,
+    Acknowledged,
+    LeaderOtherThan(NodeId),
+    /// A thread of this server is held.
+    Held(NodeId),
+    /// This server has begun more than this number of syncs.
+    Synced(NodeId, u64),
+}
+
+/// What an episode works on.
+pub(super) struct Turn<'t> {
+    pub(super) cluster: &'t mut Cluster,
+    pub(super) choices: &'t mut Choices,
+    /// An episode uses only the kinds of crashes that its run has.
+    pub(super) budget: &'t Budget,
+}
+
+/// Episodes use the last client, which sends nothing by itself.
+fn own_client(cluster: &Cluster) -> Option<usize> {
+    cluster.options().clients.len().checked_sub(1)
+}
+
+impl Goal {
+    fn is_met(self, cluster: &Cluster) -> bool {
+        let answer = || cluster.client(own_client(cluster)?).status();
+        match self {
+            Self::Answered => answer() != Some(&client::Status::Open),
+            Self::Acknowledged => matches!(answer(), Some(client::Status::Done(_))),
+            Self::LeaderOtherThan(old) => cluster.leader().is_some_and(|leader| leader != position(old)),
+            Self::Held(server) => cluster.held_threads(server).is_some_and(|held| !held.is_empty()),
+            Self::Synced(server, before) => before < cluster.begun_syncs(server),
+        }
+    }
+}
+
+impl Turn<'_> {
+    pub(super) fn timeout(&self) -> Span {
+        self.cluster.election_timeout()
+    }
+
+    pub(super) fn one_in(&mut self, odds: u64) -> bool {
+        self.choices.chance(SITE, 1, odds)
+    }
+
+    pub(super) fn sleep_up_to(&mut self, most: Span) -> Stage {
+        Stage::Sleep(REACTION + Span(self.choices.range(SITE, 0, most.0)))
+    }
+
+    pub(super) fn leader(&self) -> Option<NodeId> {
+        self.cluster.leader().map(|leader| self.cluster.servers()[leader].id)
+    }
+
+    /// Returns the running servers other than this one, beginning with a random one.
+    pub(super) fn others(&mut self, except: Option<NodeId>) -> Vec<NodeId> {
+        let is_wanted =
+            |id: &NodeId| Some(*id) != except && *self.cluster.status(position(*id)) == Status::Up;
+        let mut others = self.cluster.ids().filter(is_wanted).collect::<Vec<_>>();
+        let first = self.choices.choose(SITE, others.len().max(1) as u64);
+        others.rotate_left(first as usize);
+        others
+    }
+
+    fn ask(&mut self, to: NodeId, is_read: bool) {
+        let Some(place) = own_client(self.cluster) else { return };
+        let command = self.cluster.choose_operation(place, is_read);
+        let client = self.cluster.client(place).id();
+        // This fails if a violation has ended the run.
+        _ = self.cluster.apply(Action::Ask { client, command, to });
+    }
+
+    fn commit(&mut self, except: Option<NodeId>, attempt: u64) -> Vec<Stage> {
+        if attempt == ATTEMPTS || 0 < attempt && Goal::Acknowledged.is_met(self.cluster) {
+            return Vec::new();
+        }
+        // The known leader may be cut off, so every other attempt goes to any server.
+        let leader = self.leader().filter(|leader| Some(*leader) != except && attempt.is_multiple_of(2));
+        let Some(to) = leader.or_else(|| self.others(except).pop()) else { return Vec::new() };
+        vec![
+            Stage::Write(to),
+            Stage::Await(Goal::Acknowledged, self.timeout() / 2),
+            Stage::Commit { except, attempt: attempt + 1 },
+        ]
+    }
+}
+
+/// See the [module documentation](self).
+#[derive(Debug)]
+pub(super) struct Episode {
+    pub(super) kind: FaultKind,
+    /// Whether all other faults wait for its end. Only such an episode may send requests.
+    pub(super) is_exclusive: bool,
+    pub(super) has_taken_effect: bool,
+    /// When it continues.
+    pub(super) due: Time,
+    awaited: Option<Goal>,
+    stages: VecDeque<Stage>,
+}
+
+impl Episode {
+    pub(super) fn concurrent(kind: FaultKind, stages: Vec<Stage>, cluster: &Cluster) -> Self {
+        Self {
+            kind,
+            is_exclusive: false,
+            has_taken_effect: false,
+            due: cluster.now() + REACTION,
+            awaited: None,
+            stages: stages.into(),
+        }
+    }
+
+    /// Returns an episode that waits until the cluster accepts writes, and then follows a plan.
+    pub(super) fn exclusive(kind: FaultKind, plan: Plan, victim: NodeId, cluster: &Cluster) -> Self {
+        let stages = vec![Stage::commit(None), Stage::Then(plan, victim)];
+        Self { is_exclusive: true, ..Self::concurrent(kind, stages, cluster) }
+    }
+
+    /// Is called after each event.
+    pub(super) fn watch(&mut self, cluster: &Cluster) {
+        if self.awaited.take_if(|goal| goal.is_met(cluster)).is_some() {
+            self.due = self.due.min(cluster.now() + REACTION);
+        }
+    }
+
+    /// Plays the stages up to the next wait. Returns `false` if the episode is over.
+    pub(super) fn advance(&mut self, turn: &mut Turn<'_>) -> bool {
+        while let Some(stage) = self.stages.pop_front() {
+            match stage {
+                Stage::Do(action) => _ = turn.cluster.apply(action),
+                Stage::Write(to) => turn.ask(to, false),
+                Stage::Read(to) => turn.ask(to, true),
+                Stage::Proof(goal) => self.has_taken_effect |= goal.is_met(turn.cluster),
+                Stage::Commit { except, attempt } => self.insert(turn.commit(except, attempt)),
+                Stage::Then(plan, server) => self.insert(plan(turn, server)),
+                Stage::If(goal, plan, server) if goal.is_met(turn.cluster) => self.insert(plan(turn, server)),
+                Stage::If(..) => (),
+                Stage::Sleep(span) => return self.wait(None, span, turn.cluster),
+                Stage::Await(goal, span) => return self.wait(Some(goal), span, turn.cluster),
+            }
+        }
+        false
+    }
+
+    fn insert(&mut self, stages: Vec<Stage>) {
+        stages.into_iter().rev().for_each(|stage| self.stages.push_front(stage));
+    }
+
+    fn wait(&mut self, goal: Option<Goal>, span: Span, cluster: &Cluster) -> bool {
+        self.awaited = goal;
+        self.due = cluster.now() + span;
+        self.watch(cluster);
+        true
+    }
+}
+
+impl super::FaultInjector {
+    /// Returns `true` while no new fault may strike.
+    pub(super) fn is_in_episode(&self) -> bool {
+        self.episodes.iter().any(|episode| episode.is_exclusive)
+    }
+
+    /// Lets an episode continue, if that comes before anything else. Returns whether one did.
+    pub(super) fn advance_episode(&mut self, cluster: &mut Cluster) -> bool {
+        let first = self.episodes.iter().map(|episode| episode.due).zip(0..).min();
+        let Some((due, position)) = first else { return false };
+        let next_end = self.lasting.first().map(|fault| fault.until);
+        if [cluster.next_event(), next_end].into_iter().flatten().any(|other| other < due) {
+            return false;
+        }
+        cluster.run_to(due);
+        let mut episode = self.episodes.remove(position);
+        let had_taken_effect = episode.has_taken_effect;
+        let continues =
+            episode.advance(&mut Turn { cluster, choices: &mut self.choices, budget: &self.budget });
+        self.counter(episode.kind).effective += u64::from(episode.has_taken_effect && !had_taken_effect);
+        self.episodes.extend(continues.then_some(episode));
+        true
+    }
+}

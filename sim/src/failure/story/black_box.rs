@@ -1,0 +1,124 @@
+//! Selects the events that explain the failure of a service.
+//!
+//! The causes of its last event would be TCP segments and routine writes, which say nothing. What a reader needs is
+//! what each crash has interrupted and destroyed, who led, what clients were told, and the unusual log lines.
+
+mod log_lines;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use wavetank_engine::{
+    checking::checks::Violation,
+    cluster::{
+        action::{Action, Effect},
+        event::{Event, UNDONE, What},
+    },
+};
+use wavetank_process::{MessageKind, raft_core::NodeId, service_branches};
+
+/// How many of the last ones are shown.
+const CRASHES: usize = 5;
+const ANSWERS: usize = 8;
+const MILESTONES: usize = 12;
+const REMOVED_FOLDERS: usize = 6;
+
+/// For each crash: how many losses are shown, and how many file operations and log lines before it.
+const LOSSES: usize = 8;
+const LAST_OPERATIONS: usize = 4;
+const LAST_LINES: usize = 3;
+
+/// The positions of the events to show, each with its text if that is not the usual one.
+pub(super) type Selection = BTreeMap<usize, Option<String>>;
+
+pub(super) fn applies_to(trace: &[Event]) -> bool {
+    Event::backdrop(trace).is_some_and(|backdrop| backdrop.is_black_box)
+}
+
+pub(super) fn events(violation: &Violation, trace: &[Event]) -> Selection {
+    let is_frame =
+        |what: &What| matches!(what, What::Step { .. } | What::Done { .. } | What::Violation { .. });
+    let is_answer = |what: &What| matches!(what, What::Message(it) if it.known_kind() == MessageKind::Reply);
+    let mut positions = last(usize::MAX, trace, is_frame);
+    positions.extend(last(ANSWERS, trace, is_answer));
+    positions.extend(last(MILESTONES, trace, is_milestone));
+    for crash in last(CRASHES, trace, |what| crashed_server(what).is_some()) {
+        positions.extend(around_crash(crash, trace));
+    }
+    let mut selection = positions.into_iter().map(|position| (position, None)).collect::<Selection>();
+    selection.extend(removed_folders(trace));
+    selection.extend(log_lines::unusual(violation, trace));
+    selection
+}
+
+/// Returns the positions of the last events of some kind, from the end.
+fn last(count: usize, trace: &[Event], mut is_wanted: impl FnMut(&What) -> bool) -> Vec<usize> {
+    (0..trace.len()).rev().filter(|position| is_wanted(&trace[*position].what)).take(count).collect()
+}
+
+fn is_milestone(what: &What) -> bool {
+    use service_branches::{BECOMES_LEADER, EXPECTED_EXIT, SNAPSHOT_RESTORED};
+    let is_reached =
+        matches!(what, What::Reached { branch: BECOMES_LEADER | SNAPSHOT_RESTORED | EXPECTED_EXIT, .. });
+    is_reached || what.is_disk_failure() || matches!(what, What::Preempted { .. } | What::Halted { .. })
+}
+
+fn crashed_server(what: &What) -> Option<NodeId> {
+    let What::Done { action, effect: Effect::Crashed(_) } = what else { return None };
+    action.servers().pop()
+}
+
+/// Returns what a server was doing when it crashed, and what it has lost.
+fn around_crash(crash: usize, trace: &[Event]) -> Vec<usize> {
+    let crashed = crashed_server(&trace[crash].what);
+    let is_start =
+        |what: &What| matches!(what, What::Done { action: Action::Start(it), .. } if Some(*it) == crashed);
+    let before = &trace[..crash];
+    let start = last(1, before, is_start).pop().unwrap_or(0);
+
+    let mut seen = BTreeSet::new();
+    let mut positions = last(LAST_OPERATIONS, before, |what| match what {
+        What::File { server, operation, file, .. } => {
+            Some(*server) == crashed && seen.insert((*operation, file.clone()))
+        }
+        _ => false,
+    });
+    positions.extend(last(LAST_LINES, before, |what| match what {
+        What::Logged { server, line } => {
+            Some(*server) == crashed && !log_lines::is_about_transport(&line.message)
+        }
+        _ => false,
+    }));
+    // Anything older was not interrupted.
+    let recent = Event::backdrop(trace).map(|backdrop| backdrop.election_timeout).unwrap_or_default();
+    positions
+        .retain(|position| start < *position && trace[crash].time.since(trace[*position].time) <= recent);
+
+    let is_loss = |position: &usize| matches!(trace[*position].what, What::File { operation: UNDONE, .. });
+    positions.extend((crash + 1..trace.len()).take_while(is_loss).take(LOSSES));
+    positions
+}
+
+/// Returns the events in which a server removes or renames a folder with files, after the first fault.
+fn removed_folders(trace: &[Event]) -> Vec<(usize, Option<String>)> {
+    let first_fault = first_fault(trace);
+    let mut folders = BTreeSet::new();
+    let mut removed = Vec::<(usize, NodeId, &str)>::new();
+    for (position, event) in trace.iter().enumerate() {
+        let What::File { server, operation, file, .. } = &event.what else { continue };
+        if !matches!(*operation, "remove" | "rename") {
+            folders.extend(file.match_indices('/').map(|(end, _)| &file[..end]));
+        } else if first_fault < position && folders.contains(&file[..]) {
+            // A folder stands for those within it.
+            let prefix = format!("{file}/");
+            removed.retain(|(_, other, path)| other != server || !path.starts_with(&prefix));
+            removed.push((position, *server, file));
+        }
+    }
+    let positions = removed.into_iter().rev().take(REMOVED_FOLDERS).map(|(position, ..)| position);
+    positions.map(|position| (position, Some(format!("{}, a whole folder", trace[position].what)))).collect()
+}
+
+/// Returns 0 for a run without faults.
+fn first_fault(trace: &[Event]) -> usize {
+    trace.iter().position(|event| matches!(event.what, What::Done { .. })).unwrap_or(0)
+}

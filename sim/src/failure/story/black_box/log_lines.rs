@@ -1,0 +1,91 @@
+//! Ranks the log lines of a service. A run has thousands, and a report has room for a few.
+//!
+//! Services share no log format, so the rank comes from the words in a line and from how often it is logged.
+//! It only decides what a report shows, and never a verdict.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
+
+use wavetank_engine::{
+    checking::{checks::Violation, members::listed, names},
+    cluster::event::{Event, What},
+};
+use wavetank_process::raft_core::NodeId;
+
+use super::{Selection, first_fault};
+
+/// The most lines that are shown.
+const LINES: usize = 16;
+
+/// A server keeps repeating a line that it has logged this often.
+const OFTEN: usize = 4;
+
+/// The beginnings of words that mark a problem, a change of stored data, an election, and a connection.
+const PROBLEM: &[&str] = &["warn", "wrn", "err", "fatal", "ftl", "panic", "fail"];
+const STORAGE: &[&str] =
+    &["truncat", "repair", "delet", "compact", "snapshot", "restor", "recover", "catch", "match"];
+const CONSENSUS: &[&str] = &["leader", "append", "index", "commit"];
+const TRANSPORT: &[&str] =
+    &["connect", "reconnect", "dial", "tcp", "route", "remote", "inactive", "deadline"];
+
+/// The words of a line that stay the same when it is logged again.
+fn shape(message: &str) -> Vec<String> {
+    let is_word = |word: &&str| !word.is_empty() && word.chars().all(char::is_alphabetic);
+    message.split(|letter: char| !letter.is_alphanumeric()).filter(is_word).map(str::to_lowercase).collect()
+}
+
+fn mentions(shape: &[String], stems: &[&str]) -> bool {
+    shape.iter().any(|word| stems.iter().any(|stem| word.starts_with(stem)))
+}
+
+/// Such a line only repeats that there was a fault.
+pub(super) fn is_about_transport(message: &str) -> bool {
+    mentions(&shape(message), TRANSPORT)
+}
+
+/// The lines of one shape.
+#[derive(Default)]
+struct Group {
+    count: usize,
+    servers: BTreeSet<NodeId>,
+    first: usize,
+    last: usize,
+}
+
+/// Returns the last line of each group that ranks highest.
+pub(super) fn unusual(violation: &Violation, trace: &[Event]) -> Selection {
+    let mut groups = BTreeMap::new();
+    for (position, event) in trace.iter().enumerate() {
+        let What::Logged { server, line } = &event.what else { continue };
+        let group =
+            groups.entry(shape(&line.message)).or_insert(Group { first: position, ..Group::default() });
+        group.count += 1;
+        group.servers.insert(*server);
+        group.last = position;
+    }
+    let first_fault = first_fault(trace);
+    let is_stuck = names::is_about_inaction(&violation.check);
+    let score = |shape: &[String], group: &Group| -> i32 {
+        let is_repeated = OFTEN * group.servers.len() <= group.count;
+        let points = [
+            (first_fault < group.first, 3),
+            (mentions(shape, PROBLEM), 2),
+            (mentions(shape, STORAGE), 2),
+            (mentions(shape, CONSENSUS), 2),
+            (mentions(shape, TRANSPORT), -5),
+            (group.servers.is_subset(&violation.about.servers), 1),
+            // What a stuck cluster keeps complaining about is usually why it is stuck.
+            (is_repeated, if is_stuck && mentions(shape, PROBLEM) { 6 } else { -1 }),
+        ];
+        points.into_iter().filter(|(applies, _)| *applies).map(|(_, points)| points).sum()
+    };
+    let mut ranked = Vec::from_iter(groups.iter().map(|(shape, group)| (score(shape, group), group)));
+    ranked.retain(|(score, group)| 0 < *score && first_fault < group.last);
+    ranked.sort_by_key(|(score, group)| Reverse((*score, group.last)));
+    let text = |Group { count, servers, last, .. }: &Group| {
+        (1 < *count).then(|| format!("{} (last of {count}, on {})", trace[*last].what, listed(servers)))
+    };
+    ranked.into_iter().take(LINES).map(|(_, group)| (group.last, text(group))).collect()
+}
