@@ -39,8 +39,9 @@ def undoes_rename(crash: Crash, source: str) -> bool:
 
 def interrupted_defragmentation(crash: Crash) -> bool:
     """The last commit that survived is that of a defragmentation."""
-    since = since_last(crash.before, lambda event: touches(event, "create", r"db\.tmp"))
-    return bool(since) and not commits(since) or undoes_rename(crash, r"db\.tmp")
+    begun = since_last(crash.before, lambda event: logs(event, "starting defragment"))
+    copying = since_last(begun, lambda event: touches(event, "create", r"db\.tmp"))
+    return bool(begun) and not commits(copying) or undoes_rename(crash, r"db\.tmp")
 
 
 def lost_revision(crash: Crash) -> bool:
@@ -86,14 +87,15 @@ def causes(trace: Trace) -> set[str]:
     if read_is_stale(trace):
         return {"20418"}
     crashes = [crash for crash in trace.crashes if crash.server in trace.blamed]
-    # These two never happen without harm.
+    # Unlike the other evidence, this never occurs without harm.
     if any(map(lost_revision, crashes)):
         return {"17780"}
-    if any(undoes_rename(crash, r"\.snap\.db") for crash in crashes):
-        return {"undone rename"}
-    rules = {"13766": saved_index_apart, "14685": interrupted_defragmentation}
+    rules = {"13766": saved_index_apart, "undone rename": lambda crash: undoes_rename(crash, r"\.snap\.db")}
+    # Clients cannot see a put that is applied twice.
+    if trace.violation["check"] != "Linearizability":
+        rules["14685"] = interrupted_defragmentation
     found = {bug for bug, rule in rules.items() if any(map(rule, crashes))}
     # A single server that loses a write in no other way has answered before its log was durable.
-    if not found and crashes and len(trace.servers) == 1:
+    if not found and trace.violation["check"] == "Linearizability" and len(trace.servers) == 1:
         return {"14370"}
     return found

@@ -1,6 +1,6 @@
 """The evidence by which a failure of NATS is attributed to a bug. These rules are model-labelled."""
 
-from traces import Trace, logs, touches
+from traces import Trace, action, logs, touches
 
 RAFT_LOG = r"_js_/[^/]+(/msgs(/\d+\.blk)?)?$"
 STREAM_LOG = r"_js_/S-[^/]+(/msgs(/\d+\.blk)?)?$"
@@ -17,12 +17,16 @@ def losers(trace: Trace, files: str) -> set[int]:
 def cause_of_deletion(trace: Trace) -> str | None:
     """Returns `None` if no server has deleted the stream."""
     elected = -SOON_NS
-    for event in trace.events:
+    for position, event in enumerate(trace.events):
         if logs(event, "Self is new JetStream cluster metadata leader"):
             elected = event["time_ns"]
         if touches(event, "rename", "streams/S$"):
             is_intact = not losers(trace, "_meta_") and not trace.has_line(r"_meta_\] Resetting WAL")
-            return "5700" if is_intact and event["time_ns"] - elected < SOON_NS else "deleted stream"
+            if not is_intact or SOON_NS <= event["time_ns"] - elected:
+                return "deleted stream"
+            # 6888 is Jepsen's report of this symptom after kills, and probably the same defect.
+            was_killed = any(action(earlier, "crash") for earlier in trace.events[:position])
+            return "6888" if was_killed else "5700"
     return None
 
 
@@ -68,3 +72,8 @@ def causes_without_syncs(trace: Trace) -> set[str]:
     if not trace.has_wrong_data() or count == 0:
         return set()
     return {"7564" if len(trace.servers) < 2 * count else "7567"}
+
+
+def causes_with_syncs(trace: Trace) -> set[str]:
+    """These releases sync their log, so a power loss destroys only what was not acknowledged."""
+    return causes(trace) - {"6041"}

@@ -267,7 +267,9 @@ fn build_steps<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<StoryStep<'
             what @ What::Message(message)
                 if message.known_kind() == MessageKind::Reply && answered.contains(&event.event) =>
             {
-                tell(what.to_string(), event, ToldAs::Consequence(FAR));
+                if !black_box::applies_to(trace) {
+                    tell(what.to_string(), event, ToldAs::Consequence(FAR));
+                }
             }
             what => tell(
                 texts.remove(&place).unwrap_or_else(|| what.to_string()),

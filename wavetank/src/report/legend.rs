@@ -85,7 +85,8 @@ pub(super) fn of<'l, 't: 'l>(
         }
     }
     // A notation needs its explanation wherever the reader sees it, also in the words of an implementation.
-    for (notation, meaning) in NOTATIONS {
+    let has_entries = Event::backdrop(trace).is_none_or(|backdrop| !backdrop.is_black_box);
+    for (notation, meaning) in NOTATIONS.into_iter().filter(|_| has_entries) {
         if lines.clone().map(|line| &line.text).any(|text| text.contains(notation))
             || state.iter().any(|text| text.contains(notation))
         {

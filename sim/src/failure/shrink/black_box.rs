@@ -89,14 +89,14 @@ fn is_wait(step: &Step) -> bool {
 /// Returns the simplest script that is found within the budget.
 fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
     let mut search =
-        Search { best: whole.clone(), cast: Cast::without_leaders(&whole.script), rounds: 0, oracle, budget };
+        Search { best: whole.clone(), cast: Cast::without_cues(&whole.script), rounds: 0, oracle, budget };
     _ = search.run();
     search.best
 }
 
 struct Search<'s, 'o, 'a, 'b> {
     best: Failing,
-    /// The same steps, with their leaders.
+    /// The same steps, with their cues.
     cast: Cast,
     /// How often endings were tried.
     rounds: u64,
@@ -106,7 +106,7 @@ struct Search<'s, 'o, 'a, 'b> {
 
 impl Search<'_, '_, '_, '_> {
     fn run(&mut self) -> ControlFlow<()> {
-        // This finds out who leads at each step.
+        // This records the cues.
         self.adopt_first(&[self.cast.clone()])?;
         for parts in PARTS {
             self.round(parts)?;
@@ -221,14 +221,14 @@ impl Search<'_, '_, '_, '_> {
 /// The script without the steps at these sorted positions. Waits that then follow each other become one.
 fn without(script: &Cast, positions: &[usize]) -> Cast {
     let mut steps = Vec::new();
-    for (position, (step, leader)) in script.steps.iter().enumerate() {
+    for (position, (step, cue)) in script.steps.iter().enumerate() {
         let is_left_out = |position| positions.binary_search(&position).is_ok();
         // Such a wait usually serves only the crash after it. A single step is left out alone, since a later
         // one may need the time that has passed.
         let is_unneeded =
             matches!(step, Step::RunUntilDisk { .. }) && is_left_out(position + 1) && 1 < positions.len();
         if !is_left_out(position) && !is_unneeded {
-            steps.push((step.clone(), *leader));
+            steps.push((step.clone(), cue.clone()));
         }
     }
     Cast::new(script.cluster.clone(), steps)

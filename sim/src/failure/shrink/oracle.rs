@@ -129,6 +129,8 @@ pub(crate) struct Oracle<'s, 'a> {
     pub(super) recovery_steps: usize,
     /// Whether the check is about answers, and the implementation has a lease that no setting tells of.
     has_own_lease: bool,
+    /// Whether the steps may include a `preempt`.
+    pub(super) may_preempt: bool,
 }
 
 impl<'s, 'a> Oracle<'s, 'a> {
@@ -141,7 +143,16 @@ impl<'s, 'a> Oracle<'s, 'a> {
         let has_own_lease =
             names::is_about_answers(check) && Feature::Leases.is_in(subject(), &options.tank) == Some(true);
         let recovery_steps = usize::MAX;
-        Self { subject, options, check, signature: None, recovery_limit, recovery_steps, has_own_lease }
+        Self {
+            subject,
+            options,
+            check,
+            signature: None,
+            recovery_limit,
+            recovery_steps,
+            has_own_lease,
+            may_preempt: true,
+        }
     }
 
     /// The same oracle for only this failure of its check.
@@ -231,6 +242,9 @@ impl Oracle<'_, '_> {
         }
         let needs_equal_clocks = self.needs_equal_clocks(&options);
         let mut player = played(&taken, (self.subject)(), Keep::default());
+        if !self.may_preempt {
+            player.stop_preempting();
+        }
         let mut has_impossible_step = false;
         while player.cluster().violation().is_none()
             && player.recovery().is_none()

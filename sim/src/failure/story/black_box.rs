@@ -84,7 +84,7 @@ fn around_crash(crash: usize, trace: &[Event]) -> Vec<usize> {
     });
     positions.extend(last(LAST_LINES, before, |what| match what {
         What::Logged { server, line } => {
-            Some(*server) == crashed && !log_lines::is_about_transport(&line.message)
+            Some(*server) == crashed && !log_lines::is_noise(&log_lines::shape(&line.message))
         }
         _ => false,
     }));

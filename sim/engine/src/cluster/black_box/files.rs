@@ -21,6 +21,10 @@ impl Cluster {
         self.simulated[server].begun_syncs()
     }
 
+    pub(crate) fn has_tearable_append(&self, server: NodeId) -> bool {
+        self.simulated[server].disk.has_tearable_append()
+    }
+
     /// Returns the position among these from which on none has ended.
     #[doc(hidden)] // Internal.
     pub fn next_file_operation(&self, server: NodeId) -> usize {

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use wavetank_process::{
     disk::{FileName, RequestId},
     fs::{
-        disk::{FileOperation, Image as _, Naming, Operation},
+        disk::{Edit, FileOperation, Image as _, Naming, Operation},
         simulated::disk::Files,
     },
 };
 
-use super::{DiskOptions, FailedSyncs, File, SectorDisk, content::Content};
+use super::{DiskOptions, FailedSyncs, File, SECTOR_BYTES, SectorDisk, content::Content};
 use crate::environment::{
     choices::{Choices, Site, labels},
     order::inserted,
@@ -93,6 +93,17 @@ impl SectorDisk {
             Operation::Name(Naming::Rename(_, (folder, name), _)) => self.names.find(*folder, name).is_ok(),
             _ => false,
         }
+    }
+
+    /// Whether a write is in progress that extends a file's data, and of which a power loss may keep a part.
+    pub(crate) fn has_tearable_append(&self) -> bool {
+        self.files.values().any(|file| {
+            file.open.iter().any(|open| {
+                let FileOperation::Edit(edit @ Edit::Write(..)) = &open.operation else { return false };
+                let (start, end) = edit.range();
+                0 < start && file.content.now.size() < end && (start + 1).next_multiple_of(SECTOR_BYTES) < end
+            })
+        })
     }
 
     /// Returns the files that blocking code sees when it starts.

@@ -41,6 +41,9 @@ const BOOTSTRAP_PROGRESS: u64 = 16;
 /// it would seldom get to the last operation of a snapshot.
 const NEW_OPERATION_ODDS: u64 = 4;
 
+/// One in this many power losses waits for a record that it can tear. Most records fit into one sector.
+const TEAR_ODDS: u64 = 5;
+
 /// One in this many crashes strikes all servers. Nothing else destroys every copy of a write that
 /// was acknowledged before it was synced.
 const OUTAGE_ODDS: u64 = 7;
@@ -71,6 +74,9 @@ impl BlackBoxTactics {
 
 impl Tactics for BlackBoxTactics {
     fn aim(&self, planned: Planned, choices: &mut Choices) -> Planned {
+        if planned.kind == FaultKind::PowerLoss && choices.chance(SITE, 1, TEAR_ODDS) {
+            return Planned { phase: Phase::TearableAppend, ..planned };
+        }
         let is_crash = matches!(planned.kind, FaultKind::Crash | FaultKind::PowerLoss);
         if is_crash && choices.chance(SITE, 2, 3) {
             let is_early = self.memory().progress.begins_early && choices.chance(SITE, 1, BOOTSTRAP_ODDS);
@@ -110,7 +116,7 @@ impl Tactics for BlackBoxTactics {
             *cluster.status(position(victim)) == Status::Up && cluster.held_threads(victim).is_none();
         let plan: Plan = match kind {
             FaultKind::Pause if has_minority && choices.chance(SITE, 3, 4) => plans::pause_leader,
-            FaultKind::PowerLoss if phase == Phase::Any && choices.chance(SITE, 1, 2) => {
+            FaultKind::PowerLoss if phase == Phase::Any && choices.chance(SITE, 2, 3) => {
                 plans::cut_power_after_write
             }
             FaultKind::Hold => plans::hold_links,

@@ -29,6 +29,8 @@ pub(super) enum Phase {
     Leader,
     /// A service has begun a file operation, most likely a rare one. The fault strikes this server.
     RareOperation,
+    /// A service appends across the end of a sector. The fault strikes this server.
+    TearableAppend,
 }
 
 impl FaultInjector {
@@ -71,6 +73,9 @@ impl FaultInjector {
                     && *cluster.status(place) == Status::Up
             }),
             Phase::Leader => cluster.leader(),
+            Phase::TearableAppend => cluster.ids().position(|server| {
+                cluster.pending_file_operation(server).is_some() && cluster.has_tearable_append(server)
+            }),
             Phase::RareOperation => self.tactics.victim_at_file_operation(&mut self.choices),
         }
     }

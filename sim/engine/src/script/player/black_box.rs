@@ -3,6 +3,12 @@
 use super::{Cluster, Played, Player, Server, Span, possible};
 
 impl Player {
+    /// Tells the processes that the script has no `preempt`, which makes a service a fifth faster.
+    #[doc(hidden)] // Internal.
+    pub fn stop_preempting(&mut self) {
+        self.cluster.stop_preempting();
+    }
+
     pub(super) fn run_until_disk(&mut self, server: Server, name: &str, nth: usize, within: Span) -> Played {
         possible(self.cluster.service().is_some(), "this step needs a service")?;
         let server = self.scene().id(server)?;

@@ -3,9 +3,12 @@
 //! The last few faults usually suffice. But whether they hit depends on latencies and on the order of
 //! goroutines, which any removed step changes. A short script is cheap enough to be tried with several seeds.
 
-use wavetank_engine::script::{EndpointName, ScenarioCluster, Step};
+use wavetank_engine::script::{ScenarioCluster, Step};
 
-use super::{is_fault, is_request, roles::Cast};
+use super::{
+    is_fault, is_request,
+    roles::{Cast, Cue, client_of},
+};
 
 /// The numbers of last faults that are kept. The end of a fault counts as one too.
 const FAULTS: [usize; 8] = [2, 3, 4, 6, 8, 12, 18, 28];
@@ -33,7 +36,7 @@ pub(super) fn of(whole: &Cast, round: u64) -> Vec<Cast> {
     {
         *tries += 1;
         steps += STEPS_TO_START + ending.steps.len();
-        let seed = round * STEPS_PER_ROUND as u64 + *tries as u64;
+        let seed = round * STEPS_PER_ROUND as u64 + candidates.len() as u64;
         candidates.push(Cast { cluster: calm(whole.cluster.clone(), seed), steps: ending.steps.clone() });
     }
     candidates
@@ -52,7 +55,7 @@ fn calm(mut cluster: ScenarioCluster, seed: u64) -> ScenarioCluster {
     cluster
 }
 
-/// If `is_sparse`, the ordinary clients send nothing between the first fault and the last requests.
+/// If `is_sparse`, the ordinary clients send only their writes before the first fault, and the last requests.
 fn ending(whole: &Cast, faults: usize, is_sparse: bool) -> Cast {
     let back = |end: usize, count, is_counted: fn(&Step) -> bool| {
         let counted = (0..end).rev().filter(|position| is_counted(&whole.steps[*position].0));
@@ -60,19 +63,18 @@ fn ending(whole: &Cast, faults: usize, is_sparse: bool) -> Cast {
     };
     let end = whole.steps.len();
     let first_fault = back(end, faults, is_fault);
-    let middle = first_fault..back(end, REQUESTS, is_request);
-    // The last client is that of the fault injector.
-    let is_ordinary =
-        |name: &EndpointName| matches!(name, EndpointName::Client(it) if it.0 < whole.cluster.clients);
-    let is_kept = |position: &usize| {
-        !(is_sparse
-            && middle.contains(position)
-            && whole.steps[*position].0.endpoints().iter().any(is_ordinary))
+    let last_requests = back(end, REQUESTS, is_request);
+    let is_kept = |&position: &usize| {
+        let (step, _) = &whole.steps[position];
+        // The last client is that of the fault injector.
+        let is_ordinary = client_of(step).is_some_and(|client| client as u64 + 1 < whole.cluster.clients);
+        let is_needless = first_fault < position || matches!(step, Step::Get(_));
+        !(is_sparse && is_ordinary && is_needless && position < last_requests)
     };
     let is_write = |step: &Step| is_request(step) && !matches!(step, Step::Get(_));
     let kept = (back(first_fault, REQUESTS, is_write)..end).filter(is_kept);
     // The cluster needs about as long to form as a client waits.
-    let start = (Step::RunFor(whole.cluster.client_timeout), None);
+    let start = (Step::RunFor(whole.cluster.client_timeout), Cue::default());
     Cast::new(
         whole.cluster.clone(),
         [start].into_iter().chain(kept.map(|position| whole.steps[position].clone())),

@@ -1,25 +1,42 @@
 //! Plays a script so that its steps keep their meaning after others have been left out.
 //!
 //! Almost any change lets another server win an election, or win it later. A fault that was meant for the leader
-//! would then strike a follower. So each step remembers who led, and servers are renamed to match.
+//! would then strike a follower. So each step remembers who led, and servers are renamed to match. It also
+//! waits for the answers that had arrived before it.
 
 use std::{iter::Peekable, slice};
 
+use litemap::LiteMap;
 use wavetank_engine::{
     cluster::{Cluster, Status},
-    script::{ScenarioCluster, Script, Server, Step},
+    environment::client::Status as Answer,
+    script::{EndpointName, ScenarioCluster, Script, Server, Step},
 };
 
+use super::{is_request, is_wait};
 use crate::failure::shrink::oracle::{Attempt, Oracle};
 
 /// A step waits for its leader in this many parts of the longest election timeout, and at most this often.
 const WAIT_DIVISOR: u64 = 16;
 const MAX_WAITS: u64 = 3 * WAIT_DIVISOR;
 
-/// A step, and the position of the server that led when it was taken.
-pub(super) type CastStep = (Step, Option<usize>);
+/// A step waits for an answer for at most this many latencies of a message and a disk.
+const MAX_LATENCIES: u64 = 6;
 
-/// A script with the leader at each step.
+/// What had happened when a step was taken.
+#[derive(Clone, Default, PartialEq)]
+pub(super) struct Cue {
+    /// Identifies the step within its script.
+    number: usize,
+    /// The position of the leader.
+    leader: Option<usize>,
+    /// The numbers of the clients' last requests, as far as they were acknowledged.
+    acknowledged: Vec<usize>,
+}
+
+pub(super) type CastStep = (Step, Cue);
+
+/// A script with the cue of each step.
 #[derive(Clone, PartialEq)]
 pub(super) struct Cast {
     pub(super) cluster: ScenarioCluster,
@@ -39,8 +56,8 @@ impl Cast {
         Self { cluster, steps }
     }
 
-    pub(super) fn without_leaders(script: &Script) -> Self {
-        Self::new(script.cluster.clone(), script.steps.iter().map(|step| (step.clone(), None)))
+    pub(super) fn without_cues(script: &Script) -> Self {
+        Self::new(script.cluster.clone(), script.steps.iter().map(|step| (step.clone(), Cue::default())))
     }
 
     pub(super) fn script(&self) -> Script {
@@ -52,12 +69,29 @@ impl Cast {
 
     /// Plays the steps. If they fail, this also returns them as they were taken.
     pub(super) fn attempt(&self, oracle: &Oracle<'_, '_>) -> (Attempt, Option<Self>) {
-        let mut director =
-            Director { left: self.steps.iter().peekable(), swaps: Vec::new(), matched: None, waits: 0 };
+        let mut director = Director {
+            left: self.steps.iter().peekable(),
+            swaps: Vec::new(),
+            matched: None,
+            waits: 0,
+            awaited: LiteMap::new(),
+        };
+        let mut oracle = *oracle;
+        oracle.may_preempt =
+            self.steps.iter().flat_map(|(step, _)| step.all()).any(|step| matches!(step, Step::Preempt(..)));
         let mut offered = Vec::new();
+        let mut requests = LiteMap::<usize, usize>::new();
         let attempt = oracle.attempt_steps(&self.cluster, &mut |played| {
             let step = director.next(played)?;
-            offered.push((step.clone(), played.leader()));
+            let is_done = |client: usize| matches!(played.client(client).status(), Some(Answer::Done(_)));
+            let acknowledged =
+                requests.iter().filter(|(client, _)| is_done(**client)).map(|(_, number)| *number);
+            let cue =
+                Cue { number: offered.len(), leader: played.leader(), acknowledged: acknowledged.collect() };
+            if let Some(client) = client_of(&step) {
+                requests.insert(client, cue.number);
+            }
+            offered.push((step.clone(), cue));
             Some(step)
         });
         let taken = attempt.failing.as_ref().map(|failing| {
@@ -78,18 +112,27 @@ struct Director<'c> {
     /// The last leader of the script for which a server was chosen.
     matched: Option<usize>,
     waits: u64,
+    /// The number of each client's last request, and how often a step has waited for its answer.
+    awaited: LiteMap<usize, (usize, u64)>,
 }
 
 impl Director<'_> {
     fn next(&mut self, played: &Cluster) -> Option<Step> {
-        let (step, leader) = *self.left.peek()?;
-        if let Some(wanted) = leader.filter(|_| *leader != self.matched) {
+        let (step, cue) = *self.left.peek()?;
+        if let Some(wanted) = cue.leader.filter(|_| cue.leader != self.matched) {
             if !self.match_leader(wanted, played) && self.waits < MAX_WAITS {
                 self.waits += 1;
                 return Some(Step::RunFor(played.options().longest_election_timeout() / WAIT_DIVISOR));
             }
-            self.matched = *leader;
+            self.matched = cue.leader;
             self.waits = 0;
+        }
+        if !is_wait(step) && self.awaits_answer(cue, played) {
+            let options = played.options();
+            return Some(Step::RunFor(options.network.latency_mean + options.disk.latency_mean));
+        }
+        if let Some(client) = client_of(step) {
+            self.awaited.insert(client, (cue.number, 0));
         }
         self.left.next();
         let mut step = step.clone();
@@ -99,6 +142,15 @@ impl Director<'_> {
             }
         });
         Some(step)
+    }
+
+    fn awaits_answer(&mut self, cue: &Cue, played: &Cluster) -> bool {
+        self.awaited.iter_mut().any(|(client, (request, waits))| {
+            let is_late =
+                cue.acknowledged.contains(request) && played.client(*client).status() == Some(&Answer::Open);
+            *waits += u64::from(is_late);
+            is_late && *waits <= MAX_LATENCIES
+        })
     }
 
     /// Gives the present leader the role of this server. Returns `false` if an election is still to come.
@@ -122,6 +174,14 @@ impl Director<'_> {
             _ => position,
         })
     }
+}
+
+/// Returns the position of the client that sends a request.
+pub(super) fn client_of(step: &Step) -> Option<usize> {
+    step.endpoints().into_iter().filter(|_| is_request(step)).find_map(|endpoint| match endpoint {
+        EndpointName::Client(name) => Some(name.0 as usize - 1),
+        EndpointName::Server(_) => None,
+    })
 }
 
 /// Whether a server runs, and reaches at least one other.

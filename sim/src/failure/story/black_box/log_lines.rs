@@ -17,10 +17,13 @@ use wavetank_process::raft_core::NodeId;
 use super::{Selection, first_fault};
 
 /// The most lines that are shown.
-const LINES: usize = 16;
+const LINES: usize = 14;
 
 /// A server keeps repeating a line that it has logged this often.
 const OFTEN: usize = 4;
+
+/// A line with more words is usually a dump of settings.
+const MANY_WORDS: usize = 70;
 
 /// The beginnings of words that mark a problem, a change of stored data, an election, and a connection.
 const PROBLEM: &[&str] = &["warn", "wrn", "err", "fatal", "ftl", "panic", "fail"];
@@ -31,7 +34,7 @@ const TRANSPORT: &[&str] =
     &["connect", "reconnect", "dial", "tcp", "route", "remote", "inactive", "deadline"];
 
 /// The words of a line that stay the same when it is logged again.
-fn shape(message: &str) -> Vec<String> {
+pub(super) fn shape(message: &str) -> Vec<String> {
     let is_word = |word: &&str| !word.is_empty() && word.chars().all(char::is_alphabetic);
     message.split(|letter: char| !letter.is_alphanumeric()).filter(is_word).map(str::to_lowercase).collect()
 }
@@ -40,9 +43,9 @@ fn mentions(shape: &[String], stems: &[&str]) -> bool {
     shape.iter().any(|word| stems.iter().any(|stem| word.starts_with(stem)))
 }
 
-/// Such a line only repeats that there was a fault.
-pub(super) fn is_about_transport(message: &str) -> bool {
-    mentions(&shape(message), TRANSPORT)
+/// Returns `true` for a line that only repeats that there was a fault, or that lists settings.
+pub(super) fn is_noise(shape: &[String]) -> bool {
+    mentions(shape, TRANSPORT) || MANY_WORDS < shape.len()
 }
 
 /// The lines of one shape.
@@ -74,7 +77,7 @@ pub(super) fn unusual(violation: &Violation, trace: &[Event]) -> Selection {
             (mentions(shape, PROBLEM), 2),
             (mentions(shape, STORAGE), 2),
             (mentions(shape, CONSENSUS), 2),
-            (mentions(shape, TRANSPORT), -5),
+            (is_noise(shape), -5),
             (group.servers.is_subset(&violation.about.servers), 1),
             // What a stuck cluster keeps complaining about is usually why it is stuck.
             (is_repeated, if is_stuck && mentions(shape, PROBLEM) { 6 } else { -1 }),
