@@ -34,7 +34,7 @@ var (
 
 // The library's user chooses the timeout of its TCP transport. A short one lets a leader repeat
 // lost entries soon, and a long one lets late replies reach the library.
-var callTimeout = flag.Int("call-timeout", 1, "request timeout, in election timeouts")
+var callTimeout = flag.Int("call-timeout", 1, "shortest request timeout, in election timeouts")
 
 // The coverage points.
 const (

@@ -68,7 +68,7 @@ func (p *pipeline) receive() {
 		case <-p.closed:
 			return
 		}
-		future.err = p.transport.await(future.call, future.response)
+		future.err = p.transport.await(future.call, *callTimeout, future.response)
 		close(future.done)
 		select {
 		case p.answered <- future:

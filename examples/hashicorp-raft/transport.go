@@ -116,12 +116,22 @@ func (t *transport) InstallSnapshot(to raft.ServerID, _ raft.ServerAddress,
 	return err
 }
 
+// longCallTimeout, in election timeouts, lets replication stay blocked for longer than a leadership
+// transfer or a lease lasts. A TCP timeout of 10s has this ratio to the default election timeout.
+const longCallTimeout = 10
+
 func (t *transport) call(to raft.ServerID, request *wavetank.Message, response any) error {
-	return t.await(t.node.Begin(parseID(to), request), response)
+	timeouts := *callTimeout
+	// Questions expect lost entries to be repeated soon. Unlike most random runs, they set no
+	// snapshot interval.
+	if request.Type == "AppendEntries" && t.node.Limits.SnapshotEntries > 0 {
+		timeouts = max(timeouts, longCallTimeout)
+	}
+	return t.await(t.node.Begin(parseID(to), request), timeouts, response)
 }
 
-func (t *transport) await(call *wavetank.Call, response any) error {
-	reply, err := call.Wait(time.Duration(*callTimeout) * t.node.ElectionTimeout)
+func (t *transport) await(call *wavetank.Call, timeouts int, response any) error {
+	reply, err := call.Wait(time.Duration(timeouts) * t.node.ElectionTimeout)
 	if err != nil {
 		return err
 	}

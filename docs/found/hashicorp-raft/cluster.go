@@ -181,6 +181,8 @@ type transport struct {
 	installed   atomic.Int64 // snapshots that a follower has acknowledged
 	heartbeat   func(raft.RPC)
 
+	holdsRepliesOf atomic.Value // a raft.ServerID
+
 	delaysSnapshot atomic.Bool
 	delayed        chan func() // delivers the delayed snapshot
 }
@@ -194,7 +196,7 @@ func (t *transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (ra
 func (t *transport) AppendEntries(to raft.ServerID, address raft.ServerAddress,
 	request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
 	err := t.InmemTransport.AppendEntries(to, address, request, response)
-	eventually(time.Minute, func() bool { return !t.holdReplies.Load() })
+	eventually(time.Minute, func() bool { return !t.holdReplies.Load() && t.holdsRepliesOf.Load() != to })
 	return err
 }
 

@@ -23,6 +23,7 @@ func main() {
 	fmt.Println("a snapshot is sent for ever:", aSnapshotIsSentForEver())
 	fmt.Println("a follower refuses what follows its own snapshot:", aFollowerRefusesWhatFollowsItsSnapshot())
 	fmt.Println("a deposed leader writes in its successor's term:", aDeposedLeaderWritesInALaterTerm())
+	fmt.Println("a transfer outlives its term:", aTransferOutlivesItsTerm())
 	fmt.Println("a late snapshot undoes a membership change:", aLateSnapshotUndoesAChange())
 	fmt.Println("a late snapshot crashes a follower, which ends this program:")
 	aLateSnapshotCrashesAFollower()
@@ -107,6 +108,34 @@ func awaitLeader(one, other *server) string {
 		return "not seen: a leader is elected"
 	}
 	return fmt.Sprintf("SEEN: no leader within %d election timeouts", timeouts)
+}
+
+// A transfer wakes its target's replication goroutine through a channel with room for one request.
+// While that goroutine waits for a reply, one transfer times out and leaves its request there, and
+// the next blocks on the channel. If the leader is deposed now, that transfer never ends, and the
+// server refuses all writes whenever it leads again.
+func aTransferOutlivesItsTerm() string {
+	c := newCluster(raft.Voter, raft.Voter, raft.Voter)
+	defer c.stop()
+	c.elect(0)
+	target := c[2].transport.LocalAddr()
+	c[0].transport.holdsRepliesOf.Store(id(2))
+	c.write(1)
+	if c[0].LeadershipTransferToServer(id(2), target).Error() == nil {
+		return "not seen: the first transfer succeeds"
+	}
+	time.Sleep(moment)
+	c[0].LeadershipTransferToServer(id(2), target)
+	time.Sleep(moment)
+	c.elect(1)
+	c[0].transport.holdsRepliesOf.Store(raft.ServerID(""))
+	must(c[1].LeadershipTransferToServer(id(0), c[0].transport.LocalAddr()).Error())
+	const timeouts = 5
+	time.Sleep(timeouts * timeout)
+	if err := c[0].Apply([]byte("a write"), 0).Error(); err != raft.ErrLeadershipTransferInProgress {
+		return fmt.Sprint("not seen: the write ends with ", err)
+	}
+	return fmt.Sprintf("SEEN: the leader refuses writes %d election timeouts after its return", timeouts)
 }
 
 // The TCP transport serves heartbeats beside the main loop. While a candidate writes its next term,

@@ -409,6 +409,11 @@ impl Cluster {
         self.simulated.iter().all(|server| server.program.takes_requests())
     }
 
+    /// Whether all servers run threads that can be preempted.
+    pub(crate) fn is_preemptible(&self) -> bool {
+        self.simulated.iter().all(|server| server.declared.is_preemptible)
+    }
+
     /// Whether servers take snapshots in this run. Otherwise an implementation may have none.
     pub(crate) fn takes_snapshots(&self) -> bool {
         let options = &self.options().raft.snapshots;

@@ -7,6 +7,7 @@
 #[path = "../common/operations.rs"]
 mod operations;
 
+mod aims;
 mod broken;
 mod designs;
 mod determinism;

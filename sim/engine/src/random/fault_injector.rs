@@ -31,6 +31,7 @@ mod requests;
 mod quiet_period;
 mod losses;
 mod snapshots;
+mod stalled_transfers;
 mod terms;
 mod episodes;
 mod tactics;
@@ -152,6 +153,7 @@ pub struct FaultInjector {
     changed_to: LogIndex,
     /// The leader that was deposed and is to lead again.
     returning: Option<Returning>,
+    stalled_transfer: Option<stalled_transfers::StalledTransfer>,
     /// What has to happen before replies that are held back arrive.
     awaited: Option<Awaited>,
     /// The leader whose successor is to be lost.
@@ -273,6 +275,7 @@ impl FaultInjector {
             has_replaced: false,
             changed_to: LogIndex(0),
             returning: None,
+            stalled_transfer: None,
             awaited: None,
             predecessor: None,
             quiet_period: None,
@@ -388,7 +391,7 @@ impl FaultInjector {
         self.episodes.iter_mut().for_each(|episode| episode.watch(cluster));
         let faults_wait = self.quiet_period.is_some() || self.is_in_episode();
         self.tactics.watch(cluster, faults_wait);
-        if !faults_wait && !self.strike_at_snapshot(cluster) {
+        if !faults_wait && !self.stall_transfer(cluster) && !self.strike_at_snapshot(cluster) {
             self.watch_held_replies(cluster);
             self.preempt(cluster);
             self.strike_due(cluster);
@@ -586,7 +589,7 @@ impl FaultInjector {
             }
             match order.filter(|_| effect == Effect::Done) {
                 Some(Control::Change(change)) => self.note_joining(&change, cluster),
-                Some(Control::Transfer(to)) if kind == FaultKind::Transfer => self.transferee = Some(to),
+                Some(Control::Transfer(to)) if kind == FaultKind::Transfer => self.note_transfer(to, cluster),
                 _ => (),
             }
             struck = true;
