@@ -53,3 +53,9 @@ fn only_a_raft_with_threads_gets_a_stalled_transfer() {
     let seed = (0..40).find(|seed| takes_effect("stalled_transfer", &threaded, *seed));
     assert!(!takes_effect("stalled_transfer", core, seed.expect("a leader returns")));
 }
+
+#[test]
+fn a_follower_is_asked_to_campaign_while_it_installs_a_snapshot() {
+    let core = &implementation::built_in()[0];
+    assert!((0..200).any(|seed| takes_effect("early_campaign", core, seed)));
+}

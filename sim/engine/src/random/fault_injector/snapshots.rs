@@ -4,6 +4,11 @@
 //! without it. This window is short and many runs never reach it, so a power loss that waited
 //! for it would often never be injected. Instead, a power loss that was planned for later is
 //! brought forward, which keeps the total number of faults unchanged.
+//!
+//! Some other runs bring a stray request forward, and ask that follower to campaign. This stands
+//! for an election timeout during the write, which would take both a slow disk and a silent leader.
+
+use wavetank_process::{Control, Role};
 
 use super::{Fault, FaultCounters, FaultInjector, FaultKind, Planned, Proof};
 use crate::{
@@ -22,9 +27,13 @@ use crate::{
 /// afterwards. Only then does it count as planned, since a few seeds may not have that.
 pub(super) const LOST_SNAPSHOT: &str = "lost_snapshot";
 
+/// The name in reports for a request to campaign at this moment. It takes effect when it reaches
+/// the server, since a refusal is the usual correct answer.
+const EARLY_CAMPAIGN: &str = "early_campaign";
+
 impl FaultInjector {
     /// In half of the runs, cuts the power of the first server that is seen to install a snapshot.
-    /// Returns whether it did so now.
+    /// Otherwise it may ask that server to campaign. Returns whether a fault struck now.
     pub(super) fn strike_at_snapshot(&mut self, cluster: &mut Cluster) -> bool {
         if self.has_seen_snapshot {
             return false;
@@ -34,7 +43,7 @@ impl FaultInjector {
         };
         self.has_seen_snapshot = true;
         if !self.choices.chance(Site::global(labels::FAULT_SNAPSHOT), 1, 2) {
-            return false;
+            return self.ask_to_campaign(victim, cluster);
         }
         if self.planned.iter().all(|fault| fault.kind != FaultKind::PowerLoss) {
             return false;
@@ -56,6 +65,22 @@ impl FaultInjector {
             self.planned.push_front(Planned { event: 0, ..quiet_period });
         }
         true
+    }
+
+    /// May use a planned stray request to ask this server to campaign. Returns whether it did.
+    fn ask_to_campaign(&mut self, victim: usize, cluster: &mut Cluster) -> bool {
+        let server = cluster.servers()[victim].id;
+        let order = Action::Order { server, control: Control::Campaign };
+        let is_asked = cluster.shown(server).is_some_and(|shown| shown.role == Role::Follower)
+            && self.planned.iter().any(|fault| fault.kind == FaultKind::StrayRequest)
+            && self.choices.chance(Site::global(labels::FAULT_SNAPSHOT), 1, 3)
+            && cluster.apply(order).is_ok();
+        if is_asked {
+            self.take_last(FaultKind::StrayRequest);
+            self.counter(FaultKind::StrayRequest).fired += 1;
+            self.counters.entry(EARLY_CAMPAIGN).or_default().add(FaultCounters::of_effects(1));
+        }
+        is_asked
     }
 
     /// Takes the last fault of this kind out of the plan.
