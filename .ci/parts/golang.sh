@@ -20,12 +20,18 @@ part_services() {
     step "the command" build_command
     local example service wavetank=$CARGO_TARGET_DIR/debug/wavetank
     step "memberlist and Badger" .ci/test_linux "$wavetank" gossip badger
-    for example in hashicorp-service raftexample etcd-server; do
+    for example in hashicorp-service raftexample etcd-server nats; do
         service=./examples/$example/$example
         step "compiling $example" "examples/$example/build"
         step "$example" "$wavetank" explore "$service" --known "examples/$example/known.ron" --seeds "$(amount 200 10)"
         step "the same runs twice" examples/hashicorp-raft/compare_hashes "$wavetank" "$service" "$(amount 50 4)"
     done
+    for example in etcd-server nats; do
+        step "vet of $example" env --chdir "examples/$example" ../../adapters/go/wavetank-go vet .
+    done
+    step "etcd's applier can be preempted" "$wavetank" run docs/found/etcd-server/two_snapshots.ron \
+        --implementation ./examples/etcd-server/etcd-server
+    step "the benchmark of released bugs" benches/services/run --wavetank "$wavetank" --seeds 4 nats-2.10.22
     service=$CARGO_TARGET_DIR/planted-service
     step "compiling etcd 3.4.23" quality/mutants/services/build etcd-server "$service"
     step "etcd 3.4.23 without a planted bug" "$wavetank" explore "$service" \

@@ -25,10 +25,10 @@ part_lints() {
 
     need_from_pip mypy==2.5.0 PySyncObj==0.3.17 ruff==0.17.8
     local python=(docs/found/pysyncobj docs/found/raftexample/bugs.py quality/rafts quality/mutants/automatic.py)
-    python+=(examples/hashicorp-raft/benchmark)
+    python+=(examples/hashicorp-raft/benchmark benches/services/{run,*.py})
     step "Python" python3 -m ruff check --no-cache "${python[@]}"
     step "types of Python" python3 -m mypy --cache-dir "$CARGO_TARGET_DIR/mypy" --ignore-missing-imports \
-        --disallow-untyped-defs "${python[@]}"
+        --disallow-untyped-defs --scripts-are-modules "${python[@]}"
 
     local modules=$CARGO_TARGET_DIR/js/node_modules
     step "installing ESLint and TypeScript" npm install --silent --no-save --prefix "${modules%/*}" \

@@ -96,6 +96,6 @@ def causes(trace: Trace) -> set[str]:
         rules["14685"] = interrupted_defragmentation
     found = {bug for bug, rule in rules.items() if any(map(rule, crashes))}
     # A single server that loses a write in no other way has answered before its log was durable.
-    if not found and trace.violation["check"] == "Linearizability" and len(trace.servers) == 1:
+    if not found and crashes and trace.violation["check"] == "Linearizability" and len(trace.servers) == 1:
         return {"14370"}
     return found

@@ -40,7 +40,10 @@ class Trace:
     def __init__(self, lines: Iterable[str]) -> None:
         records = [json.loads(line) for line in lines]
         self.events: list[Event] = [record for record in records if "kind" in record]
-        self.violation = next(record["violation"] for record in records if "violation" in record)
+        violations = [record["violation"] for record in records if "violation" in record]
+        if not violations:
+            raise ValueError("a seed that failed has passed in its replay; try `wavetank replay --check-determinism`")
+        self.violation = violations[0]
         self.servers = {event["server"] for event in self.events if "server" in event}
         self.blamed = set(self.violation.get("about", {}).get("servers") or self.servers)
         self.crashes = [crash for server in sorted(self.servers) for crash in self.crashes_of(server)]

@@ -84,7 +84,7 @@ func status(ctx context.Context) (service.Status, error) {
 	for _, pair := range all.Kvs {
 		state[string(pair.Key)] = fmt.Sprintf("%s, version %d, revision %d", pair.Value, pair.Version, pair.ModRevision)
 	}
-	// This is much cheaper than the Status call of etcd's API.
+	// This is much cheaper than the Status call of etcd's API. It is set once the server answers.
 	var node struct{ RaftState string }
 	err = json.Unmarshal([]byte(expvar.Get("raft.status").String()), &node)
 	isLeader := node.RaftState == "StateLeader"

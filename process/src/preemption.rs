@@ -56,6 +56,11 @@ pub enum PlaceClass {
 }
 
 impl PlaceClass {
+    /// Returns `false` for the name of a single place.
+    pub fn is_request(place: &str) -> bool {
+        place.starts_with('?')
+    }
+
     /// Returns what [`PreemptionOrder::HoldAt`] takes instead of a place.
     pub fn request(self, seed: u64) -> String {
         match self {

@@ -27,11 +27,10 @@ use kept::ExplorationJournal;
 use runner::{Runner, Unfinished};
 use wavetank_sim::{
     checking::names,
-    cluster::implementation::Implementation,
+    cluster::implementation::{Capability, Implementation},
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     random::{
         explore::{Outcome, Summary, explore_listed},
-        fault_injector::FaultKind,
         run::Verdict,
     },
 };
@@ -295,11 +294,8 @@ fn run_seeds<'a>(
     let stopwatch = Stopwatch::start();
     let run = |seed| interrupt.cutoff(*until).apply(|| known.run(program, seed));
     // The exam leaves out most seeds of one kind, so its failures have other rates.
-    let name = if arguments.prefers_short_terms && FaultKind::ShortTerm.applies_to(&**program) {
-        "exam"
-    } else {
-        "explore"
-    };
+    let prefers_short_terms = arguments.prefers_short_terms && program.offers(Capability::VisibleState);
+    let name = if prefers_short_terms { "exam" } else { "explore" };
     let search = &known::fingerprint(name, &**program, &|seed| known.options(&**program, seed));
     gate.note_search(search);
     let open = |folder| {
@@ -311,8 +307,7 @@ fn run_seeds<'a>(
 
     let elapsed = || before + stopwatch.elapsed();
     let cutoff = interrupt.cutoff(until.map(|until| until.saturating_sub(elapsed())));
-    let has_short_terms = known.model.has_short_terms() && FaultKind::ShortTerm.applies_to(&**program);
-    let leaves_out = arguments.prefers_short_terms && has_short_terms;
+    let leaves_out = prefers_short_terms && known.model.has_short_terms();
     let is_run = |seed: &u64| {
         !leaves_out
             // Not the first of these seeds, since the first runs are repeated in new processes.

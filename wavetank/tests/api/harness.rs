@@ -2,6 +2,7 @@
 
 mod known;
 mod service;
+mod service_search;
 mod single;
 mod warnings;
 

@@ -24,10 +24,8 @@ func Main() uintptr { return hooks.main() }
 
 // Shielded calls f, treating the calling goroutine as holding a lock until f returns.
 func Shielded(f func()) {
-	// More than f can unlock for other goroutines.
-	const many = 1 << 20
-	hooks.countLocks(many)
-	defer hooks.countLocks(-many)
+	hooks.countLocks(1)
+	defer hooks.countLocks(-1)
 	f()
 }
 

@@ -57,6 +57,7 @@ func TestPlaces(t *testing.T) {
 		"TryRLock":                   "operate+59 operate+60",
 		"Unlock of an inner TryLock": "operate+63",
 		"failed TryLock":             "operate+68 operate+71",
+		"Unlock by another":          "operate+73 operate+76",
 	}
 	for name, want := range tests {
 		run := exec.Command(program, name)

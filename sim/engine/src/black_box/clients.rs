@@ -4,7 +4,7 @@
 //! less, the history has that operation without its answer, and a weaker check applies instead.
 //!
 //! After the faults, each member gets a *prober*: a client that writes a key of its own through that
-//! member, and then reads all other keys. So a lost write is found even if no other client reads it.
+//! member, and then reads the other keys. So a lost write is found even if no other client reads it.
 
 use std::collections::BTreeSet;
 
@@ -96,13 +96,6 @@ fn success(command: &Command, reply: Option<&Reply>) -> Option<&'static str> {
 
 fn new_value(turn: &Turn<'_>) -> String {
     format!("c{}.{}", turn.client.0, turn.sequence)
-}
-
-/// Whether a prober has to read a key. There are many keys that are written once, so the probers share them.
-fn is_assigned(key: &str, prober: ClientId, probers: &[ClientId]) -> bool {
-    let count = probers.len() as u64;
-    // The probers have consecutive numbers.
-    !key.starts_with(ONCE) || xxh3_64(key.as_bytes()) % count == prober.0 % count
 }
 
 fn probe_key(client: ClientId) -> String {
@@ -201,9 +194,20 @@ impl Clients {
         self.last_read(prober, &probe_key(prober)).flatten().is_some()
     }
 
+    /// There are many keys that are written once. If all members have to give the same answer, one is asked.
+    fn is_shared(&self, key: &str) -> bool {
+        key.starts_with(ONCE) && self.declared.is_linearizable()
+    }
+
+    /// Whether a prober has to read a key. The probers have consecutive numbers.
+    fn is_assigned(&self, key: &str, prober: ClientId, probers: &[ClientId]) -> bool {
+        let count = probers.len() as u64;
+        !self.is_shared(key) || xxh3_64(key.as_bytes()) % count == prober.0 % count
+    }
+
     fn reread(&self, prober: ClientId, key: &str, probers: &[ClientId]) -> Option<Reread<'_>> {
         let Some(value) = self.last_read(prober, key) else {
-            return is_assigned(key, prober, probers).then_some(Reread::Unread);
+            return self.is_assigned(key, prober, probers).then_some(Reread::Unread);
         };
         // The history has this answer, and is checked.
         if self.declared.is_linearizable() {
@@ -366,6 +370,11 @@ impl Recorder for Clients {
     fn counters(&self) -> Vec<(&'static str, u64)> {
         let counter = |name| (name, self.successes.get(name).copied().unwrap_or(0));
         [VALUE_READ, PUT_SUCCEEDED, DELETE_SUCCEEDED, APPEND_SUCCEEDED].map(counter).to_vec()
+    }
+
+    fn keys_per_prober(&self, probers: u64) -> u64 {
+        let shared = self.keys().filter(|key| self.is_shared(key)).count() as u64;
+        self.keys().count() as u64 - shared + shared / probers.max(1)
     }
 
     fn unsettled(&self, probers: &[(ClientId, NodeId)]) -> Option<Unsettled> {

@@ -205,7 +205,8 @@ impl Cluster {
     }
 
     /// Returns `true` if the cluster has shown that it depends on no single founder.
-    pub(crate) fn has_formed(&self) -> bool {
+    #[doc(hidden)] // Internal.
+    pub fn has_formed(&self) -> bool {
         self.black_box().is_some_and(|view| view.statuses.borrow().has_formed(&self.roster().members()))
     }
 

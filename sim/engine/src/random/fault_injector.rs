@@ -12,6 +12,8 @@
 //! 4. `FaultInjector::strike` returns the actions that inject the fault and those that end it.
 //! 5. `Cluster::apply` executes these actions.
 //!
+//! A fault with several stages takes the place of step 4: see `episodes.rs`.
+//!
 //! Counters track how often each fault was planned (`armed`, in `plan`), injected (`fired`, in
 //! `carry_out`), and took effect (in `count_effect`, in `end`, or when the leader changes). The
 //! last count matters because a crash that loses no data, or a partition that drops no messages,
@@ -36,6 +38,7 @@ mod terms;
 mod episodes;
 mod tactics;
 mod black_box;
+mod planning;
 mod summing;
 
 use std::{
@@ -53,7 +56,7 @@ use wavetank_process::{
 
 use crate::{
     cluster::{
-        Cluster, Status,
+        Cluster,
         action::{Action, Applied, Effect},
     },
     environment::{
@@ -62,7 +65,6 @@ use crate::{
         time::{Span, Time},
     },
 };
-use black_box::BlackBoxTactics;
 use counters::Proof;
 use episodes::Episode;
 use late_replies::Awaited;
@@ -71,7 +73,7 @@ use phases::Phase;
 use preemptions::{PreemptionTurn, Preemptions};
 use quiet_period::QuietPeriod;
 use returns::Returning;
-use tactics::{RaftTactics, Tactics};
+use tactics::Tactics;
 use terms::Terms;
 
 pub use crate::random::model::{Budget, FaultKind};
@@ -179,9 +181,6 @@ const UPGRADE: &str = "upgrade";
 /// For how many events after its election a leader counts as fresh.
 const FRESH_EVENTS: u64 = 12;
 
-/// The most times in a row that a server loses power while it begins a file.
-const IN_A_ROW: u64 = 4;
-
 /// For how many events a fault waits for a server to begin a file. In some runs no file is long
 /// enough to be torn.
 const PATIENCE: u64 = 1_000;
@@ -191,153 +190,6 @@ fn in_order(planned: Vec<Planned>) -> VecDeque<Planned> {
 }
 
 impl FaultInjector {
-    /// Plans the faults in a budget. `choices` determines when each fault is injected and which
-    /// servers it affects.
-    pub fn plan(budget: &Budget, cluster: &Cluster, mut choices: Choices) -> Self {
-        let changes = if members::may_change(cluster) { budget.changes } else { 0 };
-        let lost_servers = if changes == 0 { budget.lost_servers } else { 0 };
-        let may_corrupt = disks::may_corrupt(cluster) && 0 < changes + lost_servers;
-        let rotten_disks = if may_corrupt { budget.rotten_disks } else { 0 };
-        let budget = Budget { changes, lost_servers, rotten_disks, ..budget.clone() };
-        let tactics: Arc<dyn Tactics> = match cluster.service() {
-            Some(service) => Arc::new(BlackBoxTactics::new(service, &mut choices)),
-            None => Arc::new(RaftTactics),
-        };
-        let has_terms = 0 < budget.short_terms && tactics.lasts_whole_run(FaultKind::ShortTerm);
-        let terms = has_terms.then(|| Terms::plan(&budget, cluster, &mut choices));
-        let preemptions =
-            Preemptions::plan(budget.preemptions).filter(|_| tactics.lasts_whole_run(FaultKind::Preemption));
-        let budget = match &terms {
-            // Only the loss of a server strikes as in other runs: when the recovery phase begins.
-            Some(terms) => Budget {
-                events: budget.events,
-                short_terms: budget.short_terms,
-                lost_servers: if terms.recovers { lost_servers } else { 0 },
-                ..Budget::default()
-            },
-            None => budget,
-        };
-        let mut planned = Vec::new();
-        let mut has_unsynced_start = false;
-        let mut counters = LiteMap::new();
-        for (kind, _, count) in budget.counts() {
-            // Most implementations notice no mistake and keep no state on disk, and some hand over no
-            // leadership or take no lock. These kinds of faults count as planned only when they take effect.
-            let is_optional = matches!(kind, FaultKind::Return | FaultKind::StrayRequest)
-                || kind == FaultKind::Preemption && tactics.lasts_whole_run(kind)
-                || late_replies::holds_replies(kind)
-                || matches!(kind, FaultKind::Mistake | FaultKind::Stop | FaultKind::ShortTerm) && count == 0;
-            if !is_optional {
-                counters.insert(kind.name(), FaultCounters { armed: count, ..FaultCounters::default() });
-            }
-            let mut left = if tactics.lasts_whole_run(kind) { 0 } else { count };
-            while 0 < left {
-                let site = Site::of(labels::FAULT_PLACE, kind as u64);
-                let event = choices.choose(site, budget.events.max(1));
-                let phase = match (kind, choices.choose(site, 4)) {
-                    (FaultKind::PowerLoss, 0) | (FaultKind::Crash, 2) => Phase::UnsyncedWrite,
-                    (FaultKind::PowerLoss, 1 | 2) if !has_unsynced_start => Phase::UnsyncedStart,
-                    (FaultKind::Crash | FaultKind::Partition | FaultKind::Pause, 3)
-                    | (FaultKind::LostServer, 2 | 3) => Phase::FreshLeader,
-                    (FaultKind::StrayRequest, 2 | 3) => Phase::Candidate,
-                    _ if late_replies::holds_replies(kind) => Phase::Leader,
-                    _ => Phase::Any,
-                };
-                let waits = 0 < changes && choices.chance(Site::of(labels::FAULT_CHANGE, kind as u64), 1, 4);
-                let is_fault = !matches!(kind, FaultKind::Change | FaultKind::Lull | FaultKind::RottenDisk);
-                let phase = if waits && is_fault && phase != Phase::Leader { Phase::Joint } else { phase };
-                let Planned { event, phase, .. } = tactics.aim(Planned { kind, event, phase }, &mut choices);
-                has_unsynced_start |= phase == Phase::UnsyncedStart;
-                let times = if phase == Phase::UnsyncedStart { left.min(IN_A_ROW) } else { 1 };
-                planned.extend((0..times).map(|_| Planned { kind, event, phase }));
-                left -= times;
-            }
-        }
-        if (0..cluster.servers().len()).any(|place| 1 < cluster.versions(place).1.count()) {
-            counters.insert(UPGRADE, FaultCounters { armed: 1, ..FaultCounters::default() });
-        }
-        let mut injector = Self {
-            choices,
-            planned: in_order(planned),
-            lasting: Vec::new(),
-            counters,
-            elections: 0,
-            fresh_for: 0,
-            transferee: None,
-            lost_beginning: None,
-            disk_requests: 0,
-            has_seen_snapshot: false,
-            members_change: 0 < changes,
-            transfers_leadership: 0 < budget.transfers,
-            switches_off_removed: 0 < changes && cluster.switches_off_removed(),
-            switched_off: BTreeSet::new(),
-            joining: LiteMap::new(),
-            has_replaced: false,
-            changed_to: LogIndex(0),
-            returning: None,
-            stalled_transfer: None,
-            awaited: None,
-            predecessor: None,
-            quiet_period: None,
-            terms,
-            preemptions,
-            episodes: Vec::new(),
-            budget,
-            tactics,
-            is_over: false,
-            lets_joint_last: false,
-        };
-        injector.note_change(cluster);
-        injector
-    }
-
-    /// An injector without faults. Its operator still replaces lost members, if members change in
-    /// runs of this budget.
-    pub(crate) fn without_faults(budget: &Budget, cluster: &Cluster) -> Self {
-        let members_change = 0 < budget.changes && members::may_change(cluster);
-        let switches_off_removed = members_change && cluster.switches_off_removed();
-        Self {
-            members_change,
-            switches_off_removed,
-            ..Self::plan(&Budget::default(), cluster, Choices::quiet())
-        }
-    }
-
-    /// Unless the recovery phase has begun, drops the faults that have not struck, and plans new ones
-    /// from this budget. Faults that have struck end as before. Servers that are down or paused for
-    /// another reason are restarted or resumed at some time.
-    pub(crate) fn plan_anew(&mut self, budget: &Budget, cluster: &Cluster, choices: Choices) {
-        let Self { choices, mut planned, members_change, changed_to, terms, preemptions, .. } =
-            Self::plan(budget, cluster, choices);
-        (self.choices, self.members_change, self.changed_to) = (choices, members_change, changed_to);
-        if self.is_over {
-            return;
-        }
-        self.transfers_leadership = 0 < budget.transfers;
-        planned.retain(|fault| self.progress(cluster) <= fault.event);
-        self.planned = planned;
-        self.terms = self.terms.take().or(terms);
-        self.preemptions = self.preemptions.take().or(preemptions);
-        for (position, server) in cluster.servers().iter().enumerate() {
-            let (kind, proof, end) = match cluster.status(position) {
-                Status::Down => (FaultKind::Crash, Proof::AtOnce, vec![Action::Start(server.id)]),
-                Status::Halted { .. } if 0 < cluster.disk_counters(position).damaged => {
-                    (FaultKind::RottenDisk, disks::DAMAGED, vec![Action::Abandon(server.id)])
-                }
-                Status::Halted { .. } => {
-                    let end = vec![Action::MendDisk(server.id), Action::Start(server.id)];
-                    (FaultKind::FailingDisk, disks::FAILED, end)
-                }
-                Status::Paused => (FaultKind::Pause, Proof::Resumed, vec![Action::Resume(server.id)]),
-                Status::Up => continue,
-            };
-            if self.lasting.iter().all(|fault| !fault.actions.ends_with(&end)) {
-                let until = cluster.now() + self.length(cluster, kind, 4);
-                self.keep(OngoingFault { kind, until, actions: end, proof, shown: 0 });
-            }
-        }
-    }
-
     /// See [`Tactics::progress`].
     pub(crate) fn progress(&self, cluster: &Cluster) -> u64 {
         self.tactics.progress(cluster)
@@ -551,7 +403,7 @@ impl FaultInjector {
             FaultKind::RepeatedRead => self.lose_answer_to_read(server, cluster),
             FaultKind::LateRejection => self.hold_rejection(victim, cluster),
             // A quiet period strikes no server. A permanent loss strikes at the beginning of the
-            // recovery phase. Short terms and preemptions last for a whole run.
+            // recovery phase. Short terms and preemptions last for a whole run, or are episodes.
             FaultKind::Lull | FaultKind::LostServer | FaultKind::ShortTerm | FaultKind::Preemption => None,
         }
     }

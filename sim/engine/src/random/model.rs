@@ -370,7 +370,8 @@ table! {
         read_percent[19] = Within(10..=70);
         /// The time that a client waits for a response before retrying, in milliseconds.
         retry_millis[49] = OneOf(vec![150, 30, 150, 500]);
-        /// The length of the fault phase, in events. All faults are healed when it ends.
+        /// The length of the fault phase, in events. All faults are healed when it ends. For a
+        /// service, writes, elections, restored snapshots and time count instead of events.
         storm_events[21] = Within(1_500..=3_500);
     }
     rates {
@@ -421,9 +422,11 @@ table! {
         one_way_cuts[25] = Sometimes(1..=3), OneWayCut "one_way_cut", needs [];
         /// A process is paused for a while.
         pauses[26] = Sometimes(1..=3), Pause "pause", needs [];
-        /// A leader is asked to transfer its leadership.
+        /// A leader is asked to transfer its leadership. In a Raft with threads, the first transfer is
+        /// stalled until the leader is deposed. Reports count that as `stalled_transfer`.
         transfers[27] = Sometimes(1..=3), Transfer "transfer", needs [Transfers];
-        /// Messages of one kind are held back until a new leader is elected.
+        /// Messages of one kind are held back until a new leader is elected. For a service, these
+        /// are all that the leader sends to a minority, unless `partitions` is `NONE`.
         holds[29] = Sometimes(1..=6), Hold "hold", needs [LateMessages];
         /// An operator requests a membership change that adds, removes, promotes or demotes
         /// servers, either one at a time or through joint consensus. Unless removed servers are
@@ -473,15 +476,19 @@ table! {
         /// disabled if `partitions`, `pauses`, `holds` or `drift_ppm` is `NONE`. They are also
         /// disabled if the model requires every run to have a feature that they omit, such as
         /// message loss, clock drift, a lasting fault or a custom disk latency.
+        ///
+        /// For a service, this is how often two to four leaders in a row are cut off, amid the other
+        /// faults.
         short_terms[64] = OneOf(vec![0, 0, 0, 4, 0, 0, 0, 8, 0, 0, 0, 16]), ShortTerm "short_term", needs [VisibleLeader];
         /// Each server repeatedly suspends the next goroutine that reaches one of this many lock or
         /// send operations, while its other goroutines keep running. This only applies to Rafts
-        /// written in Go.
+        /// written in Go. For a service, this is the number of goroutines that are held in a run.
         preemptions[65] = Sometimes(1..=6), Preemption "preemption", needs [Preemption];
         /// An operator sends a request to a server in any role, preferably to a candidate. It asks
         /// for a leadership transfer, a membership change or a snapshot only in runs that have
         /// those anyway. The implementation must
-        /// take all operator requests, as adapters and programs do.
+        /// take all operator requests, as adapters and programs do. A follower that installs a snapshot
+        /// may be asked to campaign, which reports count as `early_campaign`.
         stray_requests[66] = Sometimes(1..=6), StrayRequest "stray_request", needs [AllRequests];
         /// The answer to a read is lost, and the remaining replies to the leader are held back.
         /// They arrive just after another client's read and the repeated read. This is disabled if

@@ -434,7 +434,12 @@ impl Run {
 
     /// After this many events, a run ends without a verdict.
     fn event_limit(&self) -> u64 {
-        self.options.faults.events.saturating_mul(EVENT_LIMIT * self.factor)
+        self.options
+            .faults
+            .events
+            .saturating_mul(EVENT_LIMIT)
+            .max(self.recovery.least_events)
+            .saturating_mul(self.factor)
     }
 
     /// Why it is no violation if the cluster has not recovered.

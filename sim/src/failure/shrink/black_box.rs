@@ -21,7 +21,7 @@ use super::{
     oracle::{Failing, Oracle},
     with_low_numbers,
 };
-use roles::Cast;
+use roles::Annotated;
 
 pub(super) const METHOD: Method =
     Method { simplify, builds_other_runs: false, starts_processes: true, suits_other_rafts: false };
@@ -88,16 +88,21 @@ fn is_wait(step: &Step) -> bool {
 
 /// Returns the simplest script that is found within the budget.
 fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -> Failing {
-    let mut search =
-        Search { best: whole.clone(), cast: Cast::without_cues(&whole.script), rounds: 0, oracle, budget };
+    let mut search = Search {
+        best: whole.clone(),
+        annotated: Annotated::without_situations(&whole.script),
+        rounds: 0,
+        oracle,
+        budget,
+    };
     _ = search.run();
     search.best
 }
 
 struct Search<'s, 'o, 'a, 'b> {
     best: Failing,
-    /// The same steps, with their cues.
-    cast: Cast,
+    /// The same steps, with their situations.
+    annotated: Annotated,
     /// How often endings were tried.
     rounds: u64,
     oracle: &'s Oracle<'o, 'a>,
@@ -106,15 +111,15 @@ struct Search<'s, 'o, 'a, 'b> {
 
 impl Search<'_, '_, '_, '_> {
     fn run(&mut self) -> ControlFlow<()> {
-        // This records the cues.
-        self.adopt_first(&[self.cast.clone()])?;
+        // This records the situations.
+        self.adopt_first(&[self.annotated.clone()])?;
         for parts in PARTS {
             self.round(parts)?;
         }
         loop {
-            let before = self.cast.steps.len();
+            let before = self.annotated.steps.len();
             self.round(usize::MAX)?;
-            if before <= self.cast.steps.len() {
+            if before <= self.annotated.steps.len() {
                 return ControlFlow::Continue(());
             }
         }
@@ -123,26 +128,26 @@ impl Search<'_, '_, '_, '_> {
     fn round(&mut self, most_parts: usize) -> ControlFlow<()> {
         self.keep_only_ending()?;
         for simplify in SETTINGS {
-            let mut script = self.cast.clone();
+            let mut script = self.annotated.clone();
             simplify(&mut script.cluster, ScenarioCluster::default());
-            if script != self.cast {
+            if script != self.annotated {
                 self.adopt_first(&[script])?;
             }
         }
         for is_of_kind in KINDS {
             self.leave_out(is_of_kind, most_parts)?;
         }
-        if self.cast.steps.len() <= FEW_STEPS.min(most_parts) {
+        if self.annotated.steps.len() <= FEW_STEPS.min(most_parts) {
             self.simplify_steps()?;
         }
         ControlFlow::Continue(())
     }
 
     fn keep_only_ending(&mut self) -> ControlFlow<()> {
-        if self.cast.steps.len() <= SHORT {
+        if self.annotated.steps.len() <= SHORT {
             return ControlFlow::Continue(());
         }
-        for batch in endings::of(&self.cast, self.rounds).chunks(BATCH) {
+        for batch in endings::of(&self.annotated, self.rounds).chunks(BATCH) {
             if self.adopt_first(batch)?.is_some() {
                 break;
             }
@@ -153,24 +158,24 @@ impl Search<'_, '_, '_, '_> {
 
     /// Tries to leave out all steps of a kind, then each half of them, and so on.
     fn leave_out(&mut self, is_of_kind: fn(&Step) -> bool, most_parts: usize) -> ControlFlow<()> {
-        let positions = |script: &Cast| {
+        let positions = |script: &Annotated| {
             (0..script.steps.len())
                 .filter(|position| is_of_kind(&script.steps[*position].0))
                 .collect::<Vec<_>>()
         };
-        let mut size = positions(&self.cast).len();
+        let mut size = positions(&self.annotated).len();
         while 0 < size {
             let mut next = 0;
             loop {
-                let all = positions(&self.cast);
+                let all = positions(&self.annotated);
                 let parts = all.get(next..).unwrap_or_default().chunks(size).take(BATCH);
-                let candidates = parts.map(|part| without(&self.cast, part)).collect::<Vec<_>>();
+                let candidates = parts.map(|part| without(&self.annotated, part)).collect::<Vec<_>>();
                 if candidates.is_empty() {
                     break;
                 }
                 next += size * self.adopt_first(&candidates)?.unwrap_or(BATCH);
             }
-            let count = positions(&self.cast).len();
+            let count = positions(&self.annotated).len();
             if size == 1 || most_parts <= count / size {
                 break;
             }
@@ -181,9 +186,9 @@ impl Search<'_, '_, '_, '_> {
 
     fn simplify_steps(&mut self) -> ControlFlow<()> {
         let mut position = 0;
-        while let Some((step, _)) = self.cast.steps.get(position) {
+        while let Some((step, _)) = self.annotated.steps.get(position) {
             let replaced = |plainer| {
-                let mut script = self.cast.clone();
+                let mut script = self.annotated.clone();
                 script.steps[position].0 = plainer;
                 script
             };
@@ -197,13 +202,13 @@ impl Search<'_, '_, '_, '_> {
     }
 
     /// Adopts the first candidate that fails, and returns its position.
-    fn adopt_first(&mut self, candidates: &[Cast]) -> ControlFlow<(), Option<usize>> {
+    fn adopt_first(&mut self, candidates: &[Annotated]) -> ControlFlow<(), Option<usize>> {
         let progress = Progress::of_script(&self.best.script);
-        let mut candidates = Vec::from_iter(candidates.iter().map(|cast| (cast, OnceLock::new())));
-        let found = self.budget.try_scripts(progress, &candidates, |(cast, result)| {
-            let (mut attempt, taken) = cast.attempt(self.oracle);
+        let mut candidates = Vec::from_iter(candidates.iter().map(|annotated| (annotated, OnceLock::new())));
+        let found = self.budget.try_scripts(progress, &candidates, |(annotated, result)| {
+            let (mut attempt, taken) = annotated.attempt(self.oracle);
             // Waits for a leader may have taken the place of what was left out.
-            let most = cast.steps.len().max(self.cast.steps.len().saturating_sub(1));
+            let most = annotated.steps.len().max(self.annotated.steps.len().saturating_sub(1));
             match taken.filter(|taken| taken.steps.len() <= most) {
                 Some(taken) => _ = result.set(taken),
                 None => attempt.failing = None,
@@ -211,27 +216,27 @@ impl Search<'_, '_, '_, '_> {
             attempt
         })?;
         ControlFlow::Continue(found.map(|(position, failing)| {
-            self.cast = candidates[position].1.take().expect("it has failed");
-            self.best = Failing { script: self.cast.script(), ..failing };
+            self.annotated = candidates[position].1.take().expect("it has failed");
+            self.best = Failing { script: self.annotated.script(), ..failing };
             position
         }))
     }
 }
 
 /// The script without the steps at these sorted positions. Waits that then follow each other become one.
-fn without(script: &Cast, positions: &[usize]) -> Cast {
+fn without(script: &Annotated, positions: &[usize]) -> Annotated {
     let mut steps = Vec::new();
-    for (position, (step, cue)) in script.steps.iter().enumerate() {
+    for (position, (step, situation)) in script.steps.iter().enumerate() {
         let is_left_out = |position| positions.binary_search(&position).is_ok();
         // Such a wait usually serves only the crash after it. A single step is left out alone, since a later
         // one may need the time that has passed.
         let is_unneeded =
             matches!(step, Step::RunUntilDisk { .. }) && is_left_out(position + 1) && 1 < positions.len();
         if !is_left_out(position) && !is_unneeded {
-            steps.push((step.clone(), cue.clone()));
+            steps.push((step.clone(), situation.clone()));
         }
     }
-    Cast::new(script.cluster.clone(), steps)
+    Annotated::new(script.cluster.clone(), steps)
 }
 
 /// The steps that could replace this one, the plainest first. Repeated replacement comes to an end.

@@ -17,7 +17,7 @@ func init() {
 	service.Register(service.Service{
 		Args:         func(service.Server) []string { return nil },
 		Get:          func(context.Context, string) (string, error) { return "", nil },
-		Put:          func(context.Context, string, string) error { return nil },
+		Put:          func(context.Context, string, string) error { return service.ErrRefused },
 		ClusterSizes: []int{1},
 	})
 }

@@ -146,7 +146,9 @@ impl Statuses {
         let mut message = states_differ(first.server, server, index);
         message.extend(world.contents.difference.take().map(|difference| format!(": {difference}")));
         let mut blamed = vec![first.server, server];
-        if world.options.voters < 2 * first.agreeing.len() as u64 && !first.agreeing.contains(&server) {
+        let members = world.view.members(world);
+        let agreeing = members.iter().filter(|member| first.agreeing.contains(member)).count();
+        if members.len().max(2) < 2 * agreeing && !first.agreeing.contains(&server) {
             message += &format!(
                 "\n{server} differs from what a majority ({}) has reported",
                 listed(&first.agreeing)

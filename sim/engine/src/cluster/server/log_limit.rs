@@ -13,7 +13,7 @@ use wavetank_process::{
 /// The environment variable that removes the limits if it is `all`.
 const VARIABLE: &str = "WAVETANK_LOGS";
 
-/// The most lines for one input, and the most characters of each.
+/// The most lines for one event, and the most characters of each.
 const MAX_LINES: usize = 100;
 pub(super) const MAX_CHARACTERS: usize = 500;
 

@@ -7,7 +7,7 @@ use std::{
 
 use wavetank_process::{
     Input, LocalTime,
-    preemption::{Preempted, Preemption, PreemptionOrder},
+    preemption::{PlaceClass, Preempted, Preemption, PreemptionOrder},
 };
 
 use super::SimulatedServer;
@@ -25,7 +25,7 @@ pub(in crate::cluster) struct Preemptions {
     /// The place of each thread that is held. `None` unless its process was told to hold one, and not yet to
     /// resume.
     pub(in crate::cluster) held_threads: Option<Vec<String>>,
-    /// The last request, until a thread is held.
+    /// The last request for a class of places, until a thread is held.
     request: Option<String>,
     /// The place of the first thread that was held after each request.
     pub(in crate::cluster) outcomes: BTreeMap<String, String>,
@@ -52,7 +52,7 @@ impl SimulatedServer {
         let preemption = self.preemption().ok_or(Impossible::NotPreemptible)?;
         preemption.orders.push(PreemptionOrder::HoldAt(place.to_owned()));
         self.preemptions.held_threads.get_or_insert_default();
-        self.preemptions.request = Some(place.to_owned());
+        self.preemptions.request = PlaceClass::is_request(place).then(|| place.to_owned());
         Ok(())
     }
 

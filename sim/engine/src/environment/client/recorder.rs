@@ -146,6 +146,12 @@ pub trait Recorder {
     fn unsettled(&self, _probers: &[(ClientId, NodeId)]) -> Option<Unsettled> {
         None
     }
+
+    /// Returns about how many keys each of this many probers has to read.
+    #[doc(hidden)] // Internal.
+    fn keys_per_prober(&self, _probers: u64) -> u64 {
+        0
+    }
 }
 
 /// The reason why a service has not recovered.

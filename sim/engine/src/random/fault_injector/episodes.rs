@@ -13,7 +13,11 @@ use wavetank_process::raft_core::NodeId;
 
 use super::{Budget, FaultKind};
 use crate::{
-    cluster::{Cluster, Status, action::Action, position},
+    cluster::{
+        Cluster, Status,
+        action::{Action, Effect},
+        position,
+    },
     environment::{
         choices::{Choices, Site, labels},
         client,
@@ -81,9 +85,9 @@ pub(super) struct Turn<'t> {
     pub(super) budget: &'t Budget,
 }
 
-/// Episodes use the last client, which sends nothing by itself.
+/// Episodes use a client that sends nothing by itself.
 fn own_client(cluster: &Cluster) -> Option<usize> {
-    cluster.options().clients.len().checked_sub(1)
+    cluster.options().clients.iter().rposition(|client| client.operations == 0)
 }
 
 impl Goal {
@@ -191,7 +195,11 @@ impl Episode {
     pub(super) fn advance(&mut self, turn: &mut Turn<'_>) -> bool {
         while let Some(stage) = self.stages.pop_front() {
             match stage {
-                Stage::Do(action) => _ = turn.cluster.apply(action),
+                Stage::Do(action) => {
+                    let has_lost_data =
+                        matches!(turn.cluster.apply(action), Ok(Effect::Crashed(it)) if 0 < it.bytes_lost);
+                    self.has_taken_effect |= has_lost_data && self.kind == FaultKind::PowerLoss;
+                }
                 Stage::Write(to) => turn.ask(to, false),
                 Stage::Read(to) => turn.ask(to, true),
                 Stage::Proof(goal) => self.has_taken_effect |= goal.is_met(turn.cluster),

@@ -54,8 +54,8 @@ impl FaultInjector {
     pub(super) fn note_transfer(&mut self, target: NodeId, cluster: &mut Cluster) {
         self.transferee = Some(target);
         let Some(leader) = cluster.leader().map(|leader| &cluster.servers()[leader]) else { return };
-        let applies = cluster.service().is_none()
-            && cluster.is_preemptible()
+        let applies = cluster.is_preemptible()
+            && 0 < self.budget.partitions
             && !self.counters.contains_key(STALLED_TRANSFER)
             && leader.members().is_quorum(|id| id != target);
         if !applies {

@@ -10,6 +10,8 @@ pub(super) const PLAN: RecoveryPlan = RecoveryPlan {
     steps: &[Run::finish_changes, Run::probe_members, Run::apply_everywhere, Run::compare_states],
     wait: Run::wait_without_second_chance,
     factor_name: "RecoveryFactor",
+    // The planned length says little about the events of a service.
+    least_events: 1_000_000,
 };
 
 /// A service gets this part of the usual time limit. Its timeouts are long, so each costs many events.
@@ -17,6 +19,9 @@ const LIMIT_DIVISOR: u64 = 3;
 
 /// A prober waits for about this part of an election timeout between its requests.
 const PAUSE_DIVISOR: u64 = 20;
+
+/// The time limit suits a prober that reads this many keys. Each further one adds an election timeout.
+const USUAL_KEYS: u64 = 24;
 
 impl Run {
     /// Runs the next event, begins the next step if the demand is met, or checks it if the time is over.
@@ -40,9 +45,11 @@ impl Run {
 
     /// Adds a client for each member. It writes through that member, and then reads every key.
     fn probe_members(&mut self) -> Option<Stage> {
-        let until = self.service_deadline();
         let election_timeout = self.cluster.election_timeout();
         let members = self.cluster.remaining_members();
+        let further_keys =
+            self.cluster.recorder().keys_per_prober(members.len() as u64).saturating_sub(USUAL_KEYS);
+        let until = self.service_deadline() + election_timeout * further_keys;
         for member in members {
             let prober = ClientOptions {
                 only: Some(member),

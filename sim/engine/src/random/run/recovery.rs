@@ -33,6 +33,8 @@ pub(super) struct RecoveryPlan {
     pub(super) wait: Wait,
     /// How reports name the setting that raises the time limits.
     pub(super) factor_name: &'static str,
+    /// The event limit of a run is at least this.
+    pub(super) least_events: u64,
 }
 
 /// Advances a run that has to meet this demand by this time.
@@ -40,7 +42,7 @@ type Wait = fn(&mut Run, Demand, Time);
 
 /// The plan for a Raft that shows its state.
 pub(super) const PLAN: RecoveryPlan =
-    RecoveryPlan { steps: &STEPS, wait: Run::wait_for, factor_name: "`recovery_factor`" };
+    RecoveryPlan { steps: &STEPS, wait: Run::wait_for, factor_name: "`recovery_factor`", least_events: 0 };
 
 /// The recovery phase. Each step begins when the one before it is complete.
 const STEPS: [RecoveryStep; 22] = [
@@ -103,6 +105,7 @@ const SINGLE_REQUESTS: u64 = 3;
 #[derive(Debug)]
 pub(super) struct RecoveryProgress {
     pub(super) wait: Wait,
+    pub(super) least_events: u64,
     factor_name: &'static str,
     /// The number of all steps.
     steps: usize,
@@ -121,10 +124,11 @@ pub(super) struct RecoveryProgress {
 }
 
 impl RecoveryProgress {
-    pub(super) fn before(RecoveryPlan { steps, wait, factor_name }: RecoveryPlan) -> Self {
+    pub(super) fn before(RecoveryPlan { steps, wait, factor_name, least_events }: RecoveryPlan) -> Self {
         Self {
             wait,
             factor_name,
+            least_events,
             steps: steps.len(),
             left: steps.iter(),
             removed: None,

@@ -9,7 +9,7 @@ use crate::{
     random::model::{Amount, FaultModel},
 };
 
-/// The clients of the built-in model suit an election timeout of this length, and are slowed to match.
+/// A client's pauses are stretched by the ratio of the service's election timeout to this one.
 const USUAL_TIMEOUT: Span = Span::from_millis(50);
 
 /// A client stops waiting for an operation after this many election timeouts.

@@ -7,7 +7,7 @@ use wavetank_engine::script::{ScenarioCluster, Step};
 
 use super::{
     is_fault, is_request,
-    roles::{Cast, Cue, client_of},
+    roles::{Annotated, Situation, client_of},
 };
 
 /// The numbers of last faults that are kept. The end of a fault counts as one too.
@@ -21,7 +21,7 @@ const STEPS_PER_ROUND: usize = 3_000;
 const STEPS_TO_START: usize = 15;
 
 /// Returns candidates with at most two thirds of the steps. The shorter an ending is, the more seeds it gets.
-pub(super) fn of(whole: &Cast, round: u64) -> Vec<Cast> {
+pub(super) fn of(whole: &Annotated, round: u64) -> Vec<Annotated> {
     let with_faults = |faults| [true, false].map(|is_sparse| ending(whole, faults, is_sparse));
     let mut endings = FAULTS.into_iter().flat_map(with_faults).map(|ending| (ending, 0)).collect::<Vec<_>>();
     endings.retain(|(ending, _)| 3 * ending.steps.len() <= 2 * whole.steps.len());
@@ -37,13 +37,16 @@ pub(super) fn of(whole: &Cast, round: u64) -> Vec<Cast> {
         *tries += 1;
         steps += STEPS_TO_START + ending.steps.len();
         let seed = round * STEPS_PER_ROUND as u64 + candidates.len() as u64;
-        candidates.push(Cast { cluster: calm(whole.cluster.clone(), seed), steps: ending.steps.clone() });
+        candidates.push(Annotated {
+            cluster: without_random_faults(whole.cluster.clone(), seed),
+            steps: ending.steps.clone(),
+        });
     }
     candidates
 }
 
 /// Removes the random faults of the environment. With every other seed, all messages take the same time.
-fn calm(mut cluster: ScenarioCluster, seed: u64) -> ScenarioCluster {
+fn without_random_faults(mut cluster: ScenarioCluster, seed: u64) -> ScenarioCluster {
     let environment = &mut cluster.environment;
     environment.seed = Some(seed);
     environment.loss_permille = 0;
@@ -56,7 +59,7 @@ fn calm(mut cluster: ScenarioCluster, seed: u64) -> ScenarioCluster {
 }
 
 /// If `is_sparse`, the ordinary clients send only their writes before the first fault, and the last requests.
-fn ending(whole: &Cast, faults: usize, is_sparse: bool) -> Cast {
+fn ending(whole: &Annotated, faults: usize, is_sparse: bool) -> Annotated {
     let back = |end: usize, count, is_counted: fn(&Step) -> bool| {
         let counted = (0..end).rev().filter(|position| is_counted(&whole.steps[*position].0));
         counted.take(count).last().unwrap_or(end)
@@ -74,8 +77,8 @@ fn ending(whole: &Cast, faults: usize, is_sparse: bool) -> Cast {
     let is_write = |step: &Step| is_request(step) && !matches!(step, Step::Get(_));
     let kept = (back(first_fault, REQUESTS, is_write)..end).filter(is_kept);
     // The cluster needs about as long to form as a client waits.
-    let start = (Step::RunFor(whole.cluster.client_timeout), Cue::default());
-    Cast::new(
+    let start = (Step::RunFor(whole.cluster.client_timeout), Situation::default());
+    Annotated::new(
         whole.cluster.clone(),
         [start].into_iter().chain(kept.map(|position| whole.steps[position].clone())),
     )

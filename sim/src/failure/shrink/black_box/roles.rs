@@ -8,6 +8,7 @@ use std::{iter::Peekable, slice};
 
 use litemap::LiteMap;
 use wavetank_engine::{
+    checking::names,
     cluster::{Cluster, Status},
     environment::client::Status as Answer,
     script::{EndpointName, ScenarioCluster, Script, Server, Step},
@@ -25,7 +26,7 @@ const MAX_LATENCIES: u64 = 6;
 
 /// What had happened when a step was taken.
 #[derive(Clone, Default, PartialEq)]
-pub(super) struct Cue {
+pub(super) struct Situation {
     /// Identifies the step within its script.
     number: usize,
     /// The position of the leader.
@@ -34,18 +35,18 @@ pub(super) struct Cue {
     acknowledged: Vec<usize>,
 }
 
-pub(super) type CastStep = (Step, Cue);
+pub(super) type AnnotatedStep = (Step, Situation);
 
-/// A script with the cue of each step.
+/// A script with the situation of each step.
 #[derive(Clone, PartialEq)]
-pub(super) struct Cast {
+pub(super) struct Annotated {
     pub(super) cluster: ScenarioCluster,
-    pub(super) steps: Vec<CastStep>,
+    pub(super) steps: Vec<AnnotatedStep>,
 }
 
-impl Cast {
+impl Annotated {
     /// Joins the waits that follow each other.
-    pub(super) fn new(cluster: ScenarioCluster, given: impl IntoIterator<Item = CastStep>) -> Self {
+    pub(super) fn new(cluster: ScenarioCluster, given: impl IntoIterator<Item = AnnotatedStep>) -> Self {
         let mut steps = Vec::new();
         for next in given {
             match (steps.last_mut(), &next) {
@@ -56,8 +57,11 @@ impl Cast {
         Self { cluster, steps }
     }
 
-    pub(super) fn without_cues(script: &Script) -> Self {
-        Self::new(script.cluster.clone(), script.steps.iter().map(|step| (step.clone(), Cue::default())))
+    pub(super) fn without_situations(script: &Script) -> Self {
+        Self::new(
+            script.cluster.clone(),
+            script.steps.iter().map(|step| (step.clone(), Situation::default())),
+        )
     }
 
     pub(super) fn script(&self) -> Script {
@@ -69,7 +73,7 @@ impl Cast {
 
     /// Plays the steps. If they fail, this also returns them as they were taken.
     pub(super) fn attempt(&self, oracle: &Oracle<'_, '_>) -> (Attempt, Option<Self>) {
-        let mut director = Director {
+        let mut replayer = Replayer {
             left: self.steps.iter().peekable(),
             swaps: Vec::new(),
             matched: None,
@@ -82,16 +86,23 @@ impl Cast {
         let mut offered = Vec::new();
         let mut requests = LiteMap::<usize, usize>::new();
         let attempt = oracle.attempt_steps(&self.cluster, &mut |played| {
-            let step = director.next(played)?;
+            let step = replayer.next(played)?;
+            // A correct service may depend on a founder until it has formed its cluster.
+            if matches!(step, Step::Abandon(_)) && oracle.check == names::LIVENESS && !played.has_formed() {
+                return None;
+            }
             let is_done = |client: usize| matches!(played.client(client).status(), Some(Answer::Done(_)));
             let acknowledged =
                 requests.iter().filter(|(client, _)| is_done(**client)).map(|(_, number)| *number);
-            let cue =
-                Cue { number: offered.len(), leader: played.leader(), acknowledged: acknowledged.collect() };
+            let situation = Situation {
+                number: offered.len(),
+                leader: played.leader(),
+                acknowledged: acknowledged.collect(),
+            };
             if let Some(client) = client_of(&step) {
-                requests.insert(client, cue.number);
+                requests.insert(client, situation.number);
             }
-            offered.push((step.clone(), cue));
+            offered.push((step.clone(), situation));
             Some(step)
         });
         let taken = attempt.failing.as_ref().map(|failing| {
@@ -105,8 +116,8 @@ impl Cast {
     }
 }
 
-struct Director<'c> {
-    left: Peekable<slice::Iter<'c, CastStep>>,
+struct Replayer<'c> {
+    left: Peekable<slice::Iter<'c, AnnotatedStep>>,
     /// The pairs of positions that have exchanged their roles, in order.
     swaps: Vec<[usize; 2]>,
     /// The last leader of the script for which a server was chosen.
@@ -116,23 +127,23 @@ struct Director<'c> {
     awaited: LiteMap<usize, (usize, u64)>,
 }
 
-impl Director<'_> {
+impl Replayer<'_> {
     fn next(&mut self, played: &Cluster) -> Option<Step> {
-        let (step, cue) = *self.left.peek()?;
-        if let Some(wanted) = cue.leader.filter(|_| cue.leader != self.matched) {
+        let (step, situation) = *self.left.peek()?;
+        if let Some(wanted) = situation.leader.filter(|_| situation.leader != self.matched) {
             if !self.match_leader(wanted, played) && self.waits < MAX_WAITS {
                 self.waits += 1;
                 return Some(Step::RunFor(played.options().longest_election_timeout() / WAIT_DIVISOR));
             }
-            self.matched = cue.leader;
+            self.matched = situation.leader;
             self.waits = 0;
         }
-        if !is_wait(step) && self.awaits_answer(cue, played) {
+        if !is_wait(step) && self.awaits_answer(situation, played) {
             let options = played.options();
             return Some(Step::RunFor(options.network.latency_mean + options.disk.latency_mean));
         }
         if let Some(client) = client_of(step) {
-            self.awaited.insert(client, (cue.number, 0));
+            self.awaited.insert(client, (situation.number, 0));
         }
         self.left.next();
         let mut step = step.clone();
@@ -144,10 +155,10 @@ impl Director<'_> {
         Some(step)
     }
 
-    fn awaits_answer(&mut self, cue: &Cue, played: &Cluster) -> bool {
+    fn awaits_answer(&mut self, situation: &Situation, played: &Cluster) -> bool {
         self.awaited.iter_mut().any(|(client, (request, waits))| {
-            let is_late =
-                cue.acknowledged.contains(request) && played.client(*client).status() == Some(&Answer::Open);
+            let is_late = situation.acknowledged.contains(request)
+                && played.client(*client).status() == Some(&Answer::Open);
             *waits += u64::from(is_late);
             is_late && *waits <= MAX_LATENCIES
         })

@@ -156,7 +156,6 @@ pub(super) fn cut_power_after_write(turn: &mut Turn<'_>, victim: NodeId) -> Vec<
     };
     let mut stages = set_disks(&slow);
     stages.extend([Stage::Write(leader), Stage::Await(Goal::Answered, turn.timeout() / 2)]);
-    stages.push(Stage::Proof(Goal::Acknowledged));
     stages.extend(all.iter().map(|&server| Stage::Do(Action::LosePower { server, fate: None })));
     stages.extend(set_disks(usual));
     stages.extend(all.iter().map(|&server| Stage::Do(Action::Start(server))));

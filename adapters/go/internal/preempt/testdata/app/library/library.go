@@ -4,6 +4,7 @@ package library
 import (
 	"context"
 	"reflect"
+	"runtime"
 	"sync"
 	"time"
 
@@ -113,6 +114,11 @@ func operate(operation string) {
 		mu.Lock()
 		mu.TryLock()
 		mu.Unlock()
+		c <- 1
+	case "Unlock by another":
+		mu.Lock()
+		go mu.Unlock()
+		runtime.Gosched()
 		c <- 1
 	}
 }

@@ -1,0 +1,42 @@
+package preempt
+
+import (
+	"fmt"
+	"testing"
+)
+
+const draws = 1000
+
+// chosen counts how often each folder gets the hold of a class.
+func chosen(class string, places ...*visited) map[string]int {
+	counts := map[string]int{}
+	for seed := range draws {
+		g := &Goroutines{order: places, wanted: map[string]bool{}}
+		g.HoldAt(fmt.Sprint(class, " ", seed))
+		for _, place := range places {
+			if g.wanted[place.name] || g.lottery.wins(place) {
+				counts[place.folder]++
+			}
+		}
+	}
+	return counts
+}
+
+func TestClasses(t *testing.T) {
+	places := []*visited{
+		{name: "apply", folder: "store", visits: 50, isStorage: true},
+		{name: "restore", folder: "snapshots", visits: 1, isStorage: true},
+	}
+	for i := range 99 {
+		places = append(places, &visited{name: fmt.Sprint("send", i), folder: "transport", visits: 50})
+	}
+	if counts := chosen("?storage", places...); counts["store"] != draws {
+		t.Errorf("?storage chose %v", counts)
+	}
+	if counts := chosen("?any", places...); counts["store"] < draws/3 || counts["transport"] < draws/3 {
+		t.Errorf("?any does not treat packages equally: %v", counts)
+	}
+	if counts := chosen("?rare", places...); len(counts) != 1 || counts["snapshots"] == 0 {
+		t.Errorf("?rare chose %v", counts)
+	}
+}

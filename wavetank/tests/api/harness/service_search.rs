@@ -1,0 +1,89 @@
+//! The runs of a service are deep, their faults are aimed, and their reports name causes.
+
+use planted::black_box::{self, Bug};
+use wavetank::{
+    Amount, FaultModel,
+    choices::{Choices, Random},
+    event::{Event, UNDONE, What},
+    run::{self, Keep, Report, Subject, Verdict},
+    sim::{action::Action, story},
+    swarm::RunOptions,
+};
+
+fn traced(bugs: &[Bug], model: &FaultModel, seed: u64) -> Report {
+    let programs = [black_box::with(bugs)];
+    let options = RunOptions::choose_from(model, &*programs[0], &mut Choices::new(Random::new(seed)));
+    run::run(&options, Subject::new(&programs), seed, Keep { trace: true, ..Keep::default() })
+}
+
+fn actions(trace: &[Event]) -> impl Iterator<Item = (&Event, &Action)> {
+    trace.iter().filter_map(|event| match &event.what {
+        What::Done { action, .. } => Some((event, action)),
+        _ => None,
+    })
+}
+
+#[test]
+fn most_faults_wait_for_a_service_that_starts_slowly() {
+    const START_TIMEOUTS: u64 = 15;
+    let model = FaultModel { partitions: Amount::exactly(6), ..FaultModel::without_faults() };
+    let waits = |seed: &u64| {
+        let trace = traced(&[Bug::StartsSlowly(START_TIMEOUTS)], &model, *seed).trace;
+        let start = Event::backdrop(&trace).unwrap().election_timeout * START_TIMEOUTS;
+        start.0 < actions(&trace).next().unwrap().0.time.0
+    };
+    let waiting = (0..24).filter(waits).count();
+    assert!((16..24).contains(&waiting), "{waiting} of 24");
+}
+
+#[test]
+fn aimed_faults_take_effect_and_a_correct_service_survives_them() {
+    let model = FaultModel {
+        partitions: Amount::Within(0..=1),
+        pauses: Amount::exactly(2),
+        holds: Amount::exactly(1),
+        short_terms: Amount::exactly(1),
+        lost_servers: Amount::exactly(1),
+        ..FaultModel::without_faults()
+    };
+    let reports = [0, 1, 2, 3].map(|seed| traced(&[], &model, seed));
+    assert!(reports.iter().all(|report| report.verdict == Verdict::Pass));
+    for fault in ["pause", "hold", "short_term", "lost_server"] {
+        let effective: u64 = reports.iter().map(|report| report.faults[fault].effective).sum();
+        assert!(2 <= effective, "{fault} took effect {effective} times");
+    }
+}
+
+#[test]
+fn aimed_faults_use_no_fault_that_is_turned_off() {
+    let model = FaultModel::default().without(&["power_loss", "partition", "one_way_cut"].map(str::to_owned));
+    for seed in 0..8 {
+        let trace = traced(&[], &model, seed).trace;
+        let forbidden =
+            actions(&trace).find(|(_, it)| matches!(it, Action::LosePower { .. } | Action::Cut { .. }));
+        assert_eq!(forbidden, None);
+    }
+}
+
+#[test]
+fn a_report_names_the_file_that_a_power_loss_has_damaged() {
+    let model = FaultModel { power_losses: Amount::exactly(4), ..FaultModel::without_faults() };
+    let mut reports = (0..8).map(|seed| traced(&[Bug::UnsyncedIdentity], &model, seed));
+    let Report { verdict, trace, .. } = reports.find(|report| report.verdict != Verdict::Pass).unwrap();
+    let Verdict::Fail(violation) = verdict else { panic!("{verdict}") };
+    let mut shown = story::for_report(&violation, &trace).into_iter().filter_map(|(_, line)| line.event);
+    assert!(shown.any(
+        |event| matches!(&event.what, What::File { operation: UNDONE, file, .. } if file == "identity")
+    ));
+}
+
+#[test]
+fn the_server_that_differs_from_the_majority_is_blamed() {
+    let model = FaultModel { crashes: Amount::exactly(1), ..FaultModel::without_faults() };
+    let blames_only_victim = |seed| {
+        let Report { verdict, trace, .. } = traced(&[Bug::StateHasRestarts], &model, seed);
+        let Verdict::Fail(violation) = verdict else { return false };
+        violation.about.servers.into_iter().eq(actions(&trace).next().unwrap().1.servers())
+    };
+    assert!((0..8).any(blames_only_victim));
+}
