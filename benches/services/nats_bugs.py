@@ -1,56 +1,80 @@
 """The evidence by which a failure of NATS is attributed to a bug. These rules are model-labelled."""
 
-from traces import Trace, action, logs, touches
+import re
 
-RAFT_LOG = r"_js_/[^/]+(/msgs(/\d+\.blk)?)?$"
+from traces import Event, Trace, action, logs, touches
+
 STREAM_LOG = r"_js_/S-[^/]+(/msgs(/\d+\.blk)?)?$"
+META_LOG = r"_js_/_meta_(/msgs(/\d+\.blk)?|/snapshots.*)?$"
 IN_STREAM = r"RAFT \[(\w+) - S-[^\]]+\] "
+SKIPS_TERM = IN_STREAM + r"Our first entry \[\d+:(\d+)\] does not match request from follower \[\d+:\2\]"
 # How long after an election the snapshot of 5700 may delete the stream.
 SOON_NS = 2_000_000_000
 
 
-def losers(trace: Trace, files: str) -> set[int]:
-    """Returns the servers on which a power loss has destroyed a part of these files."""
-    return {crash.server for crash in trace.crashes if any(touches(it, "undone", files) for it in crash.undone)}
-
-
 def cause_of_deletion(trace: Trace) -> str | None:
-    """Returns `None` if no server has deleted the stream."""
-    elected = -SOON_NS
+    """In 5700, a new metadata leader with an intact log deletes the stream first. `None` means no deletion."""
+    elected: dict[int, int] = {}
+    damaged: set[int] = set()
     for position, event in enumerate(trace.events):
         if logs(event, "Self is new JetStream cluster metadata leader"):
-            elected = event["time_ns"]
-        if touches(event, "rename", "streams/S$"):
-            is_intact = not losers(trace, "_meta_") and not trace.has_line(r"_meta_\] Resetting WAL")
-            if not is_intact or SOON_NS <= event["time_ns"] - elected:
+            elected = {event["server"]: event["time_ns"]}
+        elif touches(event, "undone", META_LOG) or logs(event, r"_meta_\] Truncating|Detected orphaned stream"):
+            damaged.add(event["server"])
+        elif touches(event, "rename", "streams/S$"):
+            if event["server"] in damaged or SOON_NS <= event["time_ns"] - elected.get(event["server"], -SOON_NS):
                 return "deleted stream"
-            # 6888 is Jepsen's report of this symptom after kills, and probably the same defect.
-            was_killed = any(action(earlier, "crash") for earlier in trace.events[:position])
-            return "6888" if was_killed else "5700"
+            # These are one defect. 6888 is Jepsen's report of its symptom after kills alone.
+            faults = {name for name in ("crash", "lose_power") for it in trace.events[:position] if action(it, name)}
+            return "6888" if faults == {"crash"} else "5700"
     return None
 
 
-def follows_old_leader(trace: Trace) -> set[str]:
-    """Finds followers that accept entries from a leader after they have voted for its successor."""
-    campaigns: dict[str, int] = {}
-    leaderships: dict[str, int] = {}
-    votes: dict[str, int] = {}
-    misled: set[str] = set()
-    found = set()
-    for event in trace.events:
-        if match := logs(event, IN_STREAM + r"Sending out voteRequest \{term:(\d+)"):
-            campaigns[match[1]] = int(match[2])
-        elif match := logs(event, IN_STREAM + "Switching to leader"):
-            leaderships[match[1]] = campaigns.get(match[1], 0)
-        elif match := logs(event, IN_STREAM + r"Sending a voteResponse &\{term:(\d+) .*granted:true"):
-            votes[match[1]] = int(match[2])
-        elif match := logs(event, IN_STREAM + r'AppendEntry updating leader to "(\w+)"'):
-            misled.discard(match[1])
-            if leaderships.get(match[2], 0) < votes.get(match[1], 0):
-                misled.add(match[1])
-        elif (match := logs(event, IN_STREAM + "Truncating and repairing WAL")) and match[1] in misled:
-            found.add("5661")
-    return found
+def forgotten_term(trace: Trace) -> list[Event]:
+    """Returns the events of the term that applied the disputed message, unless the next leader has applied it too."""
+    disputed = re.search(r"message (\d+) is", trace.violation["message"])
+    if not disputed:
+        return []
+    start = 0
+    has_message: dict[int, bool] = {}
+    for position, event in enumerate(trace.events):
+        if (match := logs(event, r"^applied (\d+)")) and int(disputed[1]) <= int(match[1]):
+            has_message[event["server"]] = True
+        elif touches(event, "undone", STREAM_LOG) and event["server"] in has_message:
+            has_message[event["server"]] = False
+        elif logs(event, IN_STREAM + "Switching to leader"):
+            if has_message:
+                return [] if has_message.get(event["server"]) else trace.events[start:position]
+            start = position
+    return []
+
+
+def losers(term: list[Event]) -> set[int]:
+    """Returns the servers on which a power loss has destroyed a part of the stream's Raft log."""
+    return {event["server"] for event in term if touches(event, "undone", STREAM_LOG)}
+
+
+def obeys_old_leader(term: list[Event]) -> bool:
+    """Finds a server that drops entries for a deposed leader, and then votes for a candidate without them."""
+    leader = logs(term[0], IN_STREAM) if term else None
+    misled: dict[str, bool] = {}
+    dropped: dict[str, tuple[int, int]] = {}
+    offered: dict[str, tuple[int, int]] = {}
+    for event in term:
+        if leader and (match := logs(event, IN_STREAM + r'AppendEntry updating leader to "(\w+)"')):
+            misled[match[1]] = match[2] != leader[1]
+        # A candidate logs its conversion, unless the leader is older than its log.
+        elif match := logs(event, IN_STREAM + "(Sending out voteRequest|Received append entry in candidate state)"):
+            misled[match[1]] = match[2].startswith("Sending")
+        elif match := logs(event, IN_STREAM + r"AppendEntry detected pindex less than ours: (\d+):\d+ vs (\d+):(\d+)"):
+            if misled.get(match[1]) and int(match[2]) < int(match[3]):
+                dropped[match[1]] = int(match[3]), int(match[4])
+        elif match := logs(event, IN_STREAM + r"Received a voteRequest .* lastTerm:(\d+) lastIndex:(\d+)"):
+            offered[match[1]] = int(match[2]), int(match[3])
+        elif match := logs(event, IN_STREAM + "Sending a voteResponse .*granted:true"):
+            if match[1] in offered and offered[match[1]] < dropped.get(match[1], (0, 0)):
+                return True
+    return False
 
 
 def causes(trace: Trace) -> set[str]:
@@ -58,18 +82,20 @@ def causes(trace: Trace) -> set[str]:
         return set()
     if cause := cause_of_deletion(trace):
         return {cause}
-    found = follows_old_leader(trace)
-    if losers(trace, STREAM_LOG):
+    term = forgotten_term(trace)
+    found = {"5661"} if obeys_old_leader(term) else set()
+    if losers(term):
         found.add("6041")
-    if trace.has_line(IN_STREAM + r"Our first entry \[\d+:(\d+)\] does not match request from follower \[\d+:\2\]"):
-        found.add("6027")
+    # This line also appears where it does no harm.
+    if not found and trace.has_line(SKIPS_TERM):
+        found.add("perhaps 6027")
     return found
 
 
 def causes_without_syncs(trace: Trace) -> set[str]:
-    """The two reports have one cause, and differ in how many servers lose power."""
-    count = len(losers(trace, RAFT_LOG))
-    if not trace.has_wrong_data() or count == 0:
+    """The two reports have one cause, and differ in how many servers lose the disputed message."""
+    count = len(losers(forgotten_term(trace)))
+    if count == 0 or cause_of_deletion(trace):
         return set()
     return {"7564" if len(trace.servers) < 2 * count else "7567"}
 
