@@ -3,7 +3,7 @@
 
 use wavetank_engine::{
     checking::{checks::Violation, names},
-    cluster::{Cluster, ClusterOptions, Entry, Keep, Subject, action::Action},
+    cluster::{Cluster, ClusterOptions, Entry, Keep, Subject, action::Action, implementation::Capability},
     limits::cutoff::{self, Cutoff},
     random::{
         run::{self, Concluded, Report, Verdict},
@@ -77,9 +77,13 @@ pub fn signature_of(script: &Script, subject: Subject<'_>) -> Option<Signature> 
 
 /// A player at the end of a script that only has to fail. Steps that cannot be taken are skipped.
 pub(super) fn played(script: &Script, subject: Subject<'_>, keep: Keep) -> Player {
+    // An ordinary run of a service may have more events than an endless exchange of a Raft gets.
+    let has_few_events = subject.programs[0].offers(Capability::VisibleMessages);
     let mut player = Player::new(&script.cluster, &[], subject.brief(), keep);
     player.is_brief = true;
-    player.stop_sooner();
+    if has_few_events {
+        player.stop_sooner();
+    }
     for step in &script.steps {
         _ = player.take(step);
     }

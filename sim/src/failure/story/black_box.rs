@@ -8,7 +8,7 @@ mod log_lines;
 use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_engine::{
-    checking::checks::Violation,
+    checking::{checks::Violation, members::listed},
     cluster::{
         action::{Action, Effect},
         event::{Event, UNDONE, What},
@@ -102,7 +102,8 @@ fn around_crash(crash: usize, trace: &[Event]) -> Vec<usize> {
 fn removed_folders(trace: &[Event]) -> Vec<(usize, Option<String>)> {
     let first_fault = first_fault(trace);
     let mut folders = BTreeSet::new();
-    let mut removed = Vec::<(usize, NodeId, &str)>::new();
+    // For each path, its last event and all servers that have done the same.
+    let mut removed = BTreeMap::<&str, (usize, BTreeSet<NodeId>)>::new();
     for (position, event) in trace.iter().enumerate() {
         let What::File { server, operation, file, .. } = &event.what else { continue };
         if !matches!(*operation, "remove" | "rename") {
@@ -110,12 +111,17 @@ fn removed_folders(trace: &[Event]) -> Vec<(usize, Option<String>)> {
         } else if first_fault < position && folders.contains(&file[..]) {
             // A folder stands for those within it.
             let prefix = format!("{file}/");
-            removed.retain(|(_, other, path)| other != server || !path.starts_with(&prefix));
-            removed.push((position, *server, file));
+            removed.retain(|path, _| !path.starts_with(&prefix));
+            let (last, servers) = removed.entry(file).or_default();
+            *last = position;
+            servers.insert(*server);
         }
     }
-    let positions = removed.into_iter().rev().take(REMOVED_FOLDERS).map(|(position, ..)| position);
-    positions.map(|position| (position, Some(format!("{}, a whole folder", trace[position].what)))).collect()
+    let by_position = removed.into_values().collect::<BTreeMap<_, _>>();
+    let described = |(position, servers): (usize, BTreeSet<NodeId>)| {
+        (position, Some(format!("{} (a whole folder, on {})", trace[position].what, listed(&servers))))
+    };
+    by_position.into_iter().rev().take(REMOVED_FOLDERS).map(described).collect()
 }
 
 /// Returns 0 for a run without faults.

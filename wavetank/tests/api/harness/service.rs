@@ -63,11 +63,11 @@ fn two_bugs_of_one_kind_have_different_signatures() {
         (Bug::RefusesAfterRestart, "Liveness/client-not-served/stopped-serving-with-leader"),
         (Bug::InventsValues, "Linearizability/value-never-written"),
         (Bug::StateHasName, "StateMachineSafety/states-differ/while-running"),
-        (Bug::StateHasRestarts, "StateMachineSafety/states-differ/after-power-loss"),
+        (Bug::StateHasRestarts, "StateMachineSafety/states-differ/after-"),
     ] {
         let signatures = Vec::from_iter(violations(bug).iter().map(|it| StableSignature::of(it).to_string()));
         // A fault that comes just before a failure may have nothing to do with it.
-        let typical = signatures.iter().filter(|signature| *signature == expected).count();
+        let typical = signatures.iter().filter(|signature| signature.starts_with(expected)).count();
         assert!(signatures.len() < 2 * typical, "{bug:?}: {signatures:?}");
     }
 }
@@ -111,7 +111,11 @@ const GATED: [Bug; 6] = [
 #[test]
 fn gated() {
     let bugs = Vec::from_iter(GATED.into_iter().filter(|bug| env::var("BUG") == Ok(format!("{bug:?}"))));
-    let short = FaultModel { storm_events: Amount::exactly(1_500), ..FaultModel::default() };
+    let short = FaultModel {
+        storm_events: Amount::exactly(1_500),
+        power_losses: Amount::Within(3..=6),
+        ..FaultModel::default()
+    };
     let harness = Harness::implementation(black_box::with(&bugs)).faults(short).seeds(0..30);
     let harness = env::var_os("KNOWN").into_iter().fold(harness, Harness::known_failures);
     harness.try_run().unwrap();

@@ -54,7 +54,7 @@ impl FaultInjector {
             // Most implementations notice no mistake and keep no state on disk, and some hand over no
             // leadership or take no lock. These kinds of faults count as planned only when they take effect.
             let is_optional = matches!(kind, FaultKind::Return | FaultKind::StrayRequest)
-                || kind == FaultKind::Preemption && tactics.lasts_whole_run(kind)
+                || kind == FaultKind::Preemption && (count == 0 || tactics.lasts_whole_run(kind))
                 || late_replies::holds_replies(kind)
                 || matches!(kind, FaultKind::Mistake | FaultKind::Stop | FaultKind::ShortTerm) && count == 0;
             if !is_optional {

@@ -10,7 +10,7 @@ use litemap::LiteMap;
 use wavetank_engine::{
     checking::names,
     cluster::{Cluster, Status},
-    environment::client::Status as Answer,
+    environment::{client::Status as Answer, kv::Command},
     script::{EndpointName, ScenarioCluster, Script, Server, Step},
 };
 
@@ -79,6 +79,7 @@ impl Annotated {
             matched: None,
             waits: 0,
             awaited: LiteMap::new(),
+            commands: LiteMap::new(),
         };
         let mut oracle = *oracle;
         oracle.may_preempt =
@@ -125,6 +126,8 @@ struct Replayer<'c> {
     waits: u64,
     /// The number of each client's last request, and how often a step has waited for its answer.
     awaited: LiteMap<usize, (usize, u64)>,
+    /// The last command of each client.
+    commands: LiteMap<usize, Command>,
 }
 
 impl Replayer<'_> {
@@ -142,6 +145,10 @@ impl Replayer<'_> {
             let options = played.options();
             return Some(Step::RunFor(options.network.latency_mean + options.disk.latency_mean));
         }
+        if self.repeats_write(step, played) {
+            self.left.next();
+            return self.next(played);
+        }
         if let Some(client) = client_of(step) {
             self.awaited.insert(client, (situation.number, 0));
         }
@@ -153,6 +160,16 @@ impl Replayer<'_> {
             }
         });
         Some(step)
+    }
+
+    /// A client repeats a write only after a refusal. Services may rely on it that each value is written once.
+    fn repeats_write(&mut self, step: &Step, played: &Cluster) -> bool {
+        let (Some(client), Some((_, Some(command)))) = (client_of(step), step.operation()) else {
+            return false;
+        };
+        let is_repeated = self.commands.insert(client, command.clone()) == Some(command);
+        let was_refused = matches!(played.client(client).status(), Some(Answer::Refused { .. }));
+        is_repeated && !was_refused && !matches!(step, Step::Get(_))
     }
 
     fn awaits_answer(&mut self, situation: &Situation, played: &Cluster) -> bool {
