@@ -44,6 +44,16 @@ def interrupted_defragmentation(crash: Crash) -> bool:
     return bool(begun) and not commits(copying) or undoes_rename(crash, r"db\.tmp")
 
 
+def is_ahead(server: int, message: str) -> bool:
+    """The server has a higher revision than another for the same write, or in the end."""
+    same_write = r"`(\S+), version \d+, revision (\d+)` on n(\d+), and `\1, version \d+, revision (\d+)` on n(\d+)"
+    for _, revision, one, other_revision, other in re.findall(same_write, message):
+        if revision != other_revision:
+            return server == int(one if int(other_revision) < int(revision) else other)
+    end = re.search(rf"n{server} reports index (\d+), but .* stays at (\d+)", message)
+    return end is not None and int(end[2]) < int(end[1])
+
+
 def lost_revision(crash: Crash) -> bool:
     return any(logs(event, "compaction encountered error.*future revision") for event in crash.after)
 
@@ -66,7 +76,7 @@ def has_local_snapshot(crash: Crash) -> bool:
 def causes_of_panic(trace: Trace) -> set[str]:
     message = trace.violation["message"]
     crashes = [crash for crash in trace.crashes if crash.server in trace.blamed]
-    if "max entry size limit exceeded" in message:
+    if "max entry size limit exceeded, recBytes" in message:
         return {"15069"}
     if "failed to open snapshot backend" in message and trace.has_line("found orphaned .snap.db"):
         return {"18055"}
@@ -91,10 +101,11 @@ def causes(trace: Trace) -> set[str]:
     if any(map(lost_revision, crashes)):
         return {"17780"}
     rules = {"13766": saved_index_apart, "undone rename": lambda crash: undoes_rename(crash, r"\.snap\.db")}
-    # Clients cannot see a put that is applied twice.
-    if trace.violation["check"] != "Linearizability":
-        rules["14685"] = interrupted_defragmentation
     found = {bug for bug, rule in rules.items() if any(map(rule, crashes))}
+    # Many interrupted defragmentations are harmless. A put that is applied twice raises the revision.
+    if any(interrupted_defragmentation(crash) and is_ahead(crash.server, trace.violation["message"])
+           for crash in crashes):
+        found.add("14685")
     # A single server that loses a write in no other way has answered before its log was durable.
     if not found and crashes and trace.violation["check"] == "Linearizability" and len(trace.servers) == 1:
         return {"14370"}
