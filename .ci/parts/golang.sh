@@ -1,6 +1,9 @@
 # shellcheck shell=bash
 # The job `golang`: the Go module, and the Rafts and services that use it.
 
+# shellcheck source=.ci/parts/expect.sh
+source .ci/parts/expect.sh
+
 # Tests the module for Go with this version of it.
 test_go() {
     need python3 "$etcd_in_go"
@@ -29,8 +32,8 @@ part_services() {
     for example in etcd-server nats; do
         step "vet of $example" env --chdir "examples/$example" ../../adapters/go/wavetank-go vet .
     done
-    step "etcd's applier can be preempted" "$wavetank" run docs/found/etcd-server/two_snapshots.ron \
-        --implementation ./examples/etcd-server/etcd-server
+    step "etcd's applier can be preempted" expect 1 'failed to open snapshot backend' \
+        "$wavetank" run docs/found/etcd-server/two_snapshots.ron --implementation ./examples/etcd-server/etcd-server
     step "the benchmark of released bugs" benches/services/run --wavetank "$wavetank" --seeds 4 nats-2.10.22
     service=$CARGO_TARGET_DIR/planted-service
     step "compiling etcd 3.4.23" quality/mutants/services/build etcd-server "$service"

@@ -138,6 +138,7 @@ impl View for BlackBoxView {
             Activity::Reached(service_branches::SNAPSHOT_RESTORED) => {
                 self.pasts.borrow_mut().restored(server.id());
             }
+            Activity::Abandoned => self.roster.borrow_mut().lost = Some(server.id()),
             Activity::AnsweredClient | Activity::Reached(_) => (),
         }
     }
@@ -197,11 +198,6 @@ impl Cluster {
     #[doc(hidden)] // Internal.
     pub fn timeline(&self) -> &[Moment] {
         &self.timeline
-    }
-
-    /// Returns the members that have to recover.
-    pub(crate) fn remaining_members(&self) -> Vec<NodeId> {
-        self.roster().members().into_iter().filter(|id| !self.is_lost(*id)).collect()
     }
 
     /// Returns `true` if the cluster has shown that it depends on no single founder.

@@ -5,7 +5,7 @@ use wavetank_process::{
     raft_core::{ConfChange, MemberChange, NodeId},
 };
 
-use super::{Cluster, Status, server::SimulatedServer};
+use super::{Cluster, Status, server::SimulatedServer, view::Activity};
 use crate::{
     checking::members::{Members, listed},
     cluster::action::{Impossible, possible},
@@ -28,6 +28,7 @@ impl Cluster {
         let (server, world) = self.server(id)?;
         server.ensure_off(world)?;
         server.is_lost = true;
+        server.show(Activity::Abandoned, world);
         Ok(())
     }
 

@@ -34,6 +34,8 @@ pub(super) enum Activity<'a> {
     Confirmed(MemberChange),
     /// The process has reached this coverage point.
     Reached(&'static str),
+    /// The server is permanently lost.
+    Abandoned,
     SwitchedOff {
         has_lost_power: bool,
     },

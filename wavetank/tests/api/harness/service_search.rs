@@ -4,9 +4,9 @@ use planted::black_box::{self, Bug};
 use wavetank::{
     Amount, FaultModel,
     choices::{Choices, Random},
-    event::{Event, UNDONE, What},
+    event::{Event, Message, UNDONE, What},
     run::{self, Keep, Report, Subject, Verdict},
-    sim::{action::Action, story},
+    sim::{action::Action, network::Endpoint, story},
     swarm::RunOptions,
 };
 
@@ -48,6 +48,18 @@ fn aimed_faults_take_effect_and_a_correct_service_survives_them() {
     };
     let reports = [0, 1, 2, 3].map(|seed| traced(&[], &model, seed));
     assert!(reports.iter().all(|report| report.verdict == Verdict::Pass));
+    for Report { trace, .. } in &reports {
+        let Some((_, loss)) = actions(trace).find(|(_, it)| matches!(it, Action::Abandon(_))) else {
+            continue;
+        };
+        let lost = loss.servers()[0].into();
+        // The clients of the recovery phase come after at most three ordinary ones and that of the injector.
+        let is_probe =
+            |it: &Message| it.to == lost && matches!(it.from, Endpoint::Client(client) if 4 < client.0);
+        assert!(
+            !trace.iter().any(|event| matches!(&event.what, What::Lost { message, .. } if is_probe(message)))
+        );
+    }
     for fault in ["pause", "hold", "short_term", "lost_server"] {
         let effective: u64 = reports.iter().map(|report| report.faults[fault].effective).sum();
         assert!(2 <= effective, "{fault} took effect {effective} times");

@@ -39,7 +39,7 @@ pub(super) fn unsettled(cluster: &Cluster, demand: Demand) -> Option<Unsettled> 
 }
 
 fn lagging_member(cluster: &Cluster, index: LogIndex) -> Option<Unsettled> {
-    let lagging = cluster.remaining_members().into_iter().find_map(|id| {
+    let lagging = cluster.roster().members().into_iter().find_map(|id| {
         let (kind, words) = match cluster.shown(id) {
             Some(shown) if index <= shown.applied => return None,
             Some(shown) => {
@@ -55,7 +55,7 @@ fn lagging_member(cluster: &Cluster, index: LogIndex) -> Option<Unsettled> {
 
 /// Returns a member that has applied more than a majority which agrees on its index.
 fn outlier(cluster: &Cluster) -> Option<Unsettled> {
-    let members = cluster.remaining_members();
+    let members = cluster.roster().members();
     let applied = |id: &NodeId| cluster.shown(*id).map(|shown| shown.applied);
     let agreeing =
         |one| Vec::from_iter(members.iter().filter(|other| applied(other) == applied(one)).copied());
@@ -110,7 +110,7 @@ fn symptom(cluster: &Cluster, kind: &str, has_status: bool) -> Option<String> {
 
 /// Returns the cause with which calls fail on the blamed servers, or on all members if none is blamed.
 fn root_error(cluster: &Cluster, blamed: &[NodeId]) -> Option<String> {
-    let servers = if blamed.is_empty() { cluster.remaining_members() } else { blamed.to_vec() };
+    let servers = if blamed.is_empty() { cluster.roster().members() } else { blamed.to_vec() };
     let root = |server| match last_error(cluster, server)? {
         // By convention, each caller puts its own words and a colon before an error.
         LastError::Call(error) => error.rsplit(": ").next().map(str::to_owned),

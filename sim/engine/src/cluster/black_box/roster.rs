@@ -23,11 +23,18 @@ pub(crate) struct Roster {
     founders: Members,
     /// Additions come first, so that the operator completes them before a removal.
     changes: Vec<RequestedChange>,
+    /// A server that stays down. Clients that kept trying it would use up the time for recovery.
+    pub(super) lost: Option<NodeId>,
 }
 
 impl Roster {
     pub(super) fn new(options: &ClusterOptions) -> Self {
-        Self { servers: options.servers(), founders: options.founding_members(), changes: Vec::new() }
+        Self {
+            servers: options.servers(),
+            founders: options.founding_members(),
+            changes: Vec::new(),
+            lost: None,
+        }
     }
 
     fn is_requested(&self, change: MemberChange) -> bool {
@@ -41,7 +48,7 @@ impl Roster {
     /// Returns the servers that are certainly members, and are to stay.
     pub(crate) fn members(&self) -> Vec<NodeId> {
         let has_joined = |id| self.founders.contains(id) || self.is_confirmed(MemberChange::AddVoter(id));
-        let servers = (1..=self.servers).filter_map(NodeId::new);
+        let servers = (1..=self.servers).filter_map(NodeId::new).filter(|id| Some(*id) != self.lost);
         servers.filter(|&id| has_joined(id) && !self.is_requested(MemberChange::Remove(id))).collect()
     }
 

@@ -46,7 +46,7 @@ impl Run {
     /// Adds a client for each member. It writes through that member, and then reads every key.
     fn probe_members(&mut self) -> Option<Stage> {
         let election_timeout = self.cluster.election_timeout();
-        let members = self.cluster.remaining_members();
+        let members = self.cluster.roster().members();
         let further_keys =
             self.cluster.recorder().keys_per_prober(members.len() as u64).saturating_sub(USUAL_KEYS);
         let until = self.service_deadline() + election_timeout * further_keys;
