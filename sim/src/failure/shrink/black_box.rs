@@ -112,7 +112,8 @@ struct Search<'s, 'o, 'a, 'b> {
 impl Search<'_, '_, '_, '_> {
     fn run(&mut self) -> ControlFlow<()> {
         // This records the situations.
-        self.adopt_first(&[self.annotated.clone()])?;
+        let unchanged = self.annotated.clone();
+        self.adopt_first(&[unchanged])?;
         for parts in PARTS {
             self.round(parts)?;
         }

@@ -45,7 +45,10 @@ pub(super) fn events(violation: &Violation, trace: &[Event]) -> Selection {
         positions.extend(around_crash(crash, trace));
     }
     let mut selection = positions.into_iter().map(|position| (position, None)).collect::<Selection>();
-    selection.extend(removed_folders(trace));
+    for (removal, text) in removed_folders(trace) {
+        selection.extend(reasons_for(removal, trace).into_iter().map(|position| (position, None)));
+        selection.insert(removal, text);
+    }
     selection.extend(log_lines::unusual(violation, trace));
     selection
 }
@@ -94,7 +97,12 @@ fn around_crash(crash: usize, trace: &[Event]) -> Vec<usize> {
         .retain(|position| start < *position && trace[crash].time.since(trace[*position].time) <= recent);
 
     let is_loss = |position: &usize| matches!(trace[*position].what, What::File { operation: UNDONE, .. });
-    positions.extend((crash + 1..trace.len()).take_while(is_loss).take(LOSSES));
+    let settings = settings(trace);
+    let (minor, major): (Vec<_>, Vec<_>) = (crash + 1..trace.len()).take_while(is_loss).partition(
+        |position| matches!(&trace[*position].what, What::File { file, .. } if settings.contains(file)),
+    );
+    let losses = if major.is_empty() { minor } else { major };
+    positions.extend(losses.into_iter().take(LOSSES));
     positions
 }
 
@@ -102,7 +110,7 @@ fn around_crash(crash: usize, trace: &[Event]) -> Vec<usize> {
 fn removed_folders(trace: &[Event]) -> Vec<(usize, Option<String>)> {
     let first_fault = first_fault(trace);
     let mut folders = BTreeSet::new();
-    // For each path, its last event and all servers that have done the same.
+    // For each path, its first event and all servers that have done the same.
     let mut removed = BTreeMap::<&str, (usize, BTreeSet<NodeId>)>::new();
     for (position, event) in trace.iter().enumerate() {
         let What::File { server, operation, file, .. } = &event.what else { continue };
@@ -112,8 +120,7 @@ fn removed_folders(trace: &[Event]) -> Vec<(usize, Option<String>)> {
             // A folder stands for those within it.
             let prefix = format!("{file}/");
             removed.retain(|path, _| !path.starts_with(&prefix));
-            let (last, servers) = removed.entry(file).or_default();
-            *last = position;
+            let (_, servers) = removed.entry(file).or_insert((position, BTreeSet::new()));
             servers.insert(*server);
         }
     }
@@ -122,6 +129,25 @@ fn removed_folders(trace: &[Event]) -> Vec<(usize, Option<String>)> {
         (position, Some(format!("{} (a whole folder, on {})", trace[position].what, listed(&servers))))
     };
     by_position.into_iter().rev().take(REMOVED_FOLDERS).map(described).collect()
+}
+
+/// Returns the lines about Raft that a server has logged just before it removed a folder.
+fn reasons_for(removal: usize, trace: &[Event]) -> Vec<usize> {
+    let remover = trace[removal].what.about().servers;
+    last(LAST_LINES, &trace[..removal], |what| match what {
+        What::Logged { server, line } => remover.contains(server) && log_lines::is_about_raft(&line.message),
+        _ => false,
+    })
+}
+
+/// Returns the files that a server writes before it logs anything. They usually hold its settings.
+fn settings(trace: &[Event]) -> BTreeSet<&String> {
+    let first_line = trace.iter().position(|event| matches!(event.what, What::Logged { .. })).unwrap_or(0);
+    let written = trace[..first_line.min(first_fault(trace))].iter().filter_map(|event| match &event.what {
+        What::File { operation: "write", file, .. } => Some(file),
+        _ => None,
+    });
+    written.collect()
 }
 
 /// Returns 0 for a run without faults.

@@ -19,6 +19,9 @@ use super::{Selection, first_fault};
 /// The most lines that are shown.
 const LINES: usize = 14;
 
+/// One keyword alone does not make a line worth showing.
+const LEAST_SCORE: i32 = 3;
+
 /// A server keeps repeating a line that it has logged this often.
 const OFTEN: usize = 4;
 
@@ -48,12 +51,18 @@ pub(super) fn is_noise(shape: &[String]) -> bool {
     mentions(shape, TRANSPORT) || MANY_WORDS < shape.len()
 }
 
+pub(super) fn is_about_raft(message: &str) -> bool {
+    let shape = shape(message);
+    !is_noise(&shape) && (mentions(&shape, CONSENSUS) || mentions(&shape, STORAGE))
+}
+
 /// The lines of one shape.
 #[derive(Default)]
 struct Group {
     count: usize,
     servers: BTreeSet<NodeId>,
     first: usize,
+    /// The last line, or the last one of a blamed server if there is one.
     last: usize,
 }
 
@@ -65,8 +74,11 @@ pub(super) fn unusual(violation: &Violation, trace: &[Event]) -> Selection {
         let group =
             groups.entry(shape(&line.message)).or_insert(Group { first: position, ..Group::default() });
         group.count += 1;
+        let blamed = &violation.about.servers;
+        if blamed.contains(server) || group.servers.is_disjoint(blamed) {
+            group.last = position;
+        }
         group.servers.insert(*server);
-        group.last = position;
     }
     let first_fault = first_fault(trace);
     let is_stuck = names::is_about_inaction(&violation.check);
@@ -85,10 +97,10 @@ pub(super) fn unusual(violation: &Violation, trace: &[Event]) -> Selection {
         points.into_iter().filter(|(applies, _)| *applies).map(|(_, points)| points).sum()
     };
     let mut ranked = Vec::from_iter(groups.iter().map(|(shape, group)| (score(shape, group), group)));
-    ranked.retain(|(score, group)| 0 < *score && first_fault < group.last);
+    ranked.retain(|(score, group)| LEAST_SCORE <= *score && first_fault < group.last);
     ranked.sort_by_key(|(score, group)| Reverse((*score, group.last)));
     let text = |Group { count, servers, last, .. }: &Group| {
-        (1 < *count).then(|| format!("{} (last of {count}, on {})", trace[*last].what, listed(servers)))
+        (1 < *count).then(|| format!("{} ({count} times, on {})", trace[*last].what, listed(servers)))
     };
     ranked.into_iter().take(LINES).map(|(_, group)| (group.last, text(group))).collect()
 }
