@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"slices"
 	"time"
 	"unsafe"
 
@@ -19,6 +20,9 @@ func lookupStream(*server.Account, string) (unsafe.Pointer, error)
 
 //go:linkname storeOf github.com/nats-io/nats-server/v2/server.(*stream).Store
 func storeOf(unsafe.Pointer) server.StreamStore
+
+// missing stands for a message that the replica lacks.
+const missing = "(missing)"
 
 var errNoReplica = errors.New("this server has no replica of the stream")
 
@@ -53,12 +57,24 @@ func localMessages() ([]string, error) {
 			messages[i] = string(body.Bytes())
 		// NATS does not export the second error.
 		case errors.Is(err, server.ErrStoreMsgNotFound), err.Error() == "deleted message":
-			messages[i] = "(missing)"
+			messages[i] = missing
 		default:
 			return nil, err
 		}
 	}
 	return messages, nil
+}
+
+// lengthAtStart is the number of messages that this process has first seen, or -1.
+var lengthAtStart = -1
+
+// isAwaitingRepair reports whether the replica has gaps, and has not grown since the start. Current
+// releases sync only their Raft log, and rebuild the stream from it after a power loss.
+func isAwaitingRepair(messages []string) bool {
+	if lengthAtStart < 0 {
+		lengthAtStart = len(messages)
+	}
+	return len(messages) == lengthAtStart && slices.Contains(messages, missing)
 }
 
 // awaitMessages returns the first count messages, once the replica has them.

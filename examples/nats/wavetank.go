@@ -121,6 +121,9 @@ func status(context.Context) (service.Status, error) {
 	for i, message := range messages {
 		state[fmt.Sprintf("message %03d", i+1)] = message
 	}
+	if isAwaitingRepair(messages) {
+		state = nil
+	}
 	isLeader := running.Load().JetStreamIsStreamLeader(account, stream)
 	return service.Status{IsLeader: isLeader, Applied: uint64(len(messages)), State: state}, nil
 }

@@ -140,7 +140,7 @@ fn a_rebuilt_run_says_so_and_its_original_is_saved_beside_it() {
     let sandbox = Sandbox::with_python("rebuilt");
     let program = sandbox.raft("raft.py", &[(" and up_to_date:", ":")]);
     let shrunk = sandbox.wavetank(&["shrink", "0", &program, "--runs", "150"]).exited(1);
-    shrunk.says("these steps are a new run").says("saved as found/leadercompleteness-0.original");
+    shrunk.says("may have another cause").says("saved as found/leadercompleteness-0.original");
     let replay = |run: &str| {
         let arguments = ["replay", run, "--implementation", &program, "--until", "0", "--json"];
         sandbox.wavetank(&arguments).exited(1).last_json()["violation"].clone()
