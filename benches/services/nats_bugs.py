@@ -72,7 +72,8 @@ def obeys_old_leader(term: list[Event]) -> bool:
         elif match := logs(event, IN_STREAM + r"Received a voteRequest .* lastTerm:(\d+) lastIndex:(\d+)"):
             offered[match[1]] = int(match[2]), int(match[3])
         elif match := logs(event, IN_STREAM + "Sending a voteResponse .*granted:true"):
-            if match[1] in offered and offered[match[1]] < dropped.get(match[1], (0, 0)):
+            voter = match[1]
+            if voter in offered and offered[voter] < dropped.get(voter, (0, 0)):
                 return True
     return False
 
