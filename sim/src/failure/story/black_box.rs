@@ -16,7 +16,7 @@ use wavetank_engine::{
 };
 use wavetank_process::{MessageKind, raft_core::NodeId, service_branches};
 
-/// How many of the last ones are shown.
+/// A report shows at most this many events of each kind, and prefers the most recent.
 const CRASHES: usize = 5;
 const ANSWERS: usize = 8;
 const MILESTONES: usize = 12;
@@ -96,14 +96,26 @@ fn around_crash(crash: usize, trace: &[Event]) -> Vec<usize> {
     positions
         .retain(|position| start < *position && trace[crash].time.since(trace[*position].time) <= recent);
 
-    let is_loss = |position: &usize| matches!(trace[*position].what, What::File { operation: UNDONE, .. });
-    let settings = settings(trace);
-    let (minor, major): (Vec<_>, Vec<_>) = (crash + 1..trace.len()).take_while(is_loss).partition(
-        |position| matches!(&trace[*position].what, What::File { file, .. } if settings.contains(file)),
-    );
-    let losses = if major.is_empty() { minor } else { major };
-    positions.extend(losses.into_iter().take(LOSSES));
+    positions.extend(losses(crash, trace));
     positions
+}
+
+/// Returns what a power loss has undone. Configuration files are shown only if nothing else was lost.
+fn losses(crash: usize, trace: &[Event]) -> Vec<usize> {
+    let settings = settings(trace);
+    let mut of_settings = Vec::new();
+    let mut of_data = Vec::new();
+    for (position, event) in trace.iter().enumerate().skip(crash + 1) {
+        let What::File { operation: UNDONE, file, .. } = &event.what else { break };
+        if settings.contains(file) {
+            of_settings.push(position);
+        } else {
+            of_data.push(position);
+        }
+    }
+    let mut shown = if of_data.is_empty() { of_settings } else { of_data };
+    shown.truncate(LOSSES);
+    shown
 }
 
 /// Returns the events in which a server removes or renames a folder with files, after the first fault.

@@ -139,8 +139,12 @@ fn print_depth(summary: &Summary, output: &mut Output) {
         return;
     };
     let mut parts = vec![count(writes, "acknowledged write")];
-    parts.extend((0 < elections).then(|| count(elections, "election")));
-    parts.extend((0 < snapshots).then(|| count(snapshots, "snapshot")));
+    if 0 < elections {
+        parts.push(count(elections, "election"));
+    }
+    if 0 < snapshots {
+        parts.push(count(snapshots, "snapshot"));
+    }
     output.line(format_args!(
         "depth of the median run: {}; deepest: {}",
         parts.join(", "),

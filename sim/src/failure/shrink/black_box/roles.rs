@@ -17,7 +17,7 @@ use wavetank_engine::{
 use super::{is_request, is_wait};
 use crate::failure::shrink::oracle::{Attempt, Oracle};
 
-/// A step waits for its leader in this many parts of the longest election timeout, and at most this often.
+/// A step polls for a leader this many times per longest election timeout, for up to three such timeouts.
 const WAIT_DIVISOR: u64 = 16;
 const MAX_WAITS: u64 = 3 * WAIT_DIVISOR;
 
@@ -162,7 +162,7 @@ impl Replayer<'_> {
         Some(step)
     }
 
-    /// A client repeats a write only after a refusal. Services may rely on it that each value is written once.
+    /// A client repeats a write only after a refusal. Services may assume that written values are unique.
     fn repeats_write(&mut self, step: &Step, played: &Cluster) -> bool {
         let (Some(client), Some((_, Some(command)))) = (client_of(step), step.operation()) else {
             return false;
