@@ -10,6 +10,8 @@ DATABASE = r"/snap/db$"
 SYNCS_PER_COMMIT = 2
 # How long after a pause the stale read of 20418 may be answered.
 SOON_NS = 500_000_000
+# The number of responses that can wait on a stream of watches.
+WATCH_BUFFER = 128
 
 
 def since_last(events: list[Event], is_wanted: Callable[[Event], object]) -> list[Event]:
@@ -73,6 +75,45 @@ def has_local_snapshot(crash: Crash) -> bool:
     return bool(last) and logs(last[0], "triggering") is not None
 
 
+def replaces_snapshot(crash: Crash) -> bool:
+    """The defragmentation of an old database has renamed its copy over a received one."""
+    received = since_last(crash.before, lambda event: touches(event, "rename", r"\.snap\.db$"))
+    for event in received:
+        if logs(event, "closed old backend"):
+            break
+        if touches(event, "rename", r"db\.tmp"):
+            return True
+    return False
+
+
+def applies_in_part(trace: Trace) -> bool:
+    """One server has refused a transaction for its compacted read, and the states differ soon afterwards."""
+    refused = since_last(trace.events, lambda event: logs(event, "write-pair failed.*has been compacted"))
+    return bool(refused) and refused[-1]["time_ns"] - refused[0]["time_ns"] < 4 * SOON_NS
+
+
+def causes_of_watch(trace: Trace) -> set[str]:
+    found = re.match(r"(.*): watcher \d+ of (c\d+ #\d+) \(watch on n(\d+)\) expects revision (\d+)",
+                     trace.violation["message"])
+    if not found:
+        return set()
+    problem, call, server, expected = found[1], found[2], int(found[3]), int(found[4])
+    begun, first = next(it for it in trace.records("watch") if it[0]["target"] == f"record {call}")
+    own = [event for event in trace.events if event.get("server") == server]
+    has_restored = any(logs(event, "restored mvcc store") and begun["time_ns"] <= event["time_ns"] for event in own)
+    compactions = {revision for _, revision in trace.records("compact")}
+    skips = problem == "a watch skips events"
+    rules = {
+        "15220": problem == "a progress notification overtakes events",
+        "15271": problem == "a watch repeats events" and has_restored,
+        "17529": skips and WATCH_BUFFER < first["Watchers"] and expected < max(compactions, default=0),
+        "18089": skips and first["Watchers"] <= WATCH_BUFFER and expected in compactions,
+        "20221 notices": problem == "a progress notification goes back" and first["From"] == expected,
+        "20221 events": problem == "a watch gets events from before its start" and has_restored,
+    }
+    return {bug for bug, applies in rules.items() if applies}
+
+
 def causes_of_panic(trace: Trace) -> set[str]:
     message = trace.violation["message"]
     crashes = [crash for crash in trace.crashes if crash.server in trace.blamed]
@@ -80,11 +121,17 @@ def causes_of_panic(trace: Trace) -> set[str]:
         return {"15069"}
     if "failed to open snapshot backend" in message and trace.has_line("found orphaned .snap.db"):
         return {"18055"}
+    if "util.go:143" in message:
+        return {"14891"}
+    if "too many learner" in message:
+        return {"19563"}
     if "failed to recover v3 backend" in message and crashes:
+        if any(map(replaces_snapshot, crashes)):
+            return {"20271"}
         if any(touches(event, "undone", r"\.snap\.db$|/snap/db$") and "rename" in event["text"]
                for event in crashes[-1].undone):
             return {"undone rename"}
-        if has_local_snapshot(crashes[-1]) and trace.has_line("operator: list alarms"):
+        if has_local_snapshot(crashes[-1]) and any("call list-alarms" in it.get("text", "") for it in trace.events):
             return {"14429"}
     return set()
 
@@ -92,15 +139,22 @@ def causes_of_panic(trace: Trace) -> set[str]:
 def causes(trace: Trace) -> set[str]:
     if trace.violation["check"] == "Panic":
         return causes_of_panic(trace)
+    if trace.violation["check"] == "History":
+        return causes_of_watch(trace)
+    if "not supported for learner" in trace.violation["message"]:
+        return {"19563"}
     if not trace.has_wrong_data():
         return set()
     if read_is_stale(trace):
         return {"20418"}
+    if applies_in_part(trace):
+        return {"18667"}
     crashes = [crash for crash in trace.crashes if crash.server in trace.blamed]
     # Unlike the other evidence, this never occurs without harm.
     if any(map(lost_revision, crashes)):
         return {"17780"}
-    rules = {"13766": saved_index_apart, "undone rename": lambda crash: undoes_rename(crash, r"\.snap\.db")}
+    rules = {"13766": saved_index_apart, "20271": replaces_snapshot,
+             "undone rename": lambda crash: undoes_rename(crash, r"\.snap\.db")}
     found = {bug for bug, rule in rules.items() if any(map(rule, crashes))}
     # Many interrupted defragmentations are harmless. A put that is applied twice raises the revision.
     if any(interrupted_defragmentation(crash) and is_ahead(crash.server, trace.violation["message"])
@@ -110,3 +164,8 @@ def causes(trace: Trace) -> set[str]:
     if not found and crashes and trace.violation["check"] == "Linearizability" and len(trace.servers) == 1:
         return {"14370"}
     return found
+
+
+def causes_since_3_5_6(trace: Trace) -> set[str]:
+    """From 3.5.6 on, the evidence of these bugs is harmless."""
+    return causes(trace) - {"13766", "14370", "14429", "14685"}

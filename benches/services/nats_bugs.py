@@ -78,11 +78,43 @@ def obeys_old_leader(term: list[Event]) -> bool:
     return False
 
 
+def votes_while_empty(trace: Trace) -> bool:
+    """A server that has lost its disk votes for the next leader before it has heard from one."""
+    empty: set[int] = set()
+    has_voted = False
+    for event in trace.events:
+        if touches(event, "damaged", "^$"):
+            empty.add(event["server"])
+        elif logs(event, IN_STREAM + "AppendEntry"):
+            empty.discard(event["server"])
+            has_voted = False
+        elif logs(event, IN_STREAM + "Sending a voteResponse .*granted:true"):
+            has_voted |= event["server"] in empty
+        elif has_voted and logs(event, IN_STREAM + "Switching to leader"):
+            return True
+    return False
+
+
+def causes_of_damage(trace: Trace) -> set[str]:
+    def has_damaged(pattern: str) -> bool:
+        return any(touches(event, "damaged", pattern) for event in trace.events)
+
+    if has_damaged("_meta_/snapshots") and trace.has_line("Snapshot corrupt") and cause_of_deletion(trace):
+        return {"7556"}
+    if has_damaged(r"streams/S/msgs/\d+\.blk") and trace.has_wrong_data():
+        return {"7549"}
+    return {"7038"} if votes_while_empty(trace) and trace.has_wrong_data() else set()
+
+
 def causes(trace: Trace) -> set[str]:
+    if "has the sequence number 0," in trace.violation["message"]:
+        return {"5827"}
+    if any(touches(event, "damaged", "") for event in trace.events):
+        return causes_of_damage(trace)
+    if trace.violation["check"] == "Liveness" and (cause := cause_of_deletion(trace)):
+        return {cause}
     if not trace.has_wrong_data():
         return set()
-    if cause := cause_of_deletion(trace):
-        return {cause}
     term = forgotten_term(trace)
     found = {"5661"} if obeys_old_leader(term) else set()
     if losers(term):

@@ -8,6 +8,8 @@ from typing import Any
 
 Event = dict[str, Any]
 
+WRONG_DATA = ("Linearizability", "StateMachineSafety", "History", "Assertion")
+
 
 @dataclass
 class Crash:
@@ -63,6 +65,12 @@ class Trace:
     def has_line(self, pattern: str) -> bool:
         return any(logs(event, pattern) for event in self.events)
 
+    def records(self, operation: str) -> Iterator[tuple[Event, Any]]:
+        """Yields the values that an operation has recorded, each with its event."""
+        for event in self.events:
+            if event.get("target", "").startswith("record") and (match := logs(event, f"^{operation} (.*)")):
+                yield event, json.loads(match[1])
+
     def has_wrong_data(self) -> bool:
         kind = self.violation.get("about", {}).get("kind")
-        return self.violation["check"] in ("Linearizability", "StateMachineSafety") or kind == "members-disagree"
+        return self.violation["check"] in WRONG_DATA or kind == "members-disagree"

@@ -2,55 +2,92 @@
 
 package main
 
-// This file does what etcd's maintenance guide asks of an operator.
+// This file does what etcd's operations guide asks of an operator.
 
 import (
 	"context"
-	"fmt"
-	"math/rand/v2"
+	"errors"
+	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"wavetank/service"
 )
 
-const (
-	maxInterval = 10 * time.Second
-	taskTimeout = 2 * time.Second
-)
-
-var tasks = []struct {
-	name string
-	run  func(context.Context) error
-}{{"compact", compact}, {"defragment", defragment}, {"list alarms", listAlarms}}
-
-// operate runs random tasks on this server. A task may fail, as any request may during a fault.
-func operate() {
-	for {
-		time.Sleep(rand.N(maxInterval))
-		task := tasks[rand.N(len(tasks))]
-		fmt.Println("operator:", task.name)
-		ctx, cancel := context.WithTimeout(context.Background(), taskTimeout)
-		_ = task.run(ctx)
-		cancel()
-	}
-}
-
-func compact(ctx context.Context) error {
-	now, err := client().Get(ctx, "any", clientv3.WithSerializable())
+func compact(ctx context.Context, choice uint64) error {
+	now, err := localRevision(ctx)
 	if err != nil {
 		return err
 	}
-	_, err = client().Compact(ctx, now.Header.Revision)
+	revision := max(1, now-newDice(choice).distance())
+	service.Record(ctx, revision)
+	_, err = client().Compact(ctx, revision)
 	return err
 }
 
-func defragment(ctx context.Context) error {
+func defragment(ctx context.Context, _ uint64) error {
 	_, err := pb.NewMaintenanceClient(client().ActiveConnection()).Defragment(ctx, &pb.DefragmentRequest{})
 	return err
 }
 
-func listAlarms(ctx context.Context) error {
+func listAlarms(ctx context.Context, _ uint64) error {
 	_, err := client().AlarmList(ctx)
+	return err
+}
+
+func moveLeader(ctx context.Context, choice uint64) error {
+	list, err := client().MemberList(ctx)
+	if err != nil || len(list.Members) == 0 {
+		return err
+	}
+	_, err = client().MoveLeader(ctx, list.Members[choice%uint64(len(list.Members))].ID)
+	if errors.Is(err, rpctypes.ErrNotLeader) {
+		return service.ErrRefused
+	}
+	return err
+}
+
+// findMember returns nil if this server is no member.
+func findMember(ctx context.Context, id int) (*pb.Member, error) {
+	list, err := client().MemberList(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, member := range list.Members {
+		if slices.Contains(member.PeerURLs, peerURL(id)) {
+			return member, nil
+		}
+	}
+	return nil, nil
+}
+
+// addMember adds a learner, and promotes it once it has started and caught up.
+func addMember(ctx context.Context, id int) error {
+	for {
+		member, err := findMember(ctx, id)
+		switch {
+		case err != nil:
+		case member == nil:
+			_, err = client().MemberAddAsLearner(ctx, []string{peerURL(id)})
+		case member.Name == "":
+			time.Sleep(300 * time.Millisecond)
+		case member.IsLearner:
+			_, err = client().MemberPromote(ctx, member.ID)
+		default:
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func removeMember(ctx context.Context, id int) error {
+	member, err := findMember(ctx, id)
+	if member != nil {
+		_, err = client().MemberRemove(ctx, member.ID)
+	}
 	return err
 }

@@ -26,19 +26,38 @@ import (
 
 // These flags follow the executable, as in `wavetank explore './nats -sync=2m'`.
 var (
-	flags        = flag.NewFlagSet("nats", flag.ExitOnError)
-	syncInterval = flags.String("sync", "always", "the sync_interval of JetStream, whose default is 2m")
+	flags         = flag.NewFlagSet("nats", flag.ExitOnError)
+	syncInterval  = flags.String("sync", "always", "the sync_interval of JetStream, whose default is 2m")
+	membersChange = flags.Bool("members", false, "add and remove peers")
+	damagesFiles  = flags.Bool("damaged-files", false, "flip bits and truncate files on a minority")
+	losesDisks    = flags.Bool("lost-disks", false, "replace the disks of a minority with empty ones")
+	fillsDisks    = flags.Bool("full-disks", false, "fill the disks of a minority for a while")
 )
 
 func init() {
 	_ = flags.Parse(os.Args[1:]) // It exits after an error.
-	service.Register(service.Service{
+	s := service.Service{
 		Args: args, Get: get, Put: writer("put"), Append: writer("append"), Status: status,
+		Setup:           createStream,
+		Operations:      map[string]service.Operation{"publish-with-id": publishWithID},
+		Maintenance:     map[string]service.Operation{"step-down": stepDown, "snapshot-metadata": snapshotMetadata},
+		Final:           readIDs,
+		Check:           checkIDs,
+		FlippedBits:     *damagesFiles,
+		TruncatedFiles:  *damagesFiles,
+		LostDisks:       *losesDisks,
+		FullDisks:       *fillsDisks,
 		ElectionTimeout: 4 * time.Second,
 		ClusterSizes:    []int{3, 5},
 		SnapshotLogs:    []string{snapshotTaken},
 		RestoreLogs:     []string{"Catchup for stream"},
-	})
+	}
+	if *membersChange {
+		s.AddMember, s.RemoveMember, s.RepeatedChanges = addPeer, removePeer, true
+		// A stream has at most five replicas.
+		s.ClusterSizes = []int{3}
+	}
+	service.Register(s)
 }
 
 // Only the debug log shows the decisions of NATS's Raft.
@@ -47,28 +66,30 @@ server_name: %s
 logtime: false
 debug: true
 jetstream { store_dir: "/data", sync_interval: %q }
+accounts { $SYS { users: [{user: operator, password: operator}] } }
 cluster { name: c, port: 6222, routes: [%s] }
 `
 
 func args(s service.Server) []string {
 	var routes []string
-	for id := 1; id <= s.Founders; id++ {
+	for _, id := range s.Members() {
 		routes = append(routes, fmt.Sprintf(`"nats://%s:6222"`, service.Host(id)))
 	}
 	text := fmt.Sprintf(configuration, service.Host(s.ID), *syncInterval, strings.Join(routes, ","))
 	if err := os.WriteFile("nats.conf", []byte(text), 0o600); err != nil {
 		log.Fatal(err)
 	}
-	go operate(s)
+	founders = s.Founders
+	go connectAndTakeSnapshots(s.SnapshotEntries)
 	return []string{"-c", "nats.conf"}
 }
 
 // publish adds a message to the stream, and returns its sequence number.
-func publish(ctx context.Context, message string) (uint64, error) {
+func publish(ctx context.Context, message string, header nats.Header) (uint64, error) {
 	if client.Load() == nil {
 		return 0, service.ErrRefused
 	}
-	reply, err := client.Load().RequestWithContext(ctx, subject, []byte(message))
+	reply, err := client.Load().RequestMsgWithContext(ctx, &nats.Msg{Subject: subject, Header: header, Data: []byte(message)})
 	if errors.Is(err, nats.ErrNoResponders) {
 		return 0, service.ErrRefused
 	} else if err != nil {
@@ -85,17 +106,37 @@ func publish(ctx context.Context, message string) (uint64, error) {
 
 func writer(operation string) func(ctx context.Context, key, value string) error {
 	return func(ctx context.Context, key, value string) error {
-		_, err := publish(ctx, operation+" "+key+" "+value)
+		_, err := publish(ctx, operation+" "+key+" "+value, nil)
 		return err
 	}
 }
 
-func get(ctx context.Context, key string) (string, error) {
-	marker, err := publish(ctx, "get "+key)
+// readLog returns the messages up to a new marker.
+func readLog(ctx context.Context, purpose string) ([]string, error) {
+	if !mayRead() {
+		return nil, service.ErrRefused
+	}
+	marker, err := publish(ctx, purpose, nil)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	messages, err := awaitMessages(ctx, marker)
+	if !mayRead() {
+		return nil, service.ErrRefused
+	}
+	return messages, err
+}
+
+// mayRead keeps clients away from the replica of a follower that may be damaged.
+func mayRead() bool {
+	mayBeDamaged := *damagesFiles || *losesDisks || *fillsDisks
+	return !mayBeDamaged || running.Load() != nil && leads()
+}
+
+func leads() bool { return running.Load().JetStreamIsStreamLeader(account, stream) }
+
+func get(ctx context.Context, key string) (string, error) {
+	messages, err := readLog(ctx, "get "+key)
 	value := ""
 	for i, message := range messages {
 		// Without a message ID, NATS promises only at-least-once: a publish may reach two leaders. Every
@@ -124,6 +165,5 @@ func status(context.Context) (service.Status, error) {
 	if isAwaitingRepair(messages) {
 		state = nil
 	}
-	isLeader := running.Load().JetStreamIsStreamLeader(account, stream)
-	return service.Status{IsLeader: isLeader, Applied: uint64(len(messages)), State: state}, nil
+	return service.Status{IsLeader: leads(), Applied: uint64(len(messages)), State: state}, nil
 }

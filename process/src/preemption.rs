@@ -53,6 +53,10 @@ pub enum PlaceClass {
     Rare,
     /// The frequent places of one random package.
     Any,
+    /// The places that are reached next. The less frequent ones are preferred.
+    Soon,
+    /// The rare places of threads that change files.
+    RareStorage,
 }
 
 impl PlaceClass {
@@ -67,6 +71,8 @@ impl PlaceClass {
             Self::Storage => format!("?storage {seed}"),
             Self::Rare => format!("?rare {seed}"),
             Self::Any => format!("?any {seed}"),
+            Self::Soon => format!("?soon {seed}"),
+            Self::RareStorage => format!("?rare-storage {seed}"),
         }
     }
 }

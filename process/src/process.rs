@@ -5,7 +5,7 @@
 use std::{cell::RefCell, collections::BTreeMap, fmt, rc::Rc};
 
 use bytes::Bytes;
-use raft_core::{ConfChange, Configuration, EntryId, LogIndex, LogSlice, MemberChange, NodeId, SnapshotMeta};
+use raft_core::{ConfChange, Configuration, EntryId, LogIndex, LogSlice, NodeId, SnapshotMeta};
 use raft_wal::disk;
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +13,7 @@ use crate::{
     fs::{self, disk::Operation, simulated::disk::Files},
     observation::Observation,
     preemption::Preemption,
-    service::{Confirmation, Remains, Status},
+    service::{Instruction, Notice, PendingNotice, Remains, Status},
     state_hasher::StateHasher,
 };
 
@@ -261,10 +261,10 @@ impl<'a> Context<'a> {
         self.outputs.push(output);
     }
 
-    /// Returns a confirmation that takes effect after the file operations so far.
+    /// Returns a notice that takes effect after the file operations so far.
     #[doc(hidden)] // Internal.
-    pub fn confirmation(&mut self, change: MemberChange) -> Confirmation {
-        Confirmation { change, file_operations: self.count_file_operations() }
+    pub fn notice(&mut self, notice: Notice) -> PendingNotice {
+        PendingNotice { notice, file_operations: self.count_file_operations() }
     }
 
     /// Returns the number of file operations that this input has caused so far.
@@ -495,10 +495,13 @@ pub trait Process {
         None
     }
 
-    /// Returns the membership changes that a service has [confirmed](Context::confirmation) during the last
-    /// input.
+    /// Gives an instruction to the process of a service.
     #[doc(hidden)] // Internal.
-    fn take_confirmations(&mut self) -> Vec<Confirmation> {
+    fn instruct(&mut self, _instruction: Instruction) {}
+
+    /// Returns the [notices](Context::notice) that a service has given during the last input.
+    #[doc(hidden)] // Internal.
+    fn take_notices(&mut self) -> Vec<PendingNotice> {
         Vec::new()
     }
 

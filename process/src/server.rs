@@ -74,6 +74,11 @@ pub trait BlackBox: Send + Sync {
     /// Formats a message as a single line.
     fn render(&self, bytes: &[u8]) -> String;
 
+    /// Runs the user's check, if the service declares one.
+    fn check(&self, _history: &[crate::service::Call]) -> Option<crate::service::Objection> {
+        None
+    }
+
     /// Returns a warning that applies to every run.
     fn warning(&self) -> Option<String> {
         None

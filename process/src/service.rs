@@ -1,8 +1,11 @@
 //! What the simulator can know about a service: an implementation whose terms, log and messages it cannot read.
 
+mod calls;
+
 use raft_core::{LogIndex, MemberChange, NodeId};
 
 use crate::logging::Line;
+pub use calls::*;
 
 /// What a service declares about itself.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -27,12 +30,31 @@ pub struct Service {
     pub reports_restores: bool,
     /// Whether its processes understand a [class of places](crate::preemption::PlaceClass).
     pub chooses_places: bool,
+    /// Whether its processes understand [`Instruction::Terminate`].
+    pub takes_signals: bool,
+    pub operations: &'static [Operation],
+    /// Whether it has only those operations, and no reads and writes of keys.
+    pub lacks_keys: bool,
+    pub has_setup: bool,
+    pub has_final: bool,
+    pub has_check: bool,
+    /// Whether a run may have more than one addition and one removal.
+    pub has_repeated_changes: bool,
+    /// The damage that a minority may get.
+    pub has_flipped_bits: bool,
+    pub has_truncated_files: bool,
+    pub has_lost_disks: bool,
+    pub has_full_disks: bool,
 }
 
 impl Service {
     /// Returns `true` if the history of the clients must be linearizable as it is.
     pub fn is_linearizable(&self) -> bool {
         !self.stale_reads && !self.early_writes
+    }
+
+    pub fn operation(&self, name: &str) -> Option<&'static Operation> {
+        self.operations.iter().find(|operation| operation.name == name)
     }
 }
 
@@ -45,12 +67,41 @@ pub struct Status {
     pub state: Option<u128>,
 }
 
-/// A server's report that a membership change is committed.
-#[derive(Clone, Copy, Debug)]
-pub struct Confirmation {
-    pub change: MemberChange,
-    /// The number of file operations of the same input that came first. The report counts only once they
-    /// are done.
+/// What the simulator tells a process between two inputs.
+#[derive(Clone, Debug)]
+pub enum Instruction {
+    /// The members, including this server.
+    Members(Vec<NodeId>),
+    /// [`SETUP`] has succeeded on some server, so requests can be served.
+    Serve,
+    /// Calls [`SETUP`] at the next input. This and the next one make the process's timer due.
+    SetUp,
+    /// Sends SIGTERM at the next input. The process halts when it exits after that.
+    Terminate,
+}
+
+/// What a process reports in addition to its outputs. The numbers identify its calls.
+#[derive(Clone, Debug)]
+pub enum Notice {
+    /// A membership change is committed.
+    Confirmed(MemberChange),
+    Began(u64, Arguments),
+    /// The text is JSON.
+    Recorded(u64, String),
+    Finished(u64, Ending),
+    /// Adds to a counter. It does not appear in the trace.
+    Counted(&'static str),
+    FailedAssertion {
+        name: String,
+        details: String,
+    },
+}
+
+/// A notice that counts only when the file operations before it are done.
+#[derive(Clone, Debug)]
+pub struct PendingNotice {
+    pub notice: Notice,
+    /// The number of file operations of the same input that came first.
     pub file_operations: usize,
 }
 

@@ -15,6 +15,10 @@ pub const KEEPS_EXITING: &str = "keeps_exiting";
 pub const DATAGRAM_DUPLICATED: &str = "sends_a_datagram_twice";
 /// A server has begun to report that it leads.
 pub const BECOMES_LEADER: &str = "becomes_leader";
+/// The function that prepares the cluster has succeeded.
+pub const SET_UP: &str = "has_set_up_the_cluster";
+/// A file operation has failed with `ENOSPC`.
+pub const NO_SPACE: &str = "finds_its_disk_full";
 
 // The simulator counts the following ones without adding them to the trace.
 
@@ -32,4 +36,21 @@ pub const VALUE_READ: &str = "get_returned_a_value";
 pub const PUT_SUCCEEDED: &str = "put_succeeded";
 pub const DELETE_SUCCEEDED: &str = "delete_succeeded";
 pub const APPEND_SUCCEEDED: &str = "append_succeeded";
-pub const WRITES_SUCCEEDED: [&str; 3] = [PUT_SUCCEEDED, DELETE_SUCCEEDED, APPEND_SUCCEEDED];
+/// One of the service's own requests has succeeded. It counts as a write, since it may be one.
+pub const OPERATION_SUCCEEDED: &str = "operation_succeeded";
+pub const WRITES_SUCCEEDED: [&str; 4] =
+    [PUT_SUCCEEDED, DELETE_SUCCEEDED, APPEND_SUCCEEDED, OPERATION_SUCCEEDED];
+pub const VALUE_RECORDED: &str = "value_recorded";
+/// The user's check has accepted a history.
+pub const HISTORY_ACCEPTED: &str = "history_accepted";
+/// A disk was damaged in this way.
+pub const BIT_FLIPPED: &str = "bit_flipped";
+pub const FILE_TRUNCATED: &str = "file_truncated";
+pub const DISK_LOST: &str = "disk_lost";
+/// A process has begun to report its assertions.
+pub const ASSERTIONS_ON: &str = "assertions_on";
+/// An assertion has failed after a disk error or damage, which it may not expect.
+pub const ASSERTION_EXCUSED: &str = "assertion_excused";
+/// The name of an assertion follows these prefixes. It has to hold in some run, and has done so.
+pub const ASSERTION_WANTED: &str = "assertion_wanted: ";
+pub const ASSERTION_HELD: &str = "assertion_held: ";

@@ -7,10 +7,10 @@ package service
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
-	"slices"
 	"syscall"
 	"time"
 	"time/tzdata"
@@ -46,6 +46,41 @@ type driver struct {
 	inputs     uint64
 	sampling   sampling
 	isChanging bool
+	// isTerminating is true after SIGTERM.
+	isTerminating bool
+}
+
+// details are the JSON at the end of the record that starts a process.
+type details struct {
+	Members []int
+	// History is set if the process only has to check it.
+	History []pastCall
+}
+
+// A pastCall has the error of a call in a form that JSON can carry.
+type pastCall struct {
+	Call
+	IsRefused bool
+	Error     *string
+}
+
+// check ends the process with the verdict of the user's function.
+func (d *driver) check(past []pastCall) {
+	history := make([]Call, len(past))
+	for i, call := range past {
+		history[i] = call.Call
+		if call.IsRefused {
+			history[i].Err = ErrRefused
+		} else if call.Error != nil {
+			history[i].Err = errors.New(*call.Error)
+			history[i].End = Never
+		}
+	}
+	var verdict string
+	if err := registered.Check(history); err != nil {
+		verdict = cmp.Or(err.Error(), "an error without a message")
+	}
+	d.kernel.End(kernel.Verdict, []byte(verdict))
 }
 
 // drive runs before any package is initialised.
@@ -90,11 +125,19 @@ func (d *driver) run() {
 	time.Sleep(k.Settings.Delay)
 	tzdata.WavetankRegister()
 	runtime.WavetankInitialize()
+	var told details
+	// An earlier wavetank sends none, and learns from the declaration that it is too old.
+	_ = json.Unmarshal(k.Settings.Details, &told)
+	if told.History != nil {
+		d.check(told.History)
+	}
 	if k.Settings.OnlyDeclares {
 		k.End(kernel.Declaration, encode(declare(registered)))
 	}
 
 	s := registered
+	members = told.Members
+	sendRecord = func(call uint64, value []byte) { k.Tell(kernel.Recorded, call, 0, value) }
 	k.ExpectedExits = s.ExpectedExits
 	// The path of the executable would make runs differ between computers.
 	os.Args = []string{"service"}
@@ -119,6 +162,9 @@ func (d *driver) handle(input kernel.Record) {
 		go d.serve(string(input.Data))
 	case kernel.AddMember, kernel.RemoveMember:
 		go d.changeMembers(input.Kind, input.Second)
+	case kernel.Terminate:
+		d.isTerminating = true
+		go bubble.Shielded(func() { d.kernel.Raise(syscall.SIGTERM) })
 	case kernel.Hold:
 		if d.service != nil {
 			d.goroutines.HoldAt(string(input.Data))
@@ -154,59 +200,6 @@ func (d *driver) log(source uint64, format string, args ...any) {
 }
 
 func (s *Service) electionTimeout() time.Duration { return cmp.Or(s.ElectionTimeout, time.Second) }
-
-// A declaration tells the simulator which runs and checks suit the service.
-type declaration struct {
-	Version int
-	// Problem says what is wrong with the user's file.
-	Problem string
-
-	ElectionTimeout time.Duration
-	ExpectedExits   []string `json:",omitempty"`
-	RecoveryFactor  uint64   `json:",omitempty"`
-	ClusterSizes    []int
-
-	SnapshotLogs, RestoreLogs []string `json:",omitempty"`
-
-	HasDelete, HasAppend, HasStatus, MembersChange bool
-	StaleReads, EarlyWrites, Retries               bool
-	StrictDisks, FailingSyncs                      bool
-}
-
-func declare(s *Service) declaration {
-	d := declaration{Version: kernel.Version}
-	switch {
-	case s == nil:
-		d.Problem = "no init function calls service.Register"
-	case s.Args == nil || s.Get == nil || s.Put == nil:
-		d.Problem = "service.Register needs the functions Args, Get and Put"
-	case (s.AddMember == nil) != (s.RemoveMember == nil):
-		d.Problem = "service.Register needs both AddMember and RemoveMember, or neither"
-	case slices.Contains(s.SnapshotLogs, "") || slices.Contains(s.RestoreLogs, ""):
-		d.Problem = "its SnapshotLogs or RestoreLogs has an empty string, which would match every line"
-	}
-	if d.Problem != "" {
-		return d
-	}
-	return declaration{
-		Version:         kernel.Version,
-		ElectionTimeout: s.electionTimeout(),
-		ExpectedExits:   s.ExpectedExits,
-		RecoveryFactor:  s.RecoveryFactor,
-		ClusterSizes:    s.ClusterSizes,
-		SnapshotLogs:    s.SnapshotLogs,
-		RestoreLogs:     s.RestoreLogs,
-		HasDelete:       s.Delete != nil,
-		HasAppend:       s.Append != nil,
-		HasStatus:       s.Status != nil,
-		MembersChange:   s.AddMember != nil,
-		StaleReads:      s.StaleReads,
-		EarlyWrites:     s.EarlyWrites,
-		Retries:         s.Retries,
-		StrictDisks:     s.StrictDisks,
-		FailingSyncs:    s.FailingSyncs,
-	}
-}
 
 func encode(value any) []byte {
 	text, err := json.Marshal(value)

@@ -37,47 +37,79 @@ func (d *driver) newContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), requestTimeouts*d.service.electionTimeout())
 }
 
-// serve performs a client's request. If its outcome is unknown, the client gets no answer.
+// The outcomes in a Finished record.
+const (
+	succeeded = iota
+	refused
+	unknown
+)
+
+// serve performs a client's request.
 func (d *driver) serve(encoded string) {
 	<-d.started
+	defer d.excuseShutdown()
 	var r request
 	if err := json.Unmarshal([]byte(encoded), &r); err != nil {
 		panic(err)
 	}
-	ctx, cancel := d.newContext()
+	ctx, cancel := context.WithTimeout(context.Background(), r.Timeout)
 	defer cancel()
-	answer, value, err := d.service.perform(context.WithValue(ctx, requestKey{}, r), r)
+	value, err := d.service.perform(context.WithValue(ctx, requestKey{}, r), r)
 	switch {
 	case err == nil:
-		d.kernel.Tell(answer, r.Client, r.Sequence, []byte(value))
+		d.kernel.Tell(kernel.Finished, r.Call, succeeded, []byte(value))
 	case errors.Is(err, ErrRefused):
-		d.kernel.Tell(kernel.Refused, r.Client, r.Sequence, nil)
+		d.kernel.Tell(kernel.Finished, r.Call, refused, nil)
 	default:
-		d.log(fromRequest, "c%d #%d: %s %s failed: %v", r.Client, r.Sequence, r.Operation, r.Key, err)
+		d.kernel.Tell(kernel.Finished, r.Call, unknown, []byte(err.Error()))
 	}
 }
 
-func (s *Service) perform(ctx context.Context, r request) (answer kernel.Kind, value string, err error) {
-	switch {
-	case r.Operation == "Get":
-		value, err = s.Get(ctx, r.Key)
-		return kernel.Value, value, err
-	case r.Operation == "Put":
-		return kernel.Written, "", s.Put(ctx, r.Key, r.Value)
-	case r.Operation == "Delete" && s.Delete != nil:
-		return kernel.Written, "", s.Delete(ctx, r.Key)
-	case r.Operation == "Append" && s.Append != nil:
-		return kernel.Appended, "", s.Append(ctx, r.Key, r.Value)
+// excuseShutdown recovers from a panic after SIGTERM. The user's functions may bypass the server
+// that would have waited for them, and then use what the service has closed.
+func (d *driver) excuseShutdown() {
+	if !d.isTerminating {
+		return
 	}
-	return kernel.Refused, "", ErrRefused
+	if reason := recover(); reason != nil {
+		d.log(fromRequest, "a function of the added file panics during the shutdown: %v", reason)
+	}
+}
+
+func (s *Service) ownOperations() []map[string]Operation {
+	return []map[string]Operation{s.Operations, s.LongOperations, s.Maintenance}
+}
+
+func (s *Service) perform(ctx context.Context, r request) (value string, err error) {
+	switch {
+	case r.Operation == "Get" && s.Get != nil:
+		return s.Get(ctx, r.Key)
+	case r.Operation == "Put" && s.Put != nil:
+		return "", s.Put(ctx, r.Key, r.Value)
+	case r.Operation == "Delete" && s.Delete != nil:
+		return "", s.Delete(ctx, r.Key)
+	case r.Operation == "Append" && s.Append != nil:
+		return "", s.Append(ctx, r.Key, r.Value)
+	case r.Operation == "Setup" && s.Setup != nil:
+		return "", s.Setup(ctx)
+	case r.Operation == "Final" && s.Final != nil:
+		return "", s.Final(ctx)
+	}
+	for _, operations := range s.ownOperations() {
+		if operation, ok := operations[r.Operation]; ok {
+			return "", operation(ctx, r.Choice)
+		}
+	}
+	return "", ErrRefused
 }
 
 // changeMembers asks for a membership change, unless an earlier call has not returned yet.
 func (d *driver) changeMembers(kind kernel.Kind, id uint64) {
 	<-d.started
-	if d.isChanging {
+	if d.isChanging || d.isTerminating {
 		return
 	}
+	defer d.excuseShutdown()
 	d.isChanging = true
 	defer func() { d.isChanging = false }()
 
@@ -91,7 +123,7 @@ func (d *driver) changeMembers(kind kernel.Kind, id uint64) {
 		d.log(fromRequest, "%s(%d) failed: %v", name, id, err)
 		return
 	}
-	d.kernel.Tell(done, 0, 0, nil)
+	d.kernel.Tell(done, id, 0, nil)
 }
 
 // sampling is the progress of reading the status.
@@ -107,7 +139,7 @@ type sampling struct {
 
 // sampleStatus reports the status if that is due. All other goroutines must be blocked.
 func (d *driver) sampleStatus() {
-	if d.service.Status == nil || d.sampling.isRunning || d.kernel.Now() < d.sampling.next {
+	if d.service.Status == nil || d.isTerminating || d.sampling.isRunning || d.kernel.Now() < d.sampling.next {
 		return
 	}
 	// The state is left out during a sync, so wait a while for a moment without one.
@@ -117,6 +149,7 @@ func (d *driver) sampleStatus() {
 	d.sampling.isRunning = true
 	d.sampling.next = d.kernel.Now() + d.service.electionTimeout()/samplesPerTimeout
 	go bubble.Shielded(func() {
+		defer d.excuseShutdown()
 		if err := d.reportStatus(); err != nil && err.Error() != d.sampling.problem {
 			d.sampling.problem = err.Error()
 			d.log(fromStatus, "a status is discarded: %v", err)

@@ -14,12 +14,13 @@ package service
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 )
 
-// A Service describes how to start a service and how to send it requests. Args, Get and Put are
-// required.
+// A Service describes how to start a service and how to send it requests. It needs Args, and
+// either Get and Put, or Operations.
 //
 // Each request runs in its own goroutine, on the server that the simulated client has chosen. Its
 // context ends after two election timeouts. An error other than [ErrRefused] means that the outcome
@@ -40,6 +41,26 @@ type Service struct {
 	// It is not used with StaleReads or EarlyWrites.
 	Append func(ctx context.Context, key, value string) error
 
+	// Operations are the service's own requests, such as a transaction. They must leave the keys of
+	// Get and Put unchanged.
+	Operations map[string]Operation
+	// LongOperations, such as a watch, continue while their client sends other requests. Their
+	// context ends after 20 election timeouts.
+	LongOperations map[string]Operation
+	// Maintenance is what an operator does now and then, such as a compaction.
+	Maintenance map[string]Operation
+
+	// Setup prepares the cluster, for example by creating a queue. It is called on one server at a
+	// time, from their start on, until it has returned nil. Until then, all requests are refused.
+	Setup func(ctx context.Context) error
+	// Final is a last request for each member, after the recovery. It is called until it has
+	// returned nil, and perhaps again. Use it to [Record] what the service still has.
+	Final func(ctx context.Context) error
+	// Check gets all calls of a run in the order of their start, and fails the run by returning an
+	// error. The text before the first colon identifies the failure. It runs after Final, in a new
+	// process in which neither Args nor main is called.
+	Check func(history []Call) error
+
 	// Status is optional. It is called regularly while all other goroutines are blocked. If it waits
 	// for another server or a timer, its result is discarded. It should return an error while the
 	// service is starting.
@@ -49,6 +70,9 @@ type Service struct {
 	// committed. After an error they are called again, perhaps on another server, so they must also
 	// return nil if the change has already been made. Set both or neither.
 	AddMember, RemoveMember func(ctx context.Context, id int) error
+	// RepeatedChanges lets a run replace up to three founders, with one change at a time. Otherwise it
+	// adds at most one server, and removes at most one.
+	RepeatedChanges bool
 
 	// ElectionTimeout is the service's shortest election timeout. Faults and time limits are scaled
 	// to it. The default is one second.
@@ -81,6 +105,9 @@ type Service struct {
 	StrictDisks bool
 	// FailingSyncs lets syncs fail. The service may then exit, but must not lose acknowledged writes.
 	FailingSyncs bool
+	// Each of these declares that the cluster survives this damage to a minority of its disks. A
+	// damaged server may then exit or panic, but no acknowledged write may be lost.
+	FlippedBits, TruncatedFiles, LostDisks, FullDisks bool
 }
 
 // A Server holds the settings with which one server starts.
@@ -95,6 +122,12 @@ type Server struct {
 	// the thresholds of production, a run would never reach a snapshot.
 	SnapshotEntries, KeptEntries uint64
 }
+
+// Members returns the IDs of this server and of the other members at its start, in ascending order.
+func (Server) Members() []int { return slices.Clone(members) }
+
+// members is no field, because a Server has to stay comparable.
+var members []int
 
 // Status is what a server knows about itself.
 type Status struct {
@@ -125,8 +158,12 @@ func RequestID(ctx context.Context) (client, sequence uint64) {
 
 // A request is an operation of a simulated client.
 type request struct {
+	// Call identifies it within this process.
+	Call                  uint64
 	Client, Sequence      uint64
 	Operation, Key, Value string
+	Choice                uint64
+	Timeout               time.Duration
 }
 
 var registered *Service

@@ -12,6 +12,9 @@ use crate::{
 pub(crate) const LINK_TO_EXECUTABLE: &[u8] = b"/proc/self/exe";
 pub(crate) const EXECUTABLE: &[u8] = b"/wavetank-service";
 
+/// The path of the device to which a process reports its assertions.
+pub const ASSERTIONS: &str = "/dev/assertions";
+
 #[derive(Debug)]
 pub(crate) enum Device {
     Null,
@@ -19,6 +22,7 @@ pub(crate) enum Device {
     Random,
     /// Standard output or standard error.
     Log,
+    Assertions,
     /// A file that can only be read.
     Text {
         content: String,
@@ -49,6 +53,7 @@ impl Device {
                     (1..=MAX_SERVERS).map(|server| format!("{} {}\n", ip_of(server), host_name(server)));
                 format!("127.0.0.1 localhost\n{}", lines.collect::<String>())
             }
+            _ if path == ASSERTIONS.as_bytes() => return Some(Self::Assertions),
             _ => return None,
         };
         Some(Self::Text { content, offset: 0 })
@@ -60,6 +65,7 @@ impl Device {
             Self::Zeros => Status::special(2, S_IFCHR | 0o666),
             Self::Random => Status::special(3, S_IFCHR | 0o666),
             Self::Log => Status::special(4, S_IFIFO | 0o600),
+            Self::Assertions => Status::special(5, S_IFREG | 0o600),
             Self::Text { content, .. } => Status {
                 size: content.len() as u64,
                 ..Status::special(xxh3_64(content.as_bytes()), S_IFREG | 0o444)
@@ -69,7 +75,7 @@ impl Device {
 
     pub(crate) fn read(&mut self, at: Option<u64>, most: usize, random: &mut Random) -> Vec<u8> {
         match self {
-            Self::Null | Self::Log => Vec::new(),
+            Self::Null | Self::Log | Self::Assertions => Vec::new(),
             Self::Zeros => vec![0; most],
             Self::Random => random.bytes(most),
             Self::Text { content, offset } => {

@@ -14,7 +14,7 @@ use std::{cell::RefCell, collections::BTreeMap, io, ops::Range, rc::Rc};
 
 use linux_raw_sys::{errno::*, general::*};
 use wavetank_fs::{
-    disk::{Edit, PAGE, TOP},
+    disk::{Edit, PAGE, SECTOR, TOP},
     simulated::disk::{Attributes, Files},
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -64,6 +64,10 @@ pub(crate) struct Disk {
     /// The files whose next sync reports the failure of a sync of the whole disk.
     owed_errors: Vec<u64>,
     pub(crate) locks: Locks,
+    /// Whether no block is free. This changes only between inputs, so that forecasts stay true.
+    pub(crate) is_full: bool,
+    /// How many calls have failed because of that.
+    pub(crate) refusals: u64,
     /// How many syncs have begun.
     pub(crate) syncs: u64,
     /// A digest of all that was written.
@@ -105,6 +109,8 @@ impl Disk {
             stale: Vec::new(),
             owed_errors: Vec::new(),
             locks: Locks::default(),
+            is_full: false,
+            refusals: 0,
             syncs: 0,
             digest: 0,
         }
@@ -187,6 +193,25 @@ impl Disk {
                 self.let_go(parent);
             }
         }
+    }
+
+    /// Learns whether the simulator has filled or freed the disk. Returns `true` if it has.
+    pub(crate) fn update_space(&mut self) -> bool {
+        let is_full = self.files.borrow().is_full;
+        std::mem::replace(&mut self.is_full, is_full) != is_full
+    }
+
+    /// Returns the offset up to which a file can be written. Holes may have been reserved, so they count.
+    fn end_of_space(&self, file: u64) -> u64 {
+        if self.is_full { self.size(file).next_multiple_of(SECTOR as u64) } else { u64::MAX }
+    }
+
+    fn ensure_space(&mut self, has_space: bool) -> Outcome<()> {
+        if !has_space {
+            self.refusals += 1;
+            self.files.borrow_mut().note_failure();
+        }
+        ensure(has_space, ENOSPC)
     }
 
     fn read(&self, file: u64, offset: u64, length: usize) -> Vec<u8> {

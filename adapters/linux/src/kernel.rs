@@ -54,6 +54,7 @@ pub struct Kernel {
     limits: process::Limits,
     /// What the process has written to its standard output and standard error.
     printed: Vec<u8>,
+    assertions: Vec<u8>,
     news: Vec<News>,
     /// The open files whose [`Forecast`] may have changed, in that order.
     changed: Vec<Id>,
@@ -73,6 +74,7 @@ impl Kernel {
             random,
             limits: process::Limits::default(),
             printed: Vec::new(),
+            assertions: Vec::new(),
             news: Vec::new(),
             changed: Vec::new(),
             has_blocked: false,
@@ -99,14 +101,30 @@ impl Kernel {
         self.disk.end_process();
         self.limits = process::Limits::default();
         self.news.clear();
+        self.assertions.clear();
         self.has_blocked = false;
         self.open_standard_streams();
     }
 
-    /// Sets the clock. This fires no timer.
+    /// Sets the clock, and notices whether the disk is full. This fires no timer.
     pub fn set_time(&mut self, now: u64) {
         self.network.now = now;
         self.disk.now = self.disk.now.max((EPOCH + now).cast_signed());
+        if self.disk.update_space() {
+            let files = self.descriptors.open.values().filter(|open| open.node().is_some());
+            self.changed.extend(files.map(|open| open.id));
+        }
+    }
+
+    /// Returns how many calls have failed because the disk was full.
+    pub fn calls_without_space(&self) -> u64 {
+        self.disk.refusals
+    }
+
+    /// Takes the complete lines that the process has written to [`ASSERTIONS`](crate::ASSERTIONS).
+    pub fn take_assertions(&mut self) -> Vec<u8> {
+        let end = self.assertions.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
+        self.assertions.drain(..end).collect()
     }
 
     /// Moves the date that the process and its files see, if the process's own clock is ahead.

@@ -20,6 +20,7 @@ mod device;
 mod descriptors;
 mod kernel;
 
+pub use device::ASSERTIONS;
 #[doc(hidden)] // Internal.
 pub use {
     call::{Errno, Memory, Outcome, Stop},

@@ -4,8 +4,9 @@
 
 use std::{env, mem, sync::LazyLock};
 
+use serde::Serialize;
 use wavetank_pipe::Subprocess;
-use wavetank_process::{CrashCause, CrashInfo, SnapshotOptions, raft_core::NodeId};
+use wavetank_process::{CrashCause, CrashInfo, SnapshotOptions, raft_core::NodeId, service::Call};
 
 use crate::record::{NoRecord, Order, Record, Report, push_record};
 
@@ -48,6 +49,15 @@ pub(crate) struct Start<'s> {
     pub(crate) delay: u64,
     /// Whether it sends its declaration instead of calling `main`.
     pub(crate) only_declares: bool,
+    pub(crate) details: Details<'s>,
+}
+
+#[derive(Clone, Copy, Default, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct Details<'s> {
+    pub(crate) members: &'s [NodeId],
+    /// With this, the process sends a verdict instead of its declaration.
+    pub(crate) history: Option<&'s [Call]>,
 }
 
 impl Start<'_> {
@@ -61,7 +71,9 @@ impl Start<'_> {
             *MAX_MEMORY,
             self.only_declares.into(),
         ];
-        Record::new(Order::Start, self.now, self.seed, settings.map(u64::to_le_bytes).concat())
+        let mut data = settings.map(u64::to_le_bytes).concat();
+        serde_json::to_writer(&mut data, &self.details).expect("they have no map");
+        Record::new(Order::Start, self.now, self.seed, data)
     }
 }
 
@@ -82,12 +94,13 @@ pub(crate) struct Child {
 
 impl Child {
     pub(crate) fn spawn(command: &str, may_have_own_kernel: bool) -> Result<Self, Ended> {
-        // Such a kernel lacks the usual temporary folder.
-        let temporary_folder = may_have_own_kernel.then_some(("TMPDIR", "/"));
-        let subprocess =
-            Subprocess::start(command, &[&ENVIRONMENT[..], temporary_folder.as_slice()].concat()).map_err(
-                |error| ended(CrashCause::Host, format!("the process cannot be started: {error}")),
-            )?;
+        // Such a kernel lacks the usual temporary folder, and the device for assertions.
+        let for_kernel = match may_have_own_kernel {
+            true => ("TMPDIR", "/"),
+            false => ("ANTITHESIS_SDK_LOCAL_OUTPUT", wavetank_linux::ASSERTIONS),
+        };
+        let subprocess = Subprocess::start(command, &[&ENVIRONMENT[..], &[for_kernel]].concat())
+            .map_err(|error| ended(CrashCause::Host, format!("the process cannot be started: {error}")))?;
         Ok(Self {
             subprocess,
             queued: Vec::new(),

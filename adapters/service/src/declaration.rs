@@ -1,23 +1,19 @@
 //! Starts a service once before its runs, to read what the user's file has registered.
 
-use std::{collections::BTreeSet, rc::Rc};
+use std::collections::BTreeSet;
 
 use serde::Deserialize;
-use wavetank_linux::Settings;
-use wavetank_process::{
-    Choose, Context, Label, LocalTime, SnapshotOptions, fs::simulated, raft_core::NodeId,
-};
+use wavetank_process::service::{FINAL, Operation, OperationKind, SETUP};
 
 use crate::{
-    child::{Child, Ended, MAX_MEMORY, Start},
-    linux::Linux,
-    own_kernel::OwnKernel,
-    record::{Order, Record, Report, VERSION, VERSION_WITH_OWN_KERNEL},
-    system::System,
+    child::Details,
+    counters::interned,
+    record::{VERSION, VERSION_WITH_OWN_KERNEL},
+    standalone::{self, Answer},
 };
 
-/// How often init functions may wait for a timer.
-const MAX_TIMERS: usize = 10_000;
+/// A history uses these names for other calls than a service's own operations.
+const RESERVED_NAMES: [&str; 6] = ["Get", "Put", "Delete", "Append", SETUP, FINAL];
 
 /// The most founders. With a spare, that gives the nine servers that scenarios can name.
 const MAX_FOUNDERS: u64 = 8;
@@ -50,6 +46,21 @@ pub(crate) struct Declared {
     /// Parts of the log lines by which the service says that it has taken or restored a snapshot.
     pub(crate) snapshot_logs: Vec<String>,
     pub(crate) restore_logs: Vec<String>,
+    operations: Vec<String>,
+    long_operations: Vec<String>,
+    maintenance: Vec<String>,
+    /// The operations of these three lists.
+    #[serde(skip)]
+    pub(crate) own_operations: &'static [Operation],
+    pub(crate) lacks_keys: bool,
+    pub(crate) has_setup: bool,
+    pub(crate) has_final: bool,
+    pub(crate) has_check: bool,
+    pub(crate) repeated_changes: bool,
+    pub(crate) flipped_bits: bool,
+    pub(crate) truncated_files: bool,
+    pub(crate) lost_disks: bool,
+    pub(crate) full_disks: bool,
     /// How init functions have used files and sockets.
     #[serde(skip)]
     pub(crate) uses_in_init: Vec<String>,
@@ -61,10 +72,49 @@ impl Declared {
     /// # Errors
     /// When the process ends before that is done, or has registered something invalid.
     pub(crate) fn read(command: &str) -> Result<Self, String> {
-        let declared = simulated::enter(&Rc::default(), || ask(command));
-        let declared =
-            declared.map_err(|crash| format!("while its init functions ran, {}", crash.report))??;
+        let mut declared = match standalone::ask(command, Details::default()) {
+            Ok(Answer::Given(json, uses_in_init)) => {
+                Self { uses_in_init, ..serde_json::from_slice(&json).map_err(|error| error.to_string())? }
+            }
+            Ok(Answer::Unsupported(what)) => return Err(format!("it {what}")),
+            Ok(Answer::Missing) => return Err("one of its init functions never returns".to_owned()),
+            Err(crash) => return Err(format!("while its init functions ran, {}", crash.report)),
+        };
+        // Each command line is read only once.
+        declared.own_operations = declared.list_operations().leak();
         declared.problem().map_or(Ok(declared), Err)
+    }
+
+    fn list_operations(&self) -> Vec<Operation> {
+        let lists = [
+            (&self.operations, OperationKind::Request),
+            (&self.long_operations, OperationKind::Long),
+            (&self.maintenance, OperationKind::Maintenance),
+        ];
+        let mut operations = Vec::new();
+        for (names, kind) in lists {
+            for name in names {
+                let counter = interned(&format!("call_succeeded: {name}"));
+                operations.push(Operation { name: interned(name), kind, counter });
+            }
+        }
+        operations
+    }
+
+    fn problem_with_names(&self) -> Option<String> {
+        let mut taken = BTreeSet::from(RESERVED_NAMES);
+        for Operation { name, .. } in self.own_operations {
+            if name.is_empty() || name.contains(char::is_whitespace) {
+                return Some(format!("the name of its operation {name:?} must be one word"));
+            }
+            if !taken.insert(name) {
+                let reserved = RESERVED_NAMES.join(", ");
+                return Some(format!(
+                    "its operation {name:?} needs a name that is unique, and none of {reserved}"
+                ));
+            }
+        }
+        None
     }
 
     pub(crate) fn has_own_kernel(&self) -> bool {
@@ -95,69 +145,14 @@ impl Declared {
         if !self.problem.is_empty() {
             return Some(self.problem.clone());
         }
+        if let Some(problem) = self.problem_with_names() {
+            return Some(problem);
+        }
         if !(MIN_TIMEOUT..=MAX_TIMEOUT).contains(&self.election_timeout) {
             return Some("its ElectionTimeout must be between 50 ms and one minute".to_owned());
         }
         let mut sizes = self.cluster_sizes.iter().flatten();
         let size = sizes.find(|size| !(1..=MAX_FOUNDERS.cast_signed()).contains(size))?;
         Some(format!("its ClusterSizes has {size}, but a cluster has 1 to {MAX_FOUNDERS} founders"))
-    }
-}
-
-/// Nothing unusual happens while a service declares itself.
-struct NoChoices;
-
-impl Choose for NoChoices {
-    fn choose(&mut self, _: Label, _: u64) -> u64 {
-        0
-    }
-}
-
-fn ask(command: &str) -> Result<Result<Declared, String>, Ended> {
-    let start = Start {
-        now: 0,
-        seed: 0,
-        id: NodeId::new(1).expect("not zero"),
-        founders: 1,
-        snapshots: &SnapshotOptions::default(),
-        delay: 0,
-        only_declares: true,
-    };
-    let mut child = Child::spawn(command, true)?;
-    let outputs = &mut Vec::new();
-    let choices = &mut NoChoices;
-    let context = &mut Context::new(LocalTime(0), outputs, choices);
-    // Only the declaration says which of the two the process needs.
-    let mut own_kernel = OwnKernel::default();
-    let mut linux =
-        Linux::new(Settings { server: 1, memory: *MAX_MEMORY, reports_uses: true, ..Settings::default() });
-    let mut uses_in_init = Vec::new();
-    let mut timers = 0;
-    let mut now = 0;
-    child.begin(&start.order())?;
-    loop {
-        let Some(record) = linux.serve(child.next()?, &mut child, context)? else { continue };
-        let Some(record) = own_kernel.serve(record, &mut child, context)? else { continue };
-        match record.kind {
-            Report::Declaration => {
-                let declared = serde_json::from_slice(&record.data).map_err(|error| error.to_string());
-                return Ok(declared.map(|declared| Declared { uses_in_init, ..declared }));
-            }
-            Report::Unsupported => return Ok(Err(format!("it {}", record.text()))),
-            Report::Warning => uses_in_init.push(record.text()),
-            Report::Idle if linux.has_urgent_news() => {
-                linux.prepare_input(&mut child, now);
-                child.answer(&Record::new(Order::Timer, now, 0, []))?;
-            }
-            Report::Idle if record.second == 0 || MAX_TIMERS <= timers => {
-                return Ok(Err("one of its init functions never returns".to_owned()));
-            }
-            Report::Idle => {
-                timers += 1;
-                now = record.first;
-                child.begin(&Record::new(Order::Timer, now, 0, []))?;
-            }
-            _ => (),
-        }
     }
 }

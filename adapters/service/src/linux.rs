@@ -138,6 +138,11 @@ impl Linux {
                 child.answer(&answer)?;
             }
         }
+        let assertions = self.kernel.take_assertions();
+        if !assertions.is_empty() {
+            child.count_effect();
+            return Ok(Some(Record::new(Report::Assertions, 0, 0, assertions)));
+        }
         let printed = self.kernel.take_printed();
         if printed.is_empty() {
             return Ok(None);
@@ -176,6 +181,7 @@ impl System for Linux {
         context: &mut Context<'_>,
     ) -> Result<Option<Record<Report>>, Ended> {
         let operations = simulated::count_operations();
+        let without_space = self.kernel.calls_without_space();
         let rest = match record.kind {
             Report::Call => self.call(&record, child)?,
             Report::StoredPage => self.kernel.store(record.first, &record.data).err().map(late_failure),
@@ -185,6 +191,10 @@ impl System for Linux {
         if operations < simulated::count_operations() {
             child.count_effect();
             child.count_bytes(self.send_after(operations, context))?;
+        }
+        if without_space < self.kernel.calls_without_space() {
+            child.count_effect();
+            context.emit(Output::Reached { branch: service_branches::NO_SPACE });
         }
         Ok(rest)
     }

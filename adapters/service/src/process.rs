@@ -1,5 +1,7 @@
 //! One server of a service, as a process of the simulator.
 
+mod calls;
+
 use std::{collections::BTreeMap, fmt::Display, iter, mem, panic::panic_any};
 
 use serde::Deserialize;
@@ -10,20 +12,22 @@ use wavetank_process::{
     logging::{self, Level, Line},
     preemption::{Preempted, Preemption, PreemptionOrder},
     raft_core::{LogIndex, MemberChange, NodeId},
-    service::{Confirmation, Logged, Remains, Status},
+    service::{Instruction, Logged, Notice, PendingNotice, Remains, Status},
     service_branches,
 };
-use wavetank_store::{self as kv, Command, Reply};
+use wavetank_store::{self as kv, Reply};
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
 
 use crate::{
-    child::{Child, Ended, MAX_MEMORY, Start},
+    assertions,
+    child::{Child, Details, Ended, MAX_MEMORY, Start},
     declaration::Declared,
     linux::Linux,
     own_kernel::OwnKernel,
     record::{Order, Record, Report, source, take_part},
     system::System,
 };
+use calls::Calls;
 
 /// A process starts within this part of an election timeout. Otherwise, the tickers of all servers would
 /// fire at the same instants.
@@ -60,10 +64,17 @@ pub(crate) struct ServiceProcess {
     expected_exits: u64,
     last_error: Option<LastError>,
     preemption: Preemption,
-    /// The servers that the child was last asked to add and to remove. Its reports do not repeat them.
+    /// The servers that the child was last asked to add and to remove. Version 2 does not repeat them.
     joining: Option<NodeId>,
     leaving: Option<NodeId>,
-    confirmations: Vec<Confirmation>,
+    members: Vec<NodeId>,
+    calls: Calls,
+    /// The instructions that wait for the next input.
+    instructions: Vec<Instruction>,
+    /// Whether the child has got SIGTERM.
+    is_terminating: bool,
+    exit_code: u64,
+    notices: Vec<PendingNotice>,
     logged: Vec<Logged>,
 }
 
@@ -101,7 +112,12 @@ impl ServiceProcess {
             preemption: Preemption::default(),
             joining: None,
             leaving: None,
-            confirmations: Vec::new(),
+            members: Vec::new(),
+            calls: Calls::new(declared),
+            instructions: Vec::new(),
+            is_terminating: false,
+            exit_code: 0,
+            notices: Vec::new(),
             logged: Vec::new(),
         }
     }
@@ -136,6 +152,7 @@ impl ServiceProcess {
             snapshots: &self.boot.options.snapshots,
             delay: seed % (self.election_timeout / DELAY_DIVISOR),
             only_declares: false,
+            details: Details { members: &self.members, history: None },
         };
         let order = start.order();
         match Child::spawn(&self.boot.program, self.has_own_kernel) {
@@ -200,8 +217,19 @@ impl ServiceProcess {
             Report::Written => context.emit(reply(Reply::Written)),
             Report::Appended => context.emit(reply(Reply::Appended)),
             Report::Refused => context.emit(Output::Reply { id, outcome: Outcome::Refused { leader: None } }),
-            Report::MemberAdded => self.confirm(self.joining.map(MemberChange::AddVoter), context),
-            Report::MemberRemoved => self.confirm(self.leaving.map(MemberChange::Remove), context),
+            Report::MemberAdded => {
+                self.confirm(NodeId::new(record.first).or(self.joining).map(MemberChange::AddVoter), context);
+            }
+            Report::MemberRemoved => {
+                self.confirm(NodeId::new(record.first).or(self.leaving).map(MemberChange::Remove), context);
+            }
+            Report::Recorded => self.record_value(&record, context),
+            Report::Finished => self.finish_call(&record, context),
+            Report::Assertions => {
+                for notice in record.text().lines().flat_map(assertions::notices) {
+                    self.notices.push(context.notice(notice));
+                }
+            }
             Report::Status => {
                 if self.status.as_ref().is_none_or(|before| before.first != record.first) {
                     self.trace("status", format_args!("applied {}", record.first), context);
@@ -216,7 +244,8 @@ impl ServiceProcess {
             Report::Log => self.log(record, context),
             Report::Exit => {
                 let code = record.first;
-                let is_expected = record.second != 0;
+                let is_expected = record.second != 0 && !self.is_terminating;
+                self.exit_code = code;
                 self.exit = Some(is_expected);
                 let last_log = String::from_utf8_lossy(&self.last_log);
                 if is_expected
@@ -235,7 +264,7 @@ impl ServiceProcess {
     }
 
     fn confirm(&mut self, change: Option<MemberChange>, context: &mut Context<'_>) {
-        self.confirmations.extend(change.map(|change| context.confirmation(change)));
+        self.notices.extend(change.map(|change| context.notice(Notice::Confirmed(change))));
     }
 
     fn count_logged_branches(&self, text: &[u8], context: &mut Context<'_>) {
@@ -279,6 +308,12 @@ impl ServiceProcess {
     fn end(&mut self, mut crash: CrashInfo, context: &mut Context<'_>) {
         self.system.send(context);
         let exit = self.exit.take();
+        self.interrupt_calls(context);
+        if self.is_terminating && exit.is_some() {
+            self.timer = None;
+            let reason = format!("it exits with the code {} after SIGTERM", self.exit_code.cast_signed());
+            return context.emit(Output::Halt { reason });
+        }
         if exit == Some(true) {
             self.trace("wavetank", "the process exits as expected, and will be restarted", context);
             context.emit(Output::Reached { branch: service_branches::EXPECTED_EXIT });
@@ -315,6 +350,16 @@ impl ServiceProcess {
         panic_any(CrashInfo { report, has_exited: exit.is_some(), ..crash })
     }
 
+    fn terminate(&mut self, context: &mut Context<'_>) {
+        self.is_terminating = true;
+        if self.child.is_some() {
+            self.send_input(Order::Terminate, 0, [], context);
+        } else {
+            self.timer = None;
+            context.emit(Output::Halt { reason: "its supervisor gets SIGTERM".to_owned() });
+        }
+    }
+
     fn wake(&mut self, context: &mut Context<'_>) {
         let now = context.now().0;
         while let Some(input) = self.system.wake(context) {
@@ -325,21 +370,6 @@ impl ServiceProcess {
             (true, None) => self.start(self.choose_seed(context), context),
             (false, _) => (),
         }
-    }
-
-    fn request(&mut self, id: RequestId, bytes: &[u8], context: &mut Context<'_>) {
-        let (operation, key, value) = match kv::decode(bytes) {
-            Ok(Command::Get { key }) => ("Get", key, String::new()),
-            // To a service, an empty value is none.
-            Ok(Command::Put { key, value }) if !value.is_empty() => ("Put", key, value),
-            Ok(Command::Append { key, value }) => ("Append", key, value),
-            Ok(Command::Delete { key }) => ("Delete", key, String::new()),
-            _ => return context.emit(Output::Reply { id, outcome: Outcome::Refused { leader: None } }),
-        };
-        let request = serde_json::json!({
-            "Client": id.client.0, "Sequence": id.sequence, "Operation": operation, "Key": key, "Value": value,
-        });
-        self.send_input(Order::Request, 0, request.to_string(), context);
     }
 }
 
@@ -384,6 +414,12 @@ impl Process for ServiceProcess {
             Input::Timer => self.wake(context),
             Input::Control(_) => (),
         }
+        for instruction in mem::take(&mut self.instructions) {
+            match instruction {
+                Instruction::Terminate => self.terminate(context),
+                _ => self.set_up(context),
+            }
+        }
         if self.system.has_urgent_news() {
             self.send_input(Order::Timer, 0, [], context);
         }
@@ -391,6 +427,9 @@ impl Process for ServiceProcess {
     }
 
     fn deadline(&self) -> Option<LocalTime> {
+        if !self.instructions.is_empty() {
+            return Some(LocalTime(0));
+        }
         self.system.deadline().into_iter().chain(self.timer).min().map(LocalTime)
     }
 
@@ -407,8 +446,16 @@ impl Process for ServiceProcess {
         })
     }
 
-    fn take_confirmations(&mut self) -> Vec<Confirmation> {
-        mem::take(&mut self.confirmations)
+    fn instruct(&mut self, instruction: Instruction) {
+        match instruction {
+            Instruction::Members(members) => self.members = members,
+            Instruction::Serve => self.calls.is_set_up = true,
+            Instruction::SetUp | Instruction::Terminate => self.instructions.push(instruction),
+        }
+    }
+
+    fn take_notices(&mut self) -> Vec<PendingNotice> {
+        mem::take(&mut self.notices)
     }
 
     fn take_log(&mut self) -> Vec<Logged> {

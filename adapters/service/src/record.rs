@@ -4,7 +4,7 @@
 //! are little-endian. The Go side is `adapters/go/internal/kernel/records.go`.
 
 /// Identifies the kinds and their contents.
-pub(crate) const VERSION: u64 = 3;
+pub(crate) const VERSION: u64 = 4;
 
 /// In this version, the process sends frames and file operations instead of system calls.
 pub(crate) const VERSION_WITH_OWN_KERNEL: u64 = 2;
@@ -16,13 +16,19 @@ pub(crate) mod source {
     pub(crate) const REQUEST: u64 = 1;
 }
 
+/// How a call has [finished](Report::Finished). With any other number, that is unknown.
+pub(crate) mod outcome {
+    pub(crate) const SUCCEEDED: u64 = 0;
+    pub(crate) const REFUSED: u64 = 1;
+}
+
 /// The most data in a record: more than one system call transfers.
 const MAX_DATA: usize = 1 << 28;
 
 /// What a process receives. The first number of an input is the time on the server's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Order {
-    /// The second number is the seed. The data has the numbers of `kernel.Settings`.
+    /// The second number is the seed. The data has the numbers of `kernel.Settings`, and then JSON.
     Start,
     /// The second number is the sender. Each part of the data is a frame.
     Frames,
@@ -69,6 +75,9 @@ pub(crate) enum Order {
     /// The data names the feature.
     UnsupportedFeature,
     UnknownCall,
+
+    /// An input: the process gets SIGTERM.
+    Terminate,
 }
 
 /// Makes the enum, whose variants are numbered in order, and the way from a number to a variant.
@@ -101,7 +110,8 @@ reports! {
     /// The process is about to exit. The second number is 1 if the user's file expects that. The data is
     /// the last log line that matches `ExpectedExits`, even if it is too old to count.
     Exit,
-    /// The answer to a read. In this and the next three, the numbers are the client and the sequence number.
+    /// The answer to a read. Only version 2 has this and the next three. The numbers are the client and the
+    /// sequence number.
     Value,
     /// The answer to a put or delete.
     Written,
@@ -111,7 +121,7 @@ reports! {
     Refused,
     /// The numbers are the applied index and flags. The parts of the data are names and values in turn.
     Status,
-    /// `AddMember` has succeeded.
+    /// `AddMember` has succeeded. The first number of this and the next is the server, except in version 2.
     MemberAdded,
     /// `RemoveMember` has succeeded.
     MemberRemoved,
@@ -143,6 +153,14 @@ reports! {
     Memory,
     /// The first number is the address of a page in a map, to which the process has stored.
     StoredPage,
+    /// The first number is a call, and the data is JSON.
+    Recorded,
+    /// The numbers are a call and its [`outcome`]. The data is the value that was read, or an error.
+    Finished,
+    /// The data is the error of the user's check, or empty.
+    Verdict,
+    /// The data has lines of JSON from the Antithesis SDK. The kernel sends this, and not the process.
+    Assertions,
 }
 
 impl Report {

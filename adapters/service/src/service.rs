@@ -3,9 +3,18 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use litemap::LiteMap;
-use wavetank_process::{BlackBox, Boot, Declaration, DeclarationSyntax, Process, Service};
+use wavetank_process::{
+    BlackBox, Boot, CrashCause, Declaration, DeclarationSyntax, Process, Service,
+    service::{Call, Objection},
+};
 
-use crate::{declaration::Declared, own_kernel, process::ServiceProcess};
+use crate::{
+    child::Details,
+    declaration::Declared,
+    own_kernel,
+    process::ServiceProcess,
+    standalone::{self, Answer},
+};
 
 /// The most uses of files and sockets in init functions that are listed.
 const MAX_WARNINGS: usize = 3;
@@ -83,12 +92,35 @@ impl BlackBox for GoService {
             retries: declared.retries,
             reports_snapshots: !declared.snapshot_logs.is_empty(),
             reports_restores: !declared.restore_logs.is_empty(),
+            takes_signals: !declared.has_own_kernel(),
+            operations: declared.own_operations,
+            lacks_keys: declared.lacks_keys,
+            has_setup: declared.has_setup,
+            has_final: declared.has_final,
+            has_check: declared.has_check,
+            has_repeated_changes: declared.repeated_changes,
+            has_flipped_bits: declared.flipped_bits,
+            has_truncated_files: declared.truncated_files,
+            has_lost_disks: declared.lost_disks,
+            has_full_disks: declared.full_disks,
             chooses_places: !declared.has_own_kernel(),
         }
     }
 
     fn boot(&self, boot: Boot) -> Box<dyn Process> {
         Box::new(ServiceProcess::new(boot, &self.declared))
+    }
+
+    fn check(&self, history: &[Call]) -> Option<Objection> {
+        let details = Details { history: Some(history), ..Details::default() };
+        Some(match standalone::ask(&self.command, details) {
+            Ok(Answer::Given(error, _)) if error.is_empty() => return None,
+            Ok(Answer::Given(error, _)) => Objection::Violated(String::from_utf8_lossy(&error).into_owned()),
+            Ok(Answer::Unsupported(what)) => Objection::Broken(format!("it {what}")),
+            Ok(Answer::Missing) => Objection::Broken("it never returns".to_owned()),
+            Err(crash) if crash.cause == CrashCause::Host => Objection::NotRun(crash.report),
+            Err(crash) => Objection::Broken(crash.report),
+        })
     }
 
     fn render(&self, bytes: &[u8]) -> String {

@@ -24,6 +24,9 @@ pub struct Files {
     /// The memory that `contents` take.
     used_bytes: u64,
     allows_large_files: bool,
+    /// Whether the disk has no free space. It is up to the caller to refuse operations then.
+    #[doc(hidden)] // Internal.
+    pub is_full: bool,
     /// The files and folders that were released, until the disk takes them.
     released: Vec<u64>,
     /// The attributes of files and folders. The next process gets those of the ones that still exist.
@@ -111,6 +114,12 @@ impl Files {
     /// allowed to exit.
     pub fn has_failed(&self) -> bool {
         self.failures.told
+    }
+
+    /// Records that the caller has reported a full disk to the process.
+    #[doc(hidden)] // Internal.
+    pub fn note_failure(&mut self) {
+        self.failures.told = true;
     }
 
     /// Returns `true` if the next sync of some file will report a failed write-back.

@@ -9,7 +9,7 @@ use wavetank_process::{
     BlackBox, Boot, Choose, Context, Control, Declaration, Input, Label, LocalTime, Observation, Outcome,
     Output, Process, Role, Service, branches, fs,
     raft_core::{LogIndex, MemberChange},
-    service::{Confirmation, Status},
+    service::{Notice, PendingNotice, Status},
     service_branches,
 };
 use wavetank_sim::{
@@ -101,7 +101,7 @@ impl BlackBox for Hidden {
             bugs: self.bugs.clone(),
             started: LocalTime(0),
             requested: None,
-            confirmations: Vec::new(),
+            notices: Vec::new(),
         })
     }
 
@@ -117,7 +117,7 @@ struct HiddenProcess {
     started: LocalTime,
     /// The membership change that the operator waits for.
     requested: Option<MemberChange>,
-    confirmations: Vec<Confirmation>,
+    notices: Vec<PendingNotice>,
 }
 
 /// Lets the replica make its choices through the context of an input.
@@ -227,7 +227,7 @@ impl Process for HiddenProcess {
         self.pass_on(input, context);
         if let Some(change) = self.requested.filter(|change| self.is_applied(*change)) {
             self.requested = None;
-            self.confirmations.push(context.confirmation(change));
+            self.notices.push(context.notice(Notice::Confirmed(change)));
         }
     }
 
@@ -248,8 +248,8 @@ impl Process for HiddenProcess {
         Some(Status { is_leader: now.role == Role::Leader, applied: now.applied, state: Some(state) })
     }
 
-    fn take_confirmations(&mut self) -> Vec<Confirmation> {
-        std::mem::take(&mut self.confirmations)
+    fn take_notices(&mut self) -> Vec<PendingNotice> {
+        std::mem::take(&mut self.notices)
     }
 
     fn contents(&self) -> BTreeMap<String, String> {

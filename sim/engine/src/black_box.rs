@@ -4,13 +4,16 @@
 //! Each layer of the simulator keeps its code for that in a module named `black_box`.
 
 mod writes;
+mod operations;
 mod clients;
 mod evidence;
 
 use std::sync::Arc;
 
 use wavetank_process::{
-    BlackBox, Boot, Declaration, Description, MessageKind, Process, Promise, Service, raft_core::Term,
+    BlackBox, Boot, Declaration, Description, MessageKind, Process, Promise, Service,
+    raft_core::Term,
+    service::{Call, Objection},
 };
 
 use crate::{
@@ -75,8 +78,20 @@ impl Implementation for ServiceImplementation {
             Capability::MembershipChanges => self.declaration.members_change,
             Capability::FailedSyncs => self.service.has_failing_syncs,
             Capability::Preemption => self.declaration.is_preemptible,
+            Capability::PlaceClasses => self.service.chooses_places,
+            Capability::Signals | Capability::Shutdowns => self.service.takes_signals,
+            Capability::FullDisks => self.service.has_full_disks,
+            Capability::Corruption => {
+                self.service.has_flipped_bits
+                    || self.service.has_truncated_files
+                    || self.service.has_lost_disks
+            }
             _ => false,
         }
+    }
+
+    fn check_history(&self, history: &[Call]) -> Option<Objection> {
+        self.black_box.check(history)
     }
 
     fn evidence(&self, counts: Counts<'_>) -> Option<Evidence> {

@@ -79,9 +79,9 @@ const EFFECTS: usize = 24;
 /// Returns the steps that led to a violation, each followed by its most relevant effects.
 #[doc(hidden)] // Internal.
 pub fn for_report<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<(Level, Line<'t>)> {
-    // The selection for a service has its own limits.
-    let effects = if black_box::applies_to(trace) { usize::MAX } else { EFFECTS };
-    with_effects(violation, build_steps(violation, trace), effects)
+    let selected = select(violation, trace);
+    let effects = if selected.is_brief { usize::MAX } else { EFFECTS };
+    with_effects(violation, build_steps(violation, trace, selected), effects)
 }
 
 /// Returns at most `most` lines that describe how a violation came about: the steps of the scenario,
@@ -93,7 +93,7 @@ pub fn lines<'t>(violation: &Violation, trace: &'t [Event], most: usize) -> Vec<
 
 /// Like [`lines`], but also returns the level of each line.
 pub fn outline<'t>(violation: &Violation, trace: &'t [Event], most: usize) -> Vec<(Level, Line<'t>)> {
-    let steps = build_steps(violation, trace);
+    let steps = build_steps(violation, trace, select(violation, trace));
     let headings = steps.iter().filter(|step| step.words.is_some()).count();
     let mut lines = with_effects(violation, steps, most.saturating_sub(headings).max(most / 2));
     if most < lines.len() {
@@ -195,19 +195,31 @@ fn explaining(
     chosen
 }
 
-/// Returns the distances of the events to show, and the texts that replace the usual ones, by position.
-fn select(violation: &Violation, trace: &[Event]) -> (BTreeMap<usize, usize>, BTreeMap<usize, String>) {
+/// The events to show, by position.
+struct Selected {
+    distances: BTreeMap<usize, usize>,
+    /// The texts that replace the usual ones.
+    texts: BTreeMap<usize, String>,
+    /// Whether the selection has limits of its own, so that a report shows all of it.
+    is_brief: bool,
+}
+
+fn select(violation: &Violation, trace: &[Event]) -> Selected {
     if black_box::applies_to(trace) {
         let events = black_box::events(violation, trace);
-        let distances = events.keys().map(|position| (*position, 0)).collect();
-        return (
-            distances,
-            events.into_iter().filter_map(|(position, text)| Some((position, text?))).collect(),
-        );
+        return Selected {
+            distances: events.keys().map(|position| (*position, 0)).collect(),
+            texts: events.into_iter().filter_map(|(position, text)| Some((position, text?))).collect(),
+            is_brief: true,
+        };
     }
     let changes = logs::changes(trace);
     let early = topic::early_arrivals(trace);
-    (explaining(violation, trace, &changes, &early), wording::texts(violation, trace, &changes, &early))
+    Selected {
+        distances: explaining(violation, trace, &changes, &early),
+        texts: wording::texts(violation, trace, &changes, &early),
+        is_brief: false,
+    }
 }
 
 enum ToldAs {
@@ -217,8 +229,8 @@ enum ToldAs {
 }
 
 /// All steps, each with everything that followed and explains the violation.
-fn build_steps<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<StoryStep<'t>> {
-    let (chosen, mut texts) = select(violation, trace);
+fn build_steps<'t>(violation: &Violation, trace: &'t [Event], selected: Selected) -> Vec<StoryStep<'t>> {
+    let Selected { distances: chosen, mut texts, is_brief } = selected;
     let needed = chosen.keys().map(|place| &trace[*place]).collect::<Vec<_>>();
     let has_steps = needed.iter().any(|event| matches!(event.what, What::Step { .. }));
     let mut steps = vec![StoryStep::default()];
@@ -267,7 +279,7 @@ fn build_steps<'t>(violation: &Violation, trace: &'t [Event]) -> Vec<StoryStep<'
             what @ What::Message(message)
                 if message.known_kind() == MessageKind::Reply && answered.contains(&event.event) =>
             {
-                if !black_box::applies_to(trace) {
+                if !is_brief {
                     tell(what.to_string(), event, ToldAs::Consequence(FAR));
                 }
             }

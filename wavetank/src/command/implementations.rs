@@ -11,7 +11,7 @@ use wavetank_sim::{
     checking::{checks::MakeCheck, invariants},
     cluster::{
         Keep, Subject,
-        implementation::{self, Implementation},
+        implementation::{self, Capability, Implementation, UPGRADED_TO, Upgrade},
     },
     environment::{
         choices::{Choices, Random},
@@ -182,6 +182,35 @@ impl Implementations {
     /// When a name is unknown, when a program cannot be started, and when an implementation declares
     /// a rule that does not exist.
     pub(super) fn find(&self, names: &[String]) -> Result<Vec<Arc<dyn Implementation>>, Mistake> {
+        let find = |name: &String| {
+            let mut versions = self.find_versions(&self.versions_in(name))?.into_iter();
+            let old = versions.next().expect("each name has a version");
+            let Some(new) = versions.next() else { return Ok(old) };
+            // Without either of these, no fault would begin the upgrade.
+            let both_offer = |capability| old.offers(capability) && new.offers(capability);
+            if versions.next().is_some()
+                || !(both_offer(Capability::VisibleState) || both_offer(Capability::Signals))
+            {
+                return Err(Mistake::with_advice(
+                    format!("cannot run {name}"),
+                    "an upgrade needs two Rafts, or two services that were built with this version of wavetank",
+                ));
+            }
+            Ok(implementation::upgrade(old, new, Upgrade::OneWay))
+        };
+        names.iter().map(find).collect()
+    }
+
+    /// Splits the name of an upgrade between two programs.
+    fn versions_in(&self, name: &str) -> Vec<String> {
+        if self.is_foreign(name) {
+            name.split(UPGRADED_TO).map(str::to_owned).collect()
+        } else {
+            vec![name.to_owned()]
+        }
+    }
+
+    fn find_versions(&self, names: &[String]) -> Result<Vec<Arc<dyn Implementation>>, Mistake> {
         for name in names.iter().filter(|name| self.is_foreign(name)) {
             if Path::new(name).is_dir() {
                 lab::build(name)?;

@@ -14,6 +14,7 @@ use std::{
 };
 
 use wavetank_pipe::plain_words;
+use wavetank_sim::cluster::implementation::UPGRADED_TO;
 
 use super::shell::quoted;
 
@@ -88,6 +89,10 @@ const UNKNOWN_INTERPRETER: Obstacle =
 /// # Errors
 /// When it may not, or cannot.
 pub(super) fn admit(file: &Path, line: &str) -> Result<(), Obstacle> {
+    line.split(UPGRADED_TO).try_for_each(|version| admit_version(file, version))
+}
+
+fn admit_version(file: &Path, line: &str) -> Result<(), Obstacle> {
     // This comes first, since the name of a folder may also read as a harmless command line.
     if Path::new(line).is_dir() {
         return Err(FOLDER);

@@ -169,6 +169,8 @@ impl Listener {
                 | Step::Fill(..)
                 | Step::Tear(..)
                 | Step::Rot(..)
+                | Step::Terminate(..)
+                | Step::Damage(..)
                 | Step::MendDisk(..)
                 | Step::Put(..)
                 | Step::Get(..)

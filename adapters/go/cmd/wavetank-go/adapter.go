@@ -37,6 +37,7 @@ func (b *builder) adapter(verb string, args []string) error {
 		return err
 	}
 	if verb == "build" {
+		chooseAssertions(command)
 		if err := b.checkPackages(command); err != nil {
 			return err
 		}

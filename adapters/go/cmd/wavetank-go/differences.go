@@ -97,6 +97,10 @@ func (b *builder) checkPackages(build *exec.Cmd) error {
 		files[p.ImportPath] = p.GoFiles
 	}
 	for _, p := range listPackages(build, "1") {
+		// The SDK uses cgo only to reach Antithesis's own platform.
+		if p.ImportPath == sdkOutput {
+			continue
+		}
 		withoutCgo, isBuilt := files[p.ImportPath]
 		// A package that only cgo brings in is imported by one that differs.
 		if isBuilt && !p.Standard && (len(p.CgoFiles) > 0 || !slices.Equal(p.GoFiles, withoutCgo)) {

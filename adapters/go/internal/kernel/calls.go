@@ -106,10 +106,12 @@ func (k *Kernel) serve(c *call) int {
 		return k.descriptor(c.int(0)).poll(c)
 	case syscall.SYS_MMAP, syscall.SYS_MREMAP, syscall.SYS_MUNMAP, syscall.SYS_MPROTECT, syscall.SYS_MADVISE:
 		return k.serveMemory(c)
+	case syscall.SYS_KILL:
+		return k.kill(c)
+	case syscall.SYS_RT_SIGACTION:
+		return k.setAction(c)
 	case syscall.SYS_EXIT_GROUP:
-		k.beforeExit(c.int(0))
-		runtime.WavetankPrintExit()
-		syscall.Exit(c.int(0))
+		k.exit(c.int(0))
 	}
 	return k.forward(c)
 }

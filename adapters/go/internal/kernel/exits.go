@@ -65,6 +65,12 @@ func (k *Kernel) beforeExit(code int) {
 	}
 }
 
+func (k *Kernel) exit(code int) {
+	k.beforeExit(code)
+	runtime.WavetankPrintExit()
+	syscall.Exit(code)
+}
+
 // lastAnnouncement returns the latest line that matches ExpectedExits, or "" if there is none.
 func (k *Kernel) lastAnnouncement() (line string, age time.Duration) {
 	if k.announcement.later >= keptMessages {

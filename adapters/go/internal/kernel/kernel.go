@@ -5,6 +5,7 @@ package kernel
 import (
 	"encoding/binary"
 	"runtime"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -20,8 +21,10 @@ type Settings struct {
 	Delay time.Duration
 	// MaxMemory limits the writable memory of the process, in bytes.
 	MaxMemory uint64
-	// OnlyDeclares is true if the simulator wants the declaration and no run.
+	// OnlyDeclares is true if the simulator wants the declaration or a verdict, and no run.
 	OnlyDeclares bool
+	// Details is the JSON after the numbers.
+	Details []byte
 }
 
 // A Kernel is the connection of the process to its operating system.
@@ -83,7 +86,9 @@ func readSettings(data []byte) Settings {
 		data = data[8:]
 		return number
 	}
-	return Settings{next(), next(), next(), next(), time.Duration(next()), next(), next() != 0}
+	settings := Settings{next(), next(), next(), next(), time.Duration(next()), next(), next() != 0, nil}
+	settings.Details = slices.Clone(data)
+	return settings
 }
 
 // begin sets the clock to the time of an input. The order of goroutines depends on that time and not

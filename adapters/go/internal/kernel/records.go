@@ -14,7 +14,7 @@ import (
 )
 
 // Version identifies the kinds and their contents.
-const Version = 3
+const Version = 4
 
 // A Kind is the first byte of a record.
 type Kind byte
@@ -46,6 +46,9 @@ const (
 	syncing
 	blocked
 	unsupportedFeature
+	_ // an unknown call
+
+	Terminate
 )
 
 // What a service reports.
@@ -57,10 +60,10 @@ const (
 	Warning
 	Unsupported
 	exit
-	Value
-	Written
-	Appended
-	Refused
+	_
+	_
+	_
+	_
 	Status
 	MemberAdded
 	MemberRemoved
@@ -72,6 +75,13 @@ const (
 	systemCall Kind = 24 + iota
 	memory
 	storedPage
+)
+
+// The records for calls of the user's functions.
+const (
+	Recorded Kind = 27 + iota
+	Finished
+	Verdict
 )
 
 // A Record has two numbers and some bytes, whose meaning depends on its kind.

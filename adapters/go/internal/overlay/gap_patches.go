@@ -9,10 +9,6 @@ var gapPatches = []patch{
 		"if k := typ.Key.Kind(); (k == abi.Pointer || k == abi.Chan) && t.used >= 896 { " +
 			gap("a map with more than 896 keys that are pointers or channels. Use IDs as its keys") + " }; $0"},
 
-	// No time passes, no message arrives and no sync begins while a goroutine can run.
-	inService("proc.go", "func Gosched() {", "if wavetankYieldsForever() { "+
-		gap("waiting in a loop around runtime.Gosched. Sleep in that loop, or wait for a channel")+" }"),
-
 	// The readers of profiles and traces wait for real events.
 	inService("cpuprof.go", "func runtime_pprof_readProfile() ([]uint64, []unsafe.Pointer, bool) {",
 		gap("CPU profiles. Turn off pprof.StartCPUProfile, for example with a flag in Args")),

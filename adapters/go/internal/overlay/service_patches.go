@@ -4,6 +4,7 @@ import "fmt"
 
 const (
 	systemCalls = "syscall/syscall_linux.go"
+	signals     = "os/signal/signal_unix.go"
 	poller      = "internal/poll/fd_poll_runtime.go"
 
 	isService = "wavetankruntime.WavetankIsService()"
@@ -17,6 +18,12 @@ var servicePatches = []patch{
 	{"runtime/proc.go", 1, "gcenable()", "$0; wavetankRunService()"},
 	// The clock may jump past timers: see WavetankSetClock.
 	{"runtime/synctest.go", 1, `throw("time went backwards")`, "next = bubble.now"},
+
+	// No time passes, no message arrives and no sync begins while a goroutine can run.
+	inService("proc.go", "func Gosched() {", "wavetankSleepIfSpinning()"),
+	// Real work never takes no time at all. Services divide by its duration, or use that as an interval.
+	{"time/time.go", 1, "\npackage time\n", "\npackage time; import wavetankruntime \"runtime\"\n"},
+	{"time/time.go", 1, "return Now().Sub(t)", "if " + isService + " && Now().Equal(t) { return Nanosecond }; $0"},
 
 	// Some libraries link to these two clocks. The runtime uses them only for statistics.
 	virtualClock("runtime/asm_amd64.s", "TEXT runtime·cputicks(SB),NOSPLIT,$0-0", "MOVQ AX, ret+0(FP)"),
@@ -77,11 +84,18 @@ var servicePatches = []patch{
 	// A server has time zones even before any init function has run.
 	{"time/tzdata/tzdata.go", 1, "func init() {", "$0 WavetankRegister() }; func WavetankRegister() {"},
 
-	// A service gets no signals.
+	// The signals of a service come from the kernel, and not from the runtime.
+	{signals, 1, "package signal", importRuntime},
+	{signals, 1, "watchSignalLoop = loop", "if !" + isService + " { $0 }"},
+	{signals, 1, "signal_enable(uint32(sig))", setIgnored(false)},
+	{signals, 1, "signal_disable(uint32(sig))", setIgnored(false)},
+	{signals, 1, "signal_ignore(uint32(sig))", setIgnored(true)},
+	{signals, 1, "return signal_ignored(uint32(sig))", "if " + isService + " { return wavetankIgnored[sig] }; $0"},
+	{signals, 1, "func loop() {", "var wavetankIgnored [numSig]bool;" +
+		" func WavetankDeliver(sig os.Signal) (isHandled bool) { process(sig); n := signum(sig);" +
+		" return n >= 0 && (handlers.ref[n] > 0 || wavetankIgnored[n]) }; $0"},
 	{"os/signal/signal.go", 1, `"sync"`, `$0; wavetankruntime "runtime"`},
-	{"os/signal/signal.go", 1, "func Notify(c chan<- os.Signal, sig ...os.Signal) {",
-		"$0 if " + isService + " { return };"},
-	{"os/signal/signal.go", 1, "func cancel(sigs []os.Signal, action func(int)) {", "$0 if " + isService + " { return };"},
+	{"os/signal/signal.go", 1, "\tsignalWaitUntilIdle()", "if !" + isService + " { $0 }"},
 
 	// A service has one processor, and no influence on the garbage collector. Finalizers would run
 	// at moments that depend on the collector, and outside the bubble.
@@ -126,12 +140,17 @@ func divert(lastArguments string) string {
 		" return result, a3, Errno(errno) };", hasKernel, lastArguments)
 }
 
+// setIgnored keeps a service from changing the handler of a real signal.
+func setIgnored(isIgnored bool) string {
+	return fmt.Sprintf("if %s { wavetankIgnored[sig] = %t } else { $0 }", isService, isIgnored)
+}
+
 // poll returns the expression that passes an operation of the network poller to the kernel.
 func poll(operation, arguments string) string {
 	return fmt.Sprintf("wavetankruntime.WavetankPoll(wavetankruntime.WavetankPoll%s, %s)", operation, arguments)
 }
 
-// inService replaces the body of a function of the runtime with one statement, if a service calls it.
+// inService begins a function of the runtime with a statement, if a service calls it.
 func inService(file, function, statement string) patch {
 	return patch{"runtime/" + file, 1, function, "$0 if WavetankIsService() { " + statement + " };"}
 }

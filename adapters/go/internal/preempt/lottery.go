@@ -19,6 +19,9 @@ const (
 	// One in this many rare places is chosen. With even odds, the end of a rare task would get no holds.
 	rareStorageOdds = 12
 	rareOdds        = 96
+	// The odds against a place that is wanted soon grow with its visits, so that heartbeats seldom win.
+	soonOdds         = 8
+	soonOddsPerVisit = 2
 )
 
 // A visited is a place that some goroutine has reached.
@@ -30,22 +33,40 @@ type visited struct {
 	isStorage bool
 }
 
-// A lottery waits for a rare place.
+// A lottery waits for a place.
 type lottery struct {
+	// odds returns 0 for a place that has no chance.
+	odds   func(*visited) int
 	random *rand.Rand
 	drawn  map[string]bool
 }
 
-// wins gives each rare place one chance.
+func oddsIfRare(place *visited) int {
+	switch {
+	case place.visits > rareVisits:
+		return 0
+	case place.isStorage:
+		return rareStorageOdds
+	}
+	return rareOdds
+}
+
+func oddsIfRareStorage(place *visited) int {
+	if !place.isStorage {
+		return 0
+	}
+	return oddsIfRare(place)
+}
+
+func oddsByVisits(place *visited) int { return soonOdds + soonOddsPerVisit*place.visits }
+
+// wins gives each place at most one chance.
 func (l *lottery) wins(place *visited) bool {
-	if l == nil || place.visits > rareVisits || l.drawn[place.name] {
+	if l == nil || l.odds(place) == 0 || l.drawn[place.name] {
 		return false
 	}
 	l.drawn[place.name] = true
-	if place.isStorage {
-		return l.random.IntN(rareStorageOdds) == 0
-	}
-	return l.random.IntN(rareOdds) == 0
+	return l.random.IntN(l.odds(place)) == 0
 }
 
 // holdInClass chooses a place, and reports whether the request names a class.
@@ -60,7 +81,11 @@ func (g *Goroutines) holdInClass(request string) bool {
 	var candidates []*visited
 	switch class {
 	case "?rare":
-		g.lottery = &lottery{random, map[string]bool{}}
+		g.lottery = &lottery{oddsIfRare, random, map[string]bool{}}
+	case "?rare-storage":
+		g.lottery = &lottery{oddsIfRareStorage, random, map[string]bool{}}
+	case "?soon":
+		g.lottery = &lottery{oddsByVisits, random, map[string]bool{}}
 	case "?storage":
 		candidates = only(frequent, func(place *visited) bool { return place.isStorage })
 	case "?any":

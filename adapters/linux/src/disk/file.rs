@@ -75,13 +75,22 @@ impl File {
     }
 
     /// Writes at an offset, or else at the file's own. As on Linux, `O_APPEND` overrides both.
-    pub(crate) fn write(&mut self, disk: &mut Disk, flags: u32, at: Option<u64>, bytes: Vec<u8>) -> Outcome {
-        let count = bytes.len() as u64;
-        if count == 0 {
+    pub(crate) fn write(
+        &mut self,
+        disk: &mut Disk,
+        flags: u32,
+        at: Option<u64>,
+        mut bytes: Vec<u8>,
+    ) -> Outcome {
+        if bytes.is_empty() {
             return Ok(0);
         }
         let offset = if flags & O_APPEND == 0 { at.unwrap_or(self.offset) } else { disk.size(self.node) };
         ensure_aligned(flags, offset, bytes.len())?;
+        // As on Linux, a write that fits only in part is cut short, and the next one fails.
+        let count = disk.end_of_space(self.node).saturating_sub(offset).min(bytes.len() as u64);
+        disk.ensure_space(0 < count)?;
+        bytes.truncate(count as usize);
         disk.write(self.node, offset, bytes)?;
         // O_SYNC includes the bit of O_DSYNC.
         if flags & O_DSYNC != 0 {
@@ -124,7 +133,7 @@ impl File {
         Ok(offset)
     }
 
-    /// Answers `fallocate`. The disk is never full, so nothing has to be reserved.
+    /// Answers `fallocate`. Nothing is reserved, since a full disk still accepts writes within a file.
     pub(crate) fn allocate(&self, disk: &mut Disk, mode: u32, start: u64, length: u64) -> Outcome {
         let keeps_size = mode & FALLOC_FL_KEEP_SIZE != 0;
         let clears = match mode & !FALLOC_FL_KEEP_SIZE {
@@ -136,6 +145,7 @@ impl File {
         let end = start + length;
         let size = disk.size(self.node);
         ensure(end <= MAX_FILE_BYTES, EFBIG)?;
+        disk.ensure_space(mode & FALLOC_FL_PUNCH_HOLE != 0 || end <= disk.end_of_space(self.node))?;
         if clears && start < size {
             disk.edit(self.node, Edit::Clear(start, end.min(size), false))?;
         }

@@ -36,6 +36,8 @@ impl Disk {
 
     pub(super) fn create_at(&mut self, place: &Place, mode: u32) -> Outcome {
         ensure(self.has_name(place.folder), ENOENT)?;
+        // Unlike an empty file, a folder needs a block.
+        self.ensure_space(!self.is_full || mode & S_IFMT != S_IFDIR)?;
         let node = self.apply(Naming::Create(place.entry(), mode & S_IFMT == S_IFDIR))?;
         let mode = mode & !self.umask;
         let now = self.now;

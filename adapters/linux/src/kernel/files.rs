@@ -46,6 +46,10 @@ impl Kernel {
 
     pub(super) fn ftruncate(&mut self, number: i32, size: u64) -> Outcome {
         let open = self.descriptors.usable(number)?;
+        // Some versions of the SDK give up on a file that they cannot truncate.
+        if matches!(open.object, Object::Device(Device::Assertions)) {
+            return Ok(0);
+        }
         self.disk.resize(open.node().filter(|_| open.may_write()).ok_or(EINVAL)?, size)?;
         Ok(0)
     }

@@ -97,6 +97,7 @@ impl Kernel {
         forecast.is_log = matches!(open.object, Object::Device(Device::Log));
         match &open.object {
             _ if !open.may_write() => (),
+            Object::File(_) if self.disk.is_full => return forecast,
             Object::File(file) if file.has_plain_writes(&self.disk, open.flags) => forecast.room = AMPLE_ROOM,
             Object::Device(_) => forecast.room = AMPLE_ROOM,
             Object::Socket if is_predictable(open) => {

@@ -84,6 +84,10 @@ impl Kernel {
                 self.printed.append(&mut call.gather(&buffers, wanted)?);
                 Ok(wanted as u64)
             }
+            Object::Device(Device::Assertions) => {
+                self.assertions.append(&mut call.gather(&buffers, wanted)?);
+                Ok(wanted as u64)
+            }
             Object::Device(_) => Ok(wanted as u64),
             Object::Pipe(end) => end.admit(wanted).and_then(|count| {
                 end.write(&call.gather(&buffers, count)?);

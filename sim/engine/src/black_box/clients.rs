@@ -14,14 +14,17 @@ use litemap::LiteMap;
 use wavetank_process::{
     ClientId, Service,
     raft_core::NodeId,
-    service_branches::{APPEND_SUCCEEDED, DELETE_SUCCEEDED, PUT_SUCCEEDED, VALUE_READ},
+    service::{FINAL, OperationKind, OwnRequest, decode_own},
+    service_branches::{
+        APPEND_SUCCEEDED, DELETE_SUCCEEDED, OPERATION_SUCCEEDED, PUT_SUCCEEDED, VALUE_READ, WRITES_SUCCEEDED,
+    },
 };
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::writes::Writes;
+use super::{operations::Mix, writes::Writes};
 use crate::environment::{
     choices::labels,
-    client::{ClientOptions, KvWorkload, Recorder, Retries, Turn, Unsettled, recorder},
+    client::{KvWorkload, Recorder, Retries, Turn, Unsettled, recorder},
     kv::{self, Command, Reply},
     time::Time,
 };
@@ -48,6 +51,9 @@ pub(crate) struct Clients {
     /// The number of invocations and answers so far.
     events: u64,
     open: LiteMap<OperationId, (ClientId, Command)>,
+    mix: Mix,
+    /// The client and the kind of each of the service's own operations. `Final` has no kind.
+    own: LiteMap<OperationId, (ClientId, Option<OperationKind>)>,
     /// The operations that were answered, although the history does not say so.
     hidden: BTreeSet<OperationId>,
     writes: LiteMap<String, Writes>,
@@ -72,6 +78,9 @@ struct Seen {
     values: LiteMap<String, Option<String>>,
     /// Whether its last answer was for a write.
     has_just_written: bool,
+    /// Whether one of the service's own requests has succeeded, and whether `Final` has.
+    has_called: bool,
+    has_finished: bool,
 }
 
 /// Why a prober has to read a key again.
@@ -113,6 +122,8 @@ impl Clients {
             history: recorder(KvWorkload::default()),
             events: 0,
             open: LiteMap::new(),
+            mix: Mix::new(declared),
+            own: LiteMap::new(),
             hidden: BTreeSet::new(),
             writes: LiteMap::new(),
             seen: LiteMap::new(),
@@ -164,9 +175,6 @@ impl Clients {
     }
 
     fn probing_command(&mut self, Turn { client, sequence, .. }: &Turn<'_>) -> Command {
-        if !self.probers.contains(client) {
-            self.probers.push(*client);
-        }
         let key = probe_key(*client);
         if !self.is_served(*client) {
             // An early answer may be for a write that is then lost, so the prober writes again and again.
@@ -189,8 +197,33 @@ impl Clients {
         Some(self.seen.get(&client)?.values.get(key)?.as_deref())
     }
 
-    /// Whether a prober has read one of its own writes.
+    fn lacks_final(&self, prober: ClientId) -> bool {
+        self.declared.has_final && self.seen.get(&prober).is_none_or(|seen| !seen.has_finished)
+    }
+
+    /// A prober without keys has nothing else to do once it is served, so it repeats that call.
+    fn wants_final(&self, prober: ClientId) -> bool {
+        let repeats = self.declared.has_final && self.declared.lacks_keys;
+        self.is_served(prober) && (repeats || self.lacks_final(prober))
+    }
+
+    fn complete_own(&mut self, client: ClientId, kind: Option<OperationKind>) {
+        let seen = self.seen.entry(client).or_default();
+        match kind {
+            Some(OperationKind::Request) => {
+                seen.has_called = true;
+                *self.successes.entry(OPERATION_SUCCEEDED).or_default() += 1;
+            }
+            Some(_) => (),
+            None => seen.has_finished = true,
+        }
+    }
+
+    /// Whether a prober has read one of its own writes. Without keys, any request counts.
     fn is_served(&self, prober: ClientId) -> bool {
+        if self.declared.lacks_keys {
+            return self.seen.get(&prober).is_some_and(|seen| seen.has_called);
+        }
         self.last_read(prober, &probe_key(prober)).flatten().is_some()
     }
 
@@ -232,14 +265,40 @@ impl Clients {
 
 impl Recorder for Clients {
     fn choose(&mut self, turn: &mut Turn<'_>) -> Bytes {
-        kv::encode(&match turn.options {
-            ClientOptions { only: Some(_), .. } => self.probing_command(turn),
-            ClientOptions { operations: 0, .. } => self.injected_command(turn),
-            _ => self.any_command(turn),
+        let is_prober = turn.options.only.is_some();
+        let is_injector = turn.options.operations == 0;
+        if is_prober && !self.probers.contains(&turn.client) {
+            self.probers.push(turn.client);
+        }
+        if is_prober && self.wants_final(turn.client) {
+            return OwnRequest { name: FINAL, choice: 0 }.encode();
+        }
+        if !is_prober
+            && !is_injector
+            && let Some(own) = self.mix.next(turn)
+        {
+            return own;
+        }
+        if self.declared.lacks_keys {
+            return self.mix.of_kind(OperationKind::Request, turn).expect("such a service has a request");
+        }
+        kv::encode(&if is_prober {
+            self.probing_command(turn)
+        } else if is_injector {
+            self.injected_command(turn)
+        } else {
+            self.any_command(turn)
         })
     }
 
     fn invoke(&mut self, client: ClientId, request: &[u8], now: Time) -> OperationId {
+        if let Some(OwnRequest { name, .. }) = OwnRequest::decode(request) {
+            // The history gets a read that is never answered, so that it numbers requests as the trace does.
+            let operation =
+                self.history.invoke(client, &kv::encode(&Command::Get { key: String::new() }), now);
+            self.own.insert(operation, (client, self.declared.operation(name).map(|it| it.kind)));
+            return operation;
+        }
         let operation = self.history.invoke(client, request, now);
         let command = self.history.command(request).expect("the history has taken it");
         self.events += 1;
@@ -256,6 +315,11 @@ impl Recorder for Clients {
     }
 
     fn complete(&mut self, operation: OperationId, answer: &[u8], now: Time) {
+        if let Some(&(client, kind)) = self.own.get(&operation) {
+            self.complete_own(client, kind);
+            self.hidden.insert(operation);
+            return self.history.abandon(operation);
+        }
         let (client, command) = self.open.remove(&operation).expect("only an open operation is answered");
         self.events += 1;
         let is_read = matches!(command, Command::Get { .. });
@@ -324,7 +388,7 @@ impl Recorder for Clients {
 
     fn judged(&self) -> (u64, u64) {
         let (answers, telling) = self.history.judged();
-        let hidden = self.hidden.len() as u64;
+        let hidden = self.hidden.iter().filter(|operation| !self.own.contains_key(operation)).count() as u64;
         (answers + hidden, telling + hidden)
     }
 
@@ -341,7 +405,10 @@ impl Recorder for Clients {
     }
 
     fn request(&self, request: &[u8]) -> Result<String, String> {
-        self.history.request(request)
+        match OwnRequest::decode(request) {
+            Some(own) => self.mix.validate(own).map(|()| own.to_string()),
+            None => self.history.request(request),
+        }
     }
 
     fn command(&self, request: &[u8]) -> Option<Command> {
@@ -349,13 +416,16 @@ impl Recorder for Clients {
     }
 
     fn answer(&self, answer: &[u8]) -> Result<String, String> {
-        self.history.answer(answer)
+        decode_own(answer).map_or_else(|| self.history.answer(answer), |text| Ok(text.to_owned()))
     }
 
     fn parse(&self, text: &str) -> Result<Bytes, String> {
+        if let Some(own) = OwnRequest::parse(text) {
+            return self.mix.validate(own).map(|()| own.encode());
+        }
         let key = text
             .strip_prefix("delete ")
-            .ok_or("expected `delete KEY`; other requests have their own steps")?;
+            .ok_or("expected `call OPERATION CHOICE` or `delete KEY`; other requests have their own steps")?;
         Ok(kv::encode(&Command::Delete { key: key.to_owned() }))
     }
 
@@ -363,13 +433,20 @@ impl Recorder for Clients {
         self.has_read_garbage.then_some("value-never-written")
     }
 
+    fn acknowledged_writes(&self) -> u64 {
+        WRITES_SUCCEEDED.iter().filter_map(|name| self.successes.get(name)).sum()
+    }
+
     fn has_served(&self) -> bool {
+        if self.declared.lacks_keys {
+            return self.successes.contains_key(OPERATION_SUCCEEDED);
+        }
         self.successes.contains_key(PUT_SUCCEEDED) && self.successes.contains_key(VALUE_READ)
     }
 
     fn counters(&self) -> Vec<(&'static str, u64)> {
         let counter = |name| (name, self.successes.get(name).copied().unwrap_or(0));
-        [VALUE_READ, PUT_SUCCEEDED, DELETE_SUCCEEDED, APPEND_SUCCEEDED].map(counter).to_vec()
+        [VALUE_READ].into_iter().chain(WRITES_SUCCEEDED).map(counter).collect()
     }
 
     fn keys_per_prober(&self, probers: u64) -> u64 {
@@ -378,16 +455,22 @@ impl Recorder for Clients {
     }
 
     fn unsettled(&self, probers: &[(ClientId, NodeId)]) -> Option<Unsettled> {
+        let task =
+            if self.declared.lacks_keys { "complete an operation" } else { "write a key and read it back" };
         let unserved = |server: NodeId| {
-            let words = format!("a client that connects to {server} cannot write a key and read it back");
+            let words = format!("a client that connects to {server} cannot {task}");
             Some(Unsettled { kind: Unsettled::MEMBER_DOES_NOT_SERVE, servers: vec![server], words })
         };
         if probers.iter().all(|(client, _)| !self.is_served(*client)) {
-            let words = "no server lets a client write a key and read it back".to_owned();
+            let words = format!("no server lets a client {task}");
             return Some(Unsettled { kind: Unsettled::CLIENT_NOT_SERVED, servers: Vec::new(), words });
         }
         if let Some((_, server)) = probers.iter().find(|(client, _)| !self.is_served(*client)) {
             return unserved(*server);
+        }
+        if let Some((_, server)) = probers.iter().find(|(client, _)| self.lacks_final(*client)) {
+            let words = format!("Final keeps failing on {server}");
+            return Some(Unsettled { kind: Unsettled::MEMBER_DOES_NOT_SERVE, servers: vec![*server], words });
         }
         let clients = probers.iter().map(|(client, _)| *client).collect::<Vec<_>>();
         let mut rereads = Vec::new();

@@ -3,7 +3,7 @@
 //! A declaration only says what could be checked. A property counts as checked if the runs have had the events
 //! that could disprove it. Whatever the user has described, but no run has seen working, gets a warning.
 
-use wavetank_process::{Service, branches, service_branches as seen};
+use wavetank_process::{Service, branches, service::OperationKind, service_branches as seen};
 
 use crate::{
     checking::{invariants, names},
@@ -23,7 +23,14 @@ pub(super) fn of(service: Service, members_change: bool, counts: Counts<'_>) -> 
         return audit.evidence;
     }
     audit.recovery();
-    audit.operations();
+    if service.lacks_keys {
+        audit.evidence.explained_checks.push(names::LINEARIZABILITY.to_owned());
+    } else {
+        audit.keys();
+    }
+    audit.own_operations();
+    audit.assertions();
+    audit.damage();
     audit.status();
     audit.snapshots();
     audit.members(members_change);
@@ -103,7 +110,62 @@ impl Audit<'_> {
         self.property(claim, "recovery", &[]);
     }
 
-    fn operations(&mut self) {
+    fn own_operations(&mut self) {
+        let Service { operations, has_setup, has_check, .. } = self.service;
+        self.expect(has_setup, seen::SET_UP, "Setup never succeeded");
+        for operation in operations {
+            self.expect(
+                true,
+                operation.counter,
+                &format!("the operation {} never succeeded", operation.name),
+            );
+        }
+        if has_check || operations.iter().any(|operation| operation.kind != OperationKind::Maintenance) {
+            let claim =
+                format!("Check accepts the history ({} recorded values)", self.count(seen::VALUE_RECORDED));
+            let requirements =
+                [(has_check, "no Check"), (self.has(seen::HISTORY_ACCEPTED), "Check accepted no history")];
+            self.property(&claim, "the results of your operations", &requirements);
+        }
+        let needs_values = has_check && self.service.lacks_keys;
+        self.expect(needs_values, seen::VALUE_RECORDED, "no operation recorded a value for Check");
+    }
+
+    fn assertions(&mut self) {
+        if self.has(seen::ASSERTIONS_ON) {
+            let claim = match self.count(seen::ASSERTION_EXCUSED) {
+                0 => "no assertion of the Antithesis SDK fails".to_owned(),
+                count => {
+                    format!("no assertion of the Antithesis SDK fails, apart from {count} after disk faults")
+                }
+            };
+            self.property(&claim, "assertions", &[]);
+        }
+        for name in self.counts.branches.keys().filter_map(|key| key.strip_prefix(seen::ASSERTION_WANTED)) {
+            let warning = format!("the assertion {name:?} should hold sometimes, but never did");
+            self.expect(true, &format!("{}{name}", seen::ASSERTION_HELD), &warning);
+        }
+    }
+
+    fn damage(&mut self) {
+        for (is_declared, counter, topic) in [
+            (self.service.has_flipped_bits, seen::BIT_FLIPPED, "flipped bits"),
+            (self.service.has_truncated_files, seen::FILE_TRUNCATED, "truncated files"),
+            (self.service.has_lost_disks, seen::DISK_LOST, "lost disks"),
+            (self.service.has_full_disks, seen::NO_SPACE, "writes to full disks"),
+        ] {
+            if is_declared {
+                let claim = format!("{topic} ({})", self.count(counter));
+                self.property(
+                    &claim,
+                    topic,
+                    &[(self.has(counter), "there were none; they need three servers")],
+                );
+            }
+        }
+    }
+
+    fn keys(&mut self) {
         let Service { stale_reads, early_writes, has_delete, has_append, .. } = self.service;
         let reads = (self.has(seen::VALUE_READ), "Get never returned a value");
         let writes = (self.has(seen::PUT_SUCCEEDED), "Put never succeeded");

@@ -38,6 +38,11 @@ pub const FLOOD: &str = "Flood";
 pub const HALT: &str = "Halt";
 pub const OPERATOR_MISTAKE: &str = "OperatorMistake";
 
+// A service's own check returns an error, or does not work itself.
+pub const HISTORY: &str = "History";
+pub const BROKEN_CHECK: &str = "BrokenCheck";
+// An assertion in a service fails.
+pub const ASSERTION: &str = "Assertion";
 // A scenario expects something that does not hold.
 pub const EXPECTATION: &str = "Expectation";
 // A process uses something that wavetank cannot simulate.

@@ -21,7 +21,7 @@ use wavetank_process::{
 
 use crate::environment::{
     client::ClientOptions,
-    disk::{CrashReport, DiskFault, DiskOptions, Fates},
+    disk::{CrashReport, DiskFault, DiskOptions, Fates, FileDamage},
     network::{Endpoint, MessageId, NetworkOptions},
     time::Span,
 };
@@ -241,6 +241,16 @@ pub enum Action {
 
     /// Checks liveness. The run fails if the cluster does not meet the given requirement.
     Claim(Demand),
+
+    /// Sends SIGTERM to the process of a service. Its server halts when the process exits.
+    Terminate(NodeId),
+    /// Damages the disk of a service's server that is down. Only a minority can be damaged in one run.
+    Damage {
+        /// The server.
+        server: NodeId,
+        /// The damage.
+        damage: FileDamage,
+    },
 }
 
 /// Identifies a disk request by the event in which it was issued and its position among the
@@ -290,6 +300,8 @@ pub enum Demand {
     /// The leader of this term has either been deposed, or has answered or rejected each request
     /// that the most recently added clients sent without retrying.
     Replies(Term),
+    /// The service's own check accepts the history. A Raft has no such check.
+    History,
 }
 
 impl Action {
@@ -305,6 +317,8 @@ impl Action {
             | Self::ChangeVersion { server, .. }
             | Self::Crash(server)
             | Self::Stop(server)
+            | Self::Terminate(server)
+            | Self::Damage { server, .. }
             | Self::LosePower { server, .. }
             | Self::Abandon(server)
             | Self::KeepFault { server, .. }
@@ -351,6 +365,8 @@ impl Action {
             | Self::ChangeVersion { .. }
             | Self::Crash(_)
             | Self::Stop(_)
+            | Self::Terminate(_)
+            | Self::Damage { .. }
             | Self::LosePower { .. }
             | Self::Abandon(_)
             | Self::BackUp(_)
@@ -497,6 +513,14 @@ pub enum Impossible {
     NoRetries,
     #[error("a server of a service only runs after a `change` has added it, and until it is removed")]
     NoMember,
+    #[error("only a service that was built with this version of wavetank gets signals")]
+    NoSignals,
+    #[error("the process has already got SIGTERM")]
+    Terminating,
+    #[error("only a minority of a service's members can be damaged or lost, counted over the whole run")]
+    NoMinority,
+    #[error("the server has no such file, or it is empty")]
+    NoSuchFile,
 }
 
 /// The result of an action, or the reason why it could not be performed.

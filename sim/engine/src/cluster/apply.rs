@@ -96,6 +96,10 @@ impl Cluster {
     fn change(&mut self, action: &Action) -> Applied {
         match *action {
             Action::Abandon(server) => self.abandon(server)?,
+            Action::Damage { server, ref damage } => {
+                let (server, world) = self.server(server)?;
+                Rc::clone(&world.view).damage(damage, server, world)?;
+            }
             Action::KeepFault { server, fault } => self.keep_fault(server, fault)?,
             Action::Mistake { server, ref mistake } => self.make_mistake(server, mistake)?,
             Action::Order { server, ref control } => {
@@ -125,6 +129,7 @@ impl Cluster {
             | Action::ChangeVersion { server, .. }
             | Action::Crash(server)
             | Action::Stop(server)
+            | Action::Terminate(server)
             | Action::LosePower { server, .. }
             | Action::BackUp(server)
             | Action::Correct(server)
@@ -177,7 +182,7 @@ impl Cluster {
                 server.catch_up(world);
                 server.pass_on_preemption(world);
             }
-            Action::Skew { .. } => server.reschedule(world),
+            Action::Skew { .. } | Action::Terminate(_) => server.reschedule(world),
             Action::Order { control, .. } => {
                 let accepted = branches::accepted(&control);
                 let shown = world.observed[id].observation.filter(|shown| shown.role != Role::Leader);

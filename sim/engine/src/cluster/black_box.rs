@@ -4,11 +4,13 @@ mod roster;
 mod past;
 mod statuses;
 mod files;
+mod history;
+mod setup;
 mod recovery;
 
 use std::{
     any::Any,
-    cell::{Ref, RefCell},
+    cell::{Cell, Ref, RefCell},
     collections::BTreeMap,
     rc::Rc,
 };
@@ -16,12 +18,14 @@ use std::{
 use wavetank_process::{
     Control, Service, branches,
     raft_core::{LogIndex, MemberChange, NodeId},
+    service::{Ending, Instruction, Notice, SETUP},
     service_branches,
 };
 
 use super::{
     Cluster, ClusterOptions, Moment,
-    action::{Action, Demand},
+    action::{Action, Demand, Impossible, possible},
+    implementation::Capability,
     server::{SimulatedServer, halves},
     view::{Activity, View},
     world::World,
@@ -31,10 +35,13 @@ use crate::{
         checks::{self, About, Check, CheckCounters},
         names,
     },
-    environment::{order::inserted, time::Span},
+    environment::{disk::FileDamage, order::inserted, time::Span},
+    language::Step,
 };
+use history::History;
 use past::Pasts;
 use roster::Roster;
+use setup::Setup;
 use statuses::Statuses;
 
 #[derive(Clone)]
@@ -45,6 +52,13 @@ pub(super) struct BlackBoxView {
     roster: RefCell<Roster>,
     statuses: RefCell<Statuses>,
     pasts: RefCell<Pasts>,
+    history: RefCell<History>,
+    setup: Cell<Setup>,
+}
+
+/// Counts something that is too frequent for the trace.
+fn count(name: &'static str, world: &mut World) {
+    *world.branches.entry(name).or_default() += 1;
 }
 
 /// The same cluster with the time scale and the disks of a service.
@@ -70,9 +84,54 @@ impl BlackBoxView {
         Self {
             service,
             idle_checks: checks.iter().map(|check| check.name()).filter(is_own).collect(),
-            roster: RefCell::new(Roster::new(options)),
+            roster: RefCell::new(Roster::new(options, service.has_repeated_changes)),
             statuses: RefCell::default(),
             pasts: RefCell::default(),
+            history: RefCell::default(),
+            setup: Cell::new(if service.has_setup {
+                Setup::Wanted { turn: 0, failures: 0 }
+            } else {
+                Setup::Done
+            }),
+        }
+    }
+
+    fn mark_damaged(&self, server: &mut SimulatedServer) {
+        server.is_damaged = true;
+        self.roster.borrow_mut().damaged.insert(server.id());
+    }
+
+    fn take_notice(&self, notice: &Notice, server: &SimulatedServer, world: &mut World) {
+        let id = server.id();
+        let mut history = self.history.borrow_mut();
+        match notice {
+            Notice::Confirmed(change) => {
+                let is_removal = matches!(change, MemberChange::Remove(_));
+                world.reach(id, if is_removal { branches::MEMBER_REMOVED } else { branches::VOTER_ADDED });
+                world.tally.changes += u64::from(self.roster.borrow_mut().confirm(*change));
+            }
+            Notice::Began(call, arguments) => history.begin((id, *call), arguments, world),
+            Notice::Recorded(call, value) => history.record((id, *call), value, &self.service, world),
+            Notice::Finished(call, ending) => {
+                match (history.finish((id, *call), ending, &self.service, world), ending) {
+                    (Some(SETUP), Ending::Succeeded(_)) => {
+                        world.reach(id, service_branches::SET_UP);
+                        self.setup.set(Setup::Done);
+                    }
+                    (Some(SETUP), _) => self.setup.set(self.setup.get().failed_on(id, world)),
+                    _ => (),
+                }
+            }
+            Notice::Counted(name) => count(name, world),
+            // Some services assert that their disks work.
+            Notice::FailedAssertion { .. } if server.is_damaged || server.has_seen_disk_error() => {
+                count(service_branches::ASSERTION_EXCUSED, world);
+            }
+            Notice::FailedAssertion { name, details } => {
+                let about = About { reason: Some(name.as_str().into()), ..About::default() };
+                let message = format!("{id} fails the assertion \"{name}\"\n{details}");
+                world.violate(names::ASSERTION, message, about.servers([id]));
+            }
         }
     }
 
@@ -91,8 +150,11 @@ impl View for BlackBoxView {
         Rc::new(self.clone())
     }
 
-    fn members(&self, _world: &World) -> Vec<NodeId> {
-        self.roster.borrow().members()
+    fn members(&self, world: &World) -> Vec<NodeId> {
+        let roster = self.roster.borrow();
+        // A damaged server that runs may lead, so clients still need it.
+        let is_gone = |id: &NodeId| roster.damaged.contains(id) && !world.observed[*id].hears;
+        roster.members().into_iter().filter(|id| !is_gone(id)).collect()
     }
 
     fn leader(&self, world: &World) -> Option<NodeId> {
@@ -108,7 +170,26 @@ impl View for BlackBoxView {
         if !to.declared.members_change {
             return Err("the service has no AddMember and RemoveMember");
         }
+        if self.setup.get() != Setup::Done {
+            return Err("Setup has not succeeded yet");
+        }
+        if !self.roster.borrow().damaged.is_empty() {
+            return Err("the members cannot change after a disk was damaged");
+        }
         self.roster.borrow_mut().request(&change.changes)
+    }
+
+    fn damage(
+        &self,
+        damage: &FileDamage,
+        server: &mut SimulatedServer,
+        world: &mut World,
+    ) -> Result<(), Impossible> {
+        possible(self.roster.borrow().may_damage(server.id()), Impossible::NoMinority)?;
+        server.ensure_off(world)?;
+        files::damage(damage, server, world)?;
+        self.mark_damaged(server);
+        Ok(())
     }
 
     fn observe(&self, activity: Activity<'_>, server: &mut SimulatedServer, world: &mut World) {
@@ -122,18 +203,28 @@ impl View for BlackBoxView {
                     server.disk.undone = Some(Vec::new());
                 }
             }
-            Activity::FinishedInput => self.read_status(server, world),
+            Activity::FinishedInput => {
+                self.read_status(server, world);
+                self.setup.set(self.setup.get().offered_to(server, world));
+            }
             Activity::BeganFileOperation(operation) => files::record(operation, server),
-            Activity::Confirmed(change) => {
-                let is_removal = matches!(change, MemberChange::Remove(_));
-                world.reach(
-                    server.id(),
-                    if is_removal { branches::MEMBER_REMOVED } else { branches::VOTER_ADDED },
-                );
-                world.tally.changes += u64::from(self.roster.borrow_mut().confirm(change));
+            Activity::Notified(notice) => self.take_notice(notice, server, world),
+            Activity::GetsStartOrRequest => {
+                server.instruct(Instruction::Members(self.roster.borrow().known_to(server.id())));
+                if self.setup.get() == Setup::Done {
+                    server.instruct(Instruction::Serve);
+                }
+            }
+            Activity::Reached(service_branches::NO_SPACE) => {
+                server.disk.count_lack_of_space();
+                // A scenario may fill more disks. Their servers then have to recover.
+                if self.roster.borrow().may_damage(server.id()) {
+                    self.mark_damaged(server);
+                }
             }
             Activity::SwitchedOff { has_lost_power } => {
                 self.pasts.borrow_mut().switched_off(server.id(), has_lost_power);
+                self.setup.set(self.setup.get().failed_on(server.id(), world));
             }
             Activity::Reached(service_branches::SNAPSHOT_RESTORED) => {
                 self.pasts.borrow_mut().restored(server.id());
@@ -167,6 +258,9 @@ impl View for BlackBoxView {
     }
 
     fn check_demand(&self, demand: Demand, cluster: &mut Cluster) {
+        if demand == Demand::History && self.service.has_check {
+            return self.history.borrow().check(&*cluster.simulated.at(0).program, &mut cluster.world);
+        }
         recovery::check(cluster, demand, self.service.has_status);
     }
 
@@ -201,13 +295,56 @@ impl Cluster {
     }
 
     /// Returns `true` if the cluster has shown that it depends on no single founder.
-    #[doc(hidden)] // Internal.
-    pub fn has_formed(&self) -> bool {
+    pub(crate) fn has_formed(&self) -> bool {
         self.black_box().is_some_and(|view| view.statuses.borrow().has_formed(&self.roster().members()))
     }
 
-    pub(crate) fn chooses_places(&self) -> bool {
-        self.black_box().is_some_and(|view| view.service.chooses_places)
+    /// Returns `true` once all members take part, as far as the simulator can tell.
+    pub(crate) fn is_complete(&self) -> bool {
+        let all_follow = |view: &BlackBoxView| {
+            !view.service.has_status || view.statuses.borrow().all_follow(&self.roster().intact_members())
+        };
+        0 < self.recorder().acknowledged_writes() && self.black_box().is_some_and(all_follow)
+    }
+
+    pub(crate) fn restored_snapshots(&self) -> u64 {
+        self.branches().get(service_branches::SNAPSHOT_RESTORED).copied().unwrap_or(0)
+    }
+
+    /// Returns `false` if a correct service may never recover from this step, because its cluster is still forming.
+    #[doc(hidden)] // Internal.
+    pub fn is_ready_for(&self, step: &Step) -> bool {
+        match step {
+            Step::Abandon(_) => self.has_formed(),
+            Step::Damage(..) | Step::Fill(_) => self.is_complete(),
+            Step::ChangeVersion(..) => self.is_complete() && self.roster().unconfirmed().is_none(),
+            Step::Change(_) => self.may_begin_change() || self.roster().unconfirmed().is_some(),
+            _ => true,
+        }
+    }
+
+    /// With repeated changes, a founder that had not joined yet would be told other members than the rest.
+    pub(crate) fn may_begin_change(&self) -> bool {
+        let are_repeated = self.black_box().is_some_and(|view| view.service.has_repeated_changes);
+        self.is_set_up() && (!are_repeated || self.is_complete())
+    }
+
+    pub(crate) fn is_set_up(&self) -> bool {
+        self.black_box().is_none_or(|view| view.setup.get() == Setup::Done)
+    }
+
+    pub(crate) fn offers(&self, server: NodeId, capability: Capability) -> bool {
+        self.simulated[server].program.offers(capability)
+    }
+
+    pub(crate) fn is_damaged(&self, server: NodeId) -> bool {
+        self.simulated[server].is_damaged
+    }
+
+    /// Returns `true` if a process is still running after SIGTERM or a disk error, and need not work.
+    pub(crate) fn lingers(&self, server: NodeId) -> bool {
+        let server = &self.simulated[server];
+        server.status().hears() && (server.is_terminating || server.has_seen_disk_error())
     }
 
     /// Returns the place at which this request has held a thread. They differ if the request names a class.
@@ -216,9 +353,9 @@ impl Cluster {
         self.simulated[server].preemptions.outcomes.get(request)
     }
 
-    /// The highest index that a running server reports.
+    /// The highest index that a running and intact server reports.
     pub(crate) fn highest_applied(&self) -> LogIndex {
-        let shown = self.servers().iter().filter_map(|server| server.observation);
+        let shown = self.ids().filter(|id| !self.is_damaged(*id)).filter_map(|id| self.shown(id));
         shown.map(|shown| shown.applied).max().unwrap_or_default()
     }
 }

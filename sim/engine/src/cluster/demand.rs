@@ -71,6 +71,7 @@ impl Cluster {
                 (!leads)
                     .then(|| describe(format_args!("the leadership transfer to {server} has not completed")))
             }
+            Demand::History => None,
             Demand::Leader => self.no_leader(describe),
             Demand::Replies(term) => {
                 let leader = checks::leader(self.servers())?.observation?;
@@ -186,7 +187,9 @@ impl Cluster {
                 // The first of the later terms has ended the leadership.
                 About::default().terms([Term(before.0 + 1), now])
             }
-            (Demand::Answers | Demand::Leader | Demand::Rest { .. }, ..) | (_, _, None) => About::default(),
+            (Demand::Answers | Demand::History | Demand::Leader | Demand::Rest { .. }, ..) | (_, _, None) => {
+                About::default()
+            }
             (_, _, Some(behind)) => About::default().servers(leader).servers([behind.id]),
         }
     }
@@ -347,6 +350,7 @@ impl Cluster {
 fn clause(demand: Demand) -> &'static str {
     match demand {
         Demand::Answers => "once all faults are healed, a leader is elected and every client gets a response",
+        Demand::History => "the check of a service accepts its history",
         Demand::Leader => "a majority of the voters elects a leader",
         Demand::Service => "a majority serves clients, and each running member applies the leader's log",
         Demand::Agreement | Demand::Applied(_) => {

@@ -49,6 +49,10 @@ pub(crate) const BEGIN_SYNC: &str = "begin_sync";
 #[doc(hidden)] // Internal.
 pub const UNDONE: &str = "undone";
 
+/// The same for the effect of an [`Action::Damage`].
+#[doc(hidden)] // Internal.
+pub const DAMAGED: &str = "damaged";
+
 /// The operations that end such a sync, as `wavetank_fs` names them.
 pub(crate) const SYNC_ENDS: [&str; 3] = ["sync", "sync_folder", FAILED_SYNC];
 
@@ -556,6 +560,8 @@ fn write_done(f: &mut fmt::Formatter<'_>, action: &Action, effect: &Effect) -> f
         Action::Crash(server) => write_crash(f, *server, "crashes", effect),
         Action::Stop(server) => write_crash(f, *server, "stops", effect),
         Action::LosePower { server, .. } => write_crash(f, *server, "loses power", effect),
+        Action::Terminate(server) => write!(f, "{server} gets SIGTERM"),
+        Action::Damage { server, .. } => write!(f, "the disk of {server} is damaged"),
         Action::Abandon(server) => write!(f, "{server} is permanently lost"),
         Action::KeepFault { server, fault } => write!(f, "{server} {fault} from now on"),
         Action::BackUp(server) => write!(f, "the disk of {server} is backed up"),

@@ -16,7 +16,7 @@ use std::{
 use wavetank_process::{
     Adapter, Blocking, Boot, Database, Declaration, Description, LastingFault, Links, LogStore, NoStorage,
     OnDisk, Process, Recovered, Replica, Semantics, Server, Setup, StateMachine, Storage, WalStore, Writes,
-    disk::FileName, unframe_command,
+    disk::FileName, service, unframe_command,
 };
 use wavetank_raft_core::RaftCore;
 
@@ -25,7 +25,7 @@ use crate::{
     environment::{client::Recorder, kv::Kv, time::Span},
 };
 
-pub use derived::{Upgrade, deviating, enforcing, upgrade, with_recovery_factor};
+pub use derived::{UPGRADED_TO, Upgrade, deviating, enforcing, upgrade, with_recovery_factor};
 pub(super) use past::with_founding_entry;
 #[doc(hidden)] // Internal.
 pub use {
@@ -179,6 +179,9 @@ pub trait Implementation: Send + Sync {
             Capability::DiskErrors => self.handles_disk_errors(),
             Capability::FailedSyncs => self.hears_of_failed_syncs(),
             Capability::ConcurrentWrites => self.semantics().writes != Writes::BeforeNextInput,
+            Capability::PlaceClasses | Capability::Signals => false,
+            Capability::Shutdowns => self.offers(Capability::StateOnDisk),
+            Capability::FullDisks | Capability::Corruption => self.offers(Capability::DiskErrors),
             Capability::Preemption => self.declaration().is_preemptible,
         }
     }
@@ -186,6 +189,12 @@ pub trait Implementation: Send + Sync {
     /// Returns a recorder for one run, if the implementation brings its own workload.
     #[doc(hidden)] // Internal.
     fn recorder(&self) -> Option<Box<dyn Recorder>> {
+        None
+    }
+
+    /// Runs a service's own check.
+    #[doc(hidden)] // Internal.
+    fn check_history(&self, _history: &[service::Call]) -> Option<service::Objection> {
         None
     }
 

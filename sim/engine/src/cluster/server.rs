@@ -30,7 +30,7 @@ use wavetank_process::{
     disk::{FileName, RequestId},
     fs::simulated::{self, disk::Files},
     raft_core::NodeId,
-    service::{Confirmation, Remains},
+    service::{Instruction, PendingNotice, Remains},
 };
 
 use logs::TracedLogs;
@@ -122,8 +122,14 @@ pub(super) struct SimulatedServer {
     pub(super) is_retired: bool,
     /// Whether the process may exit once it is retired.
     pub(super) exits_when_retired: bool,
-    /// The membership changes that the process has confirmed after a file operation that is not done yet.
-    confirmations: Vec<Confirmation>,
+    /// Whether the process has got SIGTERM.
+    pub(super) is_terminating: bool,
+    /// Whether the server has had damage after which it need not work.
+    pub(super) is_damaged: bool,
+    /// The last file that the process has renamed before it has synced that file.
+    pub(super) renamed_unsynced: Option<u64>,
+    /// The notices that wait for a file operation.
+    notices: Vec<PendingNotice>,
     /// The files of the process. The process may read these files whenever it is called.
     files: Rc<RefCell<Files>>,
     /// An input that the process has not finished.
@@ -228,7 +234,10 @@ impl SimulatedServer {
             log_limit: log_limit::LogLimit::default(),
             is_retired: false,
             exits_when_retired: false,
-            confirmations: Vec::new(),
+            is_terminating: false,
+            is_damaged: false,
+            renamed_unsynced: None,
+            notices: Vec::new(),
             files: Rc::default(),
             unfinished: None,
             syncs: Syncs::default(),
@@ -285,7 +294,18 @@ impl SimulatedServer {
     }
 
     fn may_exit(&self) -> bool {
-        self.is_retired && self.exits_when_retired
+        self.is_retired && self.exits_when_retired || self.is_terminating || self.is_damaged
+    }
+
+    pub(super) fn instruct(&mut self, instruction: Instruction) {
+        if let Some(process) = &mut self.process {
+            process.instruct(instruction);
+        }
+    }
+
+    /// Whether the process was told that a write or a sync has failed.
+    pub(super) fn has_seen_disk_error(&self) -> bool {
+        self.files.borrow().has_failed()
     }
 
     pub(super) fn waits_for_file_operation(&self) -> bool {

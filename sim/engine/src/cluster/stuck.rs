@@ -32,7 +32,7 @@ impl Cluster {
             Demand::Leadership(_) => return "transfer-fails",
             Demand::Replies(_) => return "request-dropped",
             Demand::Membership { .. } | Demand::Settlement => "change-unfinished",
-            Demand::Answers | Demand::Service => CLIENT_NOT_SERVED,
+            Demand::Answers | Demand::Service | Demand::History => CLIENT_NOT_SERVED,
             Demand::Leader | Demand::Agreement | Demand::Applied(_) => "members-disagree",
         };
         self.broken_link().unwrap_or(otherwise)

@@ -7,20 +7,19 @@
 
 use std::{any::Any, collections::BTreeMap, rc::Rc};
 
-use wavetank_process::{
-    Control,
-    fs::disk::Operation,
-    raft_core::{MemberChange, NodeId},
-};
+use wavetank_process::{Control, fs::disk::Operation, raft_core::NodeId, service::Notice};
 
 use super::{
     Cluster, Moment,
-    action::{Action, Demand},
+    action::{Action, Demand, Impossible},
     backdrop::End,
     server::SimulatedServer,
     world::World,
 };
-use crate::checking::checks::{About, CheckCounters};
+use crate::{
+    checking::checks::{About, CheckCounters},
+    environment::disk::FileDamage,
+};
 
 /// Something that a server has done, or that was done to it.
 #[derive(Clone, Copy)]
@@ -29,9 +28,11 @@ pub(super) enum Activity<'a> {
     Created,
     /// The process has carried out everything that an input caused.
     FinishedInput,
+    /// The process is about to get one of these inputs.
+    GetsStartOrRequest,
     AnsweredClient,
     BeganFileOperation(&'a Operation),
-    Confirmed(MemberChange),
+    Notified(&'a Notice),
     /// The process has reached this coverage point.
     Reached(&'static str),
     /// The server is permanently lost.
@@ -66,6 +67,11 @@ pub(super) trait View: Any {
     /// Records an operator's request, or returns why it does not reach the server.
     fn admit(&self, _request: &Control, _to: &SimulatedServer) -> Result<(), &'static str> {
         Ok(())
+    }
+
+    /// Damages a server's disk, if the cluster has to survive that.
+    fn damage(&self, _: &FileDamage, _: &mut SimulatedServer, _: &mut World) -> Result<(), Impossible> {
+        Err(Impossible::NoMinority)
     }
 
     // What was observed.

@@ -28,11 +28,12 @@
 
 mod content;
 mod power_loss;
-mod undone;
 mod file_system;
 mod file;
+mod undone;
 mod blocking;
 mod background;
+mod damage;
 
 use std::{collections::BTreeMap, hash::Hash};
 
@@ -56,6 +57,8 @@ use crate::environment::{
 };
 use background::BackgroundSync;
 use content::Content;
+pub use damage::FileDamage;
+pub(crate) use damage::StoredFile;
 use file::File;
 pub use file_system::FileSystem;
 use power_loss::PowerLoss;
@@ -453,6 +456,10 @@ impl SectorDisk {
             .map(|operation| self.faults.has(DiskFault::Fail(operation)))
     }
 
+    pub(crate) fn is_full(&self) -> bool {
+        self.faults.has(DiskFault::Full)
+    }
+
     /// Applies a server crash to the disk. Afterwards, no requests are in flight. If the crash was
     /// a power loss, all remaining data is durable.
     pub fn crash(&mut self, crash: Crash, server: u64, choices: &mut Choices) -> CrashReport {
@@ -485,11 +492,14 @@ impl SectorDisk {
         for (name, file) in &mut self.files {
             if crash != Crash::Process {
                 let lost_before = loss.report.bytes_lost;
+                let before = self.undone.is_some().then(|| undone::Before::of(file));
                 torn |= file.lose_power(&mut loss, self.faults.tear());
                 if let Some(undone) = &mut self.undone
+                    && let Some(before) = before
                     && let Some(number) = blocking::number_of(name)
                 {
-                    undone.extend(undone::data(number, loss.report.bytes_lost - lost_before, &self.names));
+                    let has_lost = lost_before < loss.report.bytes_lost;
+                    undone.extend(before.describe(file, has_lost, number, &self.names));
                 }
             }
             let writes = file.open.iter().filter(|open| matches!(open.operation, FileOperation::Edit(_)));

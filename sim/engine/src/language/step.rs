@@ -8,7 +8,7 @@ use super::{
     ClientName, Condition, EndpointName, Kind, Messages, Server, TransitionName, WrongStart, names::from_one,
 };
 use crate::environment::{
-    disk::{Damage, DiskOperation, Fates},
+    disk::{Damage, DiskOperation, Fates, FileDamage},
     kv::Command,
     time::Span,
 };
@@ -148,6 +148,9 @@ pub enum Step {
     Crash(Server),
     /// Shuts a server down cleanly: `stop(n1)`. Its process closes its files and then exits.
     Stop(Server),
+    /// Sends SIGTERM to a server of a service: `terminate(n1)`. Its process shuts down while time passes,
+    /// and may exit with any code. `crash` kills it if it has not exited.
+    Terminate(Server),
     /// Cuts a server's power. The second argument decides what happens to unsynced data:
     /// `lose_power(n2, lost)` loses all of it, and `lose_power(n2, [kept, lost])` decides piece by
     /// piece. Changed file names come first, in the order of the changes, followed by lengths and
@@ -236,6 +239,11 @@ pub enum Step {
     /// The step is refused at offsets that hold a log's latest writes, because the log would treat
     /// corruption there as a torn write.
     Rot(Server, Damage),
+    /// Damages the disk of a service's server that is down: `damage(n2, flipped_bit("data/log", 83))`,
+    /// `damage(n2, truncated_file("data/log", 10))` or `damage(n2, lost_disk)`. If no file has that path,
+    /// the most similar one is taken whose name differs at most in numbers. Offsets wrap around at its end.
+    /// Only a minority can be damaged.
+    Damage(Server, FileDamage),
     /// Frees space on a server's disk and cancels its pending failures: `mend_disk(n1)`. Corrupted
     /// data stays corrupted.
     #[serde(alias = "make_room")]
@@ -254,7 +262,8 @@ pub enum Step {
     Append(ClientOperation),
     /// A client sends an operation to a state machine other than the key-value store:
     /// `ask(command: "take 1")`. The state machine's [workload](crate::client::Workload::parse)
-    /// defines the commands.
+    /// defines the commands. For an operation of a service, give its name and choice:
+    /// `ask(command: "call watch 17")`.
     Ask {
         /// The client.
         #[serde(default, skip_serializing_if = "is_default")]
@@ -464,6 +473,8 @@ impl Step {
             | Self::Heal
             | Self::Crash(..)
             | Self::Stop(..)
+            | Self::Terminate(..)
+            | Self::Damage(..)
             | Self::LosePower(..)
             | Self::Restart(..)
             | Self::ChangeVersion(..)
@@ -548,6 +559,8 @@ impl Step {
             | Self::Compact(name)
             | Self::Crash(name)
             | Self::Stop(name)
+            | Self::Terminate(name)
+            | Self::Damage(name, _)
             | Self::LosePower(name, _)
             | Self::Restart(name)
             | Self::ChangeVersion(name, _)

@@ -110,6 +110,7 @@ table! {
     Heal          "heal"           Order   Other      Moment Any       "heal";
     Crash         "crash"          Fault   Repeatable Action Any       "crash(n1)";
     Stop          "stop"           Fault   Repeatable Moment Any       "stop(n1)";
+    Terminate     "terminate"      Fault   Other      Moment Any       "terminate(n1)";
     LosePower     "lose_power"     Fault   Repeatable Action Any       "lose_power(n2, lost)";
     Restart       "restart"        Order   Other      Moment Any       "restart(n1)";
     ChangeVersion "change_version" Order   Other      Moment Any       "change_version(n1, 2)";
@@ -130,6 +131,7 @@ table! {
     Fill          "fill"           Fault   Repeatable Moment Any       "fill(n1)";
     Tear          "tear"           Fault   Other      Moment Any       "tear(n3, 40)";
     Rot           "rot"            Fault   Destroys   Moment Any       "rot(n1, bit(40))";
+    Damage        "damage"         Fault   Destroys   Moment Any       "damage(n2, lost_disk)";
     MendDisk      "mend_disk"      Order   Other      Moment Any       "mend_disk(n1)";
     Put           "put"            Routine Request    Action Any       r#"put(key: "x", value: "1")"#;
     Get           "get"            Routine Request    Action Any       r#"get(key: "x")"#;

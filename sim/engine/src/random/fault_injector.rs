@@ -287,12 +287,11 @@ impl FaultInjector {
             fault.actions.iter().any(|action| matches!(action, Action::Mistake { .. }))
         };
         faults.into_iter().filter(|fault| !begins_mistake(fault)).for_each(|fault| self.end(fault, cluster));
-        let servers = cluster.servers().iter().enumerate().map(|(place, server)| {
+        let servers = cluster.servers().iter().map(|server| {
             // A server may notice its operator's mistake later. The mistake cannot be corrected
             // while the server runs.
             let mistaken = cluster.is_bystander(server.id).then_some(Action::Crash(server.id));
-            // A process that has still to get a disk error would halt when it gets the error.
-            let restarts = cluster.owes_disk_error(place).then_some(Action::Crash(server.id));
+            let restarts = self.tactics.needs_restart(server.id, cluster).then_some(Action::Crash(server.id));
             (server.id, mistaken, restarts)
         });
         let each = servers.collect::<Vec<_>>().into_iter().flat_map(|(server, mistaken, restarts)| {
@@ -323,6 +322,14 @@ impl FaultInjector {
 
     fn counter(&mut self, kind: FaultKind) -> &mut FaultCounters {
         self.counters.entry(kind.name()).or_default()
+    }
+
+    fn count_upgrades(&mut self, count: u64) {
+        self.counters.entry(UPGRADE).or_default().add(FaultCounters {
+            armed: 0,
+            fired: count,
+            effective: count,
+        });
     }
 
     /// Counts the effect of a fault that counts as planned only when it takes effect.
@@ -549,6 +556,7 @@ impl FaultInjector {
         if let Action::Start(id) = action
             && let Some(place) = cluster.servers().iter().position(|server| server.id == id)
             && !cluster.status(place).hears()
+            && self.tactics.may_change_version(self)
         {
             let (version, next) = cluster.versions(place);
             let others = next.filter(|other| *other != version).collect::<Vec<_>>();
@@ -557,8 +565,7 @@ impl FaultInjector {
             if let Some(version) = chosen.map(|chosen| others[chosen as usize])
                 && cluster.apply(Action::ChangeVersion { server: id, version }).is_ok()
             {
-                let counter = self.counters.entry(UPGRADE).or_default();
-                (counter.fired, counter.effective) = (counter.fired + 1, counter.effective + 1);
+                self.count_upgrades(1);
             }
         }
         cluster.apply(action)

@@ -289,6 +289,9 @@ macro_rules! table {
     };
 }
 
+/// A cluster of at least this size works without one of its servers.
+pub(crate) const LEAST_WITH_MINORITY: u64 = 3;
+
 /// The address of `drift_ppm`. Each server has its own share of this amount.
 pub(crate) const DRIFT: u64 = 8;
 /// The address of the pauses between a client's operations. They are chosen for each client.
@@ -437,8 +440,9 @@ table! {
         /// the operating system. The server halts and is restarted after a while. For code that
         /// uses blocking I/O, only syncs fail.
         failing_disks[44] = Sometimes(1..=3), FailingDisk "failing_disk", needs [FailedSyncs, Restarts];
-        /// A disk is temporarily full. This does not apply to code that uses blocking I/O.
-        full_disks[45] = Sometimes(1..=2), FullDisk "full_disk", needs [DiskErrors, Restarts];
+        /// A disk is temporarily full. This does not apply to code that uses blocking I/O, except for a
+        /// service that declares it.
+        full_disks[45] = Sometimes(1..=2), FullDisk "full_disk", needs [FullDisks, Restarts];
         /// One disk is temporarily much slower than the others.
         slow_disks[46] = Sometimes(1..=2), SlowDisk "slow_disk", needs [];
         /// A quiet period begins: all faults are healed, and no new ones are injected until the
@@ -452,8 +456,9 @@ table! {
         /// its log and current snapshot are intact, it continues. Otherwise it halts permanently
         /// and is replaced by another server. Without membership changes, this fault only occurs in
         /// runs that are allowed to lose a server. It requires a log that can distinguish
-        /// corruption from a torn tail, and does not apply to code that uses blocking I/O.
-        rotten_disks[53] = Sometimes(1..=2), RottenDisk "rotten_disk", needs [DiskErrors, Restarts];
+        /// corruption from a torn tail, and does not apply to code that uses blocking I/O. A service gets the
+        /// kinds of damage that it declares.
+        rotten_disks[53] = Sometimes(1..=2), RottenDisk "rotten_disk", needs [Corruption, Restarts];
         /// An operator starts a server with the wrong disk or the wrong initial members. This only
         /// applies to implementations that [detect](wavetank_process::Semantics::notices) such
         /// errors.
@@ -464,8 +469,8 @@ table! {
         returns[59] = Sometimes(1..=2), Return "return", needs [Transfers, VisibleMessages, UnorderedLinks];
         /// An operator shuts a server down cleanly, so that it closes its files, and then restarts
         /// it. This only applies to state machines that [keep their state on
-        /// disk](wavetank_process::Database).
-        stops[61] = Sometimes(1..=3), Stop "stop", needs [StateOnDisk, Restarts];
+        /// disk](wavetank_process::Database), and to services, which get SIGTERM.
+        stops[61] = Sometimes(1..=3), Stop "stop", needs [Shutdowns, Restarts];
         /// If nonzero, the run consists of this many short terms during which no time passes. In
         /// each term, a few servers elect a leader, which takes a few steps and is then cut off.
         /// The other fault settings only determine which faults can occur, and one in 12 such runs

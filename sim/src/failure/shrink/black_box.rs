@@ -46,11 +46,12 @@ const FEW_STEPS: usize = 60;
 const ROUND_WAITS: [u64; 9] = [10, 50, 100, 200, 500, 1_000, 2_000, 3_000, 5_000];
 
 /// The kinds of steps that are left out together. Time passes as before, except with the first one.
-const KINDS: [fn(&Step) -> bool; 5] = [
+const KINDS: [fn(&Step) -> bool; 6] = [
     |_| true,
     |step| matches!(step, Step::Preempt(..)),
     is_fault,
     |step| matches!(step, Step::Get(_)),
+    |step| matches!(step, Step::Ask { .. }),
     is_request,
 ];
 

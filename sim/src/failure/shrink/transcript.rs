@@ -186,6 +186,8 @@ impl Transcript<'_> {
             ),
             Action::Busy { server, ticks } => Step::Busy(Server::from(server), ticks),
             Action::Abandon(server) => Step::Abandon(Server::from(server)),
+            Action::Terminate(server) => Step::Terminate(Server::from(server)),
+            Action::Damage { server, ref damage } => Step::Damage(Server::from(server), damage.clone()),
             Action::BackUp(server) => Step::BackUp(Server::from(server)),
             Action::Mistake { server, ref mistake } => {
                 let Ok(mistake) = mistake.try_map(|server| Ok::<_, Infallible>(Server::from(*server)));

@@ -11,16 +11,17 @@ use wavetank_engine::{
     checking::{checks::Violation, members::listed},
     cluster::{
         action::{Action, Effect},
-        event::{Event, UNDONE, What},
+        event::{DAMAGED, Event, UNDONE, What},
     },
 };
-use wavetank_process::{MessageKind, raft_core::NodeId, service_branches};
+use wavetank_process::{MessageKind, raft_core::NodeId, service::RECORD, service_branches};
 
 /// A report shows at most this many events of each kind, and prefers the most recent.
 const CRASHES: usize = 5;
 const ANSWERS: usize = 8;
 const MILESTONES: usize = 12;
 const REMOVED_FOLDERS: usize = 6;
+const RECORDS: usize = 12;
 
 /// For each crash: how many losses are shown, and how many file operations and log lines before it.
 const LOSSES: usize = 8;
@@ -41,6 +42,8 @@ pub(super) fn events(violation: &Violation, trace: &[Event]) -> Selection {
     let mut positions = last(usize::MAX, trace, is_frame);
     positions.extend(last(ANSWERS, trace, is_answer));
     positions.extend(last(MILESTONES, trace, is_milestone));
+    positions.extend(last(usize::MAX, trace, |what| matches!(what, What::File { operation: DAMAGED, .. })));
+    positions.extend(records(violation, trace));
     for crash in last(CRASHES, trace, |what| crashed_server(what).is_some()) {
         positions.extend(around_crash(crash, trace));
     }
@@ -48,6 +51,9 @@ pub(super) fn events(violation: &Violation, trace: &[Event]) -> Selection {
     for (removal, text) in removed_folders(trace) {
         selection.extend(reasons_for(removal, trace).into_iter().map(|position| (position, None)));
         selection.insert(removal, text);
+    }
+    for (position, text) in &mut selection {
+        *text = text.take().or_else(|| log_lines::readable(&trace[*position].what));
     }
     selection.extend(log_lines::unusual(violation, trace));
     selection
@@ -58,10 +64,33 @@ fn last(count: usize, trace: &[Event], mut is_wanted: impl FnMut(&What) -> bool)
     (0..trace.len()).rev().filter(|position| is_wanted(&trace[*position].what)).take(count).collect()
 }
 
+/// Returns the first and the last records of the calls that a violation names, and the last first records of
+/// other calls. A first record usually has the arguments.
+fn records(violation: &Violation, trace: &[Event]) -> Vec<usize> {
+    let mut by_call = BTreeMap::<&str, Vec<usize>>::new();
+    for (position, event) in trace.iter().enumerate() {
+        if let What::Logged { line, .. } = &event.what
+            && let Some(call) = line.target.strip_prefix(RECORD)
+        {
+            by_call.entry(call.trim()).or_default().push(position);
+        }
+    }
+    let mut shown = Vec::from_iter(by_call.values().map(|positions| positions[0]));
+    shown.sort_unstable();
+    shown.drain(..shown.len().saturating_sub(RECORDS));
+    for (_, positions) in by_call.iter().filter(|(call, _)| violation.message.contains(&format!("{call} "))) {
+        shown.extend(positions.iter().take(RECORDS));
+        shown.extend(positions.last());
+    }
+    shown
+}
+
 fn is_milestone(what: &What) -> bool {
-    use service_branches::{BECOMES_LEADER, EXPECTED_EXIT, SNAPSHOT_RESTORED};
-    let is_reached =
-        matches!(what, What::Reached { branch: BECOMES_LEADER | SNAPSHOT_RESTORED | EXPECTED_EXIT, .. });
+    use service_branches::{BECOMES_LEADER, EXPECTED_EXIT, SET_UP, SNAPSHOT_RESTORED};
+    let is_reached = matches!(
+        what,
+        What::Reached { branch: BECOMES_LEADER | SNAPSHOT_RESTORED | EXPECTED_EXIT | SET_UP, .. }
+    );
     is_reached || what.is_disk_failure() || matches!(what, What::Preempted { .. } | What::Halted { .. })
 }
 

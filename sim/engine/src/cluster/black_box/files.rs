@@ -1,12 +1,62 @@
-//! Names the file operations of a service. Faults aim at rare ones, and scenarios wait for them.
+//! Names the files and file operations of a service, so that faults and scenarios can aim at them.
 
-use wavetank_process::{fs::disk::Operation, raft_core::NodeId};
+use wavetank_process::{fs::disk::Operation, raft_core::NodeId, service_branches};
 
-use crate::cluster::{Cluster, server::SimulatedServer};
+use super::count;
+use crate::{
+    cluster::{
+        Cluster,
+        action::Impossible,
+        event::{DAMAGED, What},
+        server::SimulatedServer,
+        world::World,
+    },
+    environment::disk::{FileDamage, SectorDisk, StoredFile},
+};
 
 pub(super) fn record(operation: &Operation, server: &mut SimulatedServer) {
     let (kind, path, _) = server.disk.describe_operation(operation);
     server.file_operations.push(format!("{kind} {}", without_numbers(&path)));
+    let renamed = server.disk.renamed_file(operation).filter(|file| server.disk.was_never_synced(*file));
+    server.renamed_unsynced = renamed.or(server.renamed_unsynced);
+}
+
+/// Returns the file that is most like this path. Generated names change when a run is shrunk.
+fn closest(path: &str, disk: &SectorDisk) -> Result<StoredFile, Impossible> {
+    let name = |path: &str| without_numbers(path.rsplit('/').next().unwrap_or_default());
+    let alike = disk.stored_files().into_iter().filter(|file| name(&file.path) == name(path));
+    let likeness = |file: &StoredFile| {
+        let pairs = file.path.split('/').zip(path.trim_start_matches('/').split('/'));
+        let common_prefix =
+            |(one, other): (&str, &str)| one.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count();
+        (file.path == path, pairs.map(common_prefix).sum::<usize>())
+    };
+    alike.max_by_key(likeness).ok_or(Impossible::NoSuchFile)
+}
+
+pub(super) fn damage(
+    damage: &FileDamage,
+    server: &mut SimulatedServer,
+    world: &mut World,
+) -> Result<(), Impossible> {
+    let disk = &mut server.disk;
+    let (counter, words, file) = match damage {
+        FileDamage::FlippedBit(path, bit) => {
+            let file = closest(path, disk)?;
+            (service_branches::BIT_FLIPPED, disk.flip_bit(&file, *bit), file.path)
+        }
+        FileDamage::TruncatedFile(path, length) => {
+            let file = closest(path, disk)?;
+            (service_branches::FILE_TRUNCATED, disk.truncate(&file, *length), file.path)
+        }
+        FileDamage::LostDisk => {
+            disk.wipe();
+            (service_branches::DISK_LOST, "gets an empty disk".to_owned(), String::new())
+        }
+    };
+    count(counter, world);
+    world.note(None, || What::File { server: server.id(), operation: DAMAGED, file, words });
+    Ok(())
 }
 
 impl Cluster {
@@ -19,6 +69,17 @@ impl Cluster {
     /// Returns the number of syncs that the present process of a server has begun.
     pub(crate) fn begun_syncs(&self, server: NodeId) -> u64 {
         self.simulated[server].begun_syncs()
+    }
+
+    /// Returns the path and the used length of each file that is not empty.
+    pub(crate) fn stored_files(&self, server: NodeId) -> Vec<(String, u64)> {
+        let disk = &self.simulated[server].disk;
+        disk.stored_files().iter().map(|file| (file.path.clone(), disk.used_length(file))).collect()
+    }
+
+    pub(crate) fn has_unsynced_renamed_file(&self, server: NodeId) -> bool {
+        let server = &self.simulated[server];
+        server.renamed_unsynced.is_some_and(|file| server.disk.was_never_synced(file))
     }
 
     pub(crate) fn has_tearable_append(&self, server: NodeId) -> bool {

@@ -27,6 +27,11 @@ pub(super) fn unsettled(cluster: &Cluster, demand: Demand) -> Option<Unsettled> 
             }
             _ => lacks(CHANGE_UNFINISHED, "AddMember keeps failing".to_owned()),
         },
+        // The view has the history.
+        Demand::History => None,
+        Demand::Service if !cluster.is_set_up() => {
+            lacks(Unsettled::CLIENT_NOT_SERVED, "Setup keeps failing".to_owned())
+        }
         Demand::Service => {
             let clients = cluster.clients.iter().map(|port| &port.client);
             let probers = clients.filter_map(|client| Some((client.id(), client.only()?)));
@@ -39,7 +44,7 @@ pub(super) fn unsettled(cluster: &Cluster, demand: Demand) -> Option<Unsettled> 
 }
 
 fn lagging_member(cluster: &Cluster, index: LogIndex) -> Option<Unsettled> {
-    let lagging = cluster.roster().members().into_iter().find_map(|id| {
+    let lagging = cluster.roster().intact_members().into_iter().find_map(|id| {
         let (kind, words) = match cluster.shown(id) {
             Some(shown) if index <= shown.applied => return None,
             Some(shown) => {
@@ -55,7 +60,7 @@ fn lagging_member(cluster: &Cluster, index: LogIndex) -> Option<Unsettled> {
 
 /// Returns a member that has applied more than a majority which agrees on its index.
 fn outlier(cluster: &Cluster) -> Option<Unsettled> {
-    let members = cluster.roster().members();
+    let members = cluster.roster().intact_members();
     let applied = |id: &NodeId| cluster.shown(*id).map(|shown| shown.applied);
     let agreeing =
         |one| Vec::from_iter(members.iter().filter(|other| applied(other) == applied(one)).copied());
@@ -78,6 +83,9 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
     about.error = root_error(cluster, &servers).map(Box::from);
     let mut message = format!("{words}, although all faults were healed long ago");
     message.extend(cluster.lost_member().map(|lost| format!(", except that {lost} stays down")));
+    if !cluster.roster().damaged.is_empty() {
+        message += &format!(", except for the damage to {}", listed(&cluster.roster().damaged));
+    }
     for id in cluster.ids() {
         match last_error(cluster, id) {
             Some(LastError::Call(error)) => message += &format!("\n  {id} last failed with: {error}"),
@@ -110,7 +118,7 @@ fn symptom(cluster: &Cluster, kind: &str, has_status: bool) -> Option<String> {
 
 /// Returns the cause with which calls fail on the blamed servers, or on all members if none is blamed.
 fn root_error(cluster: &Cluster, blamed: &[NodeId]) -> Option<String> {
-    let servers = if blamed.is_empty() { cluster.roster().members() } else { blamed.to_vec() };
+    let servers = if blamed.is_empty() { cluster.roster().intact_members() } else { blamed.to_vec() };
     let root = |server| match last_error(cluster, server)? {
         // By convention, each caller puts its own words and a colon before an error.
         LastError::Call(error) => error.rsplit(": ").next().map(str::to_owned),

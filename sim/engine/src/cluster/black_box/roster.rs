@@ -3,7 +3,7 @@
 //! The simulator cannot read a service's configuration. It only knows what the operator has asked for, and
 //! what a server has confirmed.
 
-use std::mem::discriminant;
+use std::{collections::BTreeSet, mem::discriminant};
 
 use wavetank_process::raft_core::{MemberChange, NodeId};
 
@@ -25,15 +25,19 @@ pub(crate) struct Roster {
     changes: Vec<RequestedChange>,
     /// A server that stays down. Clients that kept trying it would use up the time for recovery.
     pub(super) lost: Option<NodeId>,
+    pub(super) damaged: BTreeSet<NodeId>,
+    has_repeated_changes: bool,
 }
 
 impl Roster {
-    pub(super) fn new(options: &ClusterOptions) -> Self {
+    pub(super) fn new(options: &ClusterOptions, has_repeated_changes: bool) -> Self {
         Self {
             servers: options.servers(),
             founders: options.founding_members(),
             changes: Vec::new(),
             lost: None,
+            damaged: BTreeSet::new(),
+            has_repeated_changes,
         }
     }
 
@@ -52,6 +56,26 @@ impl Roster {
         servers.filter(|&id| has_joined(id) && !self.is_requested(MemberChange::Remove(id))).collect()
     }
 
+    /// Returns the members that have to recover.
+    pub(crate) fn intact_members(&self) -> Vec<NodeId> {
+        self.members().into_iter().filter(|id| !self.damaged.contains(id)).collect()
+    }
+
+    /// Returns the members according to the confirmed changes, and this server.
+    pub(super) fn known_to(&self, server: NodeId) -> Vec<NodeId> {
+        let is_member = |&id: &NodeId| {
+            let has_joined = self.founders.contains(id) || self.is_confirmed(MemberChange::AddVoter(id));
+            id == server || has_joined && !self.is_confirmed(MemberChange::Remove(id))
+        };
+        (1..=self.servers).filter_map(NodeId::new).filter(is_member).collect()
+    }
+
+    /// Returns `true` if a majority stays intact without this server.
+    pub(crate) fn may_damage(&self, server: NodeId) -> bool {
+        let others = self.intact_members().into_iter().filter(|id| *id != server).count();
+        self.known_to(server).len() < 2 * others
+    }
+
     /// A service cannot be told to wait until it is added, so a spare starts only then.
     pub(crate) fn may_run(&self, id: NodeId) -> bool {
         let is_invited = self.founders.contains(id) || self.is_requested(MemberChange::AddVoter(id));
@@ -62,9 +86,19 @@ impl Roster {
         self.changes.iter().find(|requested| !requested.is_confirmed).map(|requested| requested.change)
     }
 
-    /// Returns `true` if the run has had an addition or a removal like this one.
-    pub(crate) fn has_change_like(&self, change: MemberChange) -> bool {
-        self.changes.iter().any(|requested| discriminant(&requested.change) == discriminant(&change))
+    /// Returns why the operator cannot begin this change now.
+    pub(crate) fn obstacle_to(&self, change: MemberChange) -> Option<&'static str> {
+        if self.is_requested(change) {
+            return Some("this change was requested before");
+        }
+        if self.has_repeated_changes {
+            return self.unconfirmed().map(|_| "the previous change is not confirmed yet");
+        }
+        // Such a service derives its peers from the number of founders.
+        let is_alike = |requested: &RequestedChange| discriminant(&requested.change) == discriminant(&change);
+        let limit =
+            "without RepeatedChanges, a run of a service adds at most one server, and removes at most one";
+        self.changes.iter().any(is_alike).then_some(limit)
     }
 
     /// Records a request, or returns why it is refused.
@@ -80,9 +114,8 @@ impl Roster {
         if self.is_requested(change) {
             return Ok(());
         }
-        // A joining server is only told the number of founders, so services rely on this limit.
-        if self.has_change_like(change) {
-            return Err("a run of a service adds at most one server, and removes at most one");
+        if let Some(obstacle) = self.obstacle_to(change) {
+            return Err(obstacle);
         }
         self.changes.insert(position, RequestedChange { change, is_confirmed: false });
         Ok(())

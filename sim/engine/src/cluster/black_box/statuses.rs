@@ -10,7 +10,10 @@ use wavetank_process::{
     service_branches,
 };
 
-use super::past::{Past, Pasts};
+use super::{
+    count,
+    past::{Past, Pasts},
+};
 use crate::{
     checking::{
         checks::{About, CheckCounters, ObservedServer, STATES_DIFFER, states_differ},
@@ -53,11 +56,6 @@ fn observation(Status { is_leader, applied, state }: Status) -> Observation {
     }
 }
 
-/// Counts something that is too frequent for the trace.
-fn count(name: &'static str, world: &mut World) {
-    *world.branches.entry(name).or_default() += 1;
-}
-
 fn leads(observation: Option<Observation>) -> bool {
     observation.is_some_and(|now| now.role == Role::Leader)
 }
@@ -70,7 +68,11 @@ impl Statuses {
     /// Returns `true` if all members follow the log, and more than one of them has led.
     pub(super) fn has_formed(&self, members: &[NodeId]) -> bool {
         let has_failed_over = self.elected.windows(2).any(|pair| pair[0] != pair[1]);
-        has_failed_over && members.iter().all(|member| self.following.contains(member))
+        has_failed_over && self.all_follow(members)
+    }
+
+    pub(super) fn all_follow(&self, members: &[NodeId]) -> bool {
+        members.iter().all(|member| self.following.contains(member))
     }
 
     pub(super) fn record(
@@ -96,7 +98,8 @@ impl Statuses {
             world.tally.elections += 1;
             world.reach(id, service_branches::BECOMES_LEADER);
         }
-        let Some(digest) = status.state else { return };
+        // A damaged server may be wrong, as long as no client and no other server learns of that.
+        let Some(digest) = status.state.filter(|_| !server.is_damaged) else { return };
         count(service_branches::STATE_REPORTED, world);
         world.contents.difference = None;
         // The status already contains the state as text, so this is cheap enough to do without a trace.

@@ -7,13 +7,17 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use wavetank_process::{Boot, Declaration, Description, Process, Recovered, disk::FileName};
+use wavetank_process::{Boot, Declaration, Description, Process, Recovered, disk::FileName, service};
 
 use super::{Audit, Capability, Counts, Evidence, Implementation};
 use crate::{
     checking::invariants,
     environment::{client::Recorder, time::Span},
 };
+
+/// What stands between the names of the two versions in the name of an [`upgrade`].
+#[doc(hidden)] // Internal.
+pub const UPGRADED_TO: &str = " upgraded to ";
 
 /// The directions in which servers may change versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,7 +99,7 @@ pub fn upgrade(
     new: Arc<dyn Implementation>,
     upgrade: Upgrade,
 ) -> Arc<dyn Implementation> {
-    let name = format!("{} upgraded to {}", old.name(), new.name());
+    let name = format!("{}{UPGRADED_TO}{}", old.name(), new.name());
     let versions = vec![Arc::clone(&old), new];
     assert!(versions.iter().all(|program| program.version(1).is_none()), "upgrades cannot be nested");
     Arc::new(Derived { name, versions, upgrade, ..Derived::of(old) })
@@ -154,6 +158,10 @@ impl Implementation for Derived {
             | Capability::StateOnDisk
             | Capability::AllRequests
             | Capability::DiskErrors
+            | Capability::Signals
+            | Capability::Shutdowns
+            | Capability::FullDisks
+            | Capability::Corruption
             | Capability::FailedSyncs => self.versions.iter().all(|version| version.offers(capability)),
             // The others follow from the declaration, which is that of the old version.
             _ => self.versions[0].offers(capability),
@@ -162,6 +170,10 @@ impl Implementation for Derived {
 
     fn recorder(&self) -> Option<Box<dyn Recorder>> {
         self.versions[0].recorder()
+    }
+
+    fn check_history(&self, history: &[service::Call]) -> Option<service::Objection> {
+        self.versions[0].check_history(history)
     }
 
     fn evidence(&self, counts: Counts<'_>) -> Option<Evidence> {

@@ -2,7 +2,7 @@
 
 use std::{cell::RefCell, collections::BTreeMap, iter, mem, rc::Rc, sync::Arc};
 
-use wavetank_process::{Input, Output, branches, disk::FileName};
+use wavetank_process::{Input, Output, branches, disk::FileName, service::Instruction};
 
 use super::{BLOCKING, SimulatedServer, Status, Unfinished};
 use crate::{
@@ -10,6 +10,7 @@ use crate::{
     cluster::{
         action::{Action, Applied, Effect, Impossible, possible},
         event::{Loss, UNDONE, What},
+        implementation::Capability,
         view::Activity,
         world::World,
     },
@@ -36,6 +37,14 @@ impl SimulatedServer {
                     world,
                     fate.as_ref().and_then(Fates::given).map_or(Crash::Power, Crash::PowerWith),
                 );
+            }
+            Action::Terminate(_) => {
+                possible(self.program.offers(Capability::Signals), Impossible::NoSignals)?;
+                self.must_run()?;
+                // Many services take a second signal as an order to exit immediately.
+                possible(!self.is_terminating, Impossible::Terminating)?;
+                self.is_terminating = true;
+                self.instruct(Instruction::Terminate);
             }
             Action::BackUp(_) => self.backup = Some(self.copy_of_disk()),
             Action::Correct(_) => self.correct(world)?,
@@ -199,6 +208,7 @@ impl SimulatedServer {
             Some(What::File { words, .. }) => Some(words),
             _ => None,
         };
+        self.is_terminating = false;
         self.preemptions.end_process();
         self.parked.clear();
         self.asked.clear();

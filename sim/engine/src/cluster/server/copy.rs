@@ -36,7 +36,7 @@ impl Fork for SimulatedServer {
             logs: self.logs.clone(),
             log_limit: self.log_limit.clone(),
             file_operations: self.file_operations.clone(),
-            confirmations: self.confirmations.clone(),
+            notices: self.notices.clone(),
             ..*self
         }))
     }

@@ -77,16 +77,19 @@ impl SimulatedServer {
     fn report_failures(&self) {
         let [sync, write_back] = self.disk.will_fail();
         self.files.borrow_mut().set_failing(sync, write_back);
+        self.files.borrow_mut().is_full = self.disk.is_full();
     }
 
     /// A process has panicked. This is allowed if a sync has failed or its operator has made a
-    /// mistake, because the process must then stop. A service may also exit when it is removed.
+    /// mistake, because the process must then stop. A service may also exit when it is removed, and
+    /// end in any way when it is damaged.
     /// The panic counts as a halt, after everything that the process did before. Any other panic is
     /// returned.
     pub(super) fn excuse(&mut self, panic: Panic, outputs: &mut Vec<Output>) -> Result<(), Panic> {
         let has_left = self.may_exit() && matches!(&panic, Panic::Crashed(crash) if crash.has_exited);
         let may_end = match &panic {
             Panic::Unsupported(_) | Panic::OfHost(_) => false,
+            _ if self.is_damaged => true,
             // An endless loop is no way to stop. But after an operator's error, nothing is promised.
             Panic::Crashed(crash) if panics::exceeded_limit(crash).is_some() => self.before_mistake.is_some(),
             _ => self.files.borrow().has_failed() || self.before_mistake.is_some() || has_left,

@@ -140,6 +140,12 @@ pub trait Recorder {
         Vec::new()
     }
 
+    /// Returns the number of writes that a service has acknowledged.
+    #[doc(hidden)] // Internal.
+    fn acknowledged_writes(&self) -> u64 {
+        0
+    }
+
     /// Returns what the clients that probe a recovered service have not seen yet. Each of them is
     /// given with its server.
     #[doc(hidden)] // Internal.

@@ -95,6 +95,18 @@ impl SectorDisk {
         }
     }
 
+    /// Returns the file that this operation renames.
+    pub(crate) fn renamed_file(&self, operation: &Operation) -> Option<u64> {
+        let Operation::Name(Naming::Rename((folder, name), ..)) = operation else { return None };
+        self.names.find(*folder, name).ok()
+    }
+
+    /// Whether a file has content, none of which is durable.
+    pub(crate) fn was_never_synced(&self, file: u64) -> bool {
+        let content = self.files.get(&name_of(file)).map(|file| &file.content);
+        content.is_some_and(|content| content.on_disk.size() == 0 && 0 < content.now.size())
+    }
+
     /// Whether a write is in progress that extends a file's data, and of which a power loss may keep a part.
     pub(crate) fn has_tearable_append(&self) -> bool {
         self.files.values().any(|file| {
@@ -127,6 +139,7 @@ impl SectorDisk {
             inserted(used.iter().filter_map(|node| Some((*node, self.attributes.get(node)?.clone()))));
         let [sync, write_back] = self.will_fail();
         files.set_failing(sync, write_back);
+        files.is_full = self.is_full();
         files
     }
 

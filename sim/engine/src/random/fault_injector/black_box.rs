@@ -6,8 +6,13 @@
 
 mod progress;
 mod plans;
+mod operator;
+mod operations;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::{
+    collections::BTreeSet,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
 
 use litemap::LiteMap;
 use wavetank_process::{
@@ -17,12 +22,13 @@ use wavetank_process::{
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{
-    Fault, FaultInjector, FaultKind, Phase, Planned, Proof, QuietPeriod, Tactics,
+    Budget, Fault, FaultInjector, FaultKind, Phase, Planned, Proof, QuietPeriod, Tactics,
     episodes::{Episode, Plan, Stage},
 };
 use crate::{
     cluster::{Cluster, Status, action::Action, position},
     environment::choices::{Choices, Site, labels},
+    random::model::LEAST_WITH_MINORITY,
 };
 use progress::Progress;
 
@@ -48,8 +54,14 @@ const TEAR_ODDS: u64 = 5;
 /// was acknowledged before it was synced.
 const OUTAGE_ODDS: u64 = 7;
 
-/// A cluster of at least this size works without one of its servers.
-const LEAST_WITH_MINORITY: u64 = 3;
+/// One in this many power losses waits for a file that was renamed without a sync. Correct services have few.
+const RENAME_ODDS: u64 = 8;
+
+/// It then strikes at one in this many file operations, since the service has yet to rely on that file.
+const AFTER_RENAME_ODDS: u64 = 6;
+
+/// A rolling upgrade begins after this much progress, so that the old version has left data.
+const UPGRADE_PROGRESS: u64 = 2_000;
 
 /// A service may answer reads without a leader, so a single answer would not show that it has recovered.
 const RECOVERED_ANSWERS: u64 = 15;
@@ -78,6 +90,19 @@ impl Tactics for BlackBoxTactics {
             return Planned { phase: Phase::TearableAppend, ..planned };
         }
         let is_crash = matches!(planned.kind, FaultKind::Crash | FaultKind::PowerLoss);
+        if planned.kind == FaultKind::PowerLoss && choices.chance(SITE, 1, RENAME_ODDS) {
+            return Planned { event: 1, phase: Phase::UnsyncedRename, ..planned };
+        }
+        if is_crash && !self.service.operations.is_empty() && choices.chance(SITE, 1, 4) {
+            return Planned { phase: Phase::Operation, ..planned };
+        }
+        // Each change waits for the one before it, so they begin early.
+        if planned.kind == FaultKind::Change && self.service.has_repeated_changes {
+            return Planned { event: planned.event / 4, phase: Phase::Any, ..planned };
+        }
+        if planned.kind == FaultKind::Stop && choices.chance(SITE, 1, 2) {
+            return Planned { phase: Phase::RareOperation, ..planned };
+        }
         if is_crash && choices.chance(SITE, 2, 3) {
             let is_early = self.memory().progress.begins_early && choices.chance(SITE, 1, BOOTSTRAP_ODDS);
             let event = if is_early { choices.choose(SITE, BOOTSTRAP_PROGRESS) } else { planned.event };
@@ -114,33 +139,75 @@ impl Tactics for BlackBoxTactics {
         let has_minority = LEAST_WITH_MINORITY <= cluster.options().voters;
         let can_hold =
             *cluster.status(position(victim)) == Status::Up && cluster.held_threads(victim).is_none();
+        let has_operations = !self.service.operations.is_empty();
+        let can_lag = has_minority && operations::lag_for_snapshot(cluster.options()).is_some();
+        let concurrent =
+            |plan: Plan| Some(Episode::concurrent(kind, vec![Stage::Then(plan, victim)], cluster));
         let plan: Plan = match kind {
             FaultKind::Pause if has_minority && choices.chance(SITE, 3, 4) => plans::pause_leader,
+            FaultKind::Pause if has_operations && choices.chance(SITE, 1, 2) => {
+                operations::pause_in_operation
+            }
             FaultKind::PowerLoss if phase == Phase::Any && choices.chance(SITE, 2, 3) => {
                 plans::cut_power_after_write
             }
+            FaultKind::Crash | FaultKind::PowerLoss if phase == Phase::Operation => {
+                operations::crash_in_operation
+            }
+            FaultKind::Partition if can_lag && choices.chance(SITE, 1, 2) => operations::restore_amid_work,
             FaultKind::Hold => plans::hold_links,
             FaultKind::ShortTerm => plans::change_leaders,
-            FaultKind::Preemption if can_hold && choices.chance(SITE, 2, 3) => plans::interrupt_write,
-            FaultKind::Preemption if can_hold => {
-                return Some(Episode::concurrent(
-                    kind,
-                    vec![Stage::Then(plans::hold_thread, victim)],
-                    cluster,
-                ));
+            FaultKind::Preemption if can_hold && has_operations && choices.chance(SITE, 1, 4) => {
+                operations::hold_operation
             }
+            FaultKind::Preemption if can_hold && choices.chance(SITE, 2, 3) => plans::interrupt_write,
+            FaultKind::Preemption if can_hold => return concurrent(plans::hold_thread),
+            FaultKind::Stop if self.memory().begins_upgrade(cluster) => {
+                return concurrent(operator::upgrade_all);
+            }
+            FaultKind::Stop if self.memory().is_upgrade_due(cluster) => return None,
+            FaultKind::SlowDisk if choices.chance(SITE, 1, 3) => plans::stall_disk,
+            FaultKind::Stop if phase == Phase::Any && can_hold => {
+                return concurrent(operator::stop_while_starting);
+            }
+            FaultKind::Stop if cluster.status(position(victim)).hears() => return concurrent(operator::stop),
+            FaultKind::RottenDisk if self.memory().may_damage(victim, cluster) => operator::damage,
             _ => return None,
         };
         Some(Episode::exclusive(kind, plan, victim, cluster))
+    }
+
+    fn may_corrupt(&self, _budget: &Budget, _cluster: &Cluster) -> bool {
+        true
+    }
+
+    fn may_change_version(&self, injector: &FaultInjector) -> bool {
+        // A script has no steps for what happens during its recovery.
+        self.memory().is_upgrading && !injector.is_over
+    }
+
+    fn needs_restart(&self, server: NodeId, cluster: &Cluster) -> bool {
+        cluster.owes_disk_error(position(server)) || cluster.lingers(server)
     }
 
     fn may_lose(&self, _injector: &FaultInjector, _server: NodeId, cluster: &Cluster) -> bool {
         cluster.has_formed()
     }
 
-    fn victim_at_file_operation(&self, choices: &mut Choices) -> Option<usize> {
+    fn victim_at_file_operation(
+        &self,
+        phase: Phase,
+        cluster: &Cluster,
+        choices: &mut Choices,
+    ) -> Option<usize> {
         let (server, count) = self.memory().begun?;
-        choices.chance(SITE, 1, NEW_OPERATION_ODDS * count).then(|| position(server))
+        let odds = match phase {
+            Phase::UnsyncedRename => {
+                cluster.has_unsynced_renamed_file(server).then_some(AFTER_RENAME_ODDS)?
+            }
+            _ => NEW_OPERATION_ODDS * count,
+        };
+        choices.chance(SITE, 1, odds).then(|| position(server))
     }
 
     fn strike(
@@ -154,6 +221,12 @@ impl Tactics for BlackBoxTactics {
             FaultKind::Crash | FaultKind::PowerLoss => {
                 Some(crash(kind, &mut injector.choices, cluster.servers()[victim].id, cluster))
             }
+            // These wait until their episodes are possible.
+            FaultKind::Stop | FaultKind::RottenDisk => None,
+            FaultKind::FullDisk if !self.memory().may_damage(cluster.servers()[victim].id, cluster) => None,
+            // An old version may be unable to join a cluster that is being upgraded.
+            FaultKind::Change if self.memory().is_upgrading => None,
+            FaultKind::Change if self.memory().is_upgrade_due(cluster) || !cluster.may_begin_change() => None,
             FaultKind::Change => change_members(&mut injector.choices, victim, cluster),
             FaultKind::SlowDisk => injector.strike(kind, victim, cluster).map(with_constant_latency),
             _ => injector.strike(kind, victim, cluster),
@@ -169,7 +242,7 @@ impl Tactics for BlackBoxTactics {
     fn has_recovered(&self, period: &QuietPeriod, cluster: &Cluster) -> bool {
         let has_caught_up = |id| cluster.shown(id).is_some_and(|shown| period.committed <= shown.applied);
         RECOVERED_ANSWERS <= period.answers(cluster)
-            && (!self.service.has_status || cluster.roster().members().into_iter().all(has_caught_up))
+            && (!self.service.has_status || cluster.roster().intact_members().into_iter().all(has_caught_up))
     }
 }
 
@@ -185,9 +258,34 @@ struct Memory {
     begun: Option<(NodeId, u64)>,
     /// How often the operator has repeated a request. Without a known leader, it asks the members in turn.
     repetitions: usize,
+    is_upgrading: bool,
+    /// The servers that were chosen for damage, even if it has not taken effect yet.
+    damaged: BTreeSet<NodeId>,
 }
 
 impl Memory {
+    /// Chooses this server for damage, unless that would reach a majority or a cluster that is still forming.
+    fn may_damage(&mut self, server: NodeId, cluster: &Cluster) -> bool {
+        let minority = cluster.options().voters.saturating_sub(1) / 2;
+        if (self.damaged.len() as u64) < minority && cluster.is_complete() {
+            self.damaged.insert(server);
+        }
+        self.damaged.contains(&server)
+    }
+
+    fn is_upgrade_due(&self, cluster: &Cluster) -> bool {
+        let is_old = |server| 1 < cluster.versions(position(server)).1.count();
+        UPGRADE_PROGRESS <= self.progress.counted() && cluster.roster().members().into_iter().any(is_old)
+    }
+
+    /// Returns `true` if a stop is to begin or continue a rolling upgrade.
+    fn begins_upgrade(&mut self, cluster: &Cluster) -> bool {
+        let begins =
+            self.is_upgrade_due(cluster) && cluster.roster().unconfirmed().is_none() && cluster.is_complete();
+        self.is_upgrading |= begins;
+        begins
+    }
+
     /// Counts the file operation that the last event has begun, if there is one.
     fn watch_file_operations(&mut self, cluster: &Cluster) {
         self.begun = None;
@@ -210,7 +308,7 @@ impl Memory {
         for server in cluster.ids() {
             let action = match cluster.status(position(server)) {
                 Status::Up if !cluster.roster().may_run(server) => Action::Crash(server),
-                Status::Halted { .. } => Action::Start(server),
+                Status::Halted { .. } if !cluster.is_damaged(server) => Action::Start(server),
                 _ => continue,
             };
             // A server that was removed is not started.
@@ -257,14 +355,16 @@ fn crash(kind: FaultKind, choices: &mut Choices, victim: NodeId, cluster: &Clust
     }
 }
 
-/// Asks a server to add the spare, or to remove a founder. `None` if the run has had both changes.
+/// Asks a server to add a spare, or to remove a founder. The size stays within one of the first size.
 fn change_members(choices: &mut Choices, asked: usize, cluster: &Cluster) -> Option<Fault> {
     let founders = cluster.options().voters;
-    let spare = cluster.ids().nth(founders as usize);
-    let founder = NodeId::new(choices.range(SITE, 1, founders)).filter(|_| LEAST_WITH_MINORITY <= founders);
-    let mut changes = Vec::from_iter(spare.map(MemberChange::AddVoter));
-    changes.extend(founder.map(MemberChange::Remove));
-    changes.retain(|change| !cluster.roster().has_change_like(*change));
+    let roster = cluster.roster();
+    let size = roster.members().len() as u64;
+    let is_possible = |change: &MemberChange| roster.obstacle_to(*change).is_none();
+    let addition = cluster.ids().skip(founders as usize).map(MemberChange::AddVoter).find(is_possible);
+    let removal = NodeId::new(choices.range(SITE, 1, founders)).map(MemberChange::Remove).filter(is_possible);
+    let mut changes = Vec::from_iter(addition.filter(|_| size <= founders));
+    changes.extend(removal.filter(|_| LEAST_WITH_MINORITY <= founders && founders <= size));
     let change = *changes.get(choices.choose(SITE, changes.len().max(1) as u64) as usize)?;
     let mut actions = vec![request(cluster.servers()[asked].id, change)];
     if let MemberChange::AddVoter(spare) = change {

@@ -9,7 +9,8 @@
 
 use std::collections::VecDeque;
 
-use wavetank_process::raft_core::NodeId;
+use bytes::Bytes;
+use wavetank_process::{raft_core::NodeId, service::OwnRequest};
 
 use super::{Budget, FaultKind};
 use crate::{
@@ -47,6 +48,8 @@ pub(super) enum Stage {
     Write(NodeId),
     /// Sends a read of the key that was written last.
     Read(NodeId),
+    /// Sends a request for one of the service's own operations.
+    Call(NodeId, OwnRequest<'static>),
     /// Writes until a server other than `except` acknowledges.
     Commit {
         except: Option<NodeId>,
@@ -75,6 +78,12 @@ pub(super) enum Goal {
     Held(NodeId),
     /// This server has begun more than this number of syncs.
     Synced(NodeId, u64),
+    /// The same for all its file operations.
+    UsedFiles(NodeId, usize),
+    /// No process runs on this server.
+    Ended(NodeId),
+    /// The cluster has restored more than this number of snapshots.
+    Restored(u64),
 }
 
 /// What an episode works on.
@@ -83,6 +92,8 @@ pub(super) struct Turn<'t> {
     pub(super) choices: &'t mut Choices,
     /// An episode uses only the kinds of crashes that its run has.
     pub(super) budget: &'t Budget,
+    /// The number of servers that it has given another version.
+    upgrades: u64,
 }
 
 /// Episodes use a client that sends nothing by itself.
@@ -99,6 +110,9 @@ impl Goal {
             Self::LeaderOtherThan(old) => cluster.leader().is_some_and(|leader| leader != position(old)),
             Self::Held(server) => cluster.held_threads(server).is_some_and(|held| !held.is_empty()),
             Self::Synced(server, before) => before < cluster.begun_syncs(server),
+            Self::UsedFiles(server, before) => before < cluster.file_operations(server).len(),
+            Self::Ended(server) => !cluster.status(position(server)).hears(),
+            Self::Restored(before) => before < cluster.restored_snapshots(),
         }
     }
 }
@@ -133,6 +147,11 @@ impl Turn<'_> {
     fn ask(&mut self, to: NodeId, is_read: bool) {
         let Some(place) = own_client(self.cluster) else { return };
         let command = self.cluster.choose_operation(place, is_read);
+        self.send(to, command);
+    }
+
+    fn send(&mut self, to: NodeId, command: Bytes) {
+        let Some(place) = own_client(self.cluster) else { return };
         let client = self.cluster.client(place).id();
         // This fails if a violation has ended the run.
         _ = self.cluster.apply(Action::Ask { client, command, to });
@@ -195,13 +214,10 @@ impl Episode {
     pub(super) fn advance(&mut self, turn: &mut Turn<'_>) -> bool {
         while let Some(stage) = self.stages.pop_front() {
             match stage {
-                Stage::Do(action) => {
-                    let has_lost_data =
-                        matches!(turn.cluster.apply(action), Ok(Effect::Crashed(it)) if 0 < it.bytes_lost);
-                    self.has_taken_effect |= has_lost_data && self.kind == FaultKind::PowerLoss;
-                }
+                Stage::Do(action) => self.apply(action, turn),
                 Stage::Write(to) => turn.ask(to, false),
                 Stage::Read(to) => turn.ask(to, true),
+                Stage::Call(to, request) => turn.send(to, request.encode()),
                 Stage::Proof(goal) => self.has_taken_effect |= goal.is_met(turn.cluster),
                 Stage::Commit { except, attempt } => self.insert(turn.commit(except, attempt)),
                 Stage::Then(plan, server) => self.insert(plan(turn, server)),
@@ -212,6 +228,19 @@ impl Episode {
             }
         }
         false
+    }
+
+    fn apply(&mut self, action: Action, turn: &mut Turn<'_>) {
+        let Ok(effect) = turn.cluster.apply(action.clone()) else { return };
+        turn.upgrades += u64::from(matches!(action, Action::ChangeVersion { .. }));
+        self.has_taken_effect |= match (self.kind, action, effect) {
+            (FaultKind::PowerLoss, _, Effect::Crashed(report)) => 0 < report.bytes_lost,
+            (FaultKind::Crash, _, Effect::Crashed(report)) => 0 < report.requests_abandoned,
+            (FaultKind::Pause, _, Effect::Resumed { waited }) => 0 < waited,
+            (FaultKind::Stop, Action::Terminate(_), _)
+            | (FaultKind::RottenDisk, Action::Damage { .. }, _) => true,
+            _ => false,
+        };
     }
 
     fn insert(&mut self, stages: Vec<Stage>) {
@@ -243,10 +272,15 @@ impl super::FaultInjector {
         cluster.run_to(due);
         let mut episode = self.episodes.remove(position);
         let had_taken_effect = episode.has_taken_effect;
-        let continues =
-            episode.advance(&mut Turn { cluster, choices: &mut self.choices, budget: &self.budget });
+        let mut turn = Turn { cluster, choices: &mut self.choices, budget: &self.budget, upgrades: 0 };
+        let continues = episode.advance(&mut turn);
+        if let upgrades @ 1.. = turn.upgrades {
+            self.count_upgrades(upgrades);
+        }
         self.counter(episode.kind).effective += u64::from(episode.has_taken_effect && !had_taken_effect);
-        self.episodes.extend(continues.then_some(episode));
+        if continues {
+            self.episodes.push(episode);
+        }
         true
     }
 }

@@ -31,6 +31,11 @@ pub(super) enum Phase {
     RareOperation,
     /// A service appends across the end of a sector. The fault strikes this server.
     TearableAppend,
+    /// A service has begun a file operation while a file that it has renamed is not synced. The fault strikes
+    /// this server.
+    UnsyncedRename,
+    /// The fault begins one of the service's own operations on any server, and strikes during that.
+    Operation,
 }
 
 impl FaultInjector {
@@ -55,7 +60,7 @@ impl FaultInjector {
             _ => self.choices.choose(site, servers as u64) as usize,
         };
         match phase {
-            Phase::Any => Some(leader_or_any(cluster.leader())),
+            Phase::Any | Phase::Operation => Some(leader_or_any(cluster.leader())),
             Phase::UnsyncedWrite => {
                 (0..servers).find(|&m| *cluster.status(m) == Status::Up && 0 < cluster.unsynced_bytes(m))
             }
@@ -76,7 +81,9 @@ impl FaultInjector {
             Phase::TearableAppend => cluster.ids().position(|server| {
                 cluster.pending_file_operation(server).is_some() && cluster.has_tearable_append(server)
             }),
-            Phase::RareOperation => self.tactics.victim_at_file_operation(&mut self.choices),
+            Phase::RareOperation | Phase::UnsyncedRename => {
+                self.tactics.victim_at_file_operation(phase, cluster, &mut self.choices)
+            }
         }
     }
 

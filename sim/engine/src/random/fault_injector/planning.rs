@@ -26,13 +26,14 @@ impl FaultInjector {
     pub fn plan(budget: &Budget, cluster: &Cluster, mut choices: Choices) -> Self {
         let changes = if members::may_change(cluster) { budget.changes } else { 0 };
         let lost_servers = if changes == 0 { budget.lost_servers } else { 0 };
-        let may_corrupt = disks::may_corrupt(cluster) && 0 < changes + lost_servers;
-        let rotten_disks = if may_corrupt { budget.rotten_disks } else { 0 };
-        let budget = Budget { changes, lost_servers, rotten_disks, ..budget.clone() };
+        let mut budget = Budget { changes, lost_servers, ..budget.clone() };
         let tactics: Arc<dyn Tactics> = match cluster.service() {
             Some(service) => Arc::new(BlackBoxTactics::new(service, &mut choices)),
             None => Arc::new(RaftTactics),
         };
+        if !tactics.may_corrupt(&budget, cluster) {
+            budget.rotten_disks = 0;
+        }
         let has_terms = 0 < budget.short_terms && tactics.lasts_whole_run(FaultKind::ShortTerm);
         let terms = has_terms.then(|| Terms::plan(&budget, cluster, &mut choices));
         let preemptions =

@@ -4,8 +4,11 @@ use std::{fmt::Debug, panic::RefUnwindSafe};
 
 use wavetank_process::raft_core::NodeId;
 
-use super::{Fault, FaultInjector, FaultKind, Planned, QuietPeriod, episodes::Episode};
-use crate::{cluster::Cluster, environment::choices::Choices};
+use super::{Budget, Fault, FaultInjector, FaultKind, Phase, Planned, QuietPeriod, disks, episodes::Episode};
+use crate::{
+    cluster::{Cluster, position},
+    environment::choices::Choices,
+};
 
 /// Tactics are called with the injector that holds them, so they keep their own state behind a lock. The bounds
 /// are those that the public injector has.
@@ -38,8 +41,24 @@ pub(super) trait Tactics: Debug + Send + Sync + RefUnwindSafe {
         injector.has_quorum_without(server, cluster)
     }
 
+    /// Returns `true` if a run with this budget may corrupt durable data.
+    fn may_corrupt(&self, budget: &Budget, cluster: &Cluster) -> bool {
+        disks::may_corrupt(cluster) && 0 < budget.changes + budget.lost_servers
+    }
+
+    /// Returns `true` if a server that restarts may get another version.
+    fn may_change_version(&self, _injector: &FaultInjector) -> bool {
+        true
+    }
+
+    /// Returns `true` if the operator restarts this server when the faults end.
+    fn needs_restart(&self, server: NodeId, cluster: &Cluster) -> bool {
+        // A process that has still to get a disk error would halt when it gets the error.
+        cluster.owes_disk_error(position(server))
+    }
+
     /// Returns the server whose file operation a waiting crash interrupts now.
-    fn victim_at_file_operation(&self, _choices: &mut Choices) -> Option<usize> {
+    fn victim_at_file_operation(&self, _: Phase, _: &Cluster, _: &mut Choices) -> Option<usize> {
         None
     }
 

@@ -7,7 +7,14 @@ use crate::{
 };
 
 pub(super) const PLAN: RecoveryPlan = RecoveryPlan {
-    steps: &[Run::finish_changes, Run::probe_members, Run::apply_everywhere, Run::compare_states],
+    steps: &[
+        Run::finish_changes,
+        Run::await_damaged,
+        Run::probe_members,
+        Run::apply_everywhere,
+        Run::compare_states,
+        Run::check_history,
+    ],
     wait: Run::wait_without_second_chance,
     factor_name: "RecoveryFactor",
     // The planned length says little about the events of a service.
@@ -43,13 +50,31 @@ impl Run {
         Some(Stage::Demand { demand: Demand::Settlement, until: self.service_deadline() })
     }
 
+    /// Gives damaged servers time to refuse their start, so that the probers do not wait for them.
+    fn await_damaged(&mut self) -> Option<Stage> {
+        self.cluster.ids().find(|server| self.cluster.is_damaged(*server))?;
+        Some(Stage::Rest {
+            demand: None,
+            until: self.cluster.now() + self.cluster.options().longest_election_timeout(),
+        })
+    }
+
+    fn check_history(&mut self) -> Option<Stage> {
+        // A violation may have ended the run in the meantime.
+        _ = self.cluster.apply(Action::Claim(Demand::History));
+        None
+    }
+
     /// Adds a client for each member. It writes through that member, and then reads every key.
     fn probe_members(&mut self) -> Option<Stage> {
         let election_timeout = self.cluster.election_timeout();
-        let members = self.cluster.roster().members();
+        let members = self.cluster.roster().intact_members();
         let further_keys =
             self.cluster.recorder().keys_per_prober(members.len() as u64).saturating_sub(USUAL_KEYS);
-        let until = self.service_deadline() + election_timeout * further_keys;
+        let mut until = self.service_deadline() + election_timeout * further_keys;
+        // A prober that is refused may try damaged servers first, and wait for each in vain.
+        let damaged = self.cluster.ids().filter(|server| self.cluster.is_damaged(*server)).count() as u64;
+        until += until.since(self.cluster.now()) * 2 * damaged;
         for member in members {
             let prober = ClientOptions {
                 only: Some(member),

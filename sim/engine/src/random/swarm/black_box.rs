@@ -1,12 +1,13 @@
 //! Scales the configuration of a random run to a service.
 
-use wavetank_process::{RaftOptions, Service, Setup, SnapshotOptions};
+use wavetank_process::{RaftOptions, Service, SnapshotOptions};
 
 use super::RunOptions;
 use crate::{
     cluster::{ClusterOptions, implementation::Implementation},
     environment::{choices::Choices, client::ClientOptions, time::Span},
-    random::model::{Amount, FaultModel},
+    language::MAX_NAMED,
+    random::model::{Amount, FaultModel, LEAST_WITH_MINORITY},
 };
 
 /// A client's pauses are stretched by the ratio of the service's election timeout to this one.
@@ -19,8 +20,8 @@ const CLIENT_TIMEOUTS: u64 = 2;
 const LENGTHS: [u64; 3] = [3_000, 2_000, 3_500];
 const LONG: u64 = 15_000;
 
-/// A smaller cluster cannot replace its leader.
-const LEAST_TO_FAIL_OVER: u64 = 3;
+/// With repeated changes, a run has this many spares, as far as scenarios can name them.
+const SPARES: u64 = 3;
 
 pub(super) fn choose(
     given: &FaultModel,
@@ -28,13 +29,27 @@ pub(super) fn choose(
     program: &dyn Implementation,
     choices: &mut Choices,
 ) -> RunOptions {
-    let model = model(given, service, &program.setup());
+    let model = model(given, service, program);
     let mut chosen = model.choose(&mut |address, amount| amount.choose(address, choices));
     chosen.keep_offered(program);
+    chosen.spares = chosen.spares.min(MAX_NAMED.saturating_sub(chosen.voters).max(1));
+    if chosen.voters < LEAST_WITH_MINORITY {
+        chosen.rotten_disks = 0;
+        chosen.full_disks = 0;
+    }
+    // Both versions need time.
+    if program.version(2).is_some() {
+        chosen.storm_events = chosen.storm_events.saturating_mul(2);
+    }
+    // The damaged servers have to stay a minority.
+    if 0 < chosen.rotten_disks + chosen.full_disks {
+        chosen.changes = 0;
+        chosen.lost_servers = 0;
+    }
     // For a Raft, these would replace all other faults, and stop the clocks.
     let short_terms = std::mem::take(&mut chosen.short_terms);
     let mut options = RunOptions::supported(chosen, &model, program, choices);
-    let can_fail_over = LEAST_TO_FAIL_OVER <= options.tank.voters;
+    let can_fail_over = LEAST_WITH_MINORITY <= options.tank.voters;
     if can_fail_over && model.partitions.bounds() != Some((0, 0)) {
         options.faults.short_terms = short_terms;
     } else {
@@ -48,23 +63,28 @@ pub(super) fn choose(
 }
 
 /// Replaces the default amounts of a model with those that suit a service.
-fn model(given: &FaultModel, service: Service, setup: &Setup) -> FaultModel {
+fn model(given: &FaultModel, service: Service, program: &dyn Implementation) -> FaultModel {
     let default = FaultModel::default();
     let unless_set = |amount: fn(&FaultModel) -> &Amount, suitable| {
         if amount(given) == amount(&default) { suitable } else { amount(given).clone() }
     };
-    let mut sizes = Vec::from_iter(setup.cluster_sizes.iter().copied());
+    let mut sizes = Vec::from_iter(program.setup().cluster_sizes.iter().copied());
     if sizes.is_empty() {
         sizes = vec![3, 5, 1];
     }
     // Three servers show most bugs, at less than half the cost of five.
-    if sizes.contains(&LEAST_TO_FAIL_OVER) {
-        sizes.extend([LEAST_TO_FAIL_OVER; 5]);
+    if sizes.contains(&LEAST_WITH_MINORITY) {
+        sizes.extend([LEAST_WITH_MINORITY; 5]);
     }
+    let changes = if service.has_repeated_changes { vec![0, 4, 2, 6] } else { vec![0, 2, 0, 1] };
+    // One of the stops begins the rolling upgrade.
+    let stops = if program.version(2).is_some() { Amount::Within(4..=6) } else { Amount::Sometimes(1..=4) };
     FaultModel {
+        stops: unless_set(|model| &model.stops, stops),
+        rotten_disks: unless_set(|model| &model.rotten_disks, Amount::Sometimes(2..=6)),
         voters: unless_set(|model| &model.voters, Amount::OneOf(sizes)),
-        spares: Amount::exactly(1),
-        changes: unless_set(|model| &model.changes, Amount::OneOf(vec![0, 2, 0, 1])),
+        spares: Amount::exactly(if service.has_repeated_changes { SPARES } else { 1 }),
+        changes: unless_set(|model| &model.changes, Amount::OneOf(changes)),
         clients: unless_set(|model| &model.clients, Amount::Within(2..=3)),
         read_percent: unless_set(|model| &model.read_percent, Amount::Within(10..=50)),
         // TCP turns a loss into a delay, so it mostly slows a run down.

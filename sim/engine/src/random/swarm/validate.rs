@@ -166,6 +166,8 @@ impl Action {
             | Self::ChangeVersion { .. }
             | Self::Crash(..)
             | Self::Stop(..)
+            | Self::Terminate(..)
+            | Self::Damage { .. }
             | Self::LosePower { .. }
             | Self::Abandon(..)
             | Self::KeepFault { .. }

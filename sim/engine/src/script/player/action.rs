@@ -71,6 +71,8 @@ impl Scene<'_> {
             Step::LosePower(server, fates) => {
                 Action::LosePower { server: id(server)?, fate: Some(fates.clone()) }
             }
+            Step::Terminate(server) => Action::Terminate(id(server)?),
+            Step::Damage(server, damage) => Action::Damage { server: id(server)?, damage: damage.clone() },
             Step::Restart(server) => Action::Start(id(server)?),
             Step::ChangeVersion(server, version) => {
                 Action::ChangeVersion { server: id(server)?, version: *version }

@@ -10,7 +10,7 @@ use litemap::LiteMap;
 use wavetank_engine::{
     checking::names,
     cluster::{Cluster, Status},
-    environment::{client::Status as Answer, kv::Command},
+    environment::client::Status as Answer,
     script::{EndpointName, ScenarioCluster, Script, Server, Step},
 };
 
@@ -88,8 +88,9 @@ impl Annotated {
         let mut requests = LiteMap::<usize, usize>::new();
         let attempt = oracle.attempt_steps(&self.cluster, &mut |played| {
             let step = replayer.next(played)?;
-            // A correct service may depend on a founder until it has formed its cluster.
-            if matches!(step, Step::Abandon(_)) && oracle.check == names::LIVENESS && !played.has_formed() {
+            // A server that stays down can only cost liveness.
+            let is_harmless = matches!(step, Step::Abandon(_)) && oracle.check != names::LIVENESS;
+            if !is_harmless && !played.is_ready_for(&step) {
                 return None;
             }
             let is_done = |client: usize| matches!(played.client(client).status(), Some(Answer::Done(_)));
@@ -126,8 +127,8 @@ struct Replayer<'c> {
     waits: u64,
     /// The number of each client's last request, and how often a step has waited for its answer.
     awaited: LiteMap<usize, (usize, u64)>,
-    /// The last command of each client.
-    commands: LiteMap<usize, Command>,
+    /// The last request of each client, without its receiver.
+    commands: LiteMap<usize, Step>,
 }
 
 impl Replayer<'_> {
@@ -164,9 +165,11 @@ impl Replayer<'_> {
 
     /// A client repeats a write only after a refusal. Services may assume that written values are unique.
     fn repeats_write(&mut self, step: &Step, played: &Cluster) -> bool {
-        let (Some(client), Some((_, Some(command)))) = (client_of(step), step.operation()) else {
+        let Some(client) = client_of(step).filter(|_| !matches!(step, Step::Retry { .. })) else {
             return false;
         };
+        let mut command = step.clone();
+        command.for_each_server(&mut |server| *server = Server::Leader);
         let is_repeated = self.commands.insert(client, command.clone()) == Some(command);
         let was_refused = matches!(played.client(client).status(), Some(Answer::Refused { .. }));
         is_repeated && !was_refused && !matches!(step, Step::Get(_))

@@ -186,6 +186,10 @@ impl<'o> Converter<'o> {
             Action::BreakDisk { server, fault: DiskFault::Fail(operation) } => {
                 Step::Fail(Server::from(*server), *operation)
             }
+            Action::BreakDisk { server, fault: DiskFault::Full } => Step::Fill(Server::from(*server)),
+            Action::Terminate(server) => Step::Terminate(Server::from(*server)),
+            Action::Damage { server, damage } => Step::Damage(Server::from(*server), damage.clone()),
+            Action::ChangeVersion { server, version } => Step::ChangeVersion(Server::from(*server), *version),
             Action::MendDisk(server) => Step::MendDisk(Server::from(*server)),
             Action::MendAll => Step::Heal,
             Action::StopClients => Step::Recover,

@@ -8,11 +8,13 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
+use linearizability::printable::printable;
+use serde_json::Value;
 use wavetank_engine::{
     checking::{checks::Violation, members::listed, names},
     cluster::event::{Event, What},
 };
-use wavetank_process::raft_core::NodeId;
+use wavetank_process::{raft_core::NodeId, service::RECORD};
 
 use super::{Selection, first_fault};
 
@@ -56,6 +58,24 @@ pub(super) fn is_about_raft(message: &str) -> bool {
     !is_noise(&shape) && (mentions(&shape, CONSENSUS) || mentions(&shape, STORAGE))
 }
 
+/// The fields of a line in JSON that come first, and those that say nothing that a report lacks.
+const LEADING_FIELDS: [&str; 5] = ["level", "@level", "msg", "message", "@message"];
+const NEEDLESS_FIELDS: [&str; 7] =
+    ["ts", "time", "timestamp", "@timestamp", "caller", "logger", "stacktrace"];
+
+/// Returns a log line without the syntax of JSON, if it has that. Other events have no such text.
+pub(super) fn readable(what: &What) -> Option<String> {
+    let What::Logged { server, line } = what else { return None };
+    let Ok(Value::Object(mut fields)) = serde_json::from_str(&line.message) else {
+        return Some(printable(&format!("{server} {}: {}", line.target, line.message)).to_string());
+    };
+    fields.retain(|name, _| !NEEDLESS_FIELDS.contains(&name.as_str()));
+    let plain = |value: Value| if let Value::String(text) = value { text } else { value.to_string() };
+    let mut words = Vec::from_iter(LEADING_FIELDS.iter().filter_map(|name| fields.remove(*name)).map(plain));
+    words.extend(fields.into_iter().map(|(name, value)| format!("{name}={}", plain(value))));
+    Some(printable(&format!("{server} {}: {}", line.target, words.join(", "))).to_string())
+}
+
 /// The lines of one shape.
 #[derive(Default)]
 struct Group {
@@ -71,6 +91,9 @@ pub(super) fn unusual(violation: &Violation, trace: &[Event]) -> Selection {
     let mut groups = BTreeMap::new();
     for (position, event) in trace.iter().enumerate() {
         let What::Logged { server, line } = &event.what else { continue };
+        if line.target.starts_with(RECORD) {
+            continue;
+        }
         let group =
             groups.entry(shape(&line.message)).or_insert(Group { first: position, ..Group::default() });
         group.count += 1;
@@ -90,6 +113,8 @@ pub(super) fn unusual(violation: &Violation, trace: &[Event]) -> Selection {
             (mentions(shape, STORAGE), 2),
             (mentions(shape, CONSENSUS), 2),
             (is_noise(shape), -5),
+            // The first starts have logged this too.
+            (group.first < first_fault, -2),
             (group.servers.is_subset(&violation.about.servers), 1),
             // What a stuck cluster keeps complaining about is usually why it is stuck.
             (is_repeated, if is_stuck && mentions(shape, PROBLEM) { 6 } else { -1 }),
@@ -100,7 +125,8 @@ pub(super) fn unusual(violation: &Violation, trace: &[Event]) -> Selection {
     ranked.retain(|(score, group)| LEAST_SCORE <= *score && first_fault < group.last);
     ranked.sort_by_key(|(score, group)| Reverse((*score, group.last)));
     let text = |Group { count, servers, last, .. }: &Group| {
-        (1 < *count).then(|| format!("{} ({count} times, on {})", trace[*last].what, listed(servers)))
+        let line = readable(&trace[*last].what)?;
+        Some(if *count == 1 { line } else { format!("{line} ({count} times, on {})", listed(servers)) })
     };
     ranked.into_iter().take(LINES).map(|(_, group)| (group.last, text(group))).collect()
 }

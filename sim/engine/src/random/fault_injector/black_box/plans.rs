@@ -3,16 +3,19 @@
 use wavetank_process::{preemption::PlaceClass, raft_core::NodeId};
 
 use crate::{
-    cluster::action::Action,
+    cluster::{action::Action, implementation::Capability},
     environment::{disk::DiskOptions, time::Span},
-    random::fault_injector::episodes::{Goal, SITE, Stage, Turn},
+    random::fault_injector::{
+        episodes::{Goal, SITE, Stage, Turn},
+        returns::links,
+    },
 };
 
 /// How many election timeouts an episode waits for a new leader.
 const SUCCESSION_TIMEOUTS: u64 = 4;
 
 /// A request that is forwarded and confirmed by a quorum takes this many messages in a row.
-const REQUEST_HOPS: u64 = 4;
+pub(super) const REQUEST_HOPS: u64 = 4;
 
 /// How many election timeouts a server waits for a thread to reach a rare place.
 const RARE_TIMEOUTS: u64 = 8;
@@ -20,35 +23,47 @@ const RARE_TIMEOUTS: u64 = 8;
 /// A long hold lasts for up to two to the power of this many election timeouts.
 const MAX_DOUBLINGS: u64 = 4;
 
+/// The shortest random wait is the longest one divided by two to the power of this.
+const MAX_HALVINGS: u64 = 9;
+
+/// A disk stalls for up to this many election timeouts.
+const STALL_TIMEOUTS: u64 = 6;
+
 /// The most leaders that are deposed in a row.
 const MAX_TERMS: u64 = 4;
 
 type Link = (NodeId, NodeId);
 
-fn cut(links: &[Link]) -> impl Iterator<Item = Stage> {
+pub(super) fn cut(links: &[Link]) -> impl Iterator<Item = Stage> {
     links.iter().map(|&(from, to)| Stage::Do(Action::Cut { from, to }))
 }
 
-fn mend(links: &[Link]) -> impl Iterator<Item = Stage> {
+pub(super) fn mend(links: &[Link]) -> impl Iterator<Item = Stage> {
     links.iter().map(|&(from, to)| Stage::Do(Action::Mend { from, to }))
 }
 
 impl Turn<'_> {
-    fn latency(&self) -> Span {
+    pub(super) fn latency(&self) -> Span {
         self.cluster.options().network.latency_mean
     }
 
-    fn links_of(&self, server: NodeId) -> Vec<Link> {
+    pub(super) fn links_of(&self, server: NodeId) -> Vec<Link> {
         let others = self.cluster.ids().filter(|other| *other != server);
-        others.flat_map(|other| [(server, other), (other, server)]).collect()
+        links(server, &others.collect::<Vec<_>>()).into_iter().collect()
     }
 
-    fn await_successor(&self, leader: NodeId) -> Stage {
+    pub(super) fn await_successor(&self, leader: NodeId) -> Stage {
         Stage::Await(Goal::LeaderOtherThan(leader), self.timeout() * SUCCESSION_TIMEOUTS)
     }
 
+    /// Every order of magnitude is equally likely, since nothing says how long the interesting work takes.
+    pub(super) fn sleep_on_any_scale(&mut self, most: Span) -> Stage {
+        let halvings = self.choices.choose(SITE, MAX_HALVINGS);
+        self.sleep_up_to(Span(most.0 >> halvings))
+    }
+
     /// Returns a crash and the restart after it, or nothing in a run without crashes.
-    fn restart(&mut self, server: NodeId) -> Vec<Stage> {
+    pub(super) fn restart(&mut self, server: NodeId) -> Vec<Stage> {
         let crash = match (self.budget.crashes, self.budget.power_losses) {
             (0, 0) => return Vec::new(),
             (_, 0) => Action::Crash(server),
@@ -57,9 +72,9 @@ impl Turn<'_> {
         vec![Stage::Do(crash), self.sleep_up_to(self.timeout() / 4), Stage::Do(Action::Start(server))]
     }
 
-    fn preempt(&mut self, server: NodeId, class: PlaceClass) -> Stage {
+    pub(super) fn preempt(&mut self, server: NodeId, class: PlaceClass) -> Stage {
         let known = self.cluster.places();
-        let place = if self.cluster.chooses_places() || known.is_empty() {
+        let place = if self.cluster.offers(server, Capability::PlaceClasses) || known.is_empty() {
             class.request(self.choices.choose(SITE, 1 << 32))
         } else {
             self.choices.pick(SITE, known).clone()
@@ -162,6 +177,21 @@ pub(super) fn cut_power_after_write(turn: &mut Turn<'_>, victim: NodeId) -> Vec<
     stages
 }
 
+/// Lets a few syncs take so long that the others may elect a leader meanwhile.
+pub(super) fn stall_disk(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let usual = turn.cluster.options().disk.clone();
+    let latency = turn.timeout() * turn.choices.range(SITE, 2, STALL_TIMEOUTS);
+    let stalled = DiskOptions { latency_min: latency, latency_mean: latency, ..usual.clone() };
+    vec![
+        Stage::Do(Action::SetDisk { server, options: stalled }),
+        Stage::Write(turn.leader().unwrap_or(server)),
+        Stage::Sleep(turn.timeout() / 4),
+        Stage::Proof(Goal::Synced(server, turn.cluster.begun_syncs(server))),
+        Stage::Do(Action::SetDisk { server, options: usual }),
+        Stage::Sleep(latency),
+    ]
+}
+
 /// Holds a thread that stores a write, and crashes its server once another thread has synced.
 ///
 /// That shows whether the other thread makes half of an update durable.
@@ -204,7 +234,7 @@ pub(super) fn hold_thread(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     ]
 }
 
-fn keep_holding(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+pub(super) fn keep_holding(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     if turn.one_in(2) {
         return if turn.one_in(2) { turn.restart(server) } else { crash_soon(turn, server) };
     }

@@ -4,8 +4,6 @@
 //! use them all up before the first write. So they are planned by what the cluster has achieved, in units
 //! of about one event.
 
-use wavetank_process::service_branches::{SNAPSHOT_RESTORED, WRITES_SUCCEEDED};
-
 use crate::{cluster::Cluster, environment::time::Time};
 
 const PER_WRITE: u64 = 40;
@@ -32,9 +30,8 @@ pub(super) struct Progress {
 impl Progress {
     /// Notes what the last event has achieved. Nothing counts while planned faults have to wait.
     pub(super) fn update(&mut self, cluster: &Cluster, faults_wait: bool) {
-        let counters = cluster.recorder().counters().into_iter();
-        let writes: u64 = counters.filter(|(name, _)| WRITES_SUCCEEDED.contains(name)).map(|it| it.1).sum();
-        let restored = cluster.branches().get(SNAPSHOT_RESTORED).copied().unwrap_or(0);
+        let writes = cluster.recorder().acknowledged_writes();
+        let restored = cluster.restored_snapshots();
         let time = cluster.now().since(Time::ZERO).0 / (cluster.election_timeout().0 / PER_TIMEOUT).max(1);
         let achieved = writes * PER_WRITE
             + cluster.tally().elections * PER_ELECTION

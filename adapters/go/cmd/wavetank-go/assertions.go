@@ -1,0 +1,49 @@
+package main
+
+// A service's assertions with the Antithesis SDK are turned on, if its version of the SDK allows that.
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+)
+
+const (
+	// sdkOutput is the package that writes the results of assertions.
+	sdkOutput = "github.com/antithesishq/antithesis-sdk-go/internal"
+	// The versions that end in -default-no-op heed the first tag, and the others the second one.
+	sdkOn  = "enable_antithesis_sdk"
+	sdkOff = "no_antithesis_sdk"
+)
+
+func findPackage(packages []listedPackage, path string) (listedPackage, bool) {
+	position := slices.IndexFunc(packages, func(p listedPackage) bool { return p.ImportPath == path })
+	if position < 0 {
+		return listedPackage{}, false
+	}
+	return packages[position], true
+}
+
+// chooseAssertions adds one of the SDK's tags to the build of a service that imports it.
+func chooseAssertions(build *exec.Cmd) {
+	tags := &build.Args[slices.Index(build.Args, "-tags")+1]
+	usersTags := *tags
+	if slices.Contains(strings.Split(usersTags, ","), sdkOff) {
+		return
+	}
+	*tags = withTag(usersTags, sdkOn)
+	packages := listPackages(build, "0")
+	_, isService := findPackage(packages, servicePackage)
+	output, hasSDK := findPackage(packages, sdkOutput)
+	switch {
+	case !isService || !hasSDK:
+		*tags = usersTags
+	// In old versions, this file is left out because it uses cgo.
+	case !slices.Contains(output.GoFiles, "emit.go"):
+		*tags = withTag(usersTags, sdkOff)
+		fmt.Fprintf(os.Stderr, "%s: note: assertions are off, because this version of the Antithesis SDK needs cgo. "+
+			"To check them, require github.com/antithesishq/antithesis-sdk-go v0.5.0 or later.\n", name)
+	}
+}

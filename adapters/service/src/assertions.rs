@@ -1,0 +1,77 @@
+//! Reads the local output of the Antithesis SDK, which has the same format in every language.
+//!
+//! The SDK writes a line when an assertion first holds, and another one when it first fails.
+
+use serde::Deserialize;
+use serde_json::Value;
+use wavetank_process::{
+    service::Notice,
+    service_branches::{ASSERTION_HELD, ASSERTION_WANTED, ASSERTIONS_ON},
+};
+
+use crate::counters::interned;
+
+/// The SDK's own assertion, which only concerns Antithesis's platform.
+const NEEDS_CGO: &str = "Go application under test compiled with CGO enabled";
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Line {
+    antithesis_sdk: Option<Value>,
+    antithesis_assert: Option<Assertion>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Assertion {
+    id: String,
+    assert_type: String,
+    /// `false` if the line only says that the assertion exists.
+    hit: bool,
+    must_hit: bool,
+    condition: bool,
+    location: Location,
+    details: Value,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Location {
+    file: String,
+    begin_line: u64,
+}
+
+impl Assertion {
+    fn is_violated(&self) -> bool {
+        match self.assert_type.as_str() {
+            "always" => self.hit && !self.condition,
+            "reachability" => self.hit && !self.must_hit,
+            _ => false,
+        }
+    }
+
+    fn notices(self) -> Vec<Notice> {
+        if self.is_violated() {
+            // Folders differ between builds.
+            let file = self.location.file.rsplit('/').next().unwrap_or_default();
+            let details =
+                format!("at {file}:{}, with the details {}", self.location.begin_line, self.details);
+            return vec![Notice::FailedAssertion { name: self.id, details }];
+        }
+        let counted = |prefix| Notice::Counted(interned(&format!("{prefix}{}", self.id)));
+        match (self.must_hit, self.hit && self.condition) {
+            (false, _) => Vec::new(),
+            (true, false) => vec![counted(ASSERTION_WANTED)],
+            (true, true) => vec![counted(ASSERTION_HELD)],
+        }
+    }
+}
+
+/// Ignores the lines of other kinds, such as guidance and events.
+pub(crate) fn notices(line: &str) -> Vec<Notice> {
+    match serde_json::from_str(line).unwrap_or_default() {
+        Line { antithesis_assert: Some(assertion), .. } if assertion.id != NEEDS_CGO => assertion.notices(),
+        Line { antithesis_sdk: Some(_), .. } => vec![Notice::Counted(ASSERTIONS_ON)],
+        _ => Vec::new(),
+    }
+}

@@ -1,0 +1,139 @@
+//! A service's own operations, and the history that its check gets.
+
+use std::fmt;
+
+use bytes::Bytes;
+use serde::Serialize;
+use serde_json::value::RawValue;
+
+/// The names of the calls that prepare a cluster, and that end a run.
+pub const SETUP: &str = "Setup";
+pub const FINAL: &str = "Final";
+
+/// The target of a log line with a recorded value begins with this, and then names the call.
+pub const RECORD: &str = "record";
+
+/// No command or reply of the key-value store begins with this byte.
+const OWN: u8 = 0xff;
+
+/// An operation that a service has declared.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Operation {
+    pub name: &'static str,
+    pub kind: OperationKind,
+    /// The name of the counter of its successes.
+    pub counter: &'static str,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum OperationKind {
+    Request,
+    /// Its client gets an answer as soon as it begins.
+    Long,
+    Maintenance,
+}
+
+/// Encodes a text so that it differs from every command and reply of the key-value store.
+pub fn encode_own(text: &str) -> Bytes {
+    [&[OWN], text.as_bytes()].concat().into()
+}
+
+pub fn decode_own(bytes: &[u8]) -> Option<&str> {
+    str::from_utf8(bytes.strip_prefix(&[OWN])?).ok()
+}
+
+/// A request for an operation. Its text is the same in traces and scenarios.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OwnRequest<'a> {
+    pub name: &'a str,
+    pub choice: u64,
+}
+
+impl<'a> OwnRequest<'a> {
+    /// Choices are below this, so that every language can read them from JSON.
+    pub const CHOICES: u64 = 1 << 32;
+
+    pub fn parse(text: &'a str) -> Option<Self> {
+        match text.split_whitespace().collect::<Vec<_>>()[..] {
+            ["call", name] => Some(Self { name, choice: 0 }),
+            ["call", name, choice] => Some(Self { name, choice: choice.parse::<u32>().ok()?.into() }),
+            _ => None,
+        }
+    }
+
+    pub fn encode(self) -> Bytes {
+        encode_own(&self.to_string())
+    }
+
+    pub fn decode(bytes: &'a [u8]) -> Option<Self> {
+        Self::parse(decode_own(bytes)?)
+    }
+}
+
+impl fmt::Display for OwnRequest<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "call {} {}", self.name, self.choice)
+    }
+}
+
+/// What one of the user's functions is called with.
+#[derive(Clone, Debug, Default, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Arguments {
+    pub name: String,
+    pub choice: u64,
+    pub key: String,
+    /// In a history, a read has its result here.
+    pub value: String,
+    pub client: u64,
+    pub sequence: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Ending {
+    /// The text is empty unless a read has returned it.
+    Succeeded(String),
+    Refused,
+    /// The outcome is unknown because of this error.
+    Unknown(String),
+}
+
+/// An entry of a history. Its times are virtual nanoseconds.
+#[derive(Clone, Debug, Default, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Call {
+    #[serde(flatten)]
+    pub arguments: Arguments,
+    pub server: u64,
+    pub start: u64,
+    /// `None` if the outcome is unknown. `error` then says why.
+    pub end: Option<u64>,
+    pub error: Option<String>,
+    pub is_refused: bool,
+    pub records: Vec<Recorded>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Recorded {
+    pub time: u64,
+    pub value: Box<RawValue>,
+}
+
+impl Recorded {
+    /// Returns `None` unless the text is JSON.
+    pub fn new(time: u64, text: String) -> Option<Self> {
+        Some(Self { time, value: RawValue::from_string(text).ok()? })
+    }
+}
+
+/// Why the user's check has not accepted a history.
+#[derive(Clone, Debug)]
+pub enum Objection {
+    /// It has returned this error.
+    Violated(String),
+    /// It has panicked, exited or never returned.
+    Broken(String),
+    /// The real computer could not run it.
+    NotRun(String),
+}

@@ -1,0 +1,113 @@
+//! Collects the calls of the user's functions from all servers, and has the user's check judge them.
+//!
+//! The history is kept outside the processes, so no crash loses a part of it.
+
+use litemap::LiteMap;
+use wavetank_process::{
+    Service,
+    raft_core::NodeId,
+    service::{Arguments, Call, Ending, Objection, OperationKind, Recorded},
+    service_branches,
+};
+
+use super::count;
+use crate::{
+    checking::{checks::About, names},
+    cluster::{implementation::Implementation, panics::Panic, world::World},
+};
+
+/// The limit on the values that one run records. Each counts with about the bytes that surround it in JSON.
+const MAX_MIB: usize = 32;
+const BYTES_PER_RECORD: usize = 32;
+
+#[derive(Clone, Default)]
+pub(super) struct History {
+    calls: Vec<Call>,
+    /// The position of each call of the latest processes, by its server and its number there.
+    positions: LiteMap<(NodeId, u64), usize>,
+    bytes: usize,
+}
+
+impl History {
+    fn call(&mut self, id: (NodeId, u64)) -> Option<&mut Call> {
+        self.calls.get_mut(*self.positions.get(&id)?)
+    }
+
+    pub(super) fn begin(&mut self, id @ (server, _): (NodeId, u64), arguments: &Arguments, world: &World) {
+        self.positions.insert(id, self.calls.len());
+        self.calls.push(Call {
+            arguments: arguments.clone(),
+            server: server.number(),
+            start: world.now.0,
+            error: Some("the call has not returned".to_owned()),
+            ..Call::default()
+        });
+    }
+
+    pub(super) fn record(
+        &mut self,
+        id @ (server, _): (NodeId, u64),
+        value: &str,
+        service: &Service,
+        world: &mut World,
+    ) {
+        self.bytes += BYTES_PER_RECORD + value.len();
+        if MAX_MIB << 20 < self.bytes {
+            let words =
+                format!("records a value beyond the {MAX_MIB} MiB that a history may have. Record less");
+            let limit = Panic::Unsupported(words);
+            return world.violate(limit.check(), limit.told_of(server), limit.about());
+        }
+        let Some(call) = self.call(id) else { return };
+        count(service_branches::VALUE_RECORDED, world);
+        call.records.extend(Recorded::new(world.now.0, value.to_owned()));
+        // A long operation may never return without an error. Its first record may be only its arguments.
+        let long = service.operation(&call.arguments.name).filter(|it| it.kind == OperationKind::Long);
+        if let Some(operation) = long.filter(|_| call.records.len() == 2) {
+            count(operation.counter, world);
+        }
+    }
+
+    /// Returns the name of the call.
+    pub(super) fn finish(
+        &mut self,
+        id: (NodeId, u64),
+        ending: &Ending,
+        service: &Service,
+        world: &mut World,
+    ) -> Option<&str> {
+        let call = self.call(id)?;
+        call.error = None;
+        match ending {
+            Ending::Succeeded(value) => {
+                call.arguments.value += value;
+                if let Some(operation) = service.operation(&call.arguments.name) {
+                    count(operation.counter, world);
+                }
+            }
+            Ending::Refused => call.is_refused = true,
+            Ending::Unknown(error) => call.error = Some(error.clone()),
+        }
+        call.end = call.error.is_none().then_some(world.now.0);
+        Some(&call.arguments.name)
+    }
+
+    pub(super) fn check(&self, program: &dyn Implementation, world: &mut World) {
+        match program.check_history(&self.calls) {
+            None => count(service_branches::HISTORY_ACCEPTED, world),
+            Some(Objection::Violated(error)) => {
+                // The guide says that the details, which differ between runs, follow a colon.
+                let reason = error.split([':', '\n']).next().map(Box::from);
+                world.violate(names::HISTORY, error, About { reason, ..About::default() });
+            }
+            Some(Objection::Broken(report)) => {
+                let message = format!("this is a bug in your function Check, not in the service: {report}");
+                world.violate(names::BROKEN_CHECK, message, About::default());
+            }
+            Some(Objection::NotRun(report)) => {
+                let problem = Panic::OfHost(format!("Check: {report}"));
+                world.violate(problem.check(), problem.told_of("wavetank"), problem.about());
+            }
+        }
+    }
+}

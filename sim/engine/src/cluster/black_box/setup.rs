@@ -1,0 +1,52 @@
+//! Decides when a server calls the function that prepares a cluster.
+//!
+//! This is no step of a run, since the shrinker could then leave it out and blame the service for the result.
+
+use wavetank_process::{raft_core::NodeId, service::Instruction};
+
+use crate::cluster::{position, server::SimulatedServer, world::World};
+
+/// Time passes in turns, of which an election timeout has this many. Each has at most one attempt.
+const TURNS_PER_TIMEOUT: u64 = 4;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Setup {
+    /// The next attempt is in this turn or a later one. That many attempts have failed.
+    Wanted {
+        turn: u64,
+        failures: u64,
+    },
+    Running {
+        server: NodeId,
+        failures: u64,
+    },
+    Done,
+}
+
+fn present_turn(server: NodeId, world: &World) -> u64 {
+    world.now.0 * TURNS_PER_TIMEOUT / world.observed[server].election_timeout.0
+}
+
+impl Setup {
+    /// Lets this server make an attempt, if it is the next founder. One that stays silent is skipped.
+    pub(super) fn offered_to(self, server: &mut SimulatedServer, world: &World) -> Self {
+        let Self::Wanted { turn, failures } = self else { return self };
+        let Some(waited) = present_turn(server.id(), world).checked_sub(turn) else { return self };
+        let is_next = failures % world.options.voters == position(server.id()) as u64;
+        if !is_next && waited < TURNS_PER_TIMEOUT || !server.is_ready() || server.is_terminating {
+            return self;
+        }
+        server.instruct(Instruction::SetUp);
+        Self::Running { server: server.id(), failures }
+    }
+
+    /// Ends the attempt of this server, if it is making one.
+    pub(super) fn failed_on(self, failed: NodeId, world: &World) -> Self {
+        match self {
+            Self::Running { server, failures } if server == failed => {
+                Self::Wanted { turn: present_turn(server, world) + 1, failures: failures + 1 }
+            }
+            _ => self,
+        }
+    }
+}

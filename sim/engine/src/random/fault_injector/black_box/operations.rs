@@ -1,0 +1,169 @@
+//! The episodes that disturb a service's own operations, or its work on a snapshot.
+
+use wavetank_process::{
+    preemption::PlaceClass,
+    raft_core::NodeId,
+    service::{OperationKind, OwnRequest},
+};
+
+use super::{
+    operator,
+    plans::{REQUEST_HOPS, cut, keep_holding, mend},
+};
+use crate::{
+    cluster::{ClusterOptions, action::Action},
+    random::fault_injector::episodes::{Goal, SITE, Stage, Turn},
+};
+
+/// A crash comes after up to this many syncs of an operation.
+const MAX_SYNCS: u64 = 6;
+
+/// A follower is cut off for this many election timeouts. If its connections survived, TCP would resend
+/// the entries that it has missed.
+const LAG_TIMEOUTS: u64 = 6;
+
+/// The most writes that are spent on making a follower need a snapshot.
+const MAX_LAG: u64 = 12;
+
+/// How many election timeouts a follower may take to reconnect and to get a snapshot.
+const RESTORE_TIMEOUTS: u64 = 3;
+
+impl Turn<'_> {
+    /// Returns a request for any operation of these kinds, if the service has one.
+    fn call(&mut self, server: NodeId, kinds: &[OperationKind]) -> Option<Stage> {
+        let all = self.cluster.service()?.operations;
+        let fitting = Vec::from_iter(all.iter().filter(|operation| kinds.contains(&operation.kind)));
+        let name = fitting.get(self.choices.choose(SITE, fitting.len().max(1) as u64) as usize)?.name;
+        Some(Stage::Call(server, OwnRequest { name, choice: self.choices.choose(SITE, OwnRequest::CHOICES) }))
+    }
+
+    fn call_any(&mut self, server: NodeId) -> Option<Stage> {
+        self.call(server, &[OperationKind::Request, OperationKind::Long, OperationKind::Maintenance])
+    }
+
+    fn await_answer(&self) -> Stage {
+        Stage::Await(Goal::Answered, self.timeout() / 4)
+    }
+
+    fn await_restore(&self) -> Stage {
+        Stage::Await(Goal::Restored(self.cluster.restored_snapshots()), self.timeout() * RESTORE_TIMEOUTS)
+    }
+}
+
+/// Crashes a server during an operation. That directly follows a request, whose effect it may work on.
+pub(super) fn crash_in_operation(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let mut stages = Vec::from_iter(turn.call(server, &[OperationKind::Request]));
+    stages.push(turn.await_answer());
+    // Other crashes hit requests often enough.
+    let task = turn.call(server, &[OperationKind::Maintenance]);
+    stages.extend(task.or_else(|| turn.call_any(server)));
+    stages.extend([Stage::Sleep(turn.latency()), Stage::Then(crash_after_syncs, server)]);
+    stages
+}
+
+fn crash_after_syncs(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let syncs = turn.cluster.begun_syncs(server) + turn.choices.choose(SITE, MAX_SYNCS);
+    let mut stages = vec![
+        Stage::Await(Goal::Synced(server, syncs), turn.timeout() / 4),
+        turn.sleep_on_any_scale(turn.timeout() / 4),
+    ];
+    stages.extend(turn.restart(server));
+    stages
+}
+
+/// Pauses a server during an operation, for long enough that timeouts expire.
+pub(super) fn pause_in_operation(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let mut stages = Vec::from_iter(turn.call_any(server));
+    stages.extend([
+        Stage::Sleep(turn.latency()),
+        turn.sleep_up_to(turn.latency() * REQUEST_HOPS),
+        Stage::Do(Action::Pause(server)),
+        turn.sleep_up_to(turn.timeout() * LAG_TIMEOUTS),
+        Stage::Do(Action::Resume(server)),
+    ]);
+    stages
+}
+
+/// Holds a thread of an operation, and lets other operations overtake it.
+pub(super) fn hold_operation(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let mut stages = Vec::from_iter(turn.call_any(server));
+    stages.extend([
+        turn.sleep_up_to(turn.latency() * 2),
+        turn.preempt(server, PlaceClass::Soon),
+        Stage::Await(Goal::Held(server), turn.timeout() / 4),
+        Stage::Proof(Goal::Held(server)),
+        Stage::If(Goal::Held(server), overtake, server),
+        Stage::Do(Action::Resume(server)),
+    ]);
+    stages
+}
+
+fn overtake(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let mut stages = vec![Stage::Write(turn.leader().unwrap_or(server)), turn.await_answer()];
+    stages.extend(turn.call_any(server));
+    stages.push(turn.await_answer());
+    if turn.one_in(4) {
+        stages.extend(keep_holding(turn, server));
+    }
+    stages
+}
+
+/// Returns how many writes make a follower need a snapshot, unless they are too many.
+pub(super) fn lag_for_snapshot(options: &ClusterOptions) -> Option<u64> {
+    let snapshots = &options.raft.snapshots;
+    let lag = snapshots.snapshot_every_entries?.saturating_add(snapshots.keep_entries_behind_snapshot);
+    (lag <= MAX_LAG).then_some(lag)
+}
+
+fn lag(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let links = turn.links_of(server);
+    let mut stages = Vec::from_iter(cut(&links));
+    stages.push(Stage::Sleep(turn.timeout() * LAG_TIMEOUTS));
+    let writes = lag_for_snapshot(turn.cluster.options()).unwrap_or(0);
+    stages.extend((0..writes).map(|_| Stage::commit(Some(server))));
+    stages.push(Stage::Proof(Goal::Acknowledged));
+    stages.extend(mend(&links));
+    stages
+}
+
+/// Makes a follower restore a snapshot while it has other work in progress.
+pub(super) fn restore_amid_work(turn: &mut Turn<'_>, victim: NodeId) -> Vec<Stage> {
+    let server = turn.others(turn.leader()).pop().unwrap_or(victim);
+    let mut stages = Vec::from_iter(turn.call(server, &[OperationKind::Long]));
+    stages.extend([
+        turn.await_answer(),
+        Stage::commit(None),
+        Stage::Then(lag, server),
+        Stage::Then(restore, server),
+    ]);
+    stages
+}
+
+fn restore(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    if turn.budget.preemptions == 0 || turn.cluster.held_threads(server).is_some() {
+        let mut stages = vec![turn.await_restore()];
+        if 0 < turn.budget.stops && turn.one_in(2) {
+            stages.push(Stage::Then(operator::stop, server));
+        }
+        return stages;
+    }
+    // Either a task waits while the snapshot is restored, or the snapshot waits for other work.
+    let task = turn.call(server, &[OperationKind::Maintenance]).filter(|_| turn.one_in(3));
+    let mut stages = match task {
+        Some(task) => vec![turn.preempt(server, PlaceClass::Soon), task, turn.await_restore()],
+        None => vec![
+            turn.preempt(server, PlaceClass::RareStorage),
+            Stage::Await(Goal::Held(server), turn.timeout() * RESTORE_TIMEOUTS),
+            Stage::If(Goal::Held(server), overtake_snapshot, server),
+        ],
+    };
+    stages.push(Stage::Do(Action::Resume(server)));
+    stages
+}
+
+fn overtake_snapshot(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    if turn.one_in(2) {
+        return overtake(turn, server);
+    }
+    vec![Stage::Then(lag, server), Stage::Sleep(turn.timeout() * RESTORE_TIMEOUTS)]
+}

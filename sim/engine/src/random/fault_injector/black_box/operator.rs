@@ -1,0 +1,136 @@
+//! The episodes in which a server is stopped, upgraded, or started with a damaged disk.
+
+use wavetank_process::{preemption::PlaceClass, raft_core::NodeId};
+
+use super::plans::{cut, mend};
+use crate::{
+    cluster::{action::Action, position},
+    environment::disk::FileDamage,
+    random::fault_injector::episodes::{Goal, SITE, Stage, Turn},
+};
+
+/// A process is killed if it still runs this many election timeouts after SIGTERM.
+const GRACE_TIMEOUTS: u64 = 5;
+
+/// A server stays down for up to this many election timeouts.
+const DOWN_TIMEOUTS: u64 = 3;
+
+/// The most files that are damaged at one restart.
+const MAX_FILES: u64 = 3;
+
+fn shut_down(turn: &Turn<'_>, server: NodeId) -> Vec<Stage> {
+    vec![
+        Stage::Do(Action::Terminate(server)),
+        Stage::Await(Goal::Ended(server), turn.timeout() * GRACE_TIMEOUTS),
+        Stage::Then(kill_if_lingering, server),
+    ]
+}
+
+fn kill_if_lingering(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    if turn.cluster.lingers(server) { vec![Stage::Do(Action::Crash(server))] } else { Vec::new() }
+}
+
+pub(super) fn stop(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let mut stages = shut_down(turn, server);
+    stages.extend([turn.sleep_up_to(turn.timeout() * DOWN_TIMEOUTS), Stage::Do(Action::Start(server))]);
+    stages
+}
+
+/// Stops a server while it recovers from its last stop or crash.
+pub(super) fn stop_while_starting(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let mut stages = turn.restart(server);
+    if stages.is_empty() {
+        stages = stop(turn, server);
+    }
+    // A process starts after a random delay, and its first file operation shows when.
+    stages.push(Stage::Then(await_start, server));
+    stages.push(turn.sleep_on_any_scale(turn.timeout() / 2));
+    // Much of a start takes no virtual time, so only a held thread is still in it when the signal comes.
+    if 0 < turn.budget.preemptions {
+        stages.extend([
+            turn.preempt(server, PlaceClass::Rare),
+            Stage::Await(Goal::Held(server), turn.timeout()),
+            Stage::Do(Action::Terminate(server)),
+            turn.sleep_on_any_scale(turn.timeout() / 4),
+            Stage::Do(Action::Resume(server)),
+        ]);
+    }
+    stages.push(Stage::Then(stop, server));
+    stages
+}
+
+fn await_start(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let operations = turn.cluster.file_operations(server).len();
+    vec![Stage::Await(Goal::UsedFiles(server, operations), turn.timeout() / 8)]
+}
+
+/// Restarts one server after the other with the next version.
+pub(super) fn upgrade_all(turn: &mut Turn<'_>, _victim: NodeId) -> Vec<Stage> {
+    let mut servers = turn.others(None);
+    // Most operators avoid elections in this way.
+    if !turn.one_in(4) {
+        servers.sort_by_key(|server| Some(*server) == turn.leader());
+    }
+    servers.into_iter().map(|server| Stage::Then(upgrade, server)).collect()
+}
+
+fn upgrade(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let (present, next) = turn.cluster.versions(position(server));
+    if present == *next.end() {
+        return Vec::new();
+    }
+    let mut stages = shut_down(turn, server);
+    stages.extend([
+        Stage::Do(Action::ChangeVersion { server, version: *next.end() }),
+        turn.sleep_up_to(turn.timeout() * DOWN_TIMEOUTS),
+        Stage::Do(Action::Start(server)),
+        Stage::Sleep(turn.timeout()),
+    ]);
+    stages
+}
+
+/// Restarts a server with a damaged disk.
+///
+/// Damage matters most on the only follower that has the last write, while the leader is away.
+pub(super) fn damage(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let mut restart = vec![Stage::Do(Action::Crash(server))];
+    restart.extend((0..turn.choices.range(SITE, 1, MAX_FILES)).map(|_| Stage::Then(damage_disk, server)));
+    restart.push(Stage::Do(Action::Start(server)));
+    let leader = turn.leader().filter(|_| 0 < turn.budget.partitions + turn.budget.holds);
+    let Some(leader) = leader.filter(|leader| *leader != server) else { return restart };
+    let mut lagging = turn.others(Some(leader));
+    let minority = lagging.len() / 2;
+    lagging.retain(|follower| *follower != server);
+    let held = Vec::from_iter(lagging.into_iter().take(minority).map(|follower| (leader, follower)));
+    let all = turn.links_of(leader);
+
+    let mut stages = Vec::from_iter(cut(&held));
+    stages.extend([Stage::Write(leader), Stage::Await(Goal::Answered, turn.timeout() / 2)]);
+    stages.extend(cut(&all));
+    stages.extend(restart);
+    stages.push(turn.await_successor(leader));
+    stages.extend(mend(&all));
+    stages
+}
+
+fn damage_disk(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let service = turn.cluster.service().unwrap_or_default();
+    let files = turn.cluster.stored_files(server);
+    if files.is_empty() {
+        return Vec::new();
+    }
+    // Damage hits the largest files most often, but a small one may matter as much.
+    let draws = if turn.one_in(2) { files.len() } else { 1 };
+    let drawn = (0..draws).map(|_| turn.choices.pick(SITE, &files));
+    let (path, length) = drawn.max_by_key(|(_, length)| length).expect("there is a draw");
+    let bit = turn.choices.choose(SITE, 8 * length);
+    let kinds = [
+        (service.has_flipped_bits, FileDamage::FlippedBit(path.clone(), bit)),
+        (service.has_truncated_files, FileDamage::TruncatedFile(path.clone(), bit / 8)),
+        (service.has_lost_disks, FileDamage::LostDisk),
+    ];
+    let mut declared = Vec::from_iter(kinds.into_iter().filter(|(is_declared, _)| *is_declared));
+    let first = turn.choices.choose(SITE, declared.len().max(1) as u64);
+    declared.rotate_left(first as usize);
+    Vec::from_iter(declared.pop().map(|(_, damage)| Stage::Do(Action::Damage { server, damage })))
+}
