@@ -10,7 +10,7 @@ test_go() {
     need_go "$1"
     step "the command" build_command
     step "Go $1" .ci/test_go "$CARGO_TARGET_DIR/debug/wavetank"
-    step "the simulated Linux" .ci/test_linux "$CARGO_TARGET_DIR/debug/wavetank" relay calls
+    step "the simulated Linux" .ci/test_linux "$CARGO_TARGET_DIR/debug/wavetank" relay calls queue
 }
 
 part_go() {

@@ -3,6 +3,7 @@ module services
 go 1.25.0
 
 require (
+	github.com/antithesishq/antithesis-sdk-go v0.9.0-default-no-op
 	github.com/dgraph-io/badger/v4 v4.9.6
 	github.com/hashicorp/memberlist v0.7.0
 	golang.org/x/sys v0.47.0

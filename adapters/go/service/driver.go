@@ -164,7 +164,7 @@ func (d *driver) handle(input kernel.Record) {
 		go d.changeMembers(input.Kind, input.Second)
 	case kernel.Terminate:
 		d.isTerminating = true
-		go bubble.Shielded(func() { d.kernel.Raise(syscall.SIGTERM) })
+		go d.kernel.Raise(syscall.SIGTERM)
 	case kernel.Hold:
 		if d.service != nil {
 			d.goroutines.HoldAt(string(input.Data))

@@ -7,14 +7,17 @@ package kernel
 import (
 	"encoding/binary"
 	ossignal "os/signal"
+	"runtime"
 	"syscall"
 )
 
 // A shell reports the death by a signal as an exit with this code plus the signal's number.
 const signalExit = 128
 
-// Raise sends a signal to the service.
+// Raise sends a signal to the service, whose packages may not be initialised yet.
 func (k *Kernel) Raise(number syscall.Signal) {
+	runtime.WavetankCountLocks(neverPreempted)
+	defer runtime.WavetankCountLocks(-neverPreempted)
 	if number != syscall.SIGKILL && ossignal.WavetankDeliver(number) {
 		return
 	}

@@ -36,6 +36,12 @@ func TestClasses(t *testing.T) {
 	if counts := chosen("?any", places...); counts["store"] < draws/3 || counts["transport"] < draws/3 {
 		t.Errorf("?any does not treat packages equally: %v", counts)
 	}
+	if counts := chosen("?soon", places...); counts["snapshots"] < 4*counts["store"] || counts["store"] == 0 {
+		t.Errorf("?soon does not prefer the rare place: %v", counts)
+	}
+	if counts := chosen("?rare-storage", places[1], &visited{name: "dial", folder: "transport"}); len(counts) != 1 {
+		t.Errorf("?rare-storage chose %v", counts)
+	}
 	if counts := chosen("?rare", places...); len(counts) != 1 || counts["snapshots"] == 0 {
 		t.Errorf("?rare chose %v", counts)
 	}

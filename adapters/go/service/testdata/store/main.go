@@ -231,6 +231,7 @@ func misbehave() {
 		for began := time.Now(); time.Since(began) < time.Millisecond; {
 			runtime.Gosched()
 		}
+		log.Print("has waited, and measured ", time.Since(time.Now()))
 	case has("profiles"):
 		must(pprof.StartCPUProfile(io.Discard))
 	case has("traces"):

@@ -275,10 +275,10 @@ impl Memory {
 
     fn is_upgrade_due(&self, cluster: &Cluster) -> bool {
         let is_old = |server| 1 < cluster.versions(position(server)).1.count();
-        UPGRADE_PROGRESS <= self.progress.counted() && cluster.roster().members().into_iter().any(is_old)
+        !self.is_upgrading && UPGRADE_PROGRESS <= self.progress.counted() && cluster.ids().any(is_old)
     }
 
-    /// Returns `true` if a stop is to begin or continue a rolling upgrade.
+    /// Returns `true` if a stop is to begin the rolling upgrade.
     fn begins_upgrade(&mut self, cluster: &Cluster) -> bool {
         let begins =
             self.is_upgrade_due(cluster) && cluster.roster().unconfirmed().is_none() && cluster.is_complete();

@@ -81,7 +81,7 @@ fn model(given: &FaultModel, service: Service, program: &dyn Implementation) -> 
     let stops = if program.version(2).is_some() { Amount::Within(4..=6) } else { Amount::Sometimes(1..=4) };
     FaultModel {
         stops: unless_set(|model| &model.stops, stops),
-        rotten_disks: unless_set(|model| &model.rotten_disks, Amount::Sometimes(2..=6)),
+        rotten_disks: unless_set(|model| &model.rotten_disks, Amount::Within(0..=3)),
         voters: unless_set(|model| &model.voters, Amount::OneOf(sizes)),
         spares: Amount::exactly(if service.has_repeated_changes { SPARES } else { 1 }),
         changes: unless_set(|model| &model.changes, Amount::OneOf(changes)),

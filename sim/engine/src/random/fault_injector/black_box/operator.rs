@@ -15,6 +15,9 @@ const GRACE_TIMEOUTS: u64 = 5;
 /// A server stays down for up to this many election timeouts.
 const DOWN_TIMEOUTS: u64 = 3;
 
+/// The leader is restarted up to this often after damage.
+const CHANCES_TO_LEAD: u64 = 2;
+
 /// The most files that are damaged at one restart.
 const MAX_FILES: u64 = 3;
 
@@ -66,7 +69,9 @@ fn await_start(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
 
 /// Restarts one server after the other with the next version.
 pub(super) fn upgrade_all(turn: &mut Turn<'_>, _victim: NodeId) -> Vec<Stage> {
-    let mut servers = turn.others(None);
+    let mut servers = turn.cluster.roster().members();
+    let first = turn.choices.choose(SITE, servers.len() as u64);
+    servers.rotate_left(first as usize);
     // Most operators avoid elections in this way.
     if !turn.one_in(4) {
         servers.sort_by_key(|server| Some(*server) == turn.leader());
@@ -82,6 +87,7 @@ fn upgrade(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let mut stages = shut_down(turn, server);
     stages.extend([
         Stage::Do(Action::ChangeVersion { server, version: *next.end() }),
+        Stage::Sleep(turn.timeout()),
         turn.sleep_up_to(turn.timeout() * DOWN_TIMEOUTS),
         Stage::Do(Action::Start(server)),
         Stage::Sleep(turn.timeout()),
@@ -89,14 +95,32 @@ fn upgrade(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     stages
 }
 
-/// Restarts a server with a damaged disk.
-///
+/// Restarts a server with a damaged disk, and gives it chances to lead. Only then do others rely on its data.
+pub(super) fn damage(_turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+    let mut stages = vec![Stage::Then(restart_damaged, server)];
+    for _ in 0..CHANCES_TO_LEAD {
+        stages
+            .extend([Stage::commit(None), Stage::If(Goal::LeaderOtherThan(server), replace_leader, server)]);
+    }
+    stages
+}
+
+fn replace_leader(turn: &mut Turn<'_>, damaged: NodeId) -> Vec<Stage> {
+    let Some(leader) = turn.leader().filter(|_| turn.cluster.status(position(damaged)).hears()) else {
+        return Vec::new();
+    };
+    let mut stages = vec![Stage::Sleep(turn.timeout() / 2)];
+    stages.extend(if 0 < turn.budget.stops { stop(turn, leader) } else { turn.restart(leader) });
+    stages
+}
+
 /// Damage matters most on the only follower that has the last write, while the leader is away.
-pub(super) fn damage(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
+fn restart_damaged(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let mut restart = vec![Stage::Do(Action::Crash(server))];
     restart.extend((0..turn.choices.range(SITE, 1, MAX_FILES)).map(|_| Stage::Then(damage_disk, server)));
     restart.push(Stage::Do(Action::Start(server)));
-    let leader = turn.leader().filter(|_| 0 < turn.budget.partitions + turn.budget.holds);
+    let may_cut = 0 < turn.budget.partitions + turn.budget.holds;
+    let leader = turn.leader().filter(|_| may_cut && turn.one_in(2));
     let Some(leader) = leader.filter(|leader| *leader != server) else { return restart };
     let mut lagging = turn.others(Some(leader));
     let minority = lagging.len() / 2;
@@ -129,8 +153,8 @@ fn damage_disk(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
         (service.has_truncated_files, FileDamage::TruncatedFile(path.clone(), bit / 8)),
         (service.has_lost_disks, FileDamage::LostDisk),
     ];
-    let mut declared = Vec::from_iter(kinds.into_iter().filter(|(is_declared, _)| *is_declared));
-    let first = turn.choices.choose(SITE, declared.len().max(1) as u64);
-    declared.rotate_left(first as usize);
-    Vec::from_iter(declared.pop().map(|(_, damage)| Stage::Do(Action::Damage { server, damage })))
+    let declared = Vec::from_iter(kinds.into_iter().filter(|(is_declared, _)| *is_declared));
+    let chosen = declared.get(turn.choices.choose(SITE, declared.len().max(1) as u64) as usize);
+    let Some((_, damage)) = chosen.cloned() else { return Vec::new() };
+    vec![Stage::Do(Action::Damage { server, damage })]
 }
