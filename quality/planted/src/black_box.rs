@@ -9,7 +9,7 @@ use wavetank_process::{
     BlackBox, Boot, Choose, Context, Control, Declaration, Input, Label, LocalTime, Observation, Outcome,
     Output, Process, Role, Service, branches, fs,
     raft_core::{LogIndex, MemberChange},
-    service::{Notice, PendingNotice, Status},
+    service::{Instruction, Notice, PendingNotice, Status},
     service_branches,
 };
 use wavetank_sim::{
@@ -55,6 +55,10 @@ pub enum Bug {
     StateHasName,
     /// The state contains the number of restarts.
     StateHasRestarts,
+    /// The service declares that it survives lost disks, although its Raft does not.
+    ClaimsLostDisks,
+    /// A server panics when it gets SIGTERM.
+    PanicsAtShutdown,
 }
 
 /// Returns a service of three servers with these bugs.
@@ -82,6 +86,8 @@ impl BlackBox for Hidden {
             has_status: true,
             has_delete: true,
             has_append: true,
+            takes_signals: self.bugs.contains(&Bug::PanicsAtShutdown),
+            has_lost_disks: self.bugs.contains(&Bug::ClaimsLostDisks),
             retries: true,
             reports_snapshots: true,
             reports_restores: true,
@@ -100,6 +106,7 @@ impl BlackBox for Hidden {
             boot,
             bugs: self.bugs.clone(),
             started: LocalTime(0),
+            is_terminating: false,
             requested: None,
             notices: Vec::new(),
         })
@@ -115,6 +122,7 @@ struct HiddenProcess {
     boot: Boot,
     bugs: Vec<Bug>,
     started: LocalTime,
+    is_terminating: bool,
     /// The membership change that the operator waits for.
     requested: Option<MemberChange>,
     notices: Vec<PendingNotice>,
@@ -199,6 +207,7 @@ impl HiddenProcess {
 
 impl Process for HiddenProcess {
     fn handle(&mut self, input: Input, context: &mut Context<'_>) {
+        assert!(!self.is_terminating, "the shutdown has failed");
         match &input {
             Input::Start => {
                 self.started = context.now();
@@ -246,6 +255,10 @@ impl Process for HiddenProcess {
         let now = self.replica.observe()?;
         let state = now.machine_digest ^ u128::from(self.stray_number());
         Some(Status { is_leader: now.role == Role::Leader, applied: now.applied, state: Some(state) })
+    }
+
+    fn instruct(&mut self, instruction: Instruction) {
+        self.is_terminating |= matches!(instruction, Instruction::Terminate);
     }
 
     fn take_notices(&mut self) -> Vec<PendingNotice> {

@@ -99,3 +99,25 @@ fn the_server_that_differs_from_the_majority_is_blamed() {
     };
     assert!((0..8).any(blames_only_victim));
 }
+
+#[test]
+fn damage_reaches_one_of_three_servers_and_only_if_it_is_declared() {
+    let model = FaultModel { rotten_disks: Amount::exactly(4), ..FaultModel::without_faults() };
+    let damaged = |bugs, seed| {
+        let trace = traced(bugs, &model, seed).trace;
+        let damages = actions(&trace).filter(|(_, action)| matches!(action, Action::Damage { .. }));
+        damages.flat_map(|(_, action)| action.servers()).collect::<std::collections::BTreeSet<_>>().len()
+    };
+    assert_eq!([0, 1, 2].map(|seed| damaged(&[Bug::ClaimsLostDisks], seed)), [1; 3]);
+    assert_eq!(damaged(&[], 0), 0);
+}
+
+#[test]
+fn a_panic_after_sigterm_is_not_excused() {
+    let model = FaultModel { stops: Amount::exactly(4), ..FaultModel::without_faults() };
+    let verdict = traced(&[Bug::PanicsAtShutdown], &model, 0).verdict;
+    assert!(
+        matches!(&verdict, Verdict::Fail(it) if it.message.contains("the shutdown has failed")),
+        "{verdict:?}"
+    );
+}
