@@ -316,7 +316,7 @@ pub(super) fn with_progress(
     limit: &Limit,
     shown: Shown,
 ) -> Option<ShrunkFailure> {
-    from_script(target, whole, None, limit, shown)
+    from_script(target, whole, target.scenario().map(Scenario::whole_script).as_ref(), limit, shown)
 }
 
 /// The same for a run that this script has led to.

@@ -469,6 +469,20 @@ fn only_a_service_has_file_operations_to_wait_for() {
     assert!(mistake.to_string().contains("this step needs a service"), "{mistake}");
 }
 
+/// `.ci/test_linux` plays these steps on a service.
+const SIGNAL: &str = "terminate(n1), expect(no_leader)";
+const DAMAGE: &str = "crash(n1), damage(n1, lost_disk), expect(no_leader)";
+
+#[test]
+fn only_a_service_gets_signals_and_damaged_files() {
+    for steps in [SIGNAL, DAMAGE] {
+        let source = format!("Scenario(story: \"s\", script: [{steps}])");
+        let scenario = scenario::parse("x.ron", &source).unwrap_or_else(|mistake| panic!("{mistake}"));
+        let mistake = scenario::play(&scenario, Subject::new(&core())).verdict.expect_err("it is impossible");
+        assert!(mistake.to_string().contains("a service"), "{mistake}");
+    }
+}
+
 /// A step that nobody uses might as well do nothing.
 #[test]
 fn every_step_is_used_here_or_in_a_scenario() {
@@ -488,6 +502,7 @@ fn every_step_is_used_here_or_in_a_scenario() {
     for (_, script) in MESSAGES.iter().chain(&BY_HAND).chain(&MACHINES).chain(&CLIENTS).chain(&STEERING) {
         used.extend([" ", script]);
     }
+    used.extend([" ", SIGNAL, " ", DAMAGE]);
     used.extend([UPGRADE, " ", PREEMPTION, " ", FILE_OPERATION]);
     let words: BTreeSet<_> = used.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
     let unused: Vec<_> = steps.difference(&words).collect();

@@ -259,7 +259,11 @@ impl View for BlackBoxView {
 
     fn check_demand(&self, demand: Demand, cluster: &mut Cluster) {
         if demand == Demand::History && self.service.has_check {
-            return self.history.borrow().check(&*cluster.simulated.at(0).program, &mut cluster.world);
+            return self.history.borrow().check(
+                &*cluster.simulated.at(0).program,
+                &self.service,
+                &mut cluster.world,
+            );
         }
         recovery::check(cluster, demand, self.service.has_status);
     }

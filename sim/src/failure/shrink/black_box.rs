@@ -115,6 +115,7 @@ impl Search<'_, '_, '_, '_> {
         // This records the situations.
         let unchanged = self.annotated.clone();
         self.adopt_first(&[unchanged])?;
+        self.keep_only_beginning()?;
         for parts in PARTS {
             self.round(parts)?;
         }
@@ -141,6 +142,22 @@ impl Search<'_, '_, '_, '_> {
         }
         if self.annotated.steps.len() <= FEW_STEPS.min(most_parts) {
             self.simplify_steps()?;
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// If only the recovery shows a failure, its cause may be anywhere. A binary search finds it, since the
+    /// beginning of a script gives exactly the same run.
+    fn keep_only_beginning(&mut self) -> ControlFlow<()> {
+        let mut too_few = 0;
+        while let [before @ .., (Step::Recover, _)] = &self.annotated.steps[..]
+            && too_few + 2 < before.len()
+        {
+            let kept = too_few.midpoint(before.len());
+            let candidate = without(&self.annotated, &Vec::from_iter(kept..before.len()));
+            if self.adopt_first(&[candidate])?.is_none() {
+                too_few = kept;
+            }
         }
         ControlFlow::Continue(())
     }

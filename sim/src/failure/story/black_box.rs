@@ -8,11 +8,12 @@ mod log_lines;
 use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_engine::{
-    checking::{checks::Violation, members::listed},
+    checking::{checks::Violation, members::listed, names},
     cluster::{
         action::{Action, Effect},
         event::{DAMAGED, Event, UNDONE, What},
     },
+    script::Step,
 };
 use wavetank_process::{MessageKind, raft_core::NodeId, service::RECORD, service_branches};
 
@@ -22,6 +23,7 @@ const ANSWERS: usize = 8;
 const MILESTONES: usize = 12;
 const REMOVED_FOLDERS: usize = 6;
 const RECORDS: usize = 12;
+const RECORDS_PER_CALL: usize = 4;
 
 /// For each crash: how many losses are shown, and how many file operations and log lines before it.
 const LOSSES: usize = 8;
@@ -40,7 +42,10 @@ pub(super) fn events(violation: &Violation, trace: &[Event]) -> Selection {
         |what: &What| matches!(what, What::Step { .. } | What::Done { .. } | What::Violation { .. });
     let is_answer = |what: &What| matches!(what, What::Message(it) if it.known_kind() == MessageKind::Reply);
     let mut positions = last(usize::MAX, trace, is_frame);
-    positions.extend(last(ANSWERS, trace, is_answer));
+    // The requests of the recovery only explain a wrong answer among them.
+    let is_wrong_answer = violation.check == names::LINEARIZABILITY;
+    let answered = if is_wrong_answer { trace } else { &trace[..recovery(trace)] };
+    positions.extend(last(ANSWERS, answered, is_answer));
     positions.extend(last(MILESTONES, trace, is_milestone));
     positions.extend(last(usize::MAX, trace, |what| matches!(what, What::File { operation: DAMAGED, .. })));
     positions.extend(records(violation, trace));
@@ -64,8 +69,7 @@ fn last(count: usize, trace: &[Event], mut is_wanted: impl FnMut(&What) -> bool)
     (0..trace.len()).rev().filter(|position| is_wanted(&trace[*position].what)).take(count).collect()
 }
 
-/// Returns the first and the last records of the calls that a violation names, and the last first records of
-/// other calls. A first record usually has the arguments.
+/// Returns the records of the calls that a violation names, and a few of the last calls before the recovery.
 fn records(violation: &Violation, trace: &[Event]) -> Vec<usize> {
     let mut by_call = BTreeMap::<&str, Vec<usize>>::new();
     for (position, event) in trace.iter().enumerate() {
@@ -75,7 +79,11 @@ fn records(violation: &Violation, trace: &[Event]) -> Vec<usize> {
             by_call.entry(call.trim()).or_default().push(position);
         }
     }
-    let mut shown = Vec::from_iter(by_call.values().map(|positions| positions[0]));
+    let recovery = recovery(trace);
+    let before_recovery = by_call.values().filter(|positions| positions[0] < recovery);
+    let mut shown = Vec::from_iter(
+        before_recovery.flat_map(|positions| positions.iter().take(RECORDS_PER_CALL).copied()),
+    );
     shown.sort_unstable();
     shown.drain(..shown.len().saturating_sub(RECORDS));
     for (_, positions) in by_call.iter().filter(|(call, _)| violation.message.contains(&format!("{call} "))) {
@@ -83,6 +91,15 @@ fn records(violation: &Violation, trace: &[Event]) -> Vec<usize> {
         shown.extend(positions.last());
     }
     shown
+}
+
+/// Returns the position of the step `recover`, or else the end.
+fn recovery(trace: &[Event]) -> usize {
+    let is_recovery = |position: &usize| {
+        matches!(trace[*position].what, What::Step { .. })
+            && Event::step_at(trace, *position) == Some(&Step::Recover)
+    };
+    (0..trace.len()).rfind(is_recovery).unwrap_or(trace.len())
 }
 
 fn is_milestone(what: &What) -> bool {

@@ -7,9 +7,9 @@
 const NOTHING = { index: 0, term: 0 };
 
 /** A server that was not switched on yet. */
-function newServer(id, members) {
+function newServer(id, members, showsState) {
   return {
-    id, members, status: "off", role: "", term: 0, vote: null, leader: null, commit: 0,
+    id, members, showsState, status: "off", role: "", term: 0, vote: null, leader: null, commit: 0,
     log: { base: NOTHING, entries: [] },
     // What a loss of power would leave; null if nobody can read that disk.
     disk: null,
@@ -53,16 +53,22 @@ function change(servers, thing, known) {
       const log = before[which] || { base: NOTHING, entries: [] };
       return { ...before, [which]: changedLog(log, thing, known[thing.server - 1]) };
     }
+    // A service reports no state, so only its work shows that it has started.
+    case "file": case "logged": case "reached": {
+      const before = of(thing.server);
+      const isFirst = !before.showsState && before.status === "off" && !before.hasOnlyDisk;
+      return isFirst ? { ...before, status: "running" } : null;
+    }
     case "halted": return { ...of(thing.server), status: "halted", role: "" };
     case "done": {
       if (typeof thing.action === "string") { return null; }
       const { verb, server } = actsOn(thing.action);
       switch (verb) {
-        case "start": return { ...of(server), status: "starting", role: "" };
+        case "start": return { ...of(server), status: of(server).showsState ? "starting" : "running", role: "" };
         case "crash": case "stop": return { ...of(server), status: "crashed", role: "" };
         case "lose_power": return { ...of(server), status: "off", role: "", hasOnlyDisk: true };
         case "pause": return { ...of(server), status: "paused" };
-        case "resume": return { ...of(server), status: "on" };
+        case "resume": return { ...of(server), status: of(server).showsState ? "on" : "running" };
         default: return null;
       }
     }
@@ -86,7 +92,8 @@ function durableEntries({ log, disk }) {
 function makeMoments(things, members, size) {
   const known = Array.from({ length: size }, () => new Map());
   const moments = [];
-  let servers = known.map((_, place) => newServer(place + 1, members));
+  const showsState = things.some(({ kind }) => kind === "state");
+  let servers = known.map((_, place) => newServer(place + 1, members, showsState));
   let headings = [];
   let now = null;
   for (const thing of things) {

@@ -184,7 +184,7 @@ function makeLanes(element, history, choose) {
   /** What a server has become, on its lane: its term, with a star if it leads and a question mark if it campaigns. */
   function badge({ status, role, term }, middle, height) {
     const marks = { leader: " ★", candidate: " ?", "pre-candidate": " ??" };
-    const words = { off: "off", crashed: "off", starting: "on", halted: "halted", paused: "paused" };
+    const words = { off: "off", crashed: "off", starting: "on", running: "on", halted: "halted", paused: "paused" };
     const text = words[status] || `t${term}${marks[role] || ""}`;
     const half = text.length * 3.6 + 5;
     const box = { x: middle - half, y: height - 8, width: 2 * half, height: 16, rx: 8 };

@@ -4,7 +4,7 @@
 const ENTRIES_SHOWN = 36;
 
 const STATUS_WORDS = {
-  off: "off", crashed: "crashed", starting: "starting", halted: "halted", paused: "paused",
+  off: "off", crashed: "crashed", starting: "starting", running: "running", halted: "halted", paused: "paused",
 };
 
 /** A thing that is known of a server, and whether it has just changed. */
@@ -72,7 +72,7 @@ function drawServer(server, before, most) {
   head.append(make("span", { class: isNew ? "role new" : "role" }, STATUS_WORDS[status] || role));
   const card = make("section", { class: `server ${status}`, "data-server": id }, head);
   if (role) { card.append(make("p", {}, ...facts(server, before).flatMap(known => [known, " "]))); }
-  card.append(entries(server, before, most));
+  if (server.showsState) { card.append(entries(server, before, most)); }
   return card;
 }
 

@@ -231,6 +231,9 @@ func misbehave() {
 		for began := time.Now(); time.Since(began) < time.Millisecond; {
 			runtime.Gosched()
 		}
+		for end := time.Now().Add(time.Millisecond); time.Now().Before(end); {
+		}
+		time.Sleep(time.Millisecond)
 		log.Print("has waited, and measured ", time.Since(time.Now()))
 	case has("profiles"):
 		must(pprof.StartCPUProfile(io.Discard))

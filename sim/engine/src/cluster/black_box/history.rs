@@ -6,7 +6,7 @@ use litemap::LiteMap;
 use wavetank_process::{
     Service,
     raft_core::NodeId,
-    service::{Arguments, Call, Ending, Objection, OperationKind, Recorded},
+    service::{Arguments, Call, Ending, FINAL, Objection, OperationKind, Recorded},
     service_branches,
 };
 
@@ -92,7 +92,12 @@ impl History {
         Some(&call.arguments.name)
     }
 
-    pub(super) fn check(&self, program: &dyn Implementation, world: &mut World) {
+    pub(super) fn check(&self, program: &dyn Implementation, service: &Service, world: &mut World) {
+        // A shrunk recording may lack the recovery, without which a correct service seems to have lost data.
+        let is_final = |call: &Call| call.arguments.name == FINAL && call.end.is_some() && !call.is_refused;
+        if service.has_final && !self.calls.iter().any(is_final) {
+            return;
+        }
         match program.check_history(&self.calls) {
             None => count(service_branches::HISTORY_ACCEPTED, world),
             Some(Objection::Violated(error)) => {
