@@ -49,7 +49,7 @@ impl Turn<'_> {
 
     pub(super) fn links_of(&self, server: NodeId) -> Vec<Link> {
         let others = self.cluster.ids().filter(|other| *other != server);
-        links(server, &others.collect::<Vec<_>>()).into_iter().collect()
+        links(server, &others.collect::<Vec<_>>()).collect()
     }
 
     pub(super) fn await_successor(&self, leader: NodeId) -> Stage {
