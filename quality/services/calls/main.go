@@ -41,7 +41,7 @@ func status(context.Context) (service.Status, error) {
 		must(sender.Close())
 	}()
 	equal(value(io.Copy(io.Discard, value(listener.Accept()))), 300<<10)
-	equal(time.Since(began), 0)
+	equal(time.Now().Equal(began), true)
 	return service.Status{}, nil
 }
 
