@@ -88,7 +88,7 @@ pub(crate) fn steps(account: &Account, settings: Option<String>) -> Vec<Line> {
     let mut report = cause(violation, trace);
     // The list may be incomplete: some faults cannot be left out to see whether the run still fails.
     if !needs.is_empty() {
-        let needs = needs.iter().map(|need| cut(need, MAX_CHARACTERS)).collect::<Vec<_>>();
+        let needs = needs.iter().map(|need| cut(need, WIDTH)).collect::<Vec<_>>();
         report.extend(paragraph(&format!("required faults: {}", needs.join("; "))));
     }
     report.push(Line::EMPTY);

@@ -2,7 +2,7 @@
 
 use wavetank_sim::{
     checking::{checks::Violation, invariants},
-    cluster::event::{Event, What},
+    cluster::event::Event,
     failure::story::Line,
     script::{Messages, Step},
 };
@@ -85,7 +85,7 @@ pub(super) fn of<'l, 't: 'l>(
         }
     }
     // A notation needs its explanation wherever the reader sees it, also in the words of an implementation.
-    let has_entries = trace.is_empty() || trace.iter().any(|event| matches!(event.what, What::State { .. }));
+    let has_entries = Event::backdrop(trace).is_none_or(|backdrop| !backdrop.is_black_box);
     for (notation, meaning) in NOTATIONS.into_iter().filter(|_| has_entries) {
         if lines.clone().map(|line| &line.text).any(|text| text.contains(notation))
             || state.iter().any(|text| text.contains(notation))
