@@ -92,6 +92,18 @@ def applies_in_part(trace: Trace) -> bool:
     return bool(refused) and refused[-1]["time_ns"] - refused[0]["time_ns"] < 4 * SOON_NS
 
 
+def old_leader_revokes(trace: Trace) -> bool:
+    """A leader was held up, and had a successor before the lease was last renewed."""
+    times = re.search(r"at (?:(\d+)m)?([\d.]+)s, but", trace.violation["message"])
+    if not times:
+        return False
+    renewal = (60 * int(times[1] or 0) + float(times[2])) * 1e9
+    leaders = [it["server"] for it in trace.events if it.get("branch") == "becomes_leader" and it["time_ns"] < renewal]
+    old = set(leaders[-2:-1]) - set(leaders[-1:])
+    soon = [event for event in trace.events if 0 < event["time_ns"] - renewal < 6 * SOON_NS]
+    return any(action(it, "resume") in old or logs(it, "slow fdatasync") and it["server"] in old for it in soon)
+
+
 def causes_of_watch(trace: Trace) -> set[str]:
     found = re.match(r"(.*): watcher \d+ of (c\d+ #\d+) \(watch on n(\d+)\) expects revision (\d+)",
                      trace.violation["message"])
@@ -139,6 +151,8 @@ def causes_of_panic(trace: Trace) -> set[str]:
 def causes(trace: Trace) -> set[str]:
     if trace.violation["check"] == "Panic":
         return causes_of_panic(trace)
+    if trace.violation["message"].startswith("a lease ends early"):
+        return {"17425"} if old_leader_revokes(trace) else set()
     if trace.violation["check"] == "History":
         return causes_of_watch(trace)
     if "not supported for learner" in trace.violation["message"]:

@@ -101,7 +101,7 @@ def causes_of_damage(trace: Trace) -> set[str]:
 
     if has_damaged("_meta_/snapshots") and trace.has_line("Snapshot corrupt") and cause_of_deletion(trace):
         return {"7556"}
-    if has_damaged(r"streams/S/msgs/\d+\.blk") and trace.has_wrong_data():
+    if has_damaged(r"streams/S/msgs/\d+\.blk") and "(missing)" in trace.violation["message"]:
         return {"7549"}
     return {"7038"} if votes_while_empty(trace) and trace.has_wrong_data() else set()
 
