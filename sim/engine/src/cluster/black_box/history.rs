@@ -1,4 +1,4 @@
-//! Collects the calls of the user's functions from all servers, and has the user's check judge them.
+//! Collects the calls of the user's functions from all servers, and passes them to the user's check.
 //!
 //! The history is kept outside the processes, so no crash loses a part of it.
 

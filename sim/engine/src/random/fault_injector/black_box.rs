@@ -355,7 +355,7 @@ fn crash(kind: FaultKind, choices: &mut Choices, victim: NodeId, cluster: &Clust
     }
 }
 
-/// Asks a server to add a spare, or to remove a founder. The size stays within one of the first size.
+/// Asks a server to add a spare, or to remove a founder. The cluster's size varies by at most one.
 fn change_members(choices: &mut Choices, asked: usize, cluster: &Cluster) -> Option<Fault> {
     let founders = cluster.options().voters;
     let roster = cluster.roster();

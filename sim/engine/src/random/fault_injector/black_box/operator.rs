@@ -72,7 +72,7 @@ pub(super) fn upgrade_all(turn: &mut Turn<'_>, _victim: NodeId) -> Vec<Stage> {
     let mut servers = turn.cluster.roster().members();
     let first = turn.choices.choose(SITE, servers.len() as u64);
     servers.rotate_left(first as usize);
-    // Most operators avoid elections in this way.
+    // Most operators upgrade the leader last.
     if !turn.one_in(4) {
         servers.sort_by_key(|server| Some(*server) == turn.leader());
     }

@@ -56,7 +56,7 @@ impl Turn<'_> {
         Stage::Await(Goal::LeaderOtherThan(leader), self.timeout() * SUCCESSION_TIMEOUTS)
     }
 
-    /// Every order of magnitude is equally likely, since nothing says how long the interesting work takes.
+    /// Sleeps for a roughly log-uniform time, since the duration of the work is unknown.
     pub(super) fn sleep_on_any_scale(&mut self, most: Span) -> Stage {
         let halvings = self.choices.choose(SITE, MAX_HALVINGS);
         self.sleep_up_to(Span(most.0 >> halvings))
