@@ -54,3 +54,12 @@ pub const ASSERTION_EXCUSED: &str = "assertion_excused";
 /// The name of an assertion follows these prefixes. It has to hold in some run, and has done so.
 pub const ASSERTION_WANTED: &str = "assertion_wanted: ";
 pub const ASSERTION_HELD: &str = "assertion_held: ";
+
+/// The name of something that a real Linux has follows this prefix. A binary has asked for it in vain.
+pub const REFUSED: &str = "refused: ";
+
+/// Returns the line with which the report of a failure lists such names.
+pub fn line_about_gaps(names: &[String]) -> Option<String> {
+    (!names.is_empty())
+        .then(|| format!("wavetank refused these, which most programs can do without: {}", names.join(", ")))
+}

@@ -28,9 +28,10 @@ mod shell;
 mod programs;
 mod go_module;
 mod lab;
+mod duration;
+mod binaries;
 mod implementations;
 mod usage;
-mod duration;
 mod files;
 mod input;
 mod progress;
@@ -142,6 +143,7 @@ enum Subcommands {
 
 /// Runs the `wavetank` command with the built-in implementations and returns its exit code.
 pub fn main() -> ExitCode {
+    wavetank_loader::take_over_if_asked();
     let words = std::env::args_os().collect::<Vec<_>>();
     let json = words.iter().any(|word| word == "--json");
     let arguments = usage::read(&words).unwrap_or_else(|error| {

@@ -68,6 +68,16 @@ pub trait Memory {
 pub(crate) struct Buffers(Vec<(u64, usize)>);
 
 impl Buffers {
+    fn without_first(mut self, mut count: usize) -> Self {
+        for (address, length) in &mut self.0 {
+            let skipped = count.min(*length);
+            *address += skipped as u64;
+            *length -= skipped;
+            count -= skipped;
+        }
+        self
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.0.iter().map(|(_, length)| MAX_TRANSFER.min(*length)).sum::<usize>().min(MAX_TRANSFER)
     }
@@ -76,6 +86,8 @@ impl Buffers {
 /// A system call in progress.
 pub(crate) struct Call<'m> {
     pub(crate) args: [u64; 6],
+    /// How many bytes of its buffers were transferred by earlier attempts.
+    pub(crate) skipped: usize,
     pub(crate) memory: &'m mut dyn Memory,
 }
 
@@ -133,14 +145,15 @@ impl Call<'_> {
 
     /// The buffer whose address is this argument, and whose length is the next one.
     pub(crate) fn buffer(&self, nth: usize) -> Buffers {
-        Buffers(vec![(self.args[nth], self.args[nth + 1] as usize)])
+        Buffers(vec![(self.args[nth], self.args[nth + 1] as usize)]).without_first(self.skipped)
     }
 
     /// The buffers of an array of `struct iovec`.
     pub(crate) fn vectors(&mut self, address: u64, count: u64) -> Outcome<Buffers> {
         ensure(count <= MAX_VECTORS, EINVAL)?;
         let words = words_of(&self.read(address, count as usize * size_of::<[u64; 2]>())?);
-        Ok(Buffers(words.as_chunks().0.iter().map(|&[start, length]| (start, length as usize)).collect()))
+        let buffers = words.as_chunks().0.iter().map(|&[start, length]| (start, length as usize));
+        Ok(Buffers(buffers.collect()).without_first(self.skipped))
     }
 
     /// Reads the first `count` bytes of these buffers.

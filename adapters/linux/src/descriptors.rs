@@ -7,6 +7,7 @@ use crate::{
     call::{Id, Outcome, ensure},
     device::Device,
     disk::File,
+    events::{Edges, Event},
     pipe::PipeEnd,
 };
 
@@ -17,6 +18,7 @@ pub(crate) enum Object {
     File(File),
     Device(Device),
     Pipe(PipeEnd),
+    Event(Event),
     /// The network has it under the same id, and may keep it after it is closed.
     Socket,
 }
@@ -30,6 +32,7 @@ pub(crate) struct Open {
     pub(crate) descriptors: Vec<i32>,
     /// Whether the process last knew it to be readable, and to be writable.
     pub(crate) known_readiness: [bool; 2],
+    pub(crate) edges: Edges,
 }
 
 impl Open {
@@ -57,7 +60,8 @@ pub(crate) struct Descriptor {
 
 #[derive(Debug, Default)]
 pub(crate) struct Descriptors {
-    table: Vec<Option<Descriptor>>,
+    /// That of the running process.
+    pub(crate) table: Vec<Option<Descriptor>>,
     pub(crate) open: LiteMap<Id, Box<Open>>,
 }
 
@@ -82,6 +86,11 @@ impl Descriptors {
         Ok(open)
     }
 
+    /// Whether an open file belongs to the running process.
+    pub(crate) fn is_in_table(&self, open: &Open) -> bool {
+        matches!(self.table.get(open.descriptors[0] as usize), Some(Some(first)) if first.id == open.id)
+    }
+
     /// The lowest number from `least` on that is not in use.
     pub(crate) fn free(&self, least: usize) -> Outcome<i32> {
         let is_free = |number: &usize| self.table.get(*number).is_none_or(Option::is_none);
@@ -91,7 +100,14 @@ impl Descriptors {
     /// Gives a free number to something that was just opened.
     pub(crate) fn add(&mut self, number: i32, id: Id, flags: u32, object: Object) {
         let kept = flags & !(O_CREAT | O_EXCL | O_NOCTTY | O_TRUNC | O_CLOEXEC);
-        let open = Open { id, flags: kept, object, descriptors: Vec::new(), known_readiness: [false; 2] };
+        let open = Open {
+            id,
+            flags: kept,
+            object,
+            descriptors: Vec::new(),
+            known_readiness: [false; 2],
+            edges: Edges::default(),
+        };
         self.open.insert(id, Box::new(open));
         self.insert(number, Descriptor { id, closes_on_exec: flags & O_CLOEXEC != 0 });
     }

@@ -8,6 +8,7 @@ mod transfer;
 mod process;
 mod calls;
 mod news;
+mod programs;
 
 use std::{cell::RefCell, mem, rc::Rc};
 
@@ -24,9 +25,13 @@ use crate::{
 };
 pub use calls::CALLS;
 pub use news::{Forecast, News, Shortcut};
+pub use programs::{Attempt, Side};
 
 /// The time at which a server's clock begins: 1 January 2026, in nanoseconds since 1970.
 pub const EPOCH: u64 = 1_767_225_600 * SECOND;
+
+/// What the monotonic clock of an unchanged program shows then. Programs subtract their timeouts from it.
+pub const UPTIME: u64 = 1_000_000 * SECOND;
 
 /// What a kernel is told when it boots.
 #[derive(Clone, Copy, Debug, Default)]
@@ -60,6 +65,7 @@ pub struct Kernel {
     changed: Vec<Id>,
     /// Whether a call has blocked since the last [`News::Retry`].
     has_blocked: bool,
+    programs: programs::Programs,
 }
 
 impl Kernel {
@@ -78,6 +84,7 @@ impl Kernel {
             news: Vec::new(),
             changed: Vec::new(),
             has_blocked: false,
+            programs: programs::Programs::new(settings.seed),
         };
         kernel.open_standard_streams();
         kernel
@@ -92,12 +99,16 @@ impl Kernel {
         }
     }
 
-    /// Cleans up after a process that has exited, and prepares for the next one.
-    pub fn end_process(&mut self) {
+    fn close_all(&mut self) {
         for number in self.descriptors.numbers() {
             self.close(number).expect("it is open");
         }
         self.network.deliver_loopback();
+    }
+
+    /// Cleans up after a process that has exited, and prepares for the next one.
+    pub fn end_process(&mut self) {
+        self.close_all();
         self.disk.end_process();
         self.limits = process::Limits::default();
         self.news.clear();
@@ -145,7 +156,7 @@ impl Kernel {
     }
 
     fn perform(&mut self, number: u64, args: [u64; 6], memory: &mut dyn Memory) -> Outcome {
-        let outcome = calls::dispatch(self, number, &mut Call { args, memory });
+        let outcome = calls::dispatch(self, number, &mut Call { args, skipped: 0, memory });
         self.network.deliver_loopback();
         self.changed.append(&mut self.network.changed);
         self.has_blocked |= outcome == Err(Stop::Blocked);

@@ -1,4 +1,5 @@
-//! A model of Linux on x86-64: the descriptors, files and sockets of one server with one process.
+//! A model of Linux on x86-64: the descriptors, files and sockets of one server with one process,
+//! and perhaps its client.
 //!
 //! A [`Kernel`] answers system calls. It performs no I/O: its files are those of a simulated disk, and its
 //! caller carries its messages, fires its timers and completes its syncs. It reaches the process only
@@ -13,6 +14,7 @@
 
 mod call;
 mod status;
+mod events;
 mod disk;
 mod network;
 mod pipe;
@@ -25,6 +27,6 @@ pub use device::ASSERTIONS;
 pub use {
     call::{Errno, Memory, Outcome, Stop},
     disk::MapChange,
-    kernel::{CALLS, EPOCH, Forecast, Kernel, News, Settings, Shortcut},
-    network::{Message, refuse, render},
+    kernel::{Attempt, CALLS, EPOCH, Forecast, Kernel, News, Settings, Shortcut, Side, UPTIME},
+    network::{Message, ip_of, refuse, render},
 };

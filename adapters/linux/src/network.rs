@@ -18,7 +18,8 @@ use linux_raw_sys::{errno::*, net::*};
 use litemap::LiteMap;
 
 use crate::call::{Id, Outcome, ensure};
-pub(crate) use address::{Address, MAX_SERVERS, family_of, ip_of};
+pub use address::ip_of;
+pub(crate) use address::{Address, MAX_SERVERS, family_of};
 use segment::Segment;
 pub use segment::{Message, refuse, render};
 pub(crate) use socket::Received;
@@ -34,6 +35,8 @@ pub(crate) struct Network {
     pub(crate) now: u64,
     tcp_buffer_bytes: usize,
     last_id: Id,
+    /// Set while a client runs.
+    pub(crate) last_private_id: Option<Id>,
     last_port: u16,
     /// A socket is large, and a search would otherwise touch a cache line for each one.
     pub(crate) sockets: LiteMap<Id, Box<Socket>>,
@@ -61,6 +64,13 @@ impl Network {
         self.last_id
     }
 
+    /// Returns the id for something that no other server sees. A client must not use up the server's ids.
+    pub(crate) fn next_private_id(&mut self) -> Id {
+        let last = self.last_private_id.as_mut().unwrap_or(&mut self.last_id);
+        *last += 1;
+        *last
+    }
+
     pub(crate) fn open(&mut self, is_unix: bool, is_stream: bool) -> Id {
         let local = if is_unix {
             Address::Unix { name: Vec::new(), node: None }
@@ -69,7 +79,7 @@ impl Network {
         };
         let is_tcp = is_stream && !is_unix;
         let bytes = if is_tcp { self.tcp_buffer_bytes } else { options::MAX_BUFFER as usize };
-        let id = self.next_id();
+        let id = if is_unix { self.next_private_id() } else { self.next_id() };
         self.sockets
             .insert(id, Box::new(Socket::new(is_stream, local, Capacity { bytes, is_fixed: !is_tcp })));
         id

@@ -2,9 +2,15 @@
 
 use std::{cell::RefCell, collections::VecDeque, rc::Rc};
 
-use linux_raw_sys::{errno::*, general::PIPE_BUF};
+use linux_raw_sys::{
+    errno::*,
+    general::{EPOLLERR, EPOLLHUP, PIPE_BUF},
+};
 
-use crate::call::{Id, Outcome, ensure, front};
+use crate::{
+    call::{Id, Outcome, ensure, front},
+    events::{Level, READABLE, WRITABLE},
+};
 
 const CAPACITY: usize = 1 << 16;
 
@@ -35,6 +41,15 @@ impl PipeEnd {
 
     pub(crate) fn is_writable(&self) -> bool {
         self.admit(ATOMIC_BYTES) != Err(EAGAIN.into())
+    }
+
+    pub(crate) fn level(&self, is_reader: bool) -> Level {
+        let unread = self.unread.borrow().len() as u64;
+        if is_reader {
+            Level::new(&[(READABLE, 0 < unread), (EPOLLHUP, !self.is_other_open())], unread)
+        } else {
+            Level::new(&[(WRITABLE, self.is_writable()), (EPOLLERR, !self.is_other_open())], 0)
+        }
     }
 
     pub(crate) fn read(&self, most: usize) -> Outcome<Vec<u8>> {

@@ -60,12 +60,22 @@ pub(crate) struct Details<'s> {
     pub(crate) history: Option<&'s [Call]>,
 }
 
-impl Start<'_> {
+impl<'s> Start<'s> {
+    /// For a declaration, or the verdict of a check.
+    pub(crate) fn outside_run(snapshots: &'s SnapshotOptions, details: Details<'s>) -> Self {
+        let id = NodeId::new(1).expect("not zero");
+        Self { now: 0, seed: 0, id, founders: 1, snapshots, delay: 0, only_declares: true, details }
+    }
+
+    pub(crate) fn snapshot_entries(&self) -> u64 {
+        self.snapshots.snapshot_every_entries.unwrap_or(NEVER)
+    }
+
     pub(crate) fn order(&self) -> Record<Order> {
         let settings = [
             self.id.number(),
             self.founders as u64,
-            self.snapshots.snapshot_every_entries.unwrap_or(NEVER),
+            self.snapshot_entries(),
             self.snapshots.keep_entries_behind_snapshot,
             self.delay,
             *MAX_MEMORY,
@@ -121,7 +131,7 @@ impl Child {
     }
 
     /// Lets the process stop looking for places, which takes a fifth of its time.
-    pub(crate) fn end_preemption(&mut self) -> Result<(), Ended> {
+    pub(crate) fn stop_watching(&mut self) -> Result<(), Ended> {
         if !mem::take(&mut self.is_preemptible) {
             return Ok(());
         }
@@ -194,7 +204,7 @@ impl Child {
     }
 }
 
-fn ended(cause: CrashCause, report: String) -> Ended {
+pub(crate) fn ended(cause: CrashCause, report: String) -> Ended {
     Box::new(CrashInfo { report, cause, ..CrashInfo::default() })
 }
 

@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use serde::Deserialize;
-use wavetank_process::service::{FINAL, Operation, OperationKind, SETUP};
+use wavetank_process::{
+    Declaration, Service,
+    service::{FINAL, Operation, OperationKind, SETUP},
+};
 
 use crate::{
     child::Details,
@@ -13,7 +16,7 @@ use crate::{
 };
 
 /// A history uses these names for other calls than a service's own operations.
-const RESERVED_NAMES: [&str; 6] = ["Get", "Put", "Delete", "Append", SETUP, FINAL];
+pub(crate) const RESERVED_NAMES: [&str; 6] = ["Get", "Put", "Delete", "Append", SETUP, FINAL];
 
 /// The most founders. With a spare, that gives the nine servers that scenarios can name.
 const MAX_FOUNDERS: u64 = 8;
@@ -23,17 +26,20 @@ const MIN_TIMEOUT: i64 = 50_000_000;
 const MAX_TIMEOUT: i64 = 60_000_000_000;
 const USUAL_TIMEOUT: u64 = 1_000_000_000;
 
+/// The word of a service file to which a message belongs, and that message.
+type Invalid = (&'static str, String);
+
 /// The fields of `service.Service` that runs depend on.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 pub(crate) struct Declared {
-    version: u64,
+    pub(crate) version: u64,
     /// What is wrong with the user's file, if anything.
-    problem: String,
-    election_timeout: i64,
+    pub(crate) problem: String,
+    pub(crate) election_timeout: i64,
     pub(crate) expected_exits: Vec<String>,
-    recovery_factor: Option<u64>,
-    cluster_sizes: Option<Vec<i64>>,
+    pub(crate) recovery_factor: Option<u64>,
+    pub(crate) cluster_sizes: Option<Vec<i64>>,
     pub(crate) has_delete: bool,
     pub(crate) has_append: bool,
     pub(crate) has_status: bool,
@@ -46,9 +52,9 @@ pub(crate) struct Declared {
     /// Parts of the log lines by which the service says that it has taken or restored a snapshot.
     pub(crate) snapshot_logs: Vec<String>,
     pub(crate) restore_logs: Vec<String>,
-    operations: Vec<String>,
-    long_operations: Vec<String>,
-    maintenance: Vec<String>,
+    pub(crate) operations: Vec<String>,
+    pub(crate) long_operations: Vec<String>,
+    pub(crate) maintenance: Vec<String>,
     /// The operations of these three lists.
     #[serde(skip)]
     pub(crate) own_operations: &'static [Operation],
@@ -72,7 +78,7 @@ impl Declared {
     /// # Errors
     /// When the process ends before that is done, or has registered something invalid.
     pub(crate) fn read(command: &str) -> Result<Self, String> {
-        let mut declared = match standalone::ask(command, Details::default()) {
+        let declared = match standalone::ask(command, Details::default()) {
             Ok(Answer::Given(json, uses_in_init)) => {
                 Self { uses_in_init, ..serde_json::from_slice(&json).map_err(|error| error.to_string())? }
             }
@@ -80,9 +86,54 @@ impl Declared {
             Ok(Answer::Missing) => return Err("one of its init functions never returns".to_owned()),
             Err(crash) => return Err(format!("while its init functions ran, {}", crash.report)),
         };
-        // Each command line is read only once.
-        declared.own_operations = declared.list_operations().leak();
-        declared.problem().map_or(Ok(declared), Err)
+        if declared.version != VERSION && !declared.has_own_kernel() {
+            return Err("it was built with another version of wavetank. Build it again".to_owned());
+        }
+        if !declared.problem.is_empty() {
+            return Err(declared.problem);
+        }
+        declared.completed().map_err(|(_, message)| message)
+    }
+
+    /// Lists the operations, and checks the limits.
+    pub(crate) fn completed(mut self) -> Result<Self, Invalid> {
+        // Each service is read only once.
+        self.own_operations = self.list_operations().leak();
+        self.problem_with_names().or_else(|| self.problem_with_numbers()).map_or(Ok(self), Err)
+    }
+
+    /// See [`BlackBox::declare`](wavetank_process::BlackBox::declare).
+    pub(crate) fn service(&self, declaration: &mut Declaration) -> Service {
+        declaration.members_change = self.members_change;
+        declaration.is_program = true;
+        declaration.is_preemptible = true;
+        declaration.setup.cluster_sizes = self.cluster_sizes();
+        declaration.setup.recovery_factor = self.recovery_factor();
+        Service {
+            election_timeout: self.election_timeout(),
+            has_status: self.has_status,
+            has_strict_disks: self.strict_disks,
+            has_failing_syncs: self.failing_syncs,
+            has_delete: self.has_delete,
+            has_append: self.has_append,
+            stale_reads: self.stale_reads,
+            early_writes: self.early_writes,
+            retries: self.retries,
+            reports_snapshots: !self.snapshot_logs.is_empty(),
+            reports_restores: !self.restore_logs.is_empty(),
+            takes_signals: !self.has_own_kernel(),
+            operations: self.own_operations,
+            lacks_keys: self.lacks_keys,
+            has_setup: self.has_setup,
+            has_final: self.has_final,
+            has_check: self.has_check,
+            has_repeated_changes: self.repeated_changes,
+            has_flipped_bits: self.flipped_bits,
+            has_truncated_files: self.truncated_files,
+            has_lost_disks: self.lost_disks,
+            has_full_disks: self.full_disks,
+            chooses_places: !self.has_own_kernel(),
+        }
     }
 
     fn list_operations(&self) -> Vec<Operation> {
@@ -101,16 +152,17 @@ impl Declared {
         operations
     }
 
-    fn problem_with_names(&self) -> Option<String> {
+    fn problem_with_names(&self) -> Option<Invalid> {
         let mut taken = BTreeSet::from(RESERVED_NAMES);
         for Operation { name, .. } in self.own_operations {
             if name.is_empty() || name.contains(char::is_whitespace) {
-                return Some(format!("the name of its operation {name:?} must be one word"));
+                return Some((name, format!("the name of its operation {name:?} must be one word")));
             }
             if !taken.insert(name) {
                 let reserved = RESERVED_NAMES.join(", ");
-                return Some(format!(
-                    "its operation {name:?} needs a name that is unique, and none of {reserved}"
+                return Some((
+                    name,
+                    format!("its operation {name:?} needs a name that is unique, and none of {reserved}"),
                 ));
             }
         }
@@ -138,21 +190,18 @@ impl Declared {
         self.cluster_sizes.iter().flatten().map(|size| size.unsigned_abs()).collect()
     }
 
-    fn problem(&self) -> Option<String> {
-        if self.version != VERSION && !self.has_own_kernel() {
-            return Some("it was built with another version of wavetank. Build it again".to_owned());
-        }
-        if !self.problem.is_empty() {
-            return Some(self.problem.clone());
-        }
-        if let Some(problem) = self.problem_with_names() {
-            return Some(problem);
-        }
+    fn problem_with_numbers(&self) -> Option<Invalid> {
         if !(MIN_TIMEOUT..=MAX_TIMEOUT).contains(&self.election_timeout) {
-            return Some("its ElectionTimeout must be between 50 ms and one minute".to_owned());
+            return Some((
+                "election_timeout",
+                "its election timeout must be between 50 ms and one minute".to_owned(),
+            ));
         }
         let mut sizes = self.cluster_sizes.iter().flatten();
         let size = sizes.find(|size| !(1..=MAX_FOUNDERS.cast_signed()).contains(size))?;
-        Some(format!("its ClusterSizes has {size}, but a cluster has 1 to {MAX_FOUNDERS} founders"))
+        Some((
+            "cluster_sizes",
+            format!("its cluster sizes include {size}, but a cluster has 1 to {MAX_FOUNDERS} founders"),
+        ))
     }
 }

@@ -25,8 +25,15 @@ const DUPLICATES: Label = Label(11);
 const DUPLICATE_ODDS: u64 = 16;
 
 pub(crate) struct Linux {
-    kernel: Kernel,
+    pub(crate) kernel: Kernel,
     syncing: Vec<SyncingCall>,
+}
+
+/// What had happened to the disk before a call.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Mark {
+    operations: u64,
+    calls_without_space: u64,
 }
 
 /// A call that returns when its syncs have ended.
@@ -118,19 +125,11 @@ impl Linux {
                 return Ok(Some(late_failure(stop)));
             }
         } else {
-            let first_sync = self.kernel.syncs() + 1;
+            let earlier_syncs = self.kernel.syncs();
             let outcome = self.kernel.call(number, args, &mut memory);
             memory.ended.map_or(Ok(()), Err)?;
-            let syncs = first_sync..self.kernel.syncs() + 1;
             let mut answer = answer_for(outcome);
-            if !syncs.is_empty() && flags & STOPS_PROCESS == 0 {
-                let unfinished = syncs.end - syncs.start;
-                self.syncing.push(SyncingCall {
-                    ticket: Some(ticket),
-                    syncs,
-                    unfinished,
-                    result: answer.first,
-                });
+            if flags & STOPS_PROCESS == 0 && self.await_syncs(earlier_syncs, ticket, answer.first) {
                 answer.kind = Order::Syncing;
             }
             if flags & IS_CERTAIN_TO_SYNC == 0 {
@@ -149,6 +148,38 @@ impl Linux {
         }
         child.count_effect();
         Ok(Some(Record::new(Report::Log, source::SERVICE, 0, printed)))
+    }
+
+    /// Returns `true` if a call has begun syncs after the earlier ones. Its result then waits for their end.
+    pub(crate) fn await_syncs(&mut self, earlier: u64, ticket: u64, result: u64) -> bool {
+        let unfinished = self.kernel.syncs() - earlier;
+        if 0 < unfinished {
+            let syncs = earlier + 1..self.kernel.syncs() + 1;
+            self.syncing.push(SyncingCall { ticket: Some(ticket), syncs, unfinished, result });
+        }
+        0 < unfinished
+    }
+
+    pub(crate) fn mark(&self) -> Mark {
+        Mark {
+            operations: simulated::count_operations(),
+            calls_without_space: self.kernel.calls_without_space(),
+        }
+    }
+
+    /// Comes after each call. If that has used the disk, returns the number of bytes that were sent.
+    pub(crate) fn emit_effects(&mut self, before: Mark, context: &mut Context<'_>) -> Option<usize> {
+        let after = self.mark();
+        // What was sent before a file operation leaves even if a crash interrupts the operation.
+        let sent = if before.operations < after.operations {
+            self.send_after(before.operations, context)
+        } else {
+            0
+        };
+        if before.calls_without_space < after.calls_without_space {
+            context.emit(Output::Reached { branch: service_branches::NO_SPACE });
+        }
+        (before != after).then_some(sent)
     }
 
     /// Sends messages after this many of the file operations. Returns the number of bytes.
@@ -180,21 +211,15 @@ impl System for Linux {
         child: &mut Child,
         context: &mut Context<'_>,
     ) -> Result<Option<Record<Report>>, Ended> {
-        let operations = simulated::count_operations();
-        let without_space = self.kernel.calls_without_space();
+        let before = self.mark();
         let rest = match record.kind {
             Report::Call => self.call(&record, child)?,
             Report::StoredPage => self.kernel.store(record.first, &record.data).err().map(late_failure),
             _ => Some(record),
         };
-        // What was sent before a file operation leaves even if a crash interrupts the operation.
-        if operations < simulated::count_operations() {
+        if let Some(sent) = self.emit_effects(before, context) {
             child.count_effect();
-            child.count_bytes(self.send_after(operations, context))?;
-        }
-        if without_space < self.kernel.calls_without_space() {
-            child.count_effect();
-            context.emit(Output::Reached { branch: service_branches::NO_SPACE });
+            child.count_bytes(sent)?;
         }
         Ok(rest)
     }

@@ -20,11 +20,17 @@ use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
 
 use crate::{
     assertions,
-    child::{Child, Details, Ended, MAX_MEMORY, Start},
+    child::{Details, Ended, MAX_MEMORY, Start},
+    counters::interned,
     declaration::Declared,
     linux::Linux,
     own_kernel::OwnKernel,
-    record::{Order, Record, Report, source, take_part},
+    record::{
+        Order, QUOTED_CHARACTERS, Record, Report, source,
+        status::{HAS_STATE, IS_LEADER},
+        take_part,
+    },
+    running::{Launcher, Running},
     system::System,
 };
 use calls::Calls;
@@ -36,22 +42,16 @@ const DELAY_DIVISOR: u64 = 10;
 /// A restart takes an election timeout, so this many exits outlast any single fault.
 const MANY_EXITS: u64 = 10;
 
-/// The flags of [`Report::Status`].
-const IS_LEADER: u64 = 1;
-const HAS_STATE: u64 = 2;
-
-/// The most characters of a log line that the report of a crash quotes.
-const QUOTED_CHARACTERS: usize = 2_000;
-
 /// See the [module documentation](self).
 pub(crate) struct ServiceProcess {
     boot: Boot,
+    launcher: Launcher,
     election_timeout: u64,
     has_own_kernel: bool,
     /// Each branch with the parts of the log lines that show it.
     logged_branches: [(&'static str, Vec<String>); 2],
     /// `None` while a supervisor waits to restart the service after an expected exit.
-    child: Option<Child>,
+    child: Option<Box<dyn Running>>,
     /// The time of the child's next timer, or else of its restart.
     timer: Option<u64>,
     system: Box<dyn System>,
@@ -92,10 +92,11 @@ fn quoted(text: &[u8]) -> Option<String> {
 }
 
 impl ServiceProcess {
-    pub(crate) fn new(boot: Boot, declared: &Declared) -> Self {
+    pub(crate) fn new(boot: Boot, declared: &Declared, launcher: Launcher) -> Self {
         Self {
             system: Box::new(OwnKernel::new(&boot, declared.members_change)),
             boot,
+            launcher,
             election_timeout: declared.election_timeout(),
             has_own_kernel: declared.has_own_kernel(),
             logged_branches: [
@@ -155,7 +156,7 @@ impl ServiceProcess {
             details: Details { members: &self.members, history: None },
         };
         let order = start.order();
-        match Child::spawn(&self.boot.program, self.has_own_kernel) {
+        match (self.launcher)(&start) {
             Ok(child) => self.child = Some(child),
             Err(crash) => return self.end(*crash, context),
         }
@@ -170,7 +171,7 @@ impl ServiceProcess {
     fn deliver(&mut self, input: &Record<Order>, context: &mut Context<'_>) {
         let Some(mut child) = self.child.take() else { return };
         self.last_log.clear();
-        match self.serve(&mut child, input, context) {
+        match self.serve(&mut *child, input, context) {
             Ok(()) => self.child = Some(child),
             Err(crash) => self.end(*crash, context),
         }
@@ -179,28 +180,21 @@ impl ServiceProcess {
     /// Serves the child until it is idle again.
     fn serve(
         &mut self,
-        child: &mut Child,
+        child: &mut dyn Running,
         input: &Record<Order>,
         context: &mut Context<'_>,
     ) -> Result<(), Ended> {
         if self.preemption.is_over {
             child.end_preemption()?;
         }
-        let now = context.now().0;
-        self.system.prepare_input(child, now);
-        child.begin(input)?;
+        child.begin_input(input, &mut *self.system)?;
         loop {
-            let Some(record) = self.system.serve(child.next()?, child, context)? else { continue };
-            if record.kind != Report::Idle {
-                self.handle_report(record, context);
-            } else if self.system.has_urgent_news() {
-                // This continues the same input, whose limits end an endless loop.
-                self.system.prepare_input(child, now);
-                child.answer(&Record::new(Order::Timer, now, 0, []))?;
-            } else {
+            let record = child.next_report(&mut *self.system, context)?;
+            if record.kind == Report::Idle {
                 self.timer = (record.second != 0).then_some(record.first);
                 return Ok(());
             }
+            self.handle_report(record, context);
         }
     }
 
@@ -242,6 +236,11 @@ impl ServiceProcess {
                 self.preemption.preempted.extend(news.preempted);
             }
             Report::Log => self.log(record, context),
+            Report::ClientLog => record.text().lines().for_each(|line| self.trace("client", line, context)),
+            Report::Gap => {
+                let counter = interned(&format!("{}{}", service_branches::REFUSED, record.text()));
+                self.notices.push(context.notice(Notice::Counted(counter)));
+            }
             Report::Exit => {
                 let code = record.first;
                 let is_expected = record.second != 0 && !self.is_terminating;
@@ -326,16 +325,15 @@ impl ServiceProcess {
             return;
         }
         let mut report = format!("{}: {}", self.boot.program, crash.report);
-        // If `main` returns, there is no stack, and only the last log line tells one cause from another.
-        if exit.is_some()
-            && crash.place.is_none()
-            && let Some(line) = quoted(&self.last_log)
-        {
+        let last_line = quoted(&self.last_log);
+        if let Some(line) = last_line.as_ref().filter(|line| !report.contains(*line)) {
             report += &format!("\n  last log line: {line}");
-            crash.whole_error = line;
         }
-        // The report of an exit has the last log line already.
         if exit.is_some() {
+            // If `main` returns, there is no stack, and only the last log line tells one cause from another.
+            if let Some(line) = last_line.filter(|_| crash.place.is_none()) {
+                crash.whole_error = line;
+            }
             if let Some(LastError::Exit(line)) = self.last_error.take() {
                 report += &format!(
                     "\n  this line matches ExpectedExits, but came too long before the exit: {line}"
@@ -344,8 +342,6 @@ impl ServiceProcess {
             }
             report +=
                 "\n  if the service exits on purpose here, add a part of its last line to ExpectedExits";
-        } else if let Some(line) = quoted(&self.last_log) {
-            report += &format!("\n  last log line: {line}");
         }
         panic_any(CrashInfo { report, has_exited: exit.is_some(), ..crash })
     }
@@ -420,7 +416,7 @@ impl Process for ServiceProcess {
                 _ => self.set_up(context),
             }
         }
-        if self.system.has_urgent_news() {
+        if self.child.as_ref().is_some_and(|child| child.needs_input(&*self.system)) {
             self.send_input(Order::Timer, 0, [], context);
         }
         self.system.send(context);

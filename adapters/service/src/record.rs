@@ -9,18 +9,29 @@ pub(crate) const VERSION: u64 = 4;
 /// In this version, the process sends frames and file operations instead of system calls.
 pub(crate) const VERSION_WITH_OWN_KERNEL: u64 = 2;
 
-/// Where the text of a [`Report::Log`] comes from. Any other number stands for the user's `Status`.
+/// Where the text of a [`Report::Log`] comes from.
 pub(crate) mod source {
     pub(crate) const SERVICE: u64 = 0;
     /// A request, or a membership change.
     pub(crate) const REQUEST: u64 = 1;
+    pub(crate) const STATUS: u64 = 2;
 }
 
-/// How a call has [finished](Report::Finished). With any other number, that is unknown.
+/// How a call has [finished](Report::Finished).
 pub(crate) mod outcome {
     pub(crate) const SUCCEEDED: u64 = 0;
     pub(crate) const REFUSED: u64 = 1;
+    pub(crate) const UNKNOWN: u64 = 2;
 }
+
+/// The flags of [`Report::Status`].
+pub(crate) mod status {
+    pub(crate) const IS_LEADER: u64 = 1;
+    pub(crate) const HAS_STATE: u64 = 2;
+}
+
+/// The most characters of a log line that the report of a crash quotes.
+pub(crate) const QUOTED_CHARACTERS: usize = 2_000;
 
 /// The most data in a record: more than one system call transfers.
 const MAX_DATA: usize = 1 << 28;
@@ -157,10 +168,14 @@ reports! {
     Recorded,
     /// The numbers are a call and its [`outcome`]. The data is the value that was read, or an error.
     Finished,
-    /// The data is the error of the user's check, or empty.
+    /// The data is the error of the user's check, or empty. The second number is an [`outcome`].
     Verdict,
     /// The data has lines of JSON from the Antithesis SDK. The kernel sends this, and not the process.
     Assertions,
+    /// The data is what a binary's client has written to standard error.
+    ClientLog,
+    /// The data names something that a binary was refused.
+    Gap,
 }
 
 impl Report {

@@ -9,10 +9,11 @@ use wavetank_process::{
 };
 
 use crate::{
-    child::Details,
+    child::{Child, Details},
     declaration::Declared,
     own_kernel,
     process::ServiceProcess,
+    running::Launcher,
     standalone::{self, Answer},
 };
 
@@ -73,42 +74,15 @@ impl BlackBox for GoService {
     }
 
     fn declare(&self, declaration: &mut Declaration) -> Service {
-        let declared = &self.declared;
-        declaration.members_change = declared.members_change;
-        declaration.is_program = true;
         declaration.vocabulary.declarations = DeclarationSyntax::Go;
-        declaration.is_preemptible = true;
-        declaration.setup.cluster_sizes = declared.cluster_sizes();
-        declaration.setup.recovery_factor = declared.recovery_factor();
-        Service {
-            election_timeout: declared.election_timeout(),
-            has_status: declared.has_status,
-            has_strict_disks: declared.strict_disks,
-            has_failing_syncs: declared.failing_syncs,
-            has_delete: declared.has_delete,
-            has_append: declared.has_append,
-            stale_reads: declared.stale_reads,
-            early_writes: declared.early_writes,
-            retries: declared.retries,
-            reports_snapshots: !declared.snapshot_logs.is_empty(),
-            reports_restores: !declared.restore_logs.is_empty(),
-            takes_signals: !declared.has_own_kernel(),
-            operations: declared.own_operations,
-            lacks_keys: declared.lacks_keys,
-            has_setup: declared.has_setup,
-            has_final: declared.has_final,
-            has_check: declared.has_check,
-            has_repeated_changes: declared.repeated_changes,
-            has_flipped_bits: declared.flipped_bits,
-            has_truncated_files: declared.truncated_files,
-            has_lost_disks: declared.lost_disks,
-            has_full_disks: declared.full_disks,
-            chooses_places: !declared.has_own_kernel(),
-        }
+        self.declared.service(declaration)
     }
 
     fn boot(&self, boot: Boot) -> Box<dyn Process> {
-        Box::new(ServiceProcess::new(boot, &self.declared))
+        let command = boot.program.clone();
+        let has_own_kernel = self.declared.has_own_kernel();
+        let launcher: Launcher = Box::new(move |_| Ok(Box::new(Child::spawn(&command, has_own_kernel)?)));
+        Box::new(ServiceProcess::new(boot, &self.declared, launcher))
     }
 
     fn check(&self, history: &[Call]) -> Option<Objection> {

@@ -3,9 +3,7 @@
 use std::rc::Rc;
 
 use wavetank_linux::Settings;
-use wavetank_process::{
-    Choose, Context, Label, LocalTime, SnapshotOptions, fs::simulated, raft_core::NodeId,
-};
+use wavetank_process::{Choose, Context, Label, LocalTime, SnapshotOptions, fs::simulated};
 
 use crate::{
     child::{Child, Details, Ended, MAX_MEMORY, Start},
@@ -16,7 +14,7 @@ use crate::{
 };
 
 /// How often the process may wait for a timer.
-const MAX_TIMERS: usize = 10_000;
+pub(crate) const MAX_TIMERS: usize = 10_000;
 
 pub(crate) enum Answer {
     /// The data of the last record, and how the process has used files and sockets.
@@ -32,7 +30,7 @@ pub(crate) fn ask(command: &str, details: Details<'_>) -> Result<Answer, Ended> 
 }
 
 /// Nothing unusual happens outside a run.
-struct NoChoices;
+pub(crate) struct NoChoices;
 
 impl Choose for NoChoices {
     fn choose(&mut self, _: Label, _: u64) -> u64 {
@@ -41,16 +39,8 @@ impl Choose for NoChoices {
 }
 
 fn run(command: &str, details: Details<'_>) -> Result<Answer, Ended> {
-    let start = Start {
-        now: 0,
-        seed: 0,
-        id: NodeId::new(1).expect("not zero"),
-        founders: 1,
-        snapshots: &SnapshotOptions::default(),
-        delay: 0,
-        only_declares: true,
-        details,
-    };
+    let snapshots = SnapshotOptions::default();
+    let start = Start::outside_run(&snapshots, details);
     let mut child = Child::spawn(command, true)?;
     let outputs = &mut Vec::new();
     let choices = &mut NoChoices;

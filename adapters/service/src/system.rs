@@ -1,5 +1,7 @@
 //! The operating system of a server, as the rest of this crate sees it.
 
+use std::any::Any;
+
 use wavetank_process::{Context, raft_core::NodeId, service::Remains};
 
 use crate::{
@@ -9,7 +11,7 @@ use crate::{
 
 /// Gives a child its files and sockets. It outlives a child that exits as expected. Several methods return
 /// an input, if the child needs one.
-pub(crate) trait System {
+pub(crate) trait System: Any {
     /// Handles a record that concerns files or sockets. Returns what is left for the caller to handle.
     fn serve(
         &mut self,

@@ -11,6 +11,8 @@ pub(super) enum FileKind {
     SavedRun,
     /// A file for `wavetank check`.
     History,
+    /// A file that describes a server binary.
+    Service,
 }
 
 impl FileKind {
@@ -23,10 +25,14 @@ impl FileKind {
         if first.starts_with("Scenario") {
             return Some(Self::Scenario);
         }
+        if first.strip_prefix("Service").is_some_and(|rest| rest.trim_start().starts_with('(')) {
+            return Some(Self::Service);
+        }
         let is_ron = first.starts_with('(');
         let named = text.lines().filter(|_| is_ron).find_map(|line| match name(line)? {
             "story" | "script" => Some(Self::Scenario),
             "hash" | "done" => Some(Self::SavedRun),
+            "mounts" => Some(Self::Service),
             _ => None,
         });
         named.or_else(|| Format::of_text(text).map(|_| Self::History))
@@ -37,6 +43,7 @@ impl FileKind {
         match self {
             Self::Scenario => "this looks like a scenario: run it with `wavetank run FILE`",
             Self::SavedRun => "this looks like a saved run: replay it with `wavetank replay FILE`",
+            Self::Service => "this looks like a service file: test it with `wavetank explore FILE`",
             Self::History => "this looks like a history: check it with `wavetank check FILE`",
         }
     }

@@ -24,7 +24,7 @@ use wavetank_sim::{
 };
 
 use super::{
-    lab,
+    binaries, lab,
     mistake::Mistake,
     programs::{self, Obstacle},
     shell::quoted,
@@ -214,16 +214,22 @@ impl Implementations {
         for name in names.iter().filter(|name| self.is_foreign(name)) {
             if Path::new(name).is_dir() {
                 lab::build(name)?;
-            } else if programs::is_missing_path(name) {
+            } else if binaries::named(name)?.is_none() && programs::is_missing_path(name) {
                 return Err(Mistake::with_advice(
                     format!("no such file or folder: {name}"),
-                    "pass an executable, or a folder that contains a solution to the MIT 6.5840 Raft lab",
+                    "pass an executable, a service file, or a folder that contains a solution to the MIT 6.5840 Raft lab",
                 ));
             }
         }
         let hangs = wavetank_pipe::hangs();
         let mut programs = implementation::find_among(&self.programs, names)?;
         for program in &mut programs {
+            if self.is_foreign(program.name())
+                && let Some(service) = binaries::named(program.name())?
+            {
+                *program = black_box::implementation(service);
+                continue;
+            }
             if self.is_foreign(program.name())
                 && let Some(service) = GoService::named(program.name()).map_err(Mistake::new)?
             {

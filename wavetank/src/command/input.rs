@@ -12,7 +12,7 @@ use clap::{
 };
 use wavetank_sim::{cluster::implementation, random::swarm::FaultModel};
 
-use super::{files::OutputFileParser, implementations, programs, shell::quoted};
+use super::{file_kind::FileKind, binaries, files::OutputFileParser, implementations, programs, shell::quoted};
 
 /// Parses the name of an implementation, or the command line of one in [another
 /// process](crate::implementation::piped).
@@ -22,9 +22,10 @@ pub(super) struct ImplementationParser(PossibleValuesParser);
 pub(super) fn implementation_parser() -> ImplementationParser {
     let known = implementations::known().programs;
     let names = known.iter().map(|program| PossibleValue::new(program.name().to_owned()));
-    let program = PossibleValue::new("./PROGRAM").help("A Raft implementation in any language");
+    let program = PossibleValue::new("./PROGRAM").help("A Raft implementation in any language, or a Go service");
+    let binary = PossibleValue::new("./service.ron").help("An unchanged server binary, as this file describes it");
     let folder = PossibleValue::new("./FOLDER").help("A solution to the MIT 6.5840 Raft lab");
-    ImplementationParser(PossibleValuesParser::new(names.chain([program, folder])))
+    ImplementationParser(PossibleValuesParser::new(names.chain([program, binary, folder])))
 }
 
 impl TypedValueParser for ImplementationParser {
@@ -33,6 +34,9 @@ impl TypedValueParser for ImplementationParser {
     fn parse_ref(&self, command: &Command, argument: Option<&Arg>, value: &OsStr) -> Result<String, Error> {
         match value.to_str() {
             Some(file) if file.ends_with(".ron") && Path::new(file).is_file() => {
+                if !matches!(binaries::kind_of(file), Some(FileKind::Scenario | FileKind::SavedRun)) {
+                    return Ok(if implementation::is_piped(file) { file.to_owned() } else { format!("./{file}") });
+                }
                 let advice = format!("{file} is not an executable. To run several files, use `run`\n");
                 Err(Error::raw(ErrorKind::ValueValidation, advice).with_cmd(command))
             }
@@ -110,13 +114,17 @@ pub(super) fn files_and_implementation<'a>(
 
 /// Whether an argument that follows the file `before` names an implementation, and no scenario.
 fn is_implementation(path: &Path, before: &Path) -> bool {
-    let Some(word) = path.to_str().filter(|word| !word.ends_with(".ron")) else { return false };
+    let Some(word) = path.to_str().filter(|word| !word.ends_with(".ron") || binaries::is_service_file(word))
+    else {
+        return false;
+    };
     if !path.exists() {
         return implementations::known().has(word) || (implementation::is_piped(word) && word.contains(' '));
     }
     // The shell may have made it from a pattern such as `report/*`, and then nobody chose to start it.
     let is_neighbour = path.parent() == before.parent() && path.parent() != Some(Path::new("."));
-    let is_program = programs::is_executable(path) || programs::interpreter_of(word).is_some();
+    let is_program =
+        programs::is_executable(path) || programs::interpreter_of(word).is_some() || word.ends_with(".ron");
     is_program && !is_neighbour && programs::admit(before, word).is_ok()
 }
 

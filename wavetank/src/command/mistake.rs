@@ -30,6 +30,9 @@ pub(super) enum Mistake {
     /// A file of known failures cannot be read or written. The error includes its place.
     #[error("{0}")]
     Known(crate::files::mistake::Mistake),
+    /// A service file is invalid. The error includes its place.
+    #[error("{0}")]
+    Service(crate::files::mistake::Mistake),
     /// A file is not a saved run, or one that cannot run. The mistake includes its place.
     #[error("{0}")]
     Saved(saved::Mistake),
@@ -85,7 +88,10 @@ impl Mistake {
     /// What happened and where, on one line, for the JSON output.
     pub(super) fn in_a_line(&self) -> String {
         match self {
-            Self::Scenario(mistake) | Self::Saved(mistake) | Self::Known(mistake)
+            Self::Scenario(mistake)
+            | Self::Saved(mistake)
+            | Self::Known(mistake)
+            | Self::Service(mistake)
                 if !mistake.source().is_empty() =>
             {
                 let place = format!("{}:{}:{}", mistake.path(), mistake.line(), mistake.column());
@@ -93,9 +99,10 @@ impl Mistake {
                 let expected = if expected.is_empty() { String::new() } else { format!(": {expected}") };
                 format!("{place}: {}{expected}", mistake.problem())
             }
-            Self::Scenario(mistake) | Self::Saved(mistake) | Self::Known(mistake) => {
-                mistake.problem().to_owned()
-            }
+            Self::Scenario(mistake)
+            | Self::Saved(mistake)
+            | Self::Known(mistake)
+            | Self::Service(mistake) => mistake.problem().to_owned(),
             _ => self.to_string().lines().map(str::trim).collect::<Vec<_>>().join(" "),
         }
     }
@@ -109,6 +116,7 @@ impl Mistake {
             }
             Self::Scenario(mistake) => other_kind(mistake, FileKind::Scenario),
             Self::Saved(mistake) => other_kind(mistake, FileKind::SavedRun).or(Some(SAVE)),
+            Self::Service(mistake) => other_kind(mistake, FileKind::Service),
             Self::Unrunnable(_) => Some(SAVE),
             Self::Known(_) | Self::Break(_) | Self::UnknownImplementation(_) => None,
             Self::Other { advice, .. } => advice.as_deref(),
@@ -121,7 +129,10 @@ impl Mistake {
         let mut stderr = anstream::stderr().lock();
         let _ = match self {
             // These mistakes have their own heading, and escape control characters themselves.
-            Self::Scenario(mistake) | Self::Saved(mistake) | Self::Known(mistake) => {
+            Self::Scenario(mistake)
+            | Self::Saved(mistake)
+            | Self::Known(mistake)
+            | Self::Service(mistake) => {
                 writeln!(stderr, "{}", mistake.render(true))
             }
             _ => {

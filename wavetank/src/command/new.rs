@@ -1,9 +1,8 @@
 //! `wavetank new`: creates an example Raft implementation that users can gradually replace with
-//! their own code.
+//! their own code, or the files for testing a server binary.
 
 use std::{
     fs,
-    io::ErrorKind,
     path::{Path, PathBuf},
 };
 
@@ -18,77 +17,94 @@ use super::{
 };
 use crate::files::io;
 
-/// Create a starter Raft implementation that passes the exam, which you can gradually replace with
-/// your own code
+/// Create a starter Raft implementation that passes the exam, or the files for testing a server binary
 #[derive(Debug, Args)]
 #[command(after_help = concat!(
     "Examples:\n",
     "  wavetank new python my-raft    Create a 200-line Raft with elections and replication\n",
     "  wavetank new js my-raft        Also include snapshots, membership changes and reads\n",
+    "  wavetank new service my-db     Create service.ron and a client for your server binary\n",
     "\n",
     exit_codes!()
 ))]
 pub(super) struct Arguments {
-    /// Language of the implementation
+    /// A Raft in this language, or a service
     #[arg(value_enum)]
-    language: Language,
-    /// Folder to write raft.py or raft.js to. The folder is created if needed, and existing files
+    kind: Kind,
+    /// Folder to write the files to. The folder is created if needed, and existing files
     /// are never overwritten
     folder: PathBuf,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-enum Language {
+enum Kind {
     #[value(alias = "py")]
     Python,
     #[value(alias = "javascript")]
     Js,
+    Service,
 }
 
-/// A Raft in one file.
-struct Example {
-    name: &'static str,
-    interpreter: &'static str,
-    text: &'static str,
-}
+/// The name and the content of a file.
+type Starter = (&'static str, &'static str);
 
-impl Example {
-    fn of(language: Language) -> Self {
-        match language {
-            Language::Python => {
-                Self { name: "raft.py", interpreter: "python3", text: include_str!("../../embedded/raft.py") }
-            }
-            Language::Js => {
-                Self { name: "raft.js", interpreter: "node", text: include_str!("../../embedded/raft.js") }
-            }
-        }
-    }
-}
+const SERVICE_FILES: [Starter; 2] = [
+    ("service.ron", include_str!("../../embedded/service/service.ron")),
+    ("client.py", include_str!("../../embedded/service/client.py")),
+];
 
-/// Writes the Raft, and says how to test it.
-///
-/// # Errors
-/// When the file exists, or cannot be written.
-pub(super) fn new(Arguments { language, folder }: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
-    let Example { name, interpreter, text } = Example::of(*language);
+/// Writes all of these files or none, and returns the path of the first.
+fn write(folder: &Path, files: &[Starter]) -> Result<String, Mistake> {
     // An interpreter must not take the path for a switch.
     let is_relative = !folder.starts_with(".") && !folder.is_absolute();
-    let path = if is_relative { Path::new(".").join(folder).join(name) } else { folder.join(name) };
+    let path_of = |name| if is_relative { Path::new(".").join(folder).join(name) } else { folder.join(name) };
     fs::create_dir_all(folder).map_err(|source| Mistake::unwritable(folder, &source))?;
-    io::create(&path, text).map_err(|source| match source.kind() {
-        ErrorKind::AlreadyExists => Mistake::with_advice(
-            format!("{} already exists and will not be overwritten", path.display()),
+    if let Some(taken) =
+        files.iter().map(|(name, _)| path_of(name)).find(|path| path.symlink_metadata().is_ok())
+    {
+        return Err(Mistake::with_advice(
+            format!("{} already exists and will not be overwritten", taken.display()),
             "choose a different folder",
-        ),
-        _ => Mistake::unwritable(&path, &source),
-    })?;
+        ));
+    }
+    for (name, text) in files {
+        let path = path_of(name);
+        io::create(&path, text).map_err(|source| Mistake::unwritable(&path, &source))?;
+    }
+    Ok(path_of(&files[0].0).display().to_string())
+}
 
-    let program = format!("{interpreter} {}", quoted(&path.to_string_lossy()));
-    output.line(format_args!("wrote {}. Test it now and after each change:", path.display()));
+fn new_raft(folder: &Path, interpreter: &str, file: Starter, output: &mut Output) -> Result<(), Mistake> {
+    let path = write(folder, &[file])?;
+    let program = format!("{interpreter} {}", quoted(&path));
+    output.line(format_args!("wrote {path}. Test it now and after each change:"));
     output.line(format_args!("  {} exam {}", implementations::command(), quoted(&program)));
     output.line(format_args!(
         "For a description of its input and output, see {}",
         manual::page("any-language.md")
     ));
+    Ok(())
+}
+
+fn new_service(folder: &Path, output: &mut Output) -> Result<(), Mistake> {
+    let path = write(folder, &SERVICE_FILES)?;
+    output.line(format_args!("wrote {path} and client.py. Adapt both to your server, and then run:"));
+    output.line(format_args!("  {} explore {} --seeds 20", implementations::command(), quoted(&path)));
+    output.line(format_args!("For a description of both files, see {}", manual::page("binaries.md")));
+    Ok(())
+}
+
+/// Writes the files, and says how to test them.
+///
+/// # Errors
+/// When a file exists, or cannot be written.
+pub(super) fn new(Arguments { kind, folder }: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
+    match kind {
+        Kind::Python => {
+            new_raft(folder, "python3", ("raft.py", include_str!("../../embedded/raft.py")), output)?
+        }
+        Kind::Js => new_raft(folder, "node", ("raft.js", include_str!("../../embedded/raft.js")), output)?,
+        Kind::Service => new_service(folder, output)?,
+    }
     Ok(Exit::Passed)
 }

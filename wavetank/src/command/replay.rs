@@ -3,10 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use crate::{
-    files::{
-        page::{self, Drawing},
-        saved::SavedRun,
-    },
+    files::page::{self, Drawing},
     minimize::{Effort, ShrunkFailure},
     warning::Warning,
 };
@@ -98,8 +95,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     breakpoint.assert_reached(report.events)?;
     let checked = arguments.check_determinism;
     let difference = if checked { check_determinism(arguments, &target, &report)? } else { None };
-    let save =
-        |path: &PathBuf| files::write_text(path, &SavedRun::of(target.options.clone(), &report).to_text());
+    let save = |path: &PathBuf| files::write_text(path, &target.saved_text(&report));
     let saved = arguments.save.as_ref().map(save);
     let history = report.history.as_deref().unwrap_or_default();
     let written = arguments.history.as_ref().map(|path| files::write_text(path, history));

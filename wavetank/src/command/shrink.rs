@@ -28,6 +28,7 @@ use wavetank_sim::{
 };
 
 use super::{
+    binaries,
     duration::parse_duration,
     exit::{Exit, exit_codes},
     files::{self, FOLDER},
@@ -274,6 +275,7 @@ pub(super) fn write(path: &Path, found: &Found) -> Result<String, Mistake> {
             SavedRun { hash: None, options, done }.to_text()
         }
     };
+    let text = binaries::with_hashes(text, &found.shrunk.options.programs);
     files::write_text(path, &generated::stamped(&text))?;
     Ok(path.display().to_string())
 }
@@ -293,7 +295,7 @@ pub(super) fn save_original(
     }
     // With the extension `.ron`, `run FOLDER` would replay it, and report that it diverges after a fix.
     let path = generated::free_path(&scenario.with_extension("original"));
-    files::write_text(&path, &generated::stamped(&SavedRun::of(target.options.clone(), whole).to_text()))?;
+    files::write_text(&path, &generated::stamped(&target.saved_text(whole)))?;
     Ok(Some(path.display().to_string()))
 }
 

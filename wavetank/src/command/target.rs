@@ -26,6 +26,7 @@ use wavetank_sim::{
 };
 
 use super::{
+    binaries,
     file_kind::FileKind,
     files,
     implementations::{self, Implementations, Unstarted},
@@ -96,6 +97,11 @@ impl Target {
         Ok(Self { name: format!("seed {seed}"), options, programs, source: Source::Seed(seed), known })
     }
 
+    /// The content of a file that replays this report.
+    pub(super) fn saved_text(&self, report: &Report) -> String {
+        binaries::with_hashes(SavedRun::of(self.options.clone(), report).to_text(), &self.options.programs)
+    }
+
     /// The run in the text of a file. If it looks like neither kind of file with a run, it is read as
     /// one of the `usual` kind.
     ///
@@ -107,7 +113,9 @@ impl Target {
         implementation: Option<&str>,
         usual: FileKind,
     ) -> Result<Self, Mistake> {
-        let kind = FileKind::guess(text).filter(|kind| *kind != FileKind::History).unwrap_or(usual);
+        let kind = FileKind::guess(text)
+            .filter(|kind| matches!(kind, FileKind::Scenario | FileKind::SavedRun))
+            .unwrap_or(usual);
         let known = implementations::known();
         let (options, source) = if kind == FileKind::Scenario {
             let scenario = scenario::parse(path, text).map_err(Mistake::Scenario)?;
@@ -145,6 +153,7 @@ impl Target {
             }
             in_file(name, mistake.in_a_line(), "select a different implementation with --implementation")
         })?;
+        binaries::note_changed_files(path, text, &options.programs);
         Ok(Self { name: path.to_owned(), options, programs, source, known })
     }
 

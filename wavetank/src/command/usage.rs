@@ -7,7 +7,7 @@ use clap::{
     error::{ContextKind, ContextValue, ErrorKind},
 };
 
-use super::{implementations, input, programs, shell::quoted};
+use super::{binaries, implementations, input, programs, shell::quoted};
 
 /// If an argument has more possible values than this, a mistake names only the one that was probably meant.
 const MANY_VALUES: usize = 12;
@@ -161,6 +161,8 @@ fn subcommand_for(word: &str) -> Option<&'static str> {
         |endings: &[&str]| path.extension().is_some_and(|own| endings.iter().any(|ending| own == *ending));
     if input::seed(word).is_some() {
         Some("replay")
+    } else if binaries::is_service_file(word) {
+        Some("explore")
     } else if has_ending(&["ron"]) || path.is_dir() && word.contains('/') {
         Some("run")
     } else if has_ending(&["jsonl", "edn"]) {

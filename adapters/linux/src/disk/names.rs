@@ -66,6 +66,16 @@ impl Disk {
         Ok(0)
     }
 
+    /// Removes everything below a folder.
+    pub(crate) fn clear_folder(&mut self, folder: u64) -> Outcome<()> {
+        let entries = self.files.borrow().names().names(folder).cloned().unwrap_or_default();
+        for (name, node) in entries {
+            self.clear_folder(node)?;
+            self.remove(&Path { start: folder, text: name.into_encoded_bytes() }, self.is_folder(node))?;
+        }
+        Ok(())
+    }
+
     pub(crate) fn remove(&mut self, path: &Path, is_folder: bool) -> Outcome {
         let place = self.place(path, Follow::Never)?;
         let refusal = match &place.name[..] {

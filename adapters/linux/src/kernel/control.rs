@@ -34,7 +34,7 @@ impl Kernel {
     pub(super) fn pipe(&mut self, call: &mut Call<'_>, flags: u32) -> Outcome {
         ensure(flags & !(O_CLOEXEC | O_NONBLOCK) == 0, EINVAL)?;
         let numbers = self.free_pair(call, call.args[0])?;
-        let ids = [self.network.next_id(), self.network.next_id()];
+        let ids = [self.network.next_private_id(), self.network.next_private_id()];
         let [reader, writer] = PipeEnd::pair(ids);
         self.add(numbers[0], ids[0], flags | O_RDONLY, Object::Pipe(reader));
         self.add(numbers[1], ids[1], flags | O_WRONLY, Object::Pipe(writer));
@@ -53,7 +53,7 @@ impl Kernel {
             Object::File(file) => self.disk.close(file.node, open.id),
             Object::Pipe(end) => self.changed.push(end.other),
             Object::Socket => self.network.close(open.id),
-            Object::Device(_) => (),
+            Object::Device(_) | Object::Event(_) => (),
         }
         Ok(0)
     }

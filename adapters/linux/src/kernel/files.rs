@@ -32,7 +32,7 @@ impl Kernel {
                 Ok(*offset as u64)
             }
             Object::Device(Device::Log) | Object::Pipe(_) | Object::Socket => Err(ESPIPE.into()),
-            Object::Device(_) => Ok(0),
+            Object::Device(_) | Object::Event(_) => Ok(0),
         }
     }
 

@@ -80,7 +80,7 @@ impl Kernel {
     /// Whether an open file is readable, and whether it is writable.
     fn readiness(&self, open: &Open) -> [bool; 2] {
         match &open.object {
-            Object::File(_) | Object::Device(_) => [false; 2],
+            Object::File(_) | Object::Device(_) | Object::Event(_) => [false; 2],
             Object::Pipe(end) => {
                 [open.may_read() && end.is_readable(), open.may_write() && end.is_writable()]
             }

@@ -79,6 +79,7 @@ impl Kernel {
             Object::File(file) => return Ok(Target::Node(file.node)),
             Object::Device(device) => device.status(),
             Object::Pipe(end) => Status::special(open.id.min(end.other), S_IFIFO | 0o600),
+            Object::Event(_) => Status::special(open.id, 0o600),
             Object::Socket => Status::special(open.id, S_IFSOCK | 0o777),
         }))
     }
@@ -133,7 +134,7 @@ impl Kernel {
             let path = self.path(call.int(0), text)?;
             Object::File(File::open(&mut self.disk, &path, flags, call.flags(3))?)
         };
-        let id = self.network.next_id();
+        let id = self.network.next_private_id();
         Ok(self.add(number, id, flags, object))
     }
 

@@ -78,7 +78,8 @@ impl Kernel {
         if !must_wait || self.descriptors.open[&id].flags & O_NONBLOCK != 0 {
             return outcome;
         }
-        if self.network.sockets.get(&id).is_some_and(|socket| socket.limits_blocking()) {
+        let has_timeout = self.network.sockets.get(&id).is_some_and(|socket| socket.limits_blocking());
+        if has_timeout && !self.programs.are_running() {
             return unsupported("SO_RCVTIMEO or SO_SNDTIMEO on a blocking socket");
         }
         Err(Stop::Blocked)

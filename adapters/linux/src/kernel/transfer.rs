@@ -38,7 +38,7 @@ impl Layout {
 }
 
 fn has_offsets(open: &Open) -> bool {
-    !matches!(open.object, Object::Pipe(_) | Object::Socket | Object::Device(Device::Log))
+    !matches!(open.object, Object::Pipe(_) | Object::Socket | Object::Event(_) | Object::Device(Device::Log))
 }
 
 fn ensure_known(flags: u32, known: u32) -> Outcome<()> {
@@ -64,6 +64,7 @@ impl Kernel {
                 self.changed.push(end.other);
                 end.read(most)
             }
+            Object::Event(event) => event.read(most),
             Object::Socket if most == 0 => Ok(Vec::new()),
             Object::Socket => self.network.read(id, most, false).map(|received| received.bytes),
         };
@@ -94,6 +95,7 @@ impl Kernel {
                 self.changed.push(end.other);
                 Ok(count as u64)
             }),
+            Object::Event(event) => event.write(&call.gather(&buffers, wanted)?),
             Object::Socket => self.try_to_send(call, id, &buffers, &[]),
         };
         self.block(id, written)

@@ -14,7 +14,8 @@ pub(super) const UNBOUND: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED
 /// The size of a `struct sockaddr_in`.
 pub(super) const INET_BYTES: usize = 16;
 
-pub(crate) fn ip_of(server: u64) -> Ipv4Addr {
+/// Returns the address of a server.
+pub fn ip_of(server: u64) -> Ipv4Addr {
     Ipv4Addr::new(10, 0, 0, server as u8)
 }
 

@@ -3,7 +3,7 @@
 use linux_raw_sys::{errno::*, general::timeval, net::*};
 
 use crate::{
-    call::{Outcome, ensure, int_of, unsupported},
+    call::{Outcome, ensure, int_of, unsupported, words_of},
     status::SECOND,
 };
 
@@ -122,6 +122,13 @@ impl Options {
     /// Whether `SO_LINGER` is on with a time of zero.
     pub(super) fn resets_on_close(&self) -> bool {
         self.given(LINGER).is_some_and(|value| int_of(value) != 0 && int_of(&value[size_of::<i32>()..]) == 0)
+    }
+
+    pub(super) fn timeout(&self, is_read: bool) -> Option<u64> {
+        let [for_reads, for_writes] = TIMEOUTS;
+        let value = words_of(self.given(if is_read { for_reads } else { for_writes })?);
+        let [seconds, microseconds] = value.first_chunk()?.map(|part| part.min(u32::MAX.into()));
+        Some(seconds * SECOND + microseconds * 1_000).filter(|timeout| 0 < *timeout)
     }
 
     pub(super) fn limits_blocking(&self) -> bool {

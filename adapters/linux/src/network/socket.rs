@@ -2,14 +2,21 @@
 
 use std::collections::VecDeque;
 
-use linux_raw_sys::{errno::*, net::*};
+use linux_raw_sys::{
+    errno::*,
+    general::{EPOLLERR, EPOLLHUP, EPOLLRDHUP},
+    net::*,
+};
 
 use super::{
     address::Address,
     connection::Connection,
     options::{self, Name, Options, RECEIVE_BUFFER, SEND_BUFFER},
 };
-use crate::call::{Errno, Id, Outcome, ensure, front};
+use crate::{
+    call::{Errno, Id, Outcome, ensure, front},
+    events::{Level, READABLE, WRITABLE},
+};
 
 /// The size up to which a TCP buffer grows by itself.
 const MAX_GROWN_BYTES: usize = 1 << 20;
@@ -142,6 +149,33 @@ impl Socket {
                     || self.error.is_some()
             }
         }
+    }
+
+    pub(crate) fn level(&self, is_writable: bool) -> Level {
+        let unread = match &self.state {
+            State::Listening(backlog) => backlog.len(),
+            _ => self.unread.len() + self.datagrams.len(),
+        };
+        let is_unconnected = self.is_stream && matches!(self.state, State::Unconnected);
+        let conditions = [
+            (READABLE, 0 < unread || self.is_read_shut),
+            (WRITABLE, is_writable),
+            (EPOLLRDHUP, self.is_read_shut),
+            (EPOLLHUP, is_unconnected || self.is_read_shut && self.is_write_shut),
+            (EPOLLERR, self.error.is_some()),
+        ];
+        Level::new(&conditions, unread as u64)
+    }
+
+    /// Returns how many bytes the next read can get.
+    pub(crate) fn next_read(&self) -> Outcome {
+        ensure(!self.is_listening(), EINVAL)?;
+        Ok(self.datagrams.front().map_or(self.unread.len(), |datagram| datagram.bytes.len()) as u64)
+    }
+
+    /// Returns the nanoseconds for which a read or a write may wait.
+    pub(crate) fn timeout(&self, is_read: bool) -> Option<u64> {
+        self.options.timeout(is_read)
     }
 
     /// Returns all unread bytes of a TCP connection, if they are at most this many and more may follow.

@@ -13,7 +13,7 @@ use wavetank_process::CrashInfo;
 
 use super::{
     blame::{cause_of, host_problem, is_killed_from_outside},
-    errors::LastWords,
+    errors::{LastWords, StandardError},
     go_stack::without_registers,
     group::ProcessGroup,
     pipes::{Broken, Pipes, Wait},
@@ -24,7 +24,7 @@ use crate::text::shortened;
 const SHORT_ERROR: usize = 200;
 
 /// How many seconds a program may take to answer.
-pub(super) static ANSWER_SECONDS: LazyLock<u64> = LazyLock::new(|| {
+pub static ANSWER_SECONDS: LazyLock<u64> = LazyLock::new(|| {
     let set = env::var("WAVETANK_ANSWER_SECONDS").ok().and_then(|seconds| seconds.parse().ok());
     set.filter(|seconds| 0 < *seconds).unwrap_or(10)
 });
@@ -83,19 +83,40 @@ pub(super) fn crash_of(group: &mut ProcessGroup, pipes: &mut Pipes, what: &str) 
     if is_killed {
         return host_problem(format!("the process was killed from outside{status}"));
     }
-    let mut what = format!("{what}{status}");
-    let Some(LastWords { error: whole_error, place, function, caller, callers }) = pipes.errors.crash()
-    else {
-        return CrashInfo { report: what, error: status, ..CrashInfo::default() };
-    };
-    what += &format!(": {whole_error}");
+    let what = format!("{what}{status}");
+    described(&pipes.errors, &what).unwrap_or(CrashInfo {
+        report: what,
+        error: status,
+        ..CrashInfo::default()
+    })
+}
+
+/// Describes a crash by what a program has printed last. The report begins with `what`.
+pub fn crash_in(printed: &str, what: &str) -> Option<CrashInfo> {
+    let mut errors = StandardError::default();
+    errors.add(printed.as_bytes());
+    described(&errors, what)
+}
+
+fn described(errors: &StandardError, what: &str) -> Option<CrashInfo> {
+    let LastWords { error: whole_error, place, function, caller, callers } = errors.crash()?;
+    let mut what = format!("{what}: {whole_error}");
     if let Some(place) = &place {
         what += &format!("\n  crashed at: {}", without_registers(place));
         what.extend(callers.iter().map(|caller| format!("\n  called from: {}", without_registers(caller))));
     }
     let error = shortened(&whole_error, SHORT_ERROR);
     let cause = cause_of(&error);
-    CrashInfo { report: what, cause, place, function, caller, error, whole_error, ..CrashInfo::default() }
+    Some(CrashInfo {
+        report: what,
+        cause,
+        place,
+        function,
+        caller,
+        error,
+        whole_error,
+        ..CrashInfo::default()
+    })
 }
 
 /// A subprocess that exchanges bytes with the simulator. It is killed when this is dropped.

@@ -268,9 +268,15 @@ impl View for BlackBoxView {
         recovery::check(cluster, demand, self.service.has_status);
     }
 
-    fn describe(&self, _check: &str, _about: &About, world: &World) -> Vec<String> {
+    fn describe(&self, check: &str, _about: &About, world: &World) -> Vec<String> {
         // Without a status, only the reader's own steps say which servers run.
-        if self.service.has_status { statuses::lines(&world.observed) } else { Vec::new() }
+        let mut lines = if self.service.has_status { statuses::lines(&world.observed) } else { Vec::new() };
+        // A process that ends lists its own.
+        if ![names::PANIC, names::UNSUPPORTED].contains(&check) {
+            let gaps = world.branches.keys().filter_map(|name| name.strip_prefix(service_branches::REFUSED));
+            lines.extend(service_branches::line_about_gaps(&Vec::from_iter(gaps.map(str::to_owned))));
+        }
+        lines
     }
 }
 

@@ -1,0 +1,196 @@
+//! The kernel as unchanged programs see it.
+//!
+//! A Go service polls in its own runtime, with the help of [news](super::news). An unchanged program polls in
+//! the kernel, and has a second process beside it: its client.
+//!
+//! Invariant: only the client's traffic can change what the server sees. So it has its own descriptors,
+//! random bytes and ids.
+
+mod polling;
+mod timers;
+mod streams;
+mod operator;
+
+use std::mem;
+
+use linux_raw_sys::{errno::*, general::*};
+
+use super::{Kernel, calls, process::Limits};
+use crate::{
+    call::{Call, Id, Memory, Outcome, ensure},
+    descriptors::{Descriptor, Object},
+    device::{Device, Random},
+    disk::MapChange,
+    events::Event,
+    pipe::PipeEnd,
+};
+
+/// No server reaches this id.
+const FIRST_ID_OF_CLIENT: Id = 1 << 60;
+
+/// The two processes of a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Side {
+    /// The server itself, or a command that prepares its disk.
+    Server,
+    /// The user's client.
+    Client,
+}
+
+/// A call that may take several attempts.
+#[derive(Debug)]
+pub struct Attempt {
+    /// The number of the call.
+    pub number: u32,
+    /// In place of their timeout, `poll`, `select` and `epoll_wait` have 0 unless they may wait.
+    pub args: [u64; 6],
+    /// The bytes that earlier attempts have transferred.
+    pub transferred: usize,
+    /// Set by the kernel: the nanoseconds for which the call's socket lets it wait.
+    pub timeout: Option<u64>,
+}
+
+/// The client's streams, and the state of the process that is not running.
+#[derive(Debug)]
+pub(super) struct Programs {
+    side: Side,
+    table: Vec<Option<Descriptor>>,
+    random: Random,
+    limits: Limits,
+    umask: u32,
+    last_private_id: Option<Id>,
+    /// Our ends of the client's standard input and output.
+    client_streams: Vec<PipeEnd>,
+    partial_transfers: u64,
+}
+
+impl Programs {
+    /// Whether the kernel serves unchanged programs, and not a Go service.
+    pub(super) fn are_running(&self) -> bool {
+        !self.client_streams.is_empty()
+    }
+
+    pub(super) fn new(seed: u64) -> Self {
+        Self {
+            side: Side::Server,
+            table: Vec::new(),
+            random: Random(!seed),
+            limits: Limits::default(),
+            umask: 0,
+            last_private_id: Some(FIRST_ID_OF_CLIENT),
+            client_streams: Vec::new(),
+            partial_transfers: 0,
+        }
+    }
+}
+
+impl Kernel {
+    /// Chooses the process that makes the next calls.
+    pub fn switch_to(&mut self, side: Side) {
+        let other = &mut self.programs;
+        if mem::replace(&mut other.side, side) != side {
+            mem::swap(&mut other.table, &mut self.descriptors.table);
+            mem::swap(&mut other.random, &mut self.random);
+            mem::swap(&mut other.limits, &mut self.limits);
+            mem::swap(&mut other.umask, &mut self.disk.umask);
+            mem::swap(&mut other.last_private_id, &mut self.network.last_private_id);
+        }
+    }
+
+    /// Closes what an earlier client has left open, and prepares for the next one.
+    pub fn renew_client(&mut self) {
+        self.switch_to(Side::Client);
+        self.close_all();
+        self.programs.client_streams.clear();
+        for (number, flags) in [(0, O_RDONLY), (1, O_WRONLY)] {
+            let id = self.network.next_private_id();
+            let [theirs, ours] = PipeEnd::pair([id, id]);
+            self.add(number, id, flags, Object::Pipe(theirs));
+            self.programs.client_streams.push(ours);
+        }
+        let id = self.network.next_private_id();
+        self.add(2, id, O_WRONLY, Object::Device(Device::Log));
+        self.switch_to(Side::Server);
+    }
+
+    /// Adds to the client's standard input.
+    pub fn write_to_client(&mut self, bytes: &[u8]) {
+        let input = &self.programs.client_streams[0];
+        input.write(bytes);
+        self.changed.push(input.other);
+    }
+
+    /// Takes what the client has written to its standard output.
+    pub fn read_from_client(&mut self) -> Vec<u8> {
+        let output = &self.programs.client_streams[1];
+        output.read(usize::MAX).inspect(|_| self.changed.push(output.other)).unwrap_or_default()
+    }
+
+    /// Returns how many attempts have transferred bytes, and are blocked nevertheless.
+    pub fn count_partial_transfers(&self) -> u64 {
+        self.programs.partial_transfers
+    }
+
+    /// Returns `true` if a blocked call may have become possible since the last attempt.
+    pub fn has_changes(&self) -> bool {
+        !self.changed.is_empty() || !self.network.changed.is_empty()
+    }
+
+    /// Takes the changes that the server must apply to its maps before it resumes.
+    pub fn take_map_changes(&mut self) -> Vec<MapChange> {
+        // These only concern forecasts.
+        self.news.clear();
+        self.disk.remapped.clear();
+        self.disk.reload_stale_maps();
+        mem::take(&mut self.disk.map_changes)
+    }
+
+    /// Like [`call`](Self::call). If the call is blocked, the caller attempts it again after each change.
+    pub fn attempt(&mut self, attempt: &mut Attempt, memory: &mut dyn Memory) -> Outcome {
+        self.sample_edges();
+        let call = &mut Call { args: attempt.args, skipped: attempt.transferred, memory };
+        self.changed.extend(self.descriptors.descriptor(call.int(0)).map(|descriptor| descriptor.id));
+        let outcome = self.transfer_all(attempt, call);
+        // Loopback may empty a buffer that the call has just filled, and that is an edge.
+        self.sample_edges();
+        self.network.deliver_loopback();
+        outcome
+    }
+
+    #[cfg(not(target_arch = "x86_64"))]
+    fn dispatch_for_program(&mut self, number: u32, call: &mut Call<'_>) -> Outcome {
+        calls::dispatch(self, number.into(), call)
+    }
+
+    #[cfg(target_arch = "x86_64")]
+    #[expect(non_upper_case_globals, reason = "these are Linux's names")]
+    fn dispatch_for_program(&mut self, number: u32, call: &mut Call<'_>) -> Outcome {
+        match number {
+            __NR_poll => self.poll(call),
+            __NR_select => self.select(call),
+            __NR_epoll_create1 => self.add_event(Event::Poller(Vec::new()), call.flags(0)),
+            __NR_epoll_ctl => self.epoll_ctl(call),
+            __NR_epoll_wait => self.epoll_wait(call),
+            __NR_eventfd2 => {
+                let is_semaphore = call.flags(1) & EFD_SEMAPHORE != 0;
+                let counter = Event::Counter { count: call.flags(0).into(), is_semaphore };
+                self.add_event(counter, call.flags(1) & !EFD_SEMAPHORE)
+            }
+            __NR_timerfd_create => self.timerfd_create(call),
+            __NR_timerfd_settime => self.timerfd_settime(call),
+            __NR_timerfd_gettime => self.timerfd_gettime(call, call.args[1]),
+            __NR_ioctl => self.ioctl(call),
+            __NR_sendfile => self.sendfile(call),
+            __NR_sendmmsg => self.transfer_first_message(call, Self::sendmsg),
+            __NR_recvmmsg => self.transfer_first_message(call, Self::recvmsg),
+            _ => calls::dispatch(self, number.into(), call),
+        }
+    }
+
+    fn add_event(&mut self, event: Event, flags: u32) -> Outcome {
+        ensure(flags & !(O_CLOEXEC | O_NONBLOCK) == 0, EINVAL)?;
+        let number = self.descriptors.free(0)?;
+        let id = self.network.next_private_id();
+        Ok(self.add(number, id, O_RDWR | flags, Object::Event(event)))
+    }
+}

@@ -1,0 +1,61 @@
+//! What an operator does to a disk before the server starts.
+
+use linux_raw_sys::general::*;
+use wavetank_fs::disk::TOP;
+
+use crate::{
+    call::Outcome,
+    disk::{File, Follow, Path},
+    kernel::Kernel,
+};
+
+fn path_of(text: &str) -> Path {
+    Path { start: TOP, text: text.into() }
+}
+
+impl Kernel {
+    /// Returns `true` if the disk has something at this path.
+    pub fn exists(&self, path: &str) -> bool {
+        self.disk.find(&path_of(path), Follow::Always).is_ok()
+    }
+
+    /// Creates a folder and its parents where they are missing, without a sync.
+    pub fn create_folders(&mut self, path: &str) -> Outcome<()> {
+        let mut parent = TOP;
+        for name in path.split('/').filter(|name| !name.is_empty()) {
+            let path = Path { start: parent, text: name.into() };
+            parent = self
+                .disk
+                .find(&path, Follow::Always)
+                .or_else(|_| self.disk.create(&path, S_IFDIR | S_IRWXU))?;
+        }
+        Ok(())
+    }
+
+    /// Makes one file or folder durable.
+    pub fn sync_path(&mut self, path: &str) -> Outcome<()> {
+        self.disk.sync(self.disk.find(&path_of(path), Follow::Always)?, false).map(drop)
+    }
+
+    /// Gives a file this content, without a sync. A file that has it already needs no free space.
+    pub fn write_file(&mut self, path: &str, content: &[u8]) -> Outcome<()> {
+        let mut file = File::open(&mut self.disk, &path_of(path), O_CREAT | O_RDWR, S_IRUSR | S_IWUSR)?;
+        // Its name keeps it alive.
+        self.disk.let_go(file.node);
+        if file.read(&self.disk, O_RDWR, Some(0), content.len() + 1)? != content {
+            self.disk.resize(file.node, content.len() as u64)?;
+            file.write(&mut self.disk, O_RDWR, Some(0), content.to_vec())?;
+        }
+        Ok(())
+    }
+
+    /// Removes everything from the disk.
+    pub fn clear_disk(&mut self) -> Outcome<()> {
+        self.disk.clear_folder(TOP)
+    }
+
+    /// Makes everything durable.
+    pub fn sync_disk(&mut self) -> Outcome<()> {
+        self.disk.sync_all().map(drop)
+    }
+}

@@ -1,0 +1,144 @@
+//! What programs with blocking sockets expect: complete transfers, timeouts, `ioctl` and `sendfile`.
+
+use std::mem::offset_of;
+
+use linux_raw_sys::{errno::*, general::*, net::*};
+
+use super::Attempt;
+use crate::{
+    call::{Call, Memory, Outcome, Stop, ensure},
+    descriptors::Object,
+    kernel::{Kernel, transfer::Layout},
+};
+
+const FIONREAD: u32 = 0x541b;
+const FIONBIO: u32 = 0x5421;
+const FIONCLEX: u32 = 0x5450;
+const FIOCLEX: u32 = 0x5451;
+
+/// The most bytes that one `sendfile` transfers.
+const MAX_SENT: u64 = 1 << 20;
+
+/// Memory in which every buffer holds these bytes.
+struct Source(Vec<u8>);
+
+impl Memory for Source {
+    fn read(&mut self, _: u64, length: usize) -> Option<Vec<u8>> {
+        self.0.get(..length).map(<[u8]>::to_vec)
+    }
+
+    fn read_text(&mut self, _: u64) -> Option<Vec<u8>> {
+        None
+    }
+
+    fn write(&mut self, _: u64, _: &[u8]) {}
+}
+
+#[expect(non_upper_case_globals, reason = "these are Linux's names")]
+impl Kernel {
+    /// Performs a call. A blocking write, or a read with `MSG_WAITALL`, stays blocked until it is complete.
+    pub(super) fn transfer_all(&mut self, attempt: &mut Attempt, call: &mut Call<'_>) -> Outcome {
+        let number = attempt.number;
+        let is_write = matches!(number, __NR_write | __NR_writev | __NR_sendto | __NR_sendmsg);
+        let is_read = matches!(number, __NR_read | __NR_readv | __NR_recvfrom | __NR_recvmsg | __NR_accept4);
+        let given_flags = match number {
+            __NR_sendto | __NR_recvfrom => &mut call.args[3],
+            __NR_sendmsg | __NR_recvmsg => &mut call.args[2],
+            _ => &mut 0,
+        };
+        let flags = *given_flags as u32;
+        // `MSG_MORE` only allows a delay.
+        *given_flags &= !u64::from(MSG_WAITALL | MSG_MORE);
+        let outcome = self.dispatch_for_program(number, call);
+        if !(is_read || is_write || number == __NR_connect) {
+            return outcome;
+        }
+        let open = self.descriptors.usable(call.int(0))?;
+        let socket = self.network.sockets.get(&open.id);
+        attempt.timeout = socket.and_then(|socket| socket.timeout(is_read));
+        let is_stream =
+            socket.is_some_and(|socket| socket.is_stream) || matches!(open.object, Object::Pipe(_));
+        let is_blocking = open.flags & O_NONBLOCK == 0 && flags & (MSG_DONTWAIT | MSG_PEEK) == 0;
+        let wants_all = is_stream && is_blocking && (is_write || flags & MSG_WAITALL != 0);
+        let count = match outcome {
+            Ok(count @ 1..) if wants_all => count as usize,
+            Ok(_) | Err(Stop::Error(_)) if 0 < attempt.transferred => return Ok(attempt.transferred as u64),
+            _ => return outcome,
+        };
+        let buffers = match number {
+            __NR_writev => call.vectors(call.args[1], call.args[2])?,
+            __NR_sendmsg | __NR_recvmsg => {
+                let [_, _, vectors, length] = call.read_words(call.args[1])?;
+                call.vectors(vectors, length)?
+            }
+            _ => call.buffer(1),
+        };
+        attempt.transferred += count;
+        if count == buffers.len() {
+            return Ok(attempt.transferred as u64);
+        }
+        self.programs.partial_transfers += 1;
+        Err(Stop::Blocked)
+    }
+
+    /// `sendmmsg` and `recvmmsg` may stop after one message.
+    pub(super) fn transfer_first_message(
+        &mut self,
+        call: &mut Call<'_>,
+        transfer: fn(&mut Self, &mut Call<'_>) -> Outcome,
+    ) -> Outcome {
+        if call.flags(2) == 0 {
+            return Ok(0);
+        }
+        call.args[2] = call.args[3];
+        let length = transfer(self, call)? as u32;
+        call.write(call.args[1] + offset_of!(mmsghdr, msg_len) as u64, &length.to_le_bytes())?;
+        Ok(1)
+    }
+
+    pub(super) fn ioctl(&mut self, call: &mut Call<'_>) -> Outcome {
+        let open = self.descriptors.usable(call.int(0))?;
+        match call.flags(1) {
+            FIONBIO if call.read_int(call.args[2])? == 0 => open.flags &= !O_NONBLOCK,
+            FIONBIO => open.flags |= O_NONBLOCK,
+            command @ (FIOCLEX | FIONCLEX) => {
+                self.descriptors.descriptor(call.int(0))?.closes_on_exec = command == FIOCLEX;
+            }
+            FIONREAD => {
+                let unread = match &open.object {
+                    Object::File(file) => {
+                        self.disk.size(file.node).saturating_sub(file.position(&self.disk, 0, SEEK_CUR)?)
+                    }
+                    Object::Pipe(end) => end.level(true).unread,
+                    Object::Socket => self.network.sockets[&open.id].next_read()?,
+                    Object::Device(_) | Object::Event(_) => return Err(ENOTTY.into()),
+                };
+                call.write(call.args[2], &(unread as u32).to_le_bytes())?;
+            }
+            _ => return Err(ENOTTY.into()),
+        }
+        Ok(0)
+    }
+
+    pub(super) fn sendfile(&mut self, call: &mut Call<'_>) -> Outcome {
+        let [target, _, offset_at, wanted, ..] = call.args;
+        let source = self.descriptors.usable(call.int(1))?;
+        ensure(source.may_read(), EBADF)?;
+        let Object::File(file) = &mut source.object else { return Err(EINVAL.into()) };
+        let [offset] = match offset_at {
+            0 => [file.position(&self.disk, 0, SEEK_CUR)?],
+            _ => call.read_words(offset_at)?,
+        };
+        ensure(0 <= offset.cast_signed(), EINVAL)?;
+        let bytes = file.read(&self.disk, source.flags, Some(offset), wanted.min(MAX_SENT) as usize)?;
+        let any_address = 1;
+        let args = [target, any_address, bytes.len() as u64, 0, 0, 0];
+        let count =
+            self.write(&mut Call { args, skipped: 0, memory: &mut Source(bytes) }, Layout::Buffer, None)?;
+        match offset_at {
+            0 => self.lseek(call.int(1), count.cast_signed(), SEEK_CUR)?,
+            _ => call.write_words(offset_at, &[offset + count])?,
+        };
+        Ok(count)
+    }
+}

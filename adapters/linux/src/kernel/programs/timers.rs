@@ -1,0 +1,82 @@
+//! The calls of `timerfd`.
+
+use linux_raw_sys::{errno::*, general::*};
+
+use crate::{
+    call::{Call, Outcome, ensure},
+    descriptors::Object,
+    events::{Event, Timer},
+    kernel::{EPOCH, Kernel, UPTIME},
+    status::{SECOND, timespec},
+};
+
+fn nanoseconds(seconds: u64, rest: u64) -> Outcome {
+    ensure(0 <= seconds.cast_signed() && rest < SECOND, EINVAL)?;
+    Ok(seconds.min(u32::MAX.into()) * SECOND + rest)
+}
+
+impl Kernel {
+    /// The process's own clock, which may be ahead of the last input.
+    fn time_of_process(&self) -> u64 {
+        self.disk.now.cast_unsigned() - EPOCH
+    }
+
+    fn timer(&mut self, descriptor: i32) -> Outcome<&mut Timer> {
+        match &mut self.descriptors.usable(descriptor)?.object {
+            Object::Event(Event::Timer(timer)) => Ok(timer),
+            _ => Err(EINVAL.into()),
+        }
+    }
+
+    pub(super) fn timerfd_create(&mut self, call: &Call<'_>) -> Outcome {
+        let origin = match call.flags(0) {
+            CLOCK_REALTIME => EPOCH,
+            CLOCK_MONOTONIC | CLOCK_BOOTTIME => UPTIME,
+            _ => return Err(EINVAL.into()),
+        };
+        self.add_event(Event::Timer(Timer { origin, ..Timer::default() }), call.flags(1))
+    }
+
+    pub(super) fn timerfd_gettime(&mut self, call: &mut Call<'_>, address: u64) -> Outcome {
+        let now = self.time_of_process();
+        let timer = self.timer(call.int(0))?;
+        timer.advance(now);
+        let left = timer.due.map_or(0, |due| due - now);
+        call.write_words(
+            address,
+            [timer.period, left].map(|time| timespec(time.cast_signed())).as_flattened(),
+        )
+    }
+
+    pub(super) fn timerfd_settime(&mut self, call: &mut Call<'_>) -> Outcome {
+        let [period_seconds, period_rest, seconds, rest] = call.read_words(call.args[2])?;
+        let period = nanoseconds(period_seconds, period_rest)?;
+        let value = nanoseconds(seconds, rest)?;
+        if call.args[3] != 0 {
+            self.timerfd_gettime(call, call.args[3])?;
+        }
+        let now = self.time_of_process();
+        let timer = self.timer(call.int(0))?;
+        let is_absolute = call.flags(1) & TFD_TIMER_ABSTIME != 0;
+        let due = if is_absolute { value.saturating_sub(timer.origin) } else { now + value };
+        *timer = Timer { origin: timer.origin, due: (value != 0).then_some(due), period, expirations: 0 };
+        // A timer that expires immediately gives a new edge, even if it was readable before.
+        self.sample_edges();
+        self.advance_timer_descriptors();
+        Ok(0)
+    }
+
+    /// Lets each `timerfd` expire that is due. Returns the time of the next one.
+    pub fn advance_timer_descriptors(&mut self) -> Option<u64> {
+        let now = self.time_of_process();
+        let mut next = None;
+        for (id, open) in self.descriptors.open.iter_mut() {
+            let Object::Event(Event::Timer(timer)) = &mut open.object else { continue };
+            if timer.advance(now) {
+                self.changed.push(*id);
+            }
+            next = next.into_iter().chain(timer.due).min();
+        }
+        next
+    }
+}

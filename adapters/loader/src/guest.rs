@@ -1,0 +1,76 @@
+//! The process that runs one guest. The first modules are its tools, and the later ones add to [`Guest`].
+
+#![expect(non_upper_case_globals, reason = "system calls have Linux's names")]
+
+mod call;
+mod names;
+mod random;
+mod host;
+mod processor;
+mod traps;
+mod vdso;
+mod spins;
+
+mod link;
+mod threads;
+mod clocks;
+mod futexes;
+mod signals;
+mod code;
+mod holds;
+mod forwarding;
+mod polling;
+mod views;
+mod mounted;
+mod computer;
+mod paths;
+mod memory;
+mod start;
+mod calls;
+mod scheduler;
+
+use crate::protocol::{Ending, Launch, Order};
+use link::Link;
+use random::Random;
+
+/// The state of a guest, apart from its memory and from what the simulated Linux has.
+struct Guest {
+    launch: Launch,
+    link: Link,
+    /// In nanoseconds since the start of the run. It is a little ahead of the simulator's clock.
+    now: u64,
+    /// For `rdrand`, and the seed that a program finds on its stack.
+    entropy: Random,
+    threads: threads::Threads,
+    signals: signals::Signals,
+    code: code::Code,
+    holds: holds::Holds,
+    views: views::Views,
+    mounted: mounted::Descriptors,
+    space: memory::Space,
+    turn: scheduler::Turn,
+}
+
+pub(super) fn run() -> ! {
+    let mut link = Link::new();
+    let Order::Launch(launch) = link.receive() else { unreachable!("that order comes first") };
+    let mut guest = Guest {
+        link,
+        now: 0,
+        entropy: Random::new(launch.seed),
+        launch: *launch,
+        threads: threads::Threads::default(),
+        signals: signals::Signals::default(),
+        code: code::Code::default(),
+        holds: holds::Holds::default(),
+        views: views::Views::default(),
+        mounted: mounted::Descriptors::default(),
+        space: memory::Space::default(),
+        turn: scheduler::Turn::default(),
+    };
+    guest.await_input();
+    if let Err(problem) = guest.start() {
+        guest.end(Ending::NotRun(problem));
+    }
+    guest.schedule()
+}

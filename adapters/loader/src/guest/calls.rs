@@ -1,0 +1,112 @@
+//! The table of the system calls that the loader answers or prepares. It forwards all others unchanged.
+
+use linux_raw_sys::{errno::*, general::*};
+
+use super::{
+    Guest,
+    call::{Call, Outcome},
+    clocks::{read_time, write_time},
+    host, names,
+    threads::{ANOTHER_PROCESS, Wait},
+};
+use crate::protocol::Ending;
+
+/// Old kernels, small ones or containers lack these, so a program should do without them.
+#[rustfmt::skip]
+const OPTIONAL: &[u32] = &[
+    __NR_statx, __NR_close_range, __NR_preadv2, __NR_pwritev2, __NR_memfd_create, __NR_name_to_handle_at,
+    __NR_io_uring_setup, __NR_io_setup, __NR_inotify_init, __NR_inotify_init1, __NR_fanotify_init,
+    __NR_rseq, __NR_membarrier, __NR_futex_waitv, __NR_timer_create, __NR_sched_getattr, __NR_sched_setattr,
+    __NR_mincore, __NR_mlock2, __NR_mseal, __NR_pkey_alloc, __NR_userfaultfd, __NR_process_vm_readv,
+    __NR_get_mempolicy, __NR_set_mempolicy, __NR_mbind, __NR_perf_event_open, __NR_bpf, __NR_seccomp, __NR_capget,
+    __NR_adjtimex, __NR_clock_adjtime,
+];
+
+#[rustfmt::skip]
+const EXTENDED_ATTRIBUTES: &[u32] = &[
+    __NR_getxattr, __NR_lgetxattr, __NR_fgetxattr, __NR_setxattr, __NR_lsetxattr, __NR_fsetxattr,
+    __NR_listxattr, __NR_llistxattr, __NR_flistxattr,
+];
+
+const ANY_HANDLER: Wait = Wait::Signal { set: 0, details_at: 0 };
+
+impl Guest {
+    pub(super) fn answer(&mut self, call: Call) -> Outcome {
+        let [first, second, third, ..] = call.args;
+        match call.number {
+            __NR_clock_gettime => {
+                // The vDSO gets here only after many readings in a row.
+                self.give_way();
+                write_time(second, self.clock(call.flags(0))?, 1)
+            }
+            __NR_clock_getres => self.clock(call.flags(0)).and_then(|_| write_time(second, 1, 1)),
+            __NR_gettimeofday => self.gettimeofday(call),
+            __NR_time => self.time(first),
+            __NR_clock_nanosleep => self.clock_nanosleep(call),
+
+            __NR_futex => self.futex(call),
+            __NR_sched_yield => {
+                self.give_way();
+                Ok(0)
+            }
+            __NR_clone => self.clone(call.args),
+            __NR_clone3 => self.clone3(first),
+            __NR_exit => self.exit_thread(first as u8),
+            __NR_exit_group => self.end(Ending::Exited(first as u8)),
+            __NR_gettid => Ok(self.thread().id.into()),
+            __NR_set_tid_address => {
+                self.thread().cleared_at_exit = first;
+                Ok(self.thread().id.into())
+            }
+            __NR_set_robust_list => {
+                self.thread().robust_list = first;
+                Ok(0)
+            }
+            __NR_prctl => self.prctl(call),
+            __NR_arch_prctl => self.arch_prctl(call),
+            __NR_fork | __NR_vfork | __NR_execve | __NR_execveat => self.unsupported(ANOTHER_PROCESS),
+            __NR_wait4 | __NR_waitid => Err(ECHILD.into()),
+
+            __NR_rt_sigaction => self.signals.sigaction(call),
+            __NR_rt_sigprocmask => self.sigprocmask(call),
+            __NR_rt_sigpending => self.sigpending(first),
+            __NR_rt_sigreturn => self.sigreturn(),
+            __NR_sigaltstack => self.sigaltstack(call),
+            __NR_pause => self.wait(ANY_HANDLER, None),
+            __NR_rt_sigsuspend => self.mask_during_call(first).and_then(|()| self.wait(ANY_HANDLER, None)),
+            __NR_rt_sigtimedwait => self.wait(
+                Wait::Signal { set: host::read_word(first)?, details_at: second },
+                read_time(third, 1)?,
+            ),
+            __NR_kill => self.kill(call.flags(0), None, call.flags(1)),
+            __NR_tgkill => self.kill(call.flags(0), Some(call.flags(1)), call.flags(2)),
+            __NR_alarm => self.alarm(call.flags(0)),
+            __NR_setitimer => self.itimer(call.flags(0), second, third),
+            __NR_getitimer => self.itimer(call.flags(0), 0, second),
+
+            __NR_brk => self.space.brk(first),
+            __NR_mmap => self.mmap(call),
+            __NR_munmap => self.munmap(first, second),
+            __NR_mremap => self.mremap(call),
+            __NR_mprotect => self.mprotect(first, second, call.flags(2)),
+            __NR_madvise => self.madvise(first, second, call.flags(2)),
+
+            __NR_poll | __NR_ppoll | __NR_select | __NR_pselect6 => self.poll(call),
+            __NR_epoll_wait | __NR_epoll_pwait | __NR_epoll_pwait2 => self.poll(call),
+            __NR_read | __NR_readv | __NR_pread64 | __NR_preadv | __NR_lseek | __NR_fstat
+            | __NR_getdents64 | __NR_close | __NR_dup | __NR_dup2 | __NR_dup3 | __NR_fcntl => {
+                self.call_on_descriptor(call)
+            }
+            __NR_fchdir => self.change_folder(call),
+            __NR_getcwd => self.getcwd(call),
+            _ if !call.paths().is_empty() => self.call_on_path(call),
+
+            __NR_sched_setscheduler | __NR_sched_setparam | __NR_setsid => {
+                self.refuse(&names::of_call(call.number), EPERM)
+            }
+            number if OPTIONAL.contains(&number) => self.refuse(&names::of_call(number), ENOSYS),
+            number if EXTENDED_ATTRIBUTES.contains(&number) => self.refuse("extended attributes", EOPNOTSUPP),
+            _ => self.describe(call),
+        }
+    }
+}

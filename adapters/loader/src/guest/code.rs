@@ -1,0 +1,137 @@
+//! The guest's machine code: the instructions that are made to trap, and the functions on a stack.
+
+use std::{mem, ops::Range, rc::Rc};
+
+use litemap::LiteMap;
+
+use super::{
+    Guest,
+    call::{Outcome, PAGE},
+    host::{self, READ_WRITE},
+    processor::{self, ESCAPE, HALT, RBP, RIP, RSP},
+    traps,
+};
+use crate::protocol::{Frame, Function, Layout, Order, Report, Rule};
+
+const MAX_FRAMES: usize = 32;
+
+/// `rdtsc` counts at 2 GHz.
+const CYCLES_PER_NANOSECOND: u64 = 2;
+
+/// An executable part of a file.
+struct Part {
+    addresses: Range<u64>,
+    offset: u64,
+    path_on_host: String,
+}
+
+#[derive(Default)]
+pub(super) struct Code {
+    parts: Vec<Part>,
+    /// The number of prefixes of each instruction that was made to trap, by its address.
+    sites: LiteMap<u64, u8>,
+    frames: LiteMap<u64, Rc<Frame>>,
+    is_generated: bool,
+}
+
+impl Guest {
+    pub(super) fn layout(&mut self, path_on_host: &str) -> Result<Layout, String> {
+        let Order::Layout(layout) = self.ask(&Report::AskLayout(path_on_host.to_owned())) else {
+            unreachable!()
+        };
+        layout
+    }
+
+    /// Prepares a part of a file that has just been mapped. Only our private copy of it changes.
+    pub(super) fn add_code(
+        &mut self,
+        path_on_host: &str,
+        addresses: Range<u64>,
+        offset: u64,
+        protection: u32,
+    ) -> Outcome<()> {
+        let Ok(layout) = self.layout(path_on_host) else {
+            self.expect_generated_code();
+            return Ok(());
+        };
+        for (site, prefixes) in layout.sites {
+            let address = (addresses.start + site).wrapping_sub(offset);
+            if addresses.contains(&address) {
+                let page = address - address % PAGE;
+                host::protect(page, PAGE, READ_WRITE)?;
+                host::write(address, &[HALT])?;
+                host::protect(page, PAGE, protection)?;
+                self.code.sites.insert(address - u64::from(prefixes), prefixes);
+            }
+        }
+        self.code.parts.push(Part { addresses, offset, path_on_host: path_on_host.to_owned() });
+        Ok(())
+    }
+
+    pub(super) fn expect_generated_code(&mut self) {
+        if !mem::replace(&mut self.code.is_generated, true) && !traps::trap_cpuid() {
+            self.note_gap("a fixed processor for generated code");
+        }
+    }
+
+    /// Performs the current thread's next instruction, if it is one that traps on purpose.
+    pub(super) fn emulate(&mut self) -> bool {
+        let place = self.thread().registers.general[RIP];
+        let site = self.code.sites.get(&place).copied();
+        let code = host::read(place, usize::from(site.unwrap_or(0)) + 3).unwrap_or_default();
+        let Some((prefixes, &[first, second, third])) = code.split_last_chunk() else { return false };
+        let cycles = (self.launch.uptime + self.now) * CYCLES_PER_NANOSECOND;
+        let random = self.entropy.number();
+        let general = &mut self.thread().registers.general;
+        (first == ESCAPE || site.is_some())
+            && processor::emulate(general, prefixes, [second, third], cycles, random)
+    }
+
+    fn frame_at(&mut self, address: u64) -> Rc<Frame> {
+        if let Some(known) = self.code.frames.get(&address) {
+            return Rc::clone(known);
+        }
+        let frame = Rc::new(match self.code.parts.iter().rfind(|part| part.addresses.contains(&address)) {
+            Some(part) => {
+                let offset = part.offset + (address - part.addresses.start);
+                // Stores to maps stay where they are: looking for places must not change a run.
+                self.link.send(&Report::AskFrame(part.path_on_host.clone(), offset));
+                let Order::Frame(frame) = self.next_order() else { unreachable!() };
+                frame
+            }
+            None => {
+                let function = Function { name: "(code without a file)".to_owned(), is_own: false };
+                Frame { function, rule: Some(Rule::FRAME_POINTER) }
+            }
+        });
+        self.code.frames.insert(address, Rc::clone(&frame));
+        frame
+    }
+
+    /// Returns the current thread's frames, innermost first, up to this many of the program's own.
+    pub(super) fn stack(&mut self, mut wanted: usize) -> Vec<Rc<Frame>> {
+        let mut frames = Vec::new();
+        let thread = self.threads.all.get(self.threads.current);
+        let mut next =
+            thread.map(|thread| [RIP, RSP, RBP].map(|register| thread.registers.general[register]));
+        while let Some([place, stack, frame_pointer]) =
+            next.filter(|_| 0 < wanted && frames.len() < MAX_FRAMES)
+        {
+            let frame = self.frame_at(place);
+            wanted -= usize::from(frame.function.is_own);
+            next = frame.rule.and_then(|rule| caller(rule, stack, frame_pointer));
+            frames.push(frame);
+        }
+        frames
+    }
+}
+
+/// Returns the place, the stack pointer and the frame pointer of a function's caller.
+fn caller(rule: Rule, stack: u64, frame_pointer: u64) -> Option<[u64; 3]> {
+    let base = if rule.uses_frame_pointer { frame_pointer } else { stack };
+    let stack = base.checked_add(rule.distance)?;
+    let below = |distance: u64| host::read_word(stack.checked_sub(distance)?).ok();
+    // If the call never returns, its return address belongs to the next function.
+    let place = below(size_of::<u64>() as u64)?.checked_sub(1)?;
+    Some([place, stack, rule.saved_frame_pointer.map_or(Some(frame_pointer), below)?])
+}

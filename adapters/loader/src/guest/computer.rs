@@ -1,0 +1,101 @@
+//! What a guest learns about its process and its computer, beyond what the simulated Linux says.
+
+use linux_raw_sys::{errno::*, general::*, prctl::*};
+
+use super::{
+    Guest,
+    call::{Call, Outcome, PAGE, PROCESS_ID, SECOND, USER, ensure},
+    host,
+    threads::NAME_BYTES,
+};
+
+pub(super) const TICKS_PER_SECOND: u64 = 100;
+
+const PROCESSOR: &str = "processor\t: 0\nvendor_id\t: AuthenticAMD\nmodel name\t: wavetank\ncpu MHz\t\t: 2000.000\n\
+    physical id\t: 0\ncore id\t\t: 0\ncpu cores\t: 1\n\
+    flags\t\t: fpu tsc sse sse2 ssse3 sse4_1 sse4_2 popcnt aes pclmulqdq avx avx2 fma bmi1 bmi2\n\n";
+
+/// Returns the rest of a path in the process's own folder in `/proc`.
+pub(super) fn own_entry(path: &str) -> Option<&str> {
+    let (process, rest) = path.strip_prefix("/proc/")?.split_once('/')?;
+    (process == "self" || process.parse() == Ok(PROCESS_ID)).then_some(rest)
+}
+
+impl Guest {
+    /// Returns the content of a file in `/proc` or `/sys` that runtimes need. Nothing shows any load.
+    pub(super) fn system_file(&self, path: &str) -> Option<String> {
+        let kibibytes = self.launch.max_memory >> 10;
+        let stack = &self.space.stack;
+        let stack_pages = (stack.end - stack.start) / PAGE;
+        Some(match own_entry(path).unwrap_or(path) {
+            // The C library finds the first thread's stack here.
+            "maps" => format!("{:x}-{:x} rw-p 00000000 00:00 0 [stack]\n", stack.start, stack.end),
+            "cmdline" => self.launch.arguments.join("\0") + "\0",
+            "statm" => format!("{stack_pages} {stack_pages} 0 0 0 {stack_pages} 0\n"),
+            "/proc/cpuinfo" => PROCESSOR.to_owned(),
+            "/proc/meminfo" => {
+                ["Total", "Free", "Available"].map(|kind| format!("Mem{kind}: {kibibytes} kB\n")).concat()
+            }
+            "/proc/loadavg" => format!("0.00 0.00 0.00 1/1 {PROCESS_ID}\n"),
+            "/sys/devices/system/cpu/online" | "/sys/devices/system/cpu/possible" => "0\n".to_owned(),
+            _ => return None,
+        })
+    }
+
+    pub(super) fn prctl(&mut self, call: Call) -> Outcome {
+        match call.flags(0) {
+            PR_SET_NAME => {
+                let mut name = host::read_text(call.args[1])?;
+                name.resize(NAME_BYTES - 1, 0);
+                self.thread().name[..name.len()].copy_from_slice(&name);
+                Ok(0)
+            }
+            PR_GET_NAME => host::write(call.args[1], &self.thread().name),
+            // Only core dumps, debuggers and the speed of memory would show these.
+            PR_SET_VMA | PR_SET_DUMPABLE | PR_SET_PTRACER | PR_SET_THP_DISABLE => Ok(0),
+            other => self.refuse(&format!("option {other} of prctl"), EINVAL),
+        }
+    }
+
+    pub(super) fn arch_prctl(&mut self, call: Call) -> Outcome {
+        const ARCH_GET_FS: u32 = ARCH_SET_FS + 1;
+        let pointer = &mut self.thread().registers.thread_pointer;
+        match call.flags(0) {
+            ARCH_SET_FS => {
+                ensure(call.args[1] < host::HIGH.end, EPERM)?;
+                *pointer = call.args[1];
+                Ok(0)
+            }
+            ARCH_GET_FS => host::write_words(call.args[1], &[*pointer]),
+            other => self.refuse(&format!("option {other:#x} of arch_prctl"), EINVAL),
+        }
+    }
+
+    /// Answers the calls whose results are the same for all guests. Priorities mean nothing to a scheduler
+    /// that may pick any thread.
+    pub(super) fn describe(&mut self, call: Call) -> Outcome {
+        /// How Linux returns a niceness of 0.
+        const USUAL_PRIORITY: u64 = 20;
+        let fill = |addresses: &[u64], value: u64| {
+            let mut wanted = addresses.iter().filter(|address| **address != 0);
+            wanted.try_fold(0, |_, address| host::write(*address, &(value as u32).to_le_bytes()))
+        };
+        match call.number {
+            __NR_getcpu => fill(&call.args[..2], 0),
+            __NR_getresuid | __NR_getresgid => fill(&call.args[..3], USER),
+            __NR_sched_getparam => fill(&call.args[1..2], 0),
+            __NR_getpriority => Ok(USUAL_PRIORITY),
+            __NR_sched_setaffinity => ensure(host::read(call.args[2], 1)?[0] & 1 != 0, EINVAL).and(Ok(0)),
+            // The simulated Linux knows no threads.
+            __NR_sched_getaffinity => self.forward(Call::new(call.number, &[0, call.args[1], call.args[2]])),
+            __NR_times => {
+                host::write_if_wanted(call.args[0], &[0; 4])?;
+                Ok(self.clock(CLOCK_MONOTONIC)? / (SECOND / TICKS_PER_SECOND))
+            }
+            __NR_getpid | __NR_getpgrp | __NR_getpgid | __NR_getsid => Ok(PROCESS_ID.into()),
+            __NR_sched_getscheduler | __NR_sched_get_priority_min | __NR_sched_get_priority_max => Ok(0),
+            __NR_setpriority | __NR_ioprio_set | __NR_ioprio_get => Ok(0),
+            _ => self.forward(call),
+        }
+    }
+}

@@ -1,0 +1,167 @@
+//! Passes calls on to the simulated Linux.
+
+use std::mem;
+
+use bytes::Bytes;
+use linux_raw_sys::{errno::*, general::*, net::*};
+
+use super::{
+    Guest,
+    call::{Call, MICROSECOND, Outcome, Stop, outcome_of},
+    host, names, signals,
+    threads::Wait,
+};
+use crate::protocol::{self, Answer, Order, Report};
+
+/// The virtual time that a forwarded call takes.
+const CALL_TIME: u64 = 2 * MICROSECOND;
+
+/// A socket may accept little of a larger buffer, so the kernel asks for what it needs.
+const MAX_REGION: u64 = 1 << 16;
+
+const INT: u64 = size_of::<u32>() as u64;
+
+#[derive(Default)]
+struct Regions(Vec<(u64, Bytes)>);
+
+impl Regions {
+    fn add(&mut self, address: u64, length: u64) {
+        if let Ok(bytes) = host::read(address, length.min(MAX_REGION) as usize) {
+            self.0.push((address, bytes.into()));
+        }
+    }
+
+    fn add_vectors(&mut self, address: u64, count: u64, has_data: bool) {
+        const ENTRY: u64 = size_of::<[u64; 2]>() as u64;
+        let count = count.min(UIO_MAXIOV.into());
+        self.add(address, count * ENTRY);
+        for nth in (0..count).filter(|_| has_data) {
+            let Ok([start, length]) = host::read_words(address + nth * ENTRY) else { return };
+            self.add(start, length);
+        }
+    }
+
+    /// Copies what frequent calls read. Anything else costs another round trip.
+    fn of(call: Call) -> Self {
+        let mut regions = Self::default();
+        let args = call.args;
+        match call.number {
+            __NR_write | __NR_pwrite64 | __NR_sendto | __NR_connect | __NR_bind => {
+                regions.add(args[1], args[2])
+            }
+            __NR_writev | __NR_pwritev => regions.add_vectors(args[1], args[2], true),
+            __NR_readv | __NR_preadv => regions.add_vectors(args[1], args[2], false),
+            __NR_sendmsg | __NR_recvmsg => {
+                let [_, _, vectors, count] = host::read_words(args[1]).unwrap_or_default();
+                regions.add(args[1], size_of::<msghdr>() as u64);
+                regions.add_vectors(vectors, count, call.number == __NR_sendmsg);
+            }
+            __NR_poll => regions.add(args[0], u64::from(call.flags(1)) * size_of::<pollfd>() as u64),
+            __NR_epoll_ctl => regions.add(args[3], size_of::<epoll_event>() as u64),
+            __NR_setsockopt => regions.add(args[3], call.flags(4).into()),
+            __NR_getsockopt => regions.add(args[4], INT),
+            __NR_accept4 | __NR_getsockname | __NR_getpeername | __NR_ioctl => regions.add(args[2], INT),
+            _ => {
+                for &(_, nth) in call.paths() {
+                    regions
+                        .add(args[nth], host::read_text(args[nth]).map_or(0, |text| text.len() as u64 + 1));
+                }
+            }
+        }
+        regions
+    }
+}
+
+/// Names what the kernel lacks, if that is the reason for this error.
+fn gap_behind(call: Call, errno: u32) -> Option<String> {
+    /// The commands for terminals fail on a real server too.
+    const TERMINAL: std::ops::Range<u32> = 0x5400..0x5500;
+    let name = || names::of_call(call.number);
+    Some(match (call.number, errno) {
+        (__NR_socket, EAFNOSUPPORT) if call.flags(0) == AF_INET6 => "IPv6".to_owned(),
+        (__NR_socket, EAFNOSUPPORT) => "netlink".to_owned(),
+        (__NR_ioctl, ENOTTY) if !TERMINAL.contains(&call.flags(1)) => format!("ioctl {:#x}", call.flags(1)),
+        (__NR_getsockopt, ENOPROTOOPT) => format!("socket option {} of level {}", call.int(2), call.int(1)),
+        (__NR_openat, EOPNOTSUPP) => "O_TMPFILE".to_owned(),
+        (__NR_splice | __NR_sendfile | __NR_copy_file_range, EINVAL) | (__NR_fallocate, EOPNOTSUPP) => name(),
+        (_, ENOSYS) => name(),
+        _ => return None,
+    })
+}
+
+fn raises_sigpipe(call: Call) -> bool {
+    match call.number {
+        __NR_sendto | __NR_sendmmsg => call.flags(3) & MSG_NOSIGNAL == 0,
+        __NR_sendmsg => call.flags(2) & MSG_NOSIGNAL == 0,
+        _ => true,
+    }
+}
+
+impl Guest {
+    pub(super) fn packed(&mut self, call: Call) -> protocol::Call {
+        let Call { number, args } = call;
+        protocol::Call { thread: self.thread().id, now: self.now, number, args, regions: Regions::of(call).0 }
+    }
+
+    pub(super) fn forward(&mut self, call: Call) -> Outcome {
+        self.forward_within(call, None)
+    }
+
+    pub(super) fn forward_within(&mut self, call: Call, timeout: Option<u64>) -> Outcome {
+        self.work_for(CALL_TIME);
+        let report = Report::Call(self.packed(call));
+        let Order::Answer(answer) = self.ask(&report) else { unreachable!() };
+        match answer {
+            Answer::Returned(result) => {
+                let result = self.unless_faulted(result);
+                self.returned(call, result)
+            }
+            Answer::Blocked(of_socket) => self.wait(Wait::Kernel(call), timeout.or(of_socket)),
+            Answer::Syncing => self.wait(Wait::Sync, None),
+            Answer::Unsupported(what) => self.unsupported(&what),
+            Answer::Unknown => self.unsupported(&format!("the system call {}", names::of_call(call.number))),
+        }
+    }
+
+    pub(super) fn unless_faulted(&mut self, result: u64) -> u64 {
+        if mem::take(&mut self.link.has_faulted) { u64::from(EFAULT).wrapping_neg() } else { result }
+    }
+
+    fn returned(&mut self, call: Call, result: u64) -> Outcome {
+        let outcome = outcome_of(result);
+        let Err(Stop::Error(errno)) = outcome else { return outcome };
+        if errno == EPIPE && raises_sigpipe(call) {
+            self.thread().pending |= signals::bit(SIGPIPE);
+        }
+        gap_behind(call, errno).map_or(outcome, |what| self.refuse(&what, errno))
+    }
+
+    /// Fails a call as a Linux without some feature would.
+    pub(super) fn refuse(&mut self, feature: &str, errno: u32) -> Outcome {
+        self.note_gap(feature);
+        Err(errno.into())
+    }
+
+    /// Lets the current thread return, if the kernel has completed its call.
+    pub(super) fn finish_if_completed(&mut self) {
+        let id = self.thread().id;
+        let Some(position) = self.link.completed.iter().position(|(thread, _)| *thread == id) else { return };
+        let (_, result) = self.link.completed.swap_remove(position);
+        let outcome = match self.thread().wait {
+            Some(Wait::Kernel(call)) => self.returned(call, result),
+            _ => outcome_of(result),
+        };
+        self.thread().finish(outcome);
+    }
+
+    /// Withdraws the call for which the current thread waits. Returns how many bytes it has transferred.
+    pub(super) fn cancel(&mut self, call: Call) -> u64 {
+        let id = self.thread().id;
+        self.link.send(&Report::Cancel(id, !call.is_poll()));
+        if call.is_poll() {
+            return 0;
+        }
+        let Order::Answer(Answer::Returned(transferred)) = self.next_order() else { unreachable!() };
+        transferred
+    }
+}

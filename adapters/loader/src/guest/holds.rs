@@ -1,0 +1,145 @@
+//! Holds a thread before a system call, while the others go on.
+//!
+//! A *place* is named after two functions and the kind of the call, as in `commit/append:sync`. The simulator
+//! either names one, or a class and a seed, as in `?storage 17`. The classes are those of Go services. A thread
+//! is held at its first arrival, so a scenario that names the chosen place gives the same run.
+
+use linux_raw_sys::general::*;
+use litemap::LiteMap;
+
+use super::{Guest, call::Call, futexes, random::Random, threads::Wait};
+use crate::protocol::Report;
+
+/// A place is rare until it has been reached more often than this.
+const RARE_VISITS: usize = 3;
+
+/// One in this many places is chosen. A binary has far fewer places than a Go service has locks.
+const RARE_ODDS: usize = 6;
+const SOON_ODDS: usize = 4;
+
+const NAMED_FUNCTIONS: usize = 2;
+
+#[derive(Default)]
+struct Place {
+    visits: usize,
+    /// Whether a thread that changes files has reached it.
+    is_storage: bool,
+    /// Whether it has had its one chance in the present lottery.
+    is_drawn: bool,
+}
+
+/// Returns the odds against a place, or `None` if it has no chance.
+type Odds = fn(&Place) -> Option<usize>;
+
+#[derive(Default)]
+pub(super) struct Holds {
+    pub(super) are_over: bool,
+    places: LiteMap<String, Place>,
+    wanted: Vec<String>,
+    lottery: Option<(Odds, Random)>,
+}
+
+/// Returns the kind of a call before which a thread can be held, and whether it changes files.
+fn kind_of(call: Call) -> Option<(&'static str, bool)> {
+    Some(match call.number {
+        __NR_fsync | __NR_fdatasync | __NR_msync => ("sync", true),
+        __NR_renameat | __NR_renameat2 => ("rename", true),
+        __NR_unlinkat => ("remove", true),
+        __NR_ftruncate => ("truncate", true),
+        __NR_openat if call.flags(2) & O_CREAT != 0 => ("create", true),
+        __NR_pwrite64 | __NR_pwritev => ("write", true),
+        __NR_write | __NR_writev => ("write", false),
+        __NR_sendto | __NR_sendmsg => ("send", false),
+        __NR_read | __NR_pread64 | __NR_recvfrom | __NR_recvmsg => ("read", false),
+        __NR_connect => ("connect", false),
+        __NR_futex if futexes::operation(call) == FUTEX_WAKE => ("wake", false),
+        __NR_futex | __NR_sched_yield | __NR_clock_nanosleep => ("wait", false),
+        _ => return None,
+    })
+}
+
+fn odds_if_rare(place: &Place) -> Option<usize> {
+    (place.visits <= RARE_VISITS).then_some(RARE_ODDS)
+}
+
+impl Holds {
+    pub(super) fn want(&mut self, request: String) {
+        let parsed = request.split_once(' ').and_then(|(class, seed)| Some((class, seed.parse().ok()?)));
+        let (class, seed) = parsed.unwrap_or_default();
+        let random = Random::new(seed);
+        let odds: Odds = match class {
+            "?rare" => odds_if_rare,
+            "?rare-storage" => |place| odds_if_rare(place).filter(|_| place.is_storage),
+            // Heartbeats seldom win.
+            "?soon" => |place| Some(SOON_ODDS + place.visits / SOON_ODDS),
+            "?storage" => return self.want_frequent(true, random),
+            "?any" => return self.want_frequent(false, random),
+            _ => return self.wanted.push(request),
+        };
+        self.places.iter_mut().for_each(|(_, place)| place.is_drawn = false);
+        self.lottery = Some((odds, random));
+    }
+
+    fn want_frequent(&mut self, needs_storage: bool, mut random: Random) {
+        let fits =
+            |(_, place): &(_, &Place)| RARE_VISITS < place.visits && (place.is_storage || !needs_storage);
+        let position = random.below(self.places.iter().filter(fits).count().max(1));
+        self.wanted.extend(self.places.iter().filter(fits).nth(position).map(|(name, _)| name.clone()));
+    }
+
+    /// Returns `true` if the thread that has reached this known place is to be held.
+    fn visit(&mut self, name: &str, changes_files: bool) -> bool {
+        let place = self.places.get_mut(name).expect("it is known");
+        place.visits += 1;
+        place.is_storage |= changes_files;
+        if let Some(position) = self.wanted.iter().position(|wanted| wanted == name) {
+            self.wanted.remove(position);
+            return true;
+        }
+        let wins = |(odds, random): &mut (Odds, Random)| {
+            let odds = odds(place).filter(|_| !place.is_drawn);
+            place.is_drawn |= odds.is_some();
+            odds.is_some_and(|odds| random.below(odds) == 0)
+        };
+        self.lottery.take_if(wins).is_some()
+    }
+}
+
+impl Guest {
+    /// Returns `true` if the current thread has to wait before this call.
+    pub(super) fn is_held_before(&mut self, call: Call) -> bool {
+        let Some((kind, changes_files)) = kind_of(call).filter(|_| !self.holds.are_over) else {
+            return false;
+        };
+        self.thread().changes_files |= changes_files;
+        let mut name = String::new();
+        for frame in self.stack(NAMED_FUNCTIONS).iter().rev().filter(|frame| frame.function.is_own) {
+            name.extend([&frame.function.name, "/"]);
+        }
+        // The runtime's own calls would mostly stop the whole process, as a pause does.
+        if name.pop().is_none() {
+            return false;
+        }
+        let functions = ..name.len();
+        name.extend([":", kind]);
+        if !self.holds.places.contains_key(&name) {
+            self.holds.places.insert(name.clone(), Place::default());
+            self.link.send(&Report::Place(name.clone()));
+        }
+        let changes_files = self.thread().changes_files;
+        let is_held = self.holds.visit(&name, changes_files);
+        if is_held {
+            let description = format!("the {kind} in {}", &name[functions]);
+            self.link.send(&Report::Held(name, description));
+        }
+        is_held
+    }
+
+    pub(super) fn resume_held(&mut self) {
+        self.holds.wanted.clear();
+        self.holds.lottery = None;
+        for thread in self.threads.all.iter_mut().filter(|thread| thread.wait == Some(Wait::Held)) {
+            thread.repeat_call();
+        }
+    }
+}

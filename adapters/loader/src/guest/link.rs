@@ -1,0 +1,127 @@
+//! The loader's end of the pipes to the simulator.
+
+use std::{
+    fs::File,
+    io::{self, Read as _, Write as _},
+    os::fd::{AsFd as _, BorrowedFd},
+    process,
+};
+
+use linux_raw_sys::general::SIGTERM;
+
+use super::{Guest, host};
+use crate::protocol::{Ending, Inbox, Order, Report, ThreadId};
+
+/// What a pipe usually holds.
+const CHUNK: usize = 1 << 16;
+
+pub(super) struct Link {
+    input: File,
+    output: File,
+    chunk: Vec<u8>,
+    inbox: Inbox,
+    unsent: Vec<u8>,
+    /// The results for threads that still count as waiting.
+    pub(super) completed: Vec<(ThreadId, u64)>,
+    pub(super) quiet_pollers: Vec<i32>,
+    /// Whether the kernel has written to an invalid address since the last result.
+    pub(super) has_faulted: bool,
+    gaps: Vec<String>,
+}
+
+impl Link {
+    pub(super) fn new() -> Self {
+        // Rust's own streams would buffer lines.
+        let unbuffered =
+            |stream: BorrowedFd<'_>| File::from(stream.try_clone_to_owned().expect("it is open"));
+        Self {
+            input: unbuffered(io::stdin().as_fd()),
+            output: unbuffered(io::stdout().as_fd()),
+            chunk: vec![0; CHUNK],
+            inbox: Inbox::default(),
+            unsent: Vec::new(),
+            completed: Vec::new(),
+            quiet_pollers: Vec::new(),
+            has_faulted: false,
+            gaps: Vec::new(),
+        }
+    }
+
+    /// The report goes out when the loader next has to wait.
+    pub(super) fn send(&mut self, report: &Report) {
+        report.append_to(&mut self.unsent);
+    }
+
+    /// Ends the process if the simulator is gone.
+    pub(super) fn receive(&mut self) -> Order {
+        loop {
+            if let Some(order) = self.inbox.take_order() {
+                return order;
+            }
+            match self.output.write_all(&self.unsent).and_then(|()| self.input.read(&mut self.chunk)) {
+                Ok(count @ 1..) => self.inbox.bytes.extend_from_slice(&self.chunk[..count]),
+                _ => process::exit(0),
+            }
+            self.unsent.clear();
+        }
+    }
+}
+
+impl Guest {
+    /// Carries out orders until one is an input or an answer.
+    pub(super) fn next_order(&mut self) -> Order {
+        loop {
+            match self.link.receive() {
+                Order::Read(address, length) => {
+                    let read =
+                        length.map_or_else(|| host::read_text(address), |length| host::read(address, length));
+                    self.link.send(&Report::Memory(read.ok().map(Into::into)));
+                }
+                Order::Write(address, bytes) => {
+                    self.link.has_faulted |= self.views.write(address, &bytes).is_err()
+                }
+                Order::Completed(thread, result) => {
+                    let result = self.unless_faulted(result);
+                    self.link.completed.push((thread, result));
+                }
+                Order::Quiet(pollers) => self.link.quiet_pollers = pollers,
+                Order::ResizeMap(address, length) => self.views.resize(address, length),
+                Order::FillMap(address, bytes) => self.views.fill(address, &bytes),
+                Order::Terminate => self.signals.send(SIGTERM),
+                Order::Hold(place) => self.holds.want(place),
+                Order::Resume => self.resume_held(),
+                Order::EndHolds => self.holds.are_over = true,
+                other => return other,
+            }
+        }
+    }
+
+    /// Sends a report. Stores to mapped files come first, so that no crash keeps its effect without them.
+    pub(super) fn tell(&mut self, report: &Report) {
+        self.views.send_stores(&mut self.link);
+        self.link.send(report);
+    }
+
+    pub(super) fn ask(&mut self, report: &Report) -> Order {
+        self.tell(report);
+        self.next_order()
+    }
+
+    /// Notes something that the report of a failure has to mention, because it may be the cause.
+    pub(super) fn note_gap(&mut self, what: &str) {
+        if !self.link.gaps.iter().any(|known| known == what) {
+            self.link.gaps.push(what.to_owned());
+            self.link.send(&Report::Gap(what.to_owned()));
+        }
+    }
+
+    pub(super) fn unsupported(&mut self, what: &str) -> ! {
+        self.end(Ending::Unsupported(what.to_owned()))
+    }
+
+    pub(super) fn end(&mut self, ending: Ending) -> ! {
+        let stack = self.stack(usize::MAX).iter().map(|frame| frame.function.clone()).collect();
+        self.ask(&Report::Ended(ending, stack));
+        unreachable!("the simulator kills a loader that has ended")
+    }
+}

@@ -1,0 +1,218 @@
+//! The open files that the loader serves itself: those of the host, and a few in `/proc`.
+//!
+//! The simulated Linux hands out their descriptors, and takes each for a `/dev/null` that can only be read.
+//! Invariant: a server learns nothing about such a file but its content, and whether it is executable.
+
+use std::{
+    cell::Cell,
+    collections::BTreeSet,
+    fs::{self, File, Metadata},
+    io,
+    os::unix::fs::{FileExt as _, MetadataExt as _},
+    rc::Rc,
+};
+
+use linux_raw_sys::{errno::*, general::*};
+use litemap::LiteMap;
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::{
+    Guest,
+    call::{Call, Outcome, PAGE, SECOND, Stop, USER, ensure},
+    host,
+};
+use crate::{mounts::normalised, protocol::Report};
+
+/// The simulated Linux uses lower numbers.
+const DEVICE: u64 = 2;
+
+pub(super) type Descriptors = LiteMap<i32, Rc<Mounted>>;
+
+pub(super) struct Mounted {
+    pub(super) path: String,
+    pub(super) status: Status,
+    pub(super) content: Content,
+    pub(super) offset: Cell<u64>,
+}
+
+pub(super) enum Content {
+    /// With its path on the host.
+    File(File, String),
+    Text(String),
+    /// A `struct linux_dirent64` for each entry.
+    Folder(Vec<Vec<u8>>),
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Status {
+    inode: u64,
+    pub(super) mode: u32,
+    size: u64,
+    /// In seconds since 1970.
+    modified: u64,
+}
+
+pub(super) fn stop(error: io::Error) -> Stop {
+    Stop::Error(error.raw_os_error().map_or(EIO, i32::cast_unsigned))
+}
+
+fn inode_of(path: &str) -> u64 {
+    xxh3_64(normalised(path).as_bytes()) >> u16::BITS
+}
+
+impl Status {
+    /// Stores a `struct stat`.
+    pub(super) fn write(self, address: u64) -> Outcome {
+        const SECTOR: u64 = 512;
+        let identity = [DEVICE, self.inode, 1, u64::from(self.mode) | USER << u32::BITS, USER, 0];
+        let sizes = [self.size, PAGE, self.size.div_ceil(SECTOR)];
+        let times = [[self.modified, 0]; 3];
+        let unused = [0; 3];
+        host::write_words(address, &[&identity[..], &sizes, times.as_flattened(), &unused].concat())
+    }
+}
+
+/// Lists a folder in the order of its names.
+fn listing(path: &str, on_host: &str) -> io::Result<Vec<Vec<u8>>> {
+    const HEADER_BYTES: usize = 19;
+    let mut names = BTreeSet::new();
+    names.insert((".".to_owned(), true));
+    names.insert(("..".to_owned(), true));
+    for entry in fs::read_dir(on_host)? {
+        let entry = entry?;
+        let kind = entry.file_type()?;
+        let is_folder = kind.is_dir() || kind.is_symlink() && entry.path().is_dir();
+        names.insert((entry.file_name().to_string_lossy().into_owned(), is_folder));
+    }
+    let mut entries = Vec::new();
+    for ((name, is_folder), next_offset) in names.iter().zip(1..) {
+        let length = (HEADER_BYTES + name.len() + 1).next_multiple_of(align_of::<u64>());
+        let numbers = [inode_of(&format!("{path}/{name}")), next_offset];
+        let kind = if *is_folder { DT_DIR } else { DT_REG } as u8;
+        let mut entry =
+            [host::bytes_of(&numbers), &(length as u16).to_le_bytes(), &[kind], name.as_bytes()].concat();
+        entry.resize(length, 0);
+        entries.push(entry);
+    }
+    Ok(entries)
+}
+
+impl Mounted {
+    fn read_at(&self, offset: u64, most: u64) -> Outcome<Vec<u8>> {
+        let start = offset.min(self.status.size);
+        let length = most.min(self.status.size - start) as usize;
+        match &self.content {
+            Content::File(file, _) => {
+                let mut bytes = vec![0; length];
+                file.read_exact_at(&mut bytes, start).map(|()| bytes).map_err(stop)
+            }
+            Content::Text(text) => Ok(text.as_bytes()[start as usize..][..length].to_vec()),
+            Content::Folder(_) => Err(EISDIR.into()),
+        }
+    }
+
+    fn seek(&self, distance: i64, whence: u32) -> Outcome {
+        let origin = *[0, self.offset.get(), self.status.size].get(whence as usize).ok_or(EINVAL)?;
+        self.offset
+            .set(origin.checked_add_signed(distance).filter(|it| 0 <= it.cast_signed()).ok_or(EINVAL)?);
+        Ok(self.offset.get())
+    }
+
+    fn list(&self, address: u64, room: usize) -> Outcome {
+        let Content::Folder(entries) = &self.content else { return Err(ENOTDIR.into()) };
+        let mut bytes = Vec::new();
+        for entry in entries.iter().skip(self.offset.get() as usize) {
+            if room < bytes.len() + entry.len() {
+                ensure(!bytes.is_empty(), EINVAL)?;
+                break;
+            }
+            bytes.extend_from_slice(entry);
+            self.offset.set(self.offset.get() + 1);
+        }
+        host::write(address, &bytes).and(Ok(bytes.len() as u64))
+    }
+}
+
+impl Guest {
+    /// The mode gives the type, and whether the file is executable.
+    pub(super) fn fixed_status(&self, path: &str, mode: u32, size: u64) -> Status {
+        let permissions = if mode & S_IXUSR == 0 { 0o444 } else { 0o555 };
+        let size = if mode & S_IFMT == S_IFDIR { PAGE } else { size };
+        Status {
+            inode: inode_of(path),
+            mode: mode & S_IFMT | permissions,
+            size,
+            modified: self.launch.epoch / SECOND,
+        }
+    }
+
+    pub(super) fn status_on_host(&self, path: &str, real: &Metadata) -> Status {
+        let fixed = self.fixed_status(path, real.mode(), real.len());
+        // Python uses its compiled modules only if their sources have the right times.
+        if self.launch.is_client { Status { modified: real.mtime().cast_unsigned(), ..fixed } } else { fixed }
+    }
+
+    pub(super) fn open_on_host(&mut self, path: &str, on_host: String) -> Outcome<Mounted> {
+        let real = fs::metadata(&on_host).map_err(stop)?;
+        let content = if real.is_dir() {
+            Content::Folder(listing(path, &on_host).map_err(stop)?)
+        } else {
+            // A device or a pipe would connect the guest to the host.
+            ensure(real.is_file(), EACCES)?;
+            self.link.send(&Report::Used(normalised(path)));
+            Content::File(File::open(&on_host).map_err(stop)?, on_host)
+        };
+        Ok(Mounted {
+            path: path.to_owned(),
+            status: self.status_on_host(path, &real),
+            content,
+            offset: Cell::new(0),
+        })
+    }
+
+    /// Answers a call whose first argument is a descriptor.
+    pub(super) fn call_on_descriptor(&mut self, call: Call) -> Outcome {
+        let file = self.mounted.get(&call.int(0)).cloned();
+        let duplicates = matches!(call.number, __NR_dup | __NR_dup2 | __NR_dup3)
+            || call.number == __NR_fcntl && matches!(call.flags(1), F_DUPFD | F_DUPFD_CLOEXEC);
+        if duplicates {
+            let new = self.forward(call)?;
+            match file {
+                Some(file) => self.mounted.insert(new as i32, file),
+                None => self.mounted.remove(&(new as i32)),
+            };
+            return Ok(new);
+        }
+        let Some(file) = file else { return self.forward(call) };
+        match call.number {
+            __NR_read | __NR_readv => {
+                let count = self.read_mounted(&file, call, file.offset.get())?;
+                file.seek(count.cast_signed(), SEEK_CUR).and(Ok(count))
+            }
+            __NR_pread64 | __NR_preadv => self.read_mounted(&file, call, call.args[3]),
+            __NR_lseek => file.seek(call.args[1].cast_signed(), call.flags(2)),
+            __NR_fstat => file.status.write(call.args[1]),
+            __NR_getdents64 => file.list(call.args[1], call.flags(2) as usize),
+            __NR_close => {
+                self.mounted.remove(&call.int(0));
+                self.forward(call)
+            }
+            _ => self.forward(call),
+        }
+    }
+
+    fn read_mounted(&mut self, file: &Mounted, call: Call, offset: u64) -> Outcome {
+        ensure(0 <= offset.cast_signed(), EINVAL)?;
+        let [_, address, length, ..] = call.args;
+        let has_vectors = matches!(call.number, __NR_readv | __NR_preadv);
+        let mut count = 0;
+        for nth in 0..if has_vectors { length } else { 1 } {
+            let vector = address + nth * size_of::<iovec>() as u64;
+            let [buffer, room] = if has_vectors { host::read_words(vector)? } else { [address, length] };
+            let bytes = file.read_at(offset + count, room)?;
+            self.views.write(buffer, &bytes)?;
+            count += bytes.len() as u64;
+        }
+        Ok(count)
+    }
+}

@@ -1,0 +1,243 @@
+//! Chooses the next thread, and decides when the guest has finished an input.
+//!
+//! Threads switch only at traps. Each trap takes a little virtual time. A guest that never waits is stopped
+//! after a fixed amount of that time, so that the rest of the cluster gets a turn.
+
+use std::mem;
+
+use linux_raw_sys::{errno::*, general::*};
+
+use super::{
+    Guest,
+    call::{Call, MICROSECOND, MILLISECOND, SECOND},
+    host,
+    processor::{R8, R9, R10, RAX, RDI, RDX, RSI},
+    random::Random,
+    spins,
+    threads::{Thread, Wait},
+    traps::{TICK, TICK_MILLISECONDS, Trap},
+    vdso,
+};
+use crate::protocol::{Ending, Order, Report};
+
+/// The virtual time for a reading of the clock, for a trap, and for a call that only waits for others.
+const READING_TIME: u64 = 25;
+const TRAP_TIME: u64 = 250;
+const YIELD_TIME: u64 = 10 * MICROSECOND;
+
+/// The readings of the clock in a row that need no trap.
+const FREE_READINGS: u64 = 64;
+
+/// How long a guest may work at one moment of the simulator.
+const MAX_WORK: u64 = 2 * MILLISECOND;
+
+/// The rests of a guest that stays busy grow to this multiple of its slack.
+const MAX_REST: u64 = 32;
+
+/// Waits up to this length end without an event of the simulator, while the clock is not too far ahead of it.
+const SHORT_WAIT: u64 = 100 * MICROSECOND;
+const MAX_LEAD: u64 = 300 * MICROSECOND;
+
+/// A later timer would never fire in a run.
+const NEVER: u64 = 30 * 24 * 3_600 * SECOND;
+
+/// At one in this many traps, another thread may get the processor.
+const SWITCH_ODDS: usize = 8;
+
+/// A thread is reported after this many stops in the same spin.
+const MANY_SPINS: u64 = 1_000;
+
+/// The progress within the simulator's present moment.
+#[derive(Default)]
+pub(super) struct Turn {
+    time: u64,
+    random: Random,
+    work: u64,
+    /// How many turns in a row have used up their time.
+    busy_turns: u64,
+    gives_way: bool,
+}
+
+impl Guest {
+    pub(super) fn await_input(&mut self) {
+        let Order::Run(time) = self.next_order() else { unreachable!() };
+        self.now = self.now.max(time);
+        if self.turn.time < time {
+            let busy_turns = if self.turn.work < MAX_WORK { 0 } else { self.turn.busy_turns + 1 };
+            // The order depends on the time and not on earlier inputs, so that leaving one out changes little.
+            let random = Random::new(self.launch.seed ^ time);
+            self.turn = Turn { time, random, work: 0, busy_turns, gives_way: false };
+        }
+    }
+
+    pub(super) fn work_for(&mut self, time: u64) {
+        if !self.launch.is_client {
+            self.now += time;
+            self.turn.work += time;
+        }
+    }
+
+    /// The current thread seems to wait in a loop. Even a client has to let time pass in the end.
+    pub(super) fn give_way(&mut self) {
+        /// A client may read the clock 100,000 times before that changes a run.
+        const WORK_OF_CLIENT: u64 = MICROSECOND;
+        self.turn.gives_way = true;
+        self.turn.work += WORK_OF_CLIENT;
+        self.work_for(YIELD_TIME);
+    }
+
+    pub(super) fn schedule(&mut self) -> ! {
+        loop {
+            let next = self.threads.current + usize::from(mem::take(&mut self.turn.gives_way));
+            self.end_waits();
+            let is_ready = |position: &usize| self.threads.all[*position].wait.is_none();
+            let count = self.threads.all.len();
+            let mut ready = (next..count).chain(0..next.min(count)).filter(is_ready);
+            let chosen = match self.launch.is_client {
+                true => ready.next(),
+                false => ready.nth(self.turn.random.below(ready.clone().count().max(1))),
+            };
+            match chosen {
+                Some(position) if self.turn.work < MAX_WORK => self.run_thread(position),
+                Some(_) => self.rest(),
+                None => self.await_timer(),
+            }
+        }
+    }
+
+    /// Ends the waits for which there is a result, a signal or a timeout.
+    fn end_waits(&mut self) {
+        self.threads.all.retain(|thread| thread.wait != Some(Wait::Ended));
+        self.signals.fire_alarm(self.now);
+        for position in 0..self.threads.all.len() {
+            self.threads.current = position;
+            self.finish_if_completed();
+            self.deliver_pending();
+            let Thread { wait: Some(wait), deadline: Some(deadline), .. } = *self.thread() else { continue };
+            let outcome = match wait {
+                _ if self.now < deadline => continue,
+                Wait::Spin => Ok(self.thread().registers.general[RAX]),
+                Wait::Kernel(call) => self.time_out(call),
+                Wait::Futex { .. } => Err(ETIMEDOUT.into()),
+                Wait::Signal { .. } => Err(EAGAIN.into()),
+                _ => Ok(0),
+            };
+            self.thread().finish(outcome);
+        }
+    }
+
+    /// Stops a guest that has used up its time. A loop would otherwise make runs very slow.
+    fn rest(&mut self) {
+        if self.turn.busy_turns == 4 * MAX_REST {
+            self.note_gap("full speed for a loop that never waits");
+        }
+        let length = self.launch.slack * self.turn.busy_turns.clamp(1, MAX_REST);
+        self.tell(&Report::Idle(Some(self.now + length), true));
+        self.await_input();
+    }
+
+    fn await_timer(&mut self) {
+        let waits = self.threads.all.iter().filter_map(|thread| Some((thread.deadline?, thread.since)));
+        let next = waits.chain(self.signals.alarm.map(|due| (due, 0))).min();
+        let timer = match next.filter(|(end, _)| *end < NEVER) {
+            Some((end, since)) if end - since <= SHORT_WAIT && end <= self.turn.time + MAX_LEAD => {
+                self.now = end;
+                return;
+            }
+            // With the same phase, the timers of all servers would fire at the same instants.
+            Some((end, _)) => {
+                let phase = self.launch.seed % self.launch.slack;
+                Some((end + phase).next_multiple_of(self.launch.slack) - phase)
+            }
+            None => None,
+        };
+        let is_midway = |thread: &Thread| matches!(thread.wait, Some(Wait::Held | Wait::Sync | Wait::Spin));
+        self.tell(&Report::Idle(timer, self.threads.all.iter().any(is_midway)));
+        self.await_input();
+    }
+
+    /// Runs a thread until it waits, or until another one may get the processor.
+    fn run_thread(&mut self, position: usize) {
+        self.threads.current = position;
+        loop {
+            match self.run_to_trap() {
+                Some(trap) => self.handle(trap),
+                None => self.stop_spinning(),
+            }
+            let is_preempted = !self.launch.is_client && self.turn.random.below(SWITCH_ODDS) == 0;
+            if self.thread().wait.is_some() {
+                return;
+            }
+            self.deliver_pending();
+            if is_preempted || self.turn.gives_way {
+                return;
+            }
+        }
+    }
+
+    /// Returns `None` if the thread spins.
+    fn run_to_trap(&mut self) -> Option<Trap> {
+        let reading_time = if self.launch.is_client { 0 } else { READING_TIME };
+        let clock = [self.now, FREE_READINGS, reading_time, self.launch.epoch, self.launch.uptime];
+        _ = host::write_words(vdso::CLOCK, &clock);
+        let trap = self.run_until_spin().err();
+        self.now = host::read_word(vdso::CLOCK).unwrap_or(self.now);
+        self.work_for(TRAP_TIME);
+        trap
+    }
+
+    /// Invariant: the moments of ticks have no effect, unless the guest exceeds a limit.
+    fn run_until_spin(&mut self) -> Result<(), Trap> {
+        if 0 < self.thread().spins && spins::continues(&mut self.thread().registers)? {
+            return Ok(());
+        }
+        let mut ticks = 0_u64;
+        loop {
+            match spins::run(&mut self.thread().registers, false) {
+                Some(Trap { signal: TICK, .. }) | None => ticks += 1,
+                Some(trap) => return Err(trap),
+            }
+            self.enforce_memory_limit();
+            if self.launch.max_computation < ticks * TICK_MILLISECONDS {
+                self.end(Ending::Hung);
+            }
+            // A search takes about as long as a tick, and most long computations do end.
+            if 4 <= ticks && ticks.is_power_of_two() && spins::search(&mut self.thread().registers)? {
+                return Ok(());
+            }
+        }
+    }
+
+    fn stop_spinning(&mut self) {
+        self.thread().spins += 1;
+        let is_any_delayed =
+            self.threads.all.iter().any(|thread| matches!(thread.wait, Some(Wait::Held | Wait::Sync)));
+        if self.thread().spins == MANY_SPINS && !is_any_delayed {
+            let stack = self.stack(1);
+            let place = stack.last().map_or("", |frame| &frame.function.name);
+            self.note_gap(&format!("full speed for a thread that spins for ever in {place}"));
+        }
+        let pause = (SHORT_WAIT * self.thread().spins).min(self.launch.slack);
+        _ = self.wait(Wait::Spin, Some(pause));
+    }
+
+    fn handle(&mut self, trap: Trap) {
+        self.thread().spins = 0;
+        match trap.signal {
+            SIGSYS => {
+                let general = &self.thread().registers.general;
+                let args = [RDI, RSI, RDX, R10, R8, R9].map(|register| general[register]);
+                let call = Call { number: general[RAX] as u32, args }.modernised();
+                let outcome =
+                    if self.is_held_before(call) { self.wait(Wait::Held, None) } else { self.answer(call) };
+                self.thread().finish(outcome);
+            }
+            SIGSEGV if trap.code == SI_KERNEL as i32 && self.emulate() => (),
+            SIGSEGV if self.views.allow_store(trap.address) => (),
+            SIGSEGV if self.views.is_past_end_of_file(trap.address) => {
+                self.deliver(Trap { signal: SIGBUS, code: BUS_ADRERR as i32, ..trap });
+            }
+            _ => self.deliver(trap),
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Stops a thread that waits for another one in a loop without system calls.
+//!
+//! Only a real timer can notice such a loop, and its moment differs between runs. So a tick merely starts a search:
+//! the thread is stepped until its states repeat, and then stopped at the state with the least hash.
+
+use linux_raw_sys::general::{SIGSYS, SIGTRAP, TRAP_TRACE};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use super::{
+    call::PAGE,
+    host,
+    processor::{FLAGS, R11, RSP, Registers},
+    traps::{self, TICK, Trap},
+};
+
+const TRAP_FLAG: u64 = 1 << 8;
+/// The processor sets this flag after some interrupts.
+const RESUME_FLAG: u64 = 1 << 16;
+
+const MAX_PERIOD: usize = 400;
+const SEARCHED_STEPS: usize = 3 * MAX_PERIOD;
+
+/// This much of the stack belongs to a state, on either side of its pointer. A counter may be there.
+const STACK_BYTES: u64 = PAGE / 16;
+
+/// Runs a thread up to its next trap, or for one instruction. Returns `None` in the second case.
+pub(super) fn run(registers: &mut Registers, is_single_step: bool) -> Option<Trap> {
+    if is_single_step {
+        registers.general[FLAGS] |= TRAP_FLAG;
+    }
+    let trap = traps::enter(registers);
+    registers.general[FLAGS] &= !(TRAP_FLAG | RESUME_FLAG);
+    // `syscall` copies the flags to r11.
+    if trap.signal == SIGSYS {
+        registers.general[R11] &= !TRAP_FLAG;
+    }
+    (trap.signal != SIGTRAP || trap.code != TRAP_TRACE as i32).then_some(trap)
+}
+
+fn state(registers: &Registers) -> u64 {
+    let stack = host::read(registers.general[RSP].wrapping_sub(STACK_BYTES), 2 * STACK_BYTES as usize);
+    let hash = xxh3_64_with_seed(registers.sse(), xxh3_64(&stack.unwrap_or_default()));
+    xxh3_64_with_seed(host::bytes_of(&registers.general), hash)
+}
+
+/// Performs one instruction, and returns the new state.
+fn step(registers: &mut Registers) -> Result<u64, Trap> {
+    loop {
+        match run(registers, true) {
+            None => return Ok(state(registers)),
+            Some(Trap { signal: TICK, .. }) => (),
+            Some(trap) => return Err(trap),
+        }
+    }
+}
+
+fn reaches(registers: &mut Registers, goal: u64) -> Result<bool, Trap> {
+    for _ in 0..MAX_PERIOD {
+        if step(registers)? == goal {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Returns whether a thread spins, unless it traps during the search.
+pub(super) fn search(registers: &mut Registers) -> Result<bool, Trap> {
+    let mut states = [0; SEARCHED_STEPS];
+    for state in &mut states {
+        *state = step(registers)?;
+    }
+    let repeats = (1..=MAX_PERIOD).any(|period| states[period..] == states[..SEARCHED_STEPS - period]);
+    Ok(repeats && reaches(registers, states.into_iter().fold(u64::MAX, u64::min))?)
+}
+
+/// The same for a thread that was stopped in a spin. This saves the wait for a tick.
+pub(super) fn continues(registers: &mut Registers) -> Result<bool, Trap> {
+    reaches(registers, state(registers))
+}

@@ -1,0 +1,235 @@
+//! What the simulator and a loader send to each other. Both are the same executable, so there are no versions.
+//!
+//! Only one of the two runs at any time. Times are nanoseconds since the start of the run.
+
+pub use bytes::Bytes;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use crate::mounts::Mounts;
+
+pub type ThreadId = u32;
+
+/// What a loader receives.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Order {
+    /// This comes first.
+    Launch(Box<Launch>),
+    /// Sets the clock, and runs the guest until it is [idle](Report::Idle).
+    Run(u64),
+
+    /// This and the next two answer a report.
+    Answer(Answer),
+    Layout(Result<Layout, String>),
+    Frame(Frame),
+
+    /// The remaining orders may precede any of those above. This one asks for the [memory](Report::Memory) at an
+    /// address. Without a length, that is a string.
+    Read(u64, Option<usize>),
+    Write(u64, Bytes),
+    /// A call that had to wait has returned this result, or this negated `errno`.
+    Completed(ThreadId, u64),
+    /// On these descriptors, `epoll_wait` would find nothing.
+    Quiet(Vec<i32>),
+    /// The address of a file's map, and its accessible length.
+    ResizeMap(u64, u64),
+    FillMap(u64, Bytes),
+    /// The guest gets SIGTERM.
+    Terminate,
+    /// Holds the next thread that reaches this place.
+    Hold(String),
+    Resume,
+    EndHolds,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Launch {
+    /// An absolute path in the guest.
+    pub executable: String,
+    pub arguments: Vec<String>,
+    pub environment: Vec<String>,
+    pub folder: String,
+    pub mounts: Mounts,
+    /// A client takes no time, and its threads run in a fixed order.
+    pub is_client: bool,
+    pub seed: u64,
+    /// What the real-time clock and the monotonic one showed at the start of the run.
+    pub epoch: u64,
+    pub uptime: u64,
+    /// Timers are rounded up to multiples of this, so that those of a runtime do not use up a run's events.
+    pub slack: u64,
+    /// In bytes.
+    pub max_memory: u64,
+    /// The real milliseconds for which a thread may compute without a system call.
+    pub max_computation: u64,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Answer {
+    /// The result, or a negated `errno`.
+    Returned(u64),
+    /// The call waits, for at most this time if its socket has a timeout.
+    Blocked(Option<u64>),
+    /// The call waits for the disk, and no signal can interrupt it.
+    Syncing,
+    Unsupported(String),
+    Unknown,
+}
+
+/// What a loader sends.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Report {
+    /// The guest waits for this timer or an input. The flag is set if it was stopped in the middle of its work.
+    Idle(Option<u64>, bool),
+    Call(Call),
+    /// A call that is certain to wait. It gets no answer.
+    Wait(Call),
+    /// Ends a call that waits. If the flag is set, the answer is the number of bytes that it has transferred.
+    Cancel(ThreadId, bool),
+    Memory(Option<Bytes>),
+    /// A page of a file's map, to which the guest has stored.
+    Stored(u64, Bytes),
+    /// Asks for the layout of the executable or library at this path of the host.
+    AskLayout(String),
+    /// Asks about the code at an offset in such a file.
+    AskFrame(String, u64),
+    /// The guest has opened the mounted file at this path of its own.
+    Used(String),
+    /// The guest was refused something that a real Linux would have given it.
+    Gap(String),
+    /// A thread has reached this place for the first time.
+    Place(String),
+    /// The place at which a thread is held, and its description.
+    Held(String, String),
+    /// The last report, with the functions on the stack of the thread that has caused it.
+    Ended(Ending, Vec<Function>),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Call {
+    pub thread: ThreadId,
+    pub now: u64,
+    pub number: u32,
+    pub args: [u64; 6],
+    /// The memory that the kernel will probably read, with its addresses.
+    pub regions: Vec<(u64, Bytes)>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Ending {
+    Exited(u8),
+    /// The number and the name of a signal.
+    Killed(u8, String),
+    /// The guest uses this, which is not simulated.
+    Unsupported(String),
+    OutOfMemory,
+    Hung,
+    /// The host cannot run the guest, for this reason.
+    NotRun(String),
+}
+
+/// How to load an executable or a library.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Layout {
+    pub is_relocatable: bool,
+    pub entry: u64,
+    /// The address and the number of its program headers.
+    pub headers: (u64, u64),
+    pub interpreter: Option<String>,
+    /// In the order of their addresses.
+    pub segments: Vec<Segment>,
+    /// The offsets of the instructions whose results would depend on the processor, after their prefixes.
+    /// Each comes with the number of those prefixes.
+    pub sites: Vec<(u64, u8)>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Segment {
+    pub address: u64,
+    pub length: u64,
+    pub offset: u64,
+    /// The rest of its length holds zeros.
+    pub length_in_file: u64,
+    /// As for `mmap`.
+    pub protection: u32,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Frame {
+    pub function: Function,
+    /// `None` for the outermost frame.
+    pub rule: Option<Rule>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Function {
+    pub name: String,
+    /// `false` if it belongs to the standard library or the runtime of a language.
+    pub is_own: bool,
+}
+
+/// How to find the stack pointer of a function's caller. The return address lies just below that.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rule {
+    /// Whether `distance` counts from the frame pointer, and not from the stack pointer.
+    pub uses_frame_pointer: bool,
+    pub distance: u64,
+    /// How far below the caller's stack pointer its frame pointer was saved.
+    pub saved_frame_pointer: Option<u64>,
+}
+
+impl Rule {
+    /// For code without unwinding tables, as that of Go and of compilers at run time.
+    pub const FRAME_POINTER: Self =
+        Self { uses_frame_pointer: true, distance: 16, saved_frame_pointer: Some(16) };
+}
+
+const LENGTH_BYTES: usize = size_of::<u32>();
+
+fn push(message: &impl Serialize, bytes: &mut Vec<u8>) {
+    let encoded = postcard::to_allocvec(message).expect("all lengths are known");
+    bytes.extend_from_slice(&(encoded.len() as u32).to_le_bytes());
+    bytes.extend_from_slice(&encoded);
+}
+
+/// Bytes that have been received.
+#[derive(Debug, Default)]
+pub struct Inbox {
+    pub bytes: Vec<u8>,
+    taken: usize,
+}
+
+impl Inbox {
+    fn take<Message: DeserializeOwned>(&mut self) -> Option<Message> {
+        let unread = self.bytes[self.taken..].split_first_chunk();
+        let Some(encoded) =
+            unread.and_then(|(length, rest)| rest.get(..u32::from_le_bytes(*length) as usize))
+        else {
+            self.bytes.drain(..self.taken);
+            self.taken = 0;
+            return None;
+        };
+        self.taken += LENGTH_BYTES + encoded.len();
+        Some(postcard::from_bytes(encoded).expect("only wavetank writes to this pipe"))
+    }
+
+    /// Returns `None` until the next order is complete.
+    pub fn take_order(&mut self) -> Option<Order> {
+        self.take()
+    }
+
+    pub fn take_report(&mut self) -> Option<Report> {
+        self.take()
+    }
+}
+
+impl Order {
+    pub fn append_to(&self, bytes: &mut Vec<u8>) {
+        push(self, bytes);
+    }
+}
+
+impl Report {
+    pub fn append_to(&self, bytes: &mut Vec<u8>) {
+        push(self, bytes);
+    }
+}

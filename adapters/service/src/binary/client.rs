@@ -1,0 +1,238 @@
+//! The JSON lines of a user's client. They are translated from and to the records of a Go service.
+
+use std::mem;
+
+use serde_json::{Value, json};
+use wavetank_process::service::Call;
+
+use crate::{
+    declaration::{Declared, RESERVED_NAMES},
+    record::{Order, Record, Report, outcome, push_part, source, status},
+};
+
+/// The election timeouts that the client gets for a status or a membership change.
+const USUAL_TIMEOUTS: u64 = 2;
+
+/// A request is given up after this multiple of its timeout. Otherwise, one that hangs would block its successors.
+const PATIENCE: u64 = 2;
+
+/// How often the status is read in an election timeout, and how many of those are skipped while it stays the same.
+const SAMPLES_PER_TIMEOUT: u64 = 8;
+const MAX_SKIPPED: u64 = 3;
+
+enum Purpose {
+    /// A call with this number, and whether it is a read.
+    Call(u64, bool),
+    /// The report that confirms the change, and its server.
+    Change(Report, u64),
+    Status,
+    Check,
+}
+
+struct Request {
+    purpose: Purpose,
+    begun: u64,
+}
+
+#[derive(Default)]
+pub(super) struct Client {
+    election_timeout: u64,
+    /// By their ids. A call may still record values after its answer.
+    requests: Vec<Request>,
+    /// The ids of those without an answer, each with the time at which it is given up.
+    open: Vec<(usize, u64)>,
+    pub(super) unsent: Vec<u8>,
+    next_sample: u64,
+    /// The applied index and the role in the last status, and how often they have been the same.
+    last_status: (u64, bool),
+    repeats: u64,
+    /// The same error usually repeats many times.
+    last_error_of_status: String,
+}
+
+fn operation(name: &str) -> String {
+    if RESERVED_NAMES.contains(&name) { name.to_lowercase() } else { name.to_owned() }
+}
+
+fn text_of(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+fn optional_text(value: &Value) -> Result<&str, &'static str> {
+    value.as_str().or(value.is_null().then_some("")).ok_or("its \"value\" must be a string or null")
+}
+
+fn past_call(call: &Call) -> Value {
+    let arguments = &call.arguments;
+    let result = match call.error {
+        _ if call.is_refused => "refused",
+        Some(_) => "unknown",
+        None => "ok",
+    };
+    let records = call.records.iter().map(|record| json!({"time": record.time, "value": record.value}));
+    json!({
+        "op": operation(&arguments.name), "choice": arguments.choice, "key": arguments.key, "value": arguments.value,
+        "client": arguments.client, "sequence": arguments.sequence, "server": call.server, "result": result,
+        "error": call.error, "start": call.start, "end": call.end, "records": Value::from_iter(records),
+    })
+}
+
+impl Client {
+    pub(super) fn new(declared: &Declared) -> Self {
+        let next_sample = if declared.has_status { 0 } else { u64::MAX };
+        Self { election_timeout: declared.election_timeout(), next_sample, ..Self::default() }
+    }
+
+    fn send(&mut self, mut line: Value, purpose: Purpose, now: u64, timeout: Option<u64>) {
+        let timeout = timeout.unwrap_or(USUAL_TIMEOUTS * self.election_timeout);
+        line["id"] = self.requests.len().into();
+        line["timeout"] = std::time::Duration::from_nanos(timeout).as_secs_f64().into();
+        self.unsent.extend_from_slice(format!("{line}\n").as_bytes());
+        self.open.push((self.requests.len(), now + PATIENCE * timeout));
+        self.requests.push(Request { purpose, begun: now });
+    }
+
+    fn has_open(&self, is_meant: fn(&Purpose) -> bool) -> bool {
+        self.open.iter().any(|(id, _)| is_meant(&self.requests[*id].purpose))
+    }
+
+    /// Takes the data of an [`Order::Request`].
+    pub(super) fn call(&mut self, request: &[u8], now: u64) {
+        let request = serde_json::from_slice::<Value>(request).expect("wavetank has written it");
+        let op = operation(request["Operation"].as_str().unwrap_or_default());
+        let mut line = json!({"op": op, "client": request["Client"], "sequence": request["Sequence"]});
+        let fields: &[&str] = match &*op {
+            "get" | "delete" => &["Key"],
+            "put" | "append" => &["Key", "Value"],
+            _ => &["Choice"],
+        };
+        for field in fields {
+            line[field.to_lowercase()] = request[field].clone();
+        }
+        let purpose = Purpose::Call(request["Call"].as_u64().unwrap_or_default(), op == "get");
+        self.send(line, purpose, now, request["Timeout"].as_u64());
+    }
+
+    /// Asks for a membership change, unless an earlier one has no answer yet.
+    pub(super) fn change_members(&mut self, order: Order, member: u64, now: u64) {
+        let (op, done) = match order {
+            Order::AddMember => ("add_member", Report::MemberAdded),
+            _ => ("remove_member", Report::MemberRemoved),
+        };
+        if !self.has_open(|purpose| matches!(purpose, Purpose::Change(..))) {
+            self.send(json!({"op": op, "member": member}), Purpose::Change(done, member), now, None);
+        }
+    }
+
+    pub(super) fn check(&mut self, history: &[Call]) {
+        let history = Value::from_iter(history.iter().map(past_call));
+        self.send(json!({"op": "check", "history": history}), Purpose::Check, 0, None);
+    }
+
+    /// Asks for the status, and returns `true`, if that is due. A moment without syncs is worth a wait.
+    pub(super) fn sample_status(&mut self, now: u64, is_midway: bool) -> bool {
+        let delay = if is_midway { self.election_timeout / 2 } else { 0 };
+        let is_due = self.next_sample.saturating_add(delay) <= now;
+        if !is_due || self.has_open(|purpose| matches!(purpose, Purpose::Status)) {
+            return false;
+        }
+        self.next_sample = now + self.election_timeout / SAMPLES_PER_TIMEOUT;
+        self.send(json!({"op": "status"}), Purpose::Status, now, None);
+        true
+    }
+
+    /// Ends one request whose answer is overdue.
+    pub(super) fn give_up(&mut self, now: u64) -> Option<Record<Report>> {
+        let position = self.open.iter().position(|(_, deadline)| *deadline <= now)?;
+        let (id, _) = self.open.remove(position);
+        self.failure(
+            id,
+            outcome::UNKNOWN,
+            "the client has not answered. It must flush its output, and keep the timeout",
+        )
+    }
+
+    /// An error says what is wrong with the line. The flag is that of the server's [program](super::program).
+    pub(super) fn receive(
+        &mut self,
+        line: &str,
+        now: u64,
+        is_midway: bool,
+    ) -> Result<Option<Record<Report>>, &'static str> {
+        let answer = serde_json::from_slice::<Value>(line.as_bytes());
+        let answer = answer.or(Err("it is not JSON. Print anything else to standard error"))?;
+        let id = answer["id"].as_u64().map_or(usize::MAX, |id| id as usize);
+        let request = self.requests.get(id).ok_or("it needs the \"id\" of a request")?;
+        if let Some(value) = answer.get("record") {
+            let (Purpose::Call(number, _), None) = (&request.purpose, answer.get("result")) else {
+                return Err("a \"record\" needs a line of its own, with the id of an operation");
+            };
+            return Ok(Some(Record::new(Report::Recorded, *number, 0, value.to_string())));
+        }
+        let result = match answer["result"].as_str() {
+            Some("ok") => outcome::SUCCEEDED,
+            Some("refused") => outcome::REFUSED,
+            Some("unknown") => outcome::UNKNOWN,
+            _ => return Err("its \"result\" must be \"ok\", \"refused\" or \"unknown\""),
+        };
+        let Some(position) = self.open.iter().position(|(open, _)| *open == id) else { return Ok(None) };
+        self.open.remove(position);
+        if result != outcome::SUCCEEDED {
+            return Ok(self.failure(id, result, &text_of(answer.get("error").unwrap_or(&answer["result"]))));
+        }
+        let value = &answer["value"];
+        Ok(Some(match request.purpose {
+            Purpose::Call(number, true) => {
+                Record::new(Report::Finished, number, result, optional_text(value)?)
+            }
+            Purpose::Call(number, false) => Record::new(Report::Finished, number, result, []),
+            Purpose::Change(done, member) => Record::new(done, member, 0, []),
+            // Otherwise, the index and the state may be from different moments.
+            Purpose::Status => self.status(value, request.begun == now && !is_midway)?,
+            Purpose::Check if value == "" => return Err("its \"value\" must be null, or say what is wrong"),
+            Purpose::Check => Record::new(Report::Verdict, 0, result, optional_text(value)?),
+        }))
+    }
+
+    fn failure(&mut self, id: usize, result: u64, error: &str) -> Option<Record<Report>> {
+        Some(match self.requests[id].purpose {
+            Purpose::Call(number, _) => Record::new(Report::Finished, number, result, error),
+            Purpose::Change(_, member) => Record::new(
+                Report::Log,
+                source::REQUEST,
+                0,
+                format!("the membership change of n{member} failed: {error}"),
+            ),
+            Purpose::Status if mem::replace(&mut self.last_error_of_status, error.to_owned()) == error => {
+                return None;
+            }
+            Purpose::Status => {
+                Record::new(Report::Log, source::STATUS, 0, format!("a status is discarded: {error}"))
+            }
+            Purpose::Check => Record::new(Report::Verdict, 0, result, error),
+        })
+    }
+
+    fn status(&mut self, value: &Value, is_consistent: bool) -> Result<Record<Report>, &'static str> {
+        const SHAPE: &str =
+            r#"its "value" must be like {"is_leader":true,"applied":12}, and may have an object "state""#;
+        let applied = value["applied"].as_u64().ok_or(SHAPE)?;
+        let is_leader = value["is_leader"].as_bool().ok_or(SHAPE)?;
+        let is_same = mem::replace(&mut self.last_status, (applied, is_leader)) == (applied, is_leader);
+        self.repeats = if is_same { MAX_SKIPPED.min(self.repeats + 1) } else { 0 };
+        self.next_sample += self.repeats * self.election_timeout / SAMPLES_PER_TIMEOUT;
+
+        let mut record =
+            Record::new(Report::Status, applied, if is_leader { status::IS_LEADER } else { 0 }, []);
+        if is_consistent && !value["state"].is_null() {
+            record.second |= status::HAS_STATE;
+            let mut state = value["state"].clone();
+            state.sort_all_objects();
+            for (name, content) in state.as_object().ok_or(SHAPE)? {
+                push_part(&mut record.data, name.as_bytes());
+                push_part(&mut record.data, text_of(content).as_bytes());
+            }
+        }
+        Ok(record)
+    }
+}

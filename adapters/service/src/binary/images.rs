@@ -1,0 +1,50 @@
+//! Reads each executable and library once, for all runs.
+
+use std::{
+    fs::{self, File},
+    io::{self, Read as _},
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use litemap::LiteMap;
+use wavetank_loader::Image;
+use xxhash_rust::xxh3::Xxh3Default;
+
+/// The largest executable, which is read into memory whole.
+const MAX_GIB: u64 = 4;
+
+static KNOWN: Mutex<LiteMap<String, Result<Arc<Image>, String>>> = Mutex::new(LiteMap::new());
+
+fn open_regular(path: &str) -> io::Result<File> {
+    // To open a pipe could take for ever.
+    if fs::metadata(path)?.is_file() { File::open(path) } else { Err(io::Error::other("it is not a file")) }
+}
+
+fn read(path: &str) -> Result<Arc<Image>, String> {
+    let unreadable = |error: io::Error| format!("cannot read {path}: {error}");
+    let mut file = open_regular(path).map_err(unreadable)?;
+    if MAX_GIB << 30 < file.metadata().map_err(unreadable)?.len() {
+        return Err(format!(
+            "{path} is larger than {MAX_GIB} GiB. Remove its debugging information with `strip -g`"
+        ));
+    }
+    let mut bytes = Vec::new();
+    file.read_to_end(&mut bytes).map_err(unreadable)?;
+    Image::read(path, &bytes).map(Arc::new).map_err(|problem| format!("{path} {problem}"))
+}
+
+/// Returns the image of the file at this path of the host.
+pub(super) fn at(path: &str) -> Result<Arc<Image>, String> {
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    known.entry(path.to_owned()).or_insert_with(|| read(path)).clone()
+}
+
+pub(super) fn hash(path: &str) -> io::Result<u64> {
+    let mut file = open_regular(path)?;
+    let mut hasher = Xxh3Default::new();
+    let mut chunk = vec![0; 1 << 16];
+    while let count @ 1.. = file.read(&mut chunk)? {
+        hasher.update(&chunk[..count]);
+    }
+    Ok(hasher.digest())
+}

@@ -1,0 +1,283 @@
+//! One loader process, and the calls of its threads that wait in the kernel.
+//!
+//! Such a call is attempted again here after each change. So the process is only woken when a thread can go on.
+
+use std::{mem, sync::PoisonError};
+
+use wavetank_linux::{Attempt, EPOCH, Kernel, MapChange, Memory, Outcome, Side, Stop};
+use wavetank_loader::protocol::{Answer, Bytes, Call, Inbox, Launch, Order, Report, ThreadId};
+use wavetank_pipe::Subprocess;
+use wavetank_process::CrashCause;
+
+use super::{images, recipe::Recipe};
+use crate::{
+    child::{Ended, ended},
+    linux::Linux,
+};
+
+/// A loader needs little memory, and to clear huge pages would take most of the time of its start.
+const ENVIRONMENT: [(&str, &str); 2] = [("MIMALLOC_ALLOW_THP", "0"), ("MIMALLOC_ARENA_RESERVE", "32MiB")];
+
+pub(super) struct Program {
+    side: Side,
+    link: Link,
+    waiting: Vec<Waiting>,
+    quiet_pollers: Vec<i32>,
+    /// Whether it has an order for which it has to run.
+    has_news: bool,
+    pub(super) timer: Option<u64>,
+    /// Whether one of its threads was stopped in the middle of its work.
+    pub(super) is_midway: bool,
+    /// Whether only the calling thread waits for a sync.
+    pub(super) syncs_in_background: bool,
+}
+
+struct Link {
+    subprocess: Subprocess,
+    unsent: Vec<u8>,
+    inbox: Inbox,
+}
+
+struct Waiting {
+    thread: ThreadId,
+    attempt: Attempt,
+    regions: Vec<(u64, Bytes)>,
+}
+
+/// Reads from the regions that came with a call, and asks the loader for anything else.
+struct GuestMemory<'m> {
+    link: &'m mut Link,
+    regions: &'m mut Vec<(u64, Bytes)>,
+    ended: Option<Ended>,
+}
+
+/// The loader reports every end of its guest. So any other end of its process is not the guest's fault.
+fn without_blame(crash: Ended) -> Ended {
+    if crash.has_hung || crash.cause == CrashCause::Host {
+        return crash;
+    }
+    ended(CrashCause::Unsupported, format!("wavetank's loader has failed: {}", crash.report))
+}
+
+impl Link {
+    fn queue(&mut self, order: &Order) {
+        order.append_to(&mut self.unsent);
+    }
+
+    fn send(&mut self, order: &Order) -> Result<(), Ended> {
+        self.queue(order);
+        self.subprocess.write(&self.unsent).map_err(without_blame)?;
+        self.unsent.clear();
+        Ok(())
+    }
+
+    fn receive(&mut self) -> Result<Report, Ended> {
+        loop {
+            if let Some(report) = self.inbox.take_report() {
+                return Ok(report);
+            }
+            self.subprocess.read(&mut self.inbox.bytes).map_err(without_blame)?;
+        }
+    }
+}
+
+impl GuestMemory<'_> {
+    /// The known bytes from this address on, in each region that has it.
+    fn known(&self, address: u64) -> impl Iterator<Item = &[u8]> {
+        self.regions
+            .iter()
+            .filter_map(move |(start, bytes)| bytes.get(address.checked_sub(*start)? as usize..))
+    }
+
+    fn fetch(&mut self, address: u64, length: Option<usize>) -> Option<Vec<u8>> {
+        let answer = self.link.send(&Order::Read(address, length)).and_then(|()| self.link.receive());
+        let Report::Memory(bytes) = answer.map_err(|ended| self.ended = Some(ended)).ok()? else {
+            unreachable!()
+        };
+        // The next attempt would ask again.
+        self.regions.push((address, bytes.clone()?));
+        bytes.map(Vec::from)
+    }
+}
+
+impl Memory for GuestMemory<'_> {
+    fn read(&mut self, address: u64, length: usize) -> Option<Vec<u8>> {
+        let known = self.known(address).find_map(|bytes| bytes.get(..length)).map(<[u8]>::to_vec);
+        known.or_else(|| self.fetch(address, Some(length)))
+    }
+
+    fn read_text(&mut self, address: u64) -> Option<Vec<u8>> {
+        let known = self.known(address).find_map(|bytes| bytes.strip_suffix(&[0])).map(<[u8]>::to_vec);
+        known.or_else(|| self.fetch(address, None))
+    }
+
+    fn write(&mut self, address: u64, bytes: &[u8]) {
+        self.link.queue(&Order::Write(address, Bytes::copy_from_slice(bytes)));
+    }
+}
+
+impl Waiting {
+    fn new(Call { thread, number, args, regions, .. }: Call) -> Self {
+        Self { thread, attempt: Attempt { number, args, transferred: 0, timeout: None }, regions }
+    }
+
+    fn attempt(&mut self, kernel: &mut Kernel, link: &mut Link) -> Result<Answer, Ended> {
+        let mut memory = GuestMemory { link, regions: &mut self.regions, ended: None };
+        let outcome = kernel.attempt(&mut self.attempt, &mut memory);
+        memory.ended.map_or_else(|| Ok(self.answer_for(outcome)), Err)
+    }
+
+    fn answer_for(&self, outcome: Outcome) -> Answer {
+        match outcome {
+            Ok(result) => Answer::Returned(result),
+            Err(Stop::Error(errno)) => Answer::Returned(u64::from(errno).wrapping_neg()),
+            Err(Stop::Blocked) => Answer::Blocked(self.attempt.timeout),
+            Err(Stop::Unsupported(what)) => Answer::Unsupported(what),
+            Err(Stop::Unknown) => Answer::Unknown,
+        }
+    }
+}
+
+pub(super) fn unsupported(what: &str) -> Ended {
+    ended(CrashCause::Unsupported, format!("it uses {what}, which is not simulated"))
+}
+
+impl Program {
+    pub(super) fn spawn(launch: Launch) -> Result<Self, Ended> {
+        // This path leads to our executable even if it has been replaced since.
+        let subprocess =
+            Subprocess::start(&format!("/proc/self/exe {}", wavetank_loader::ARGUMENT), &ENVIRONMENT)
+                .map_err(|error| {
+                    ended(CrashCause::Host, format!("the process cannot be started: {error}"))
+                })?;
+        let mut program = Self {
+            side: if launch.is_client { Side::Client } else { Side::Server },
+            link: Link { subprocess, unsent: Vec::new(), inbox: Inbox::default() },
+            waiting: Vec::new(),
+            quiet_pollers: Vec::new(),
+            has_news: false,
+            timer: None,
+            is_midway: false,
+            syncs_in_background: false,
+        };
+        program.order(&Order::Launch(Box::new(launch)));
+        Ok(program)
+    }
+
+    /// Queues an order that may let a thread go on.
+    pub(super) fn order(&mut self, order: &Order) {
+        self.link.queue(order);
+        self.has_news = true;
+    }
+
+    /// Queues an order that can wait until the program runs anyway.
+    pub(super) fn inform(&mut self, order: &Order) {
+        self.link.queue(order);
+    }
+
+    /// Lets the program run if it has something to do. It must then be [served](Self::serve) until it is idle.
+    pub(super) fn resume(&mut self, kernel: &mut Kernel, now: u64) -> Result<bool, Ended> {
+        kernel.switch_to(self.side);
+        self.link.subprocess.begin_input();
+        self.retry(kernel)?;
+        let is_due = self.has_news || self.timer.is_some_and(|timer| timer <= now);
+        if is_due {
+            self.proceed(kernel, &Order::Run(now))?;
+        }
+        Ok(is_due)
+    }
+
+    /// One call may unblock another, so this repeats until none makes progress.
+    fn retry(&mut self, kernel: &mut Kernel) -> Result<(), Ended> {
+        let mut position = 0;
+        while let Some(waiting) = self.waiting.get_mut(position) {
+            let before = waiting.attempt.transferred;
+            position = match waiting.attempt(kernel, &mut self.link)? {
+                Answer::Returned(result) => {
+                    let thread = self.waiting.remove(position).thread;
+                    self.order(&Order::Completed(thread, result));
+                    0
+                }
+                Answer::Unsupported(what) => return Err(unsupported(&what)),
+                _ if before < waiting.attempt.transferred => 0,
+                _ => position + 1,
+            };
+        }
+        Ok(())
+    }
+
+    /// Sends the order for which the loader waits, after what it has to know first.
+    fn proceed(&mut self, kernel: &mut Kernel, order: &Order) -> Result<(), Ended> {
+        if self.side == Side::Server {
+            for change in kernel.take_map_changes() {
+                self.link.queue(&match change {
+                    MapChange::Resize(address, length) => Order::ResizeMap(address, length),
+                    MapChange::Fill(address, bytes) => Order::FillMap(address, bytes.into()),
+                });
+            }
+        }
+        let quiet_pollers = kernel.quiet_pollers();
+        if mem::replace(&mut self.quiet_pollers, quiet_pollers) != self.quiet_pollers {
+            self.link.queue(&Order::Quiet(self.quiet_pollers.clone()));
+        }
+        self.has_news = false;
+        self.link.send(order)
+    }
+
+    fn call(&mut self, call: Call, linux: &mut Linux) -> Result<(), Ended> {
+        if self.side == Side::Server {
+            linux.kernel.advance_date((EPOCH + call.now).cast_signed());
+        }
+        let earlier_syncs = linux.kernel.syncs();
+        let mut call = Waiting::new(call);
+        let mut answer = call.attempt(&mut linux.kernel, &mut self.link)?;
+        match answer {
+            Answer::Blocked(_) => self.waiting.push(call),
+            Answer::Returned(result)
+                if self.syncs_in_background
+                    && linux.await_syncs(earlier_syncs, call.thread.into(), result) =>
+            {
+                answer = Answer::Syncing;
+            }
+            _ => (),
+        }
+        self.retry(&mut linux.kernel)?;
+        self.proceed(&mut linux.kernel, &Order::Answer(answer))
+    }
+
+    /// Handles the next report, or returns it if it concerns the caller.
+    pub(super) fn serve(&mut self, linux: &mut Linux, recipe: &Recipe) -> Result<Option<Report>, Ended> {
+        match self.link.receive()? {
+            Report::Call(call) => self.call(call, linux)?,
+            Report::Wait(call) => self.waiting.push(Waiting::new(call)),
+            Report::Cancel(thread, wants_answer) => {
+                let position = self.waiting.iter().position(|waiting| waiting.thread == thread);
+                let transferred =
+                    self.waiting.remove(position.expect("the thread waits")).attempt.transferred;
+                if wants_answer {
+                    self.link.send(&Order::Answer(Answer::Returned(transferred as u64)))?;
+                }
+            }
+            Report::Stored(address, page) => {
+                if let Err(Stop::Unsupported(what)) = linux.kernel.store(address, &page) {
+                    return Err(unsupported(&what));
+                }
+            }
+            Report::AskLayout(path) => {
+                self.link.send(&Order::Layout(images::at(&path).map(|image| image.layout.clone())))?
+            }
+            Report::AskFrame(path, offset) => {
+                self.link.send(&Order::Frame(images::at(&path).expect("it was loaded").frame(offset)))?;
+            }
+            Report::Used(_) if self.side == Side::Client => (),
+            Report::Used(path) => _ = recipe.used.lock().unwrap_or_else(PoisonError::into_inner).insert(path),
+            report @ Report::Idle(timer, is_midway) => {
+                self.timer = timer;
+                self.is_midway = is_midway;
+                return Ok(Some(report));
+            }
+            other => return Ok(Some(other)),
+        }
+        Ok(None)
+    }
+}

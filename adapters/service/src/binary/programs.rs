@@ -1,0 +1,375 @@
+//! The programs of one start of a server: its set-up commands, and then the server and its client.
+//!
+//! The two take turns, and each runs until it is idle. So the server cannot tell how its client is written.
+
+use std::{any::Any, collections::VecDeque, io, mem, sync::Arc};
+
+use serde_json::json;
+use wavetank_linux::{Kernel, Side, Stop};
+use wavetank_loader::protocol::{self as loader, Ending, Function, Launch};
+use wavetank_process::{Context, CrashInfo, service_branches};
+
+use super::{
+    client::Client,
+    disk,
+    log::{Lines, Log},
+    program::{Program, unsupported},
+    recipe::{Plan, Recipe},
+    template::Values,
+};
+use crate::{
+    child::{Ended, Start},
+    linux::Linux,
+    record::{Order, QUOTED_CHARACTERS, Record, Report, source, take_number},
+    running::Running,
+    system::System,
+};
+
+/// For how many nanoseconds a log line excuses an exit with the code 0, and any other exit.
+const BEFORE_SUCCESS: u64 = 60_000_000_000;
+const BEFORE_FAILURE: u64 = 10_000_000_000;
+
+const SIGTERM: u8 = 15;
+
+/// A shell reports the death by a signal as an exit with this code plus the signal's number.
+const SIGNAL_EXIT: u8 = 128;
+
+pub(super) struct Programs {
+    recipe: Arc<Recipe>,
+    plan: Plan,
+    /// `None` once the first program has started.
+    start_time: Option<u64>,
+    needs_marker: bool,
+    /// The server or a set-up command, with its name for reports.
+    server: Option<Program>,
+    name: String,
+    server_log: Log,
+    client: Client,
+    /// The client starts with its first request.
+    client_launch: Option<Launch>,
+    client_program: Option<Program>,
+    client_output: Lines,
+    client_log: Log,
+
+    now: u64,
+    /// It leaves out syncs, holds, and the time for which a pause has kept a timer from firing.
+    uptime: u64,
+    running: Option<Side>,
+    reports: VecDeque<Record<Report>>,
+    /// It comes after the reports.
+    ended: Option<Ended>,
+    gaps: Vec<String>,
+    is_preemptible: bool,
+    is_terminating: bool,
+}
+
+fn linux_of(system: &mut dyn System) -> &mut Linux {
+    (system as &mut dyn Any).downcast_mut().expect("only old Go services have another system")
+}
+
+fn failure(error: &str, report: String) -> Ended {
+    Box::new(CrashInfo { report, error: error.to_owned(), ..CrashInfo::default() })
+}
+
+fn unprepared(stop: Stop) -> Ended {
+    const ERROR: &str = "its `folders` and `files` cannot be created";
+    match stop {
+        Stop::Error(errno) => {
+            failure(ERROR, format!("{ERROR}: {}", io::Error::from_raw_os_error(errno.cast_signed())))
+        }
+        _ => unsupported("more data in its `files` than a disk can hold"),
+    }
+}
+
+impl Programs {
+    /// Outside a run, only the client starts.
+    pub(super) fn new(recipe: Arc<Recipe>, start: &Start<'_>) -> Self {
+        const CHECKED: &str = "the file has been checked";
+        let members = Vec::from_iter(start.details.members.iter().map(|member| member.number()));
+        let values = Values {
+            id: start.id.number(),
+            founders: start.founders as u64,
+            members: &members,
+            snapshot_entries: start.snapshot_entries(),
+            kept_entries: start.snapshots.keep_entries_behind_snapshot,
+            lists: &[],
+        };
+        let mut client = Client::new(&recipe.declared);
+        if let Some(history) = start.details.history {
+            client.check(history);
+        }
+        Self {
+            plan: if start.only_declares {
+                Plan::default()
+            } else {
+                recipe.plan(values, start.seed).expect(CHECKED)
+            },
+            start_time: (!start.only_declares).then_some(start.now + start.delay),
+            needs_marker: false,
+            server: None,
+            name: String::new(),
+            server_log: Log::default(),
+            client,
+            client_launch: Some(recipe.client(values, start.seed).expect(CHECKED)),
+            client_program: None,
+            client_output: Lines::default(),
+            client_log: Log::default(),
+            now: start.now,
+            uptime: 0,
+            running: None,
+            reports: VecDeque::new(),
+            ended: None,
+            gaps: Vec::new(),
+            is_preemptible: true,
+            is_terminating: false,
+            recipe,
+        }
+    }
+
+    fn is_set_up(&self) -> bool {
+        self.plan.commands.is_empty()
+    }
+
+    fn is_midway(&self) -> bool {
+        self.server.as_ref().is_some_and(|server| server.is_midway)
+    }
+
+    fn report(&mut self, kind: Report, first: u64, data: Vec<u8>) {
+        if !data.is_empty() {
+            self.reports.push_back(Record::new(kind, first, 0, data));
+        }
+    }
+
+    fn start_next_command(&mut self, kernel: &mut Kernel) -> Result<(), Ended> {
+        let launch = self.plan.commands.remove(0);
+        if self.is_set_up() && self.needs_marker {
+            disk::finish(kernel).map_err(unprepared)?;
+        }
+        let kind = if self.is_set_up() { "" } else { "the set-up command " };
+        self.name = format!("{kind}{}", launch.executable);
+        let mut program = Program::spawn(launch)?;
+        program.syncs_in_background = self.is_set_up();
+        if !self.is_set_up() || !self.is_preemptible {
+            program.inform(&loader::Order::EndHolds);
+        }
+        self.server = Some(program);
+        self.server_log = Log::default();
+        Ok(())
+    }
+
+    fn resume_client(&mut self, kernel: &mut Kernel) -> Result<bool, Ended> {
+        let is_needed = self.is_set_up() && (!self.client.unsent.is_empty() || self.server.is_none());
+        if let Some(launch) = self.client_launch.take_if(|_| is_needed) {
+            self.client_program.insert(Program::spawn(launch)?).inform(&loader::Order::EndHolds);
+        }
+        let Some(program) = &mut self.client_program else { return Ok(false) };
+        if !self.client.unsent.is_empty() {
+            kernel.write_to_client(&mem::take(&mut self.client.unsent));
+        }
+        program.resume(kernel, self.now)
+    }
+
+    /// Lets one program run, or else reports that all are idle.
+    fn take_turn(&mut self, kernel: &mut Kernel) -> Result<(), Ended> {
+        if self.start_time.take_if(|time| *time <= self.now).is_some() {
+            self.needs_marker = disk::begin(kernel, &mut self.plan).map_err(unprepared)?;
+            self.start_next_command(kernel)?;
+        }
+        let of_kernel =
+            kernel.advance_timer_descriptors().map(|timer| timer.next_multiple_of(self.recipe.slack()));
+        let transferred = kernel.count_partial_transfers();
+        if let Some(server) = &mut self.server
+            && server.resume(kernel, self.now)?
+        {
+            self.running = Some(Side::Server);
+            return Ok(());
+        }
+        if self.resume_client(kernel)? {
+            self.running = Some(Side::Client);
+            return Ok(());
+        }
+        // A part of a long write wakes no thread of its own program, but perhaps one of the other.
+        if transferred < kernel.count_partial_transfers() {
+            return self.read_answers(kernel);
+        }
+        let has_status = self.is_set_up() && self.server.is_some() && !self.is_terminating;
+        if !(has_status && self.client.sample_status(self.now, self.is_midway())) {
+            let timer_of = |program: &Option<Program>| program.as_ref()?.timer;
+            let timers = [self.start_time, of_kernel, timer_of(&self.server), timer_of(&self.client_program)];
+            let timer = timers.into_iter().flatten().min();
+            self.reports.push_back(Record::new(Report::Idle, timer.unwrap_or(0), timer.is_some().into(), []));
+        }
+        Ok(())
+    }
+
+    fn read_answers(&mut self, kernel: &mut Kernel) -> Result<(), Ended> {
+        const ERROR: &str = "its client has written an invalid line";
+        let text = self.client_output.complete(&kernel.read_from_client());
+        for line in text.lines().filter(|line| !line.trim().is_empty()) {
+            let record = self.client.receive(line, self.now, self.is_midway()).map_err(|problem| {
+                let quoted = String::from_iter(line.chars().take(QUOTED_CHARACTERS));
+                failure(ERROR, format!("{ERROR}: {problem}\n  {quoted}"))
+            })?;
+            self.reports.extend(record);
+        }
+        Ok(())
+    }
+
+    fn print(&mut self, side: Side, bytes: &[u8]) {
+        let (log, kind) = match side {
+            Side::Server => (&mut self.server_log, Report::Log),
+            Side::Client => (&mut self.client_log, Report::ClientLog),
+        };
+        let lines = log.add(bytes, self.uptime);
+        self.report(kind, source::SERVICE, lines.into());
+    }
+
+    /// Handles one report of the program that runs.
+    fn serve(&mut self, side: Side, linux: &mut Linux) -> Result<(), Ended> {
+        let program = if side == Side::Server { &mut self.server } else { &mut self.client_program };
+        let served = program.as_mut().expect("it runs").serve(linux, &self.recipe);
+        let report = served.map_err(|crash| match side {
+            Side::Server => crash,
+            Side::Client => {
+                Box::new(CrashInfo { report: format!("in its client, {}", crash.report), ..*crash })
+            }
+        })?;
+        self.print(side, &linux.kernel.take_printed());
+        self.report(Report::Assertions, 0, linux.kernel.take_assertions());
+        if side == Side::Client {
+            self.read_answers(&mut linux.kernel)?;
+        }
+        match report {
+            Some(loader::Report::Idle(..)) => self.running = None,
+            Some(loader::Report::Gap(what)) if !self.gaps.contains(&what) => {
+                self.gaps.push(what.clone());
+                self.report(Report::Gap, 0, what.into());
+            }
+            Some(loader::Report::Place(place)) => {
+                self.report(Report::Preemption, 0, json!({"places": [place]}).to_string().into());
+            }
+            Some(loader::Report::Held(place, before)) => {
+                let news = json!({"preempted": [{"place": place, "before": before}]});
+                self.report(Report::Preemption, 0, news.to_string().into());
+            }
+            Some(loader::Report::Ended(ending, stack)) => {
+                self.running = None;
+                self.print(side, b"\n");
+                return self.end(side, &ending, &stack, &mut linux.kernel);
+            }
+            _ => (),
+        }
+        Ok(())
+    }
+
+    /// Returns an error, unless a set-up command has succeeded.
+    fn end(
+        &mut self,
+        side: Side,
+        ending: &Ending,
+        stack: &[Function],
+        kernel: &mut Kernel,
+    ) -> Result<(), Ended> {
+        if side == Side::Client {
+            return Err(self.client_log.crash("its client", ending, stack));
+        }
+        let crash = self.server_log.crash(&self.name, ending, stack);
+        let code = match *ending {
+            Ending::Exited(0) if !self.is_set_up() => {
+                kernel.end_process();
+                return self.start_next_command(kernel);
+            }
+            Ending::Exited(code) if crash.place.is_none() => code,
+            Ending::Killed(SIGTERM, _) => SIGNAL_EXIT + SIGTERM,
+            _ => return Err(crash),
+        };
+        let limit = if code == 0 { BEFORE_SUCCESS } else { BEFORE_FAILURE };
+        let announcement = self.server_log.announcement(&self.recipe.declared.expected_exits);
+        let is_expected = announcement.is_some_and(|(_, uptime)| self.uptime - uptime < limit);
+        let line = announcement.map_or("", |(line, _)| line);
+        self.reports.push_back(Record::new(Report::Exit, code.into(), is_expected.into(), line));
+        Err(crash)
+    }
+
+    fn advance_clock(&mut self, now: u64) {
+        if let Some(server) = self.server.as_ref().filter(|server| !server.is_midway) {
+            self.uptime += server.timer.unwrap_or(now).min(now).saturating_sub(self.now);
+        }
+        self.now = now;
+        while let Some(record) = self.client.give_up(now) {
+            self.reports.push_back(record);
+        }
+    }
+}
+
+impl Running for Programs {
+    fn begin_input(&mut self, input: &Record<Order>, system: &mut dyn System) -> Result<(), Ended> {
+        let kernel = &mut linux_of(system).kernel;
+        kernel.set_time(input.first);
+        self.advance_clock(input.first);
+        self.is_terminating |= input.kind == Order::Terminate;
+        match (input.kind, self.server.as_mut().filter(|_| self.plan.commands.is_empty())) {
+            (Order::Start, _) => kernel.renew_client(),
+            (Order::Request, _) => self.client.call(&input.data, self.now),
+            (Order::AddMember | Order::RemoveMember, _) if !self.is_terminating => {
+                self.client.change_members(input.kind, input.second, self.now);
+            }
+            (Order::Synced, Some(server)) => {
+                let result = take_number(&mut &input.data[..]).unwrap_or_default();
+                server.order(&loader::Order::Completed(input.second as loader::ThreadId, result));
+            }
+            (Order::Hold, Some(server)) => {
+                server.inform(&loader::Order::Hold(String::from_utf8_lossy(&input.data).into_owned()));
+            }
+            (Order::Resume, Some(server)) => server.order(&loader::Order::Resume),
+            (Order::Terminate, Some(server)) => server.order(&loader::Order::Terminate),
+            (Order::Terminate, None) => {
+                self.reports.push_back(Record::new(Report::Exit, (SIGNAL_EXIT + SIGTERM).into(), 0, []));
+                self.ended = Some(Ended::default());
+            }
+            _ => (),
+        }
+        Ok(())
+    }
+
+    fn next_report(
+        &mut self,
+        system: &mut dyn System,
+        context: &mut Context<'_>,
+    ) -> Result<Record<Report>, Ended> {
+        let linux = linux_of(system);
+        loop {
+            if let Some(record) = self.reports.pop_front() {
+                return Ok(record);
+            }
+            if let Some(mut crash) = self.ended.take() {
+                linux.kernel.renew_client();
+                // The simulator drops the notices of an input that ends the run.
+                if let Some(line) = service_branches::line_about_gaps(&self.gaps) {
+                    crash.report.extend(["\n  ", &line]);
+                }
+                return Err(crash);
+            }
+            let before = linux.mark();
+            let progress = match self.running {
+                Some(side) => self.serve(side, linux),
+                None => self.take_turn(&mut linux.kernel),
+            };
+            self.ended = progress.err();
+            linux.emit_effects(before, context);
+        }
+    }
+
+    fn needs_input(&self, system: &dyn System) -> bool {
+        (system as &dyn Any).downcast_ref::<Linux>().is_some_and(|linux| linux.kernel.has_changes())
+    }
+
+    fn end_preemption(&mut self) -> Result<(), Ended> {
+        if mem::take(&mut self.is_preemptible)
+            && let Some(server) = &mut self.server
+        {
+            server.inform(&loader::Order::EndHolds);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,260 @@
+//! Checks a service file against the host, and works out what to run for each start of a server.
+
+use std::{collections::BTreeSet, env, fs, io, path::Path, sync::Mutex};
+
+use wavetank_linux::{ASSERTIONS, EPOCH, UPTIME};
+use wavetank_loader::{
+    mounts::{Mounts, normalised},
+    protocol::Launch,
+};
+
+use super::{
+    file::{Problem, Role, ServiceFile, ensure},
+    images,
+    template::{BUILT_IN, Values},
+};
+use crate::{child::MAX_MEMORY, declaration::Declared};
+
+/// Timers fire at most this many times in an election timeout.
+const TIMERS_PER_TIMEOUT: u64 = 100;
+
+const DEFAULT_VARIABLES: [(&str, &str); 2] = [("HOME", "/"), ("ANTITHESIS_SDK_LOCAL_OUTPUT", ASSERTIONS)];
+
+/// Reads a text file.
+pub(super) type ReadText<'r> = &'r dyn Fn(&Path) -> io::Result<String>;
+
+/// A service file that has been checked.
+#[derive(Debug)]
+pub(super) struct Recipe {
+    file: ServiceFile,
+    pub(super) declared: Declared,
+    /// The absolute path of the file's folder.
+    folder: String,
+    pub(super) mounts: Mounts,
+    /// The content of each template, by its name in the file.
+    templates: Vec<(String, String)>,
+    client_executable: String,
+    /// The mounted files that servers have opened so far.
+    pub(super) used: Mutex<BTreeSet<String>>,
+}
+
+/// What to do at one start of a server.
+#[derive(Default)]
+pub(super) struct Plan {
+    pub(super) folders: Vec<String>,
+    /// Each path with its content.
+    pub(super) files: Vec<(String, String)>,
+    /// The set-up commands, and then the server.
+    pub(super) commands: Vec<Launch>,
+}
+
+fn real_path(path: &Path, near: &str) -> Result<String, Problem> {
+    let problem = |words: &str| Problem::new(near, &format!("cannot use {}: {words}", path.display()));
+    let real = fs::canonicalize(path).map_err(|error| problem(&error.to_string()))?;
+    real.into_os_string().into_string().map_err(|_| problem("its path is not valid UTF-8"))
+}
+
+/// Version managers put scripts on the `PATH`, and those would have to start another process.
+fn find_client(folder: &Path, name: &str) -> Result<String, Problem> {
+    if name.contains('/') {
+        let path = folder.join(name).display().to_string();
+        return images::at(&path).map(|_| path).map_err(|message| Problem::new(name, &message));
+    }
+    let folders = env::var_os("PATH").unwrap_or_default();
+    let mut paths = env::split_paths(&folders).map(|folder| folder.join(name).display().to_string());
+    let advice = "there is no such executable on the PATH. Write ./NAME for one beside this file, and name the \
+        interpreter of a script";
+    paths
+        .find(|path| path.starts_with('/') && images::at(path).is_ok())
+        .ok_or_else(|| Problem::new(name, advice))
+}
+
+impl Recipe {
+    pub(super) fn new(
+        mut file: ServiceFile,
+        declared: Declared,
+        folder: &Path,
+        read: ReadText<'_>,
+    ) -> Result<Self, Problem> {
+        let mut mounts = Vec::new();
+        for (inside, on_host) in &file.mounts.0 {
+            let is_below_root = inside.starts_with('/') && normalised(inside) != "/";
+            ensure(is_below_root, inside, "expected an absolute path in the simulation, such as \"/app\"")?;
+            mounts.push((normalised(inside), real_path(&folder.join(on_host), on_host)?));
+        }
+        let mut templates = Vec::new();
+        for files in [Some(&file.files), file.first.files.as_ref(), file.added.files.as_ref()] {
+            for (_, name) in files.map_or(&[][..], |files| &files.0) {
+                let unreadable = |error| Problem::new(name, &format!("cannot read this template: {error}"));
+                templates.push((name.clone(), read(&folder.join(name)).map_err(unreadable)?));
+            }
+        }
+        let folder = real_path(&folder.join("."), "Service")?;
+        ensure(
+            !file.client.is_empty(),
+            "client",
+            "expected a client, such as client: [\"python3\", \"client.py\"]",
+        )?;
+        // Python finds its virtual environment from this argument, so links must stay in it.
+        let found = find_client(Path::new(&folder), &file.client[0])?;
+        let client_executable = real_path(Path::new(&found), &file.client[0])?;
+        file.client[0] = found;
+        let mounts = Mounts::Listed(mounts);
+        let mut recipe =
+            Self { file, declared, folder, mounts, templates, client_executable, used: Mutex::default() };
+        recipe.check_plans()?;
+        Ok(recipe)
+    }
+
+    /// Makes sure that no later [plan](Self::plan) fails.
+    fn check_plans(&mut self) -> Result<(), Problem> {
+        for (name, list) in &self.file.lists.0 {
+            ensure(
+                !BUILT_IN.contains(&name.as_str()),
+                name,
+                "this is a built-in placeholder: choose another name",
+            )?;
+            expand(Values::default(), &list.each)?;
+        }
+        // These are the first server, another founder and one that is added.
+        let ids = [1, 2, 3];
+        for id in ids {
+            let values = Values { id, founders: 2, members: &ids, ..Values::default() };
+            self.client(values, 0)?;
+            let plan = self.plan(values, 0)?;
+            for path in plan.files.iter().map(|(path, _)| path).chain(&plan.folders) {
+                ensure(
+                    self.mounts.on_host(path).is_none(),
+                    path,
+                    "this path is in a mount, which is read-only",
+                )?;
+            }
+            for launch in plan.commands {
+                self.check_executable(&launch.executable)
+                    .map_err(|message| Problem::new(&launch.arguments[0], &message))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Also mounts the executable's dynamic linker, wherever the host has it.
+    fn check_executable(&mut self, path: &str) -> Result<(), String> {
+        let on_host = self.mounts.on_host(path).ok_or("this executable is in none of the `mounts`")?;
+        let Some(linker) = images::at(&on_host)?.layout.interpreter.clone() else { return Ok(()) };
+        let mounted = self.mounts.on_host(&linker);
+        let lacks_linker = |problem| format!("this executable needs a dynamic linker: {problem}");
+        images::at(mounted.as_ref().unwrap_or(&linker)).map_err(lacks_linker)?;
+        if let (None, Mounts::Listed(mounts)) = (mounted, &mut self.mounts) {
+            mounts.push((normalised(&linker), linker));
+        }
+        Ok(())
+    }
+
+    fn launch(
+        &self,
+        command: &[String],
+        variables: &[(String, String)],
+        values: Values<'_>,
+        seed: u64,
+    ) -> Result<Launch, Problem> {
+        let values = Values { lists: &self.file.lists.0, ..values };
+        let advice = "each command needs an executable, as in command: [\"/app/db\"]";
+        let (executable, words) = command.split_first().ok_or_else(|| Problem::new("command", advice))?;
+        let mut arguments = vec![executable.clone()];
+        for word in words {
+            arguments
+                .append(&mut values.expand_argument(word).map_err(|name| unknown(values, word, name, ""))?);
+        }
+        let mut environment = Vec::new();
+        for (name, value) in variables {
+            environment.push(format!("{name}={}", expand(values, value)?));
+        }
+        for (name, value) in DEFAULT_VARIABLES {
+            if variables.iter().all(|(given, _)| given != name) {
+                environment.push(format!("{name}={value}"));
+            }
+        }
+        Ok(Launch {
+            executable: normalised(executable),
+            arguments,
+            environment,
+            folder: "/".to_owned(),
+            mounts: self.mounts.clone(),
+            is_client: false,
+            seed,
+            epoch: EPOCH,
+            uptime: UPTIME,
+            slack: self.slack(),
+            max_memory: *MAX_MEMORY,
+            // The loader can show a stack, so it should give up before the simulator does.
+            max_computation: wavetank_pipe::ANSWER_SECONDS.saturating_mul(1_000) / 2,
+        })
+    }
+
+    pub(super) fn slack(&self) -> u64 {
+        self.declared.election_timeout() / TIMERS_PER_TIMEOUT
+    }
+
+    pub(super) fn client(&self, values: Values<'_>, seed: u64) -> Result<Launch, Problem> {
+        Ok(Launch {
+            executable: self.client_executable.clone(),
+            folder: self.folder.clone(),
+            mounts: Mounts::All,
+            is_client: true,
+            ..self.launch(&self.file.client, &self.file.client_env.0, values, seed)?
+        })
+    }
+
+    pub(super) fn plan(&self, values: Values<'_>, seed: u64) -> Result<Plan, Problem> {
+        let file = &self.file;
+        let values = Values { lists: &file.lists.0, ..values };
+        let role = match values.id {
+            1 => &file.first,
+            id if values.founders < id => &file.added,
+            _ => &Role::default(),
+        };
+        let mut plan = Plan::default();
+        for folder in &file.folders {
+            plan.folders.push(normalised(&expand(values, folder)?));
+        }
+        for (path, name) in &role.files.as_ref().unwrap_or(&file.files).0 {
+            let (_, template) = self.templates.iter().find(|(known, _)| known == name).expect("it was read");
+            let content = values.expand(template).map_err(|placeholder| {
+                let offset = placeholder.as_ptr().addr() - template.as_ptr().addr();
+                unknown(
+                    values,
+                    name,
+                    placeholder,
+                    &format!(" in line {}", template[..offset].lines().count()),
+                )
+            })?;
+            let path = normalised(&expand(values, path)?);
+            plan.folders.push(normalised(&format!("{path}/..")));
+            plan.files.push((path, content));
+        }
+        plan.folders.retain(|folder| folder != "/");
+        for command in role.setup.as_ref().unwrap_or(&file.setup) {
+            ensure(!command.is_empty(), "setup", "one of these commands is empty")?;
+            plan.commands.push(self.launch(command, &file.env.0, values, seed)?);
+        }
+        plan.commands.push(self.launch(
+            role.command.as_ref().unwrap_or(&file.command),
+            &file.env.0,
+            values,
+            seed,
+        )?);
+        Ok(plan)
+    }
+}
+
+fn expand(values: Values<'_>, text: &str) -> Result<String, Problem> {
+    values.expand(text).map_err(|name| unknown(values, text, name, ""))
+}
+
+fn unknown(values: Values<'_>, near: &str, name: &str, place: &str) -> Problem {
+    let known = values.lists.iter().fold(BUILT_IN.join(", "), |known, (list, _)| format!("{known}, {list}"));
+    let message = format!(
+        "unknown placeholder {{{name}}}{place}. Use one of {known}, or write {{{{{name}}}}} to keep it"
+    );
+    Problem::new(near, &message)
+}
