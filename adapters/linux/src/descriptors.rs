@@ -86,11 +86,6 @@ impl Descriptors {
         Ok(open)
     }
 
-    /// Whether an open file belongs to the running process.
-    pub(crate) fn is_in_table(&self, open: &Open) -> bool {
-        matches!(self.table.get(open.descriptors[0] as usize), Some(Some(first)) if first.id == open.id)
-    }
-
     /// The lowest number from `least` on that is not in use.
     pub(crate) fn free(&self, least: usize) -> Outcome<i32> {
         let is_free = |number: &usize| self.table.get(*number).is_none_or(Option::is_none);

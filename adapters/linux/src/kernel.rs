@@ -24,8 +24,9 @@ use crate::{
     status::SECOND,
 };
 pub use calls::CALLS;
+pub use control::PROCESS_ID;
 pub use news::{Forecast, News, Shortcut};
-pub use programs::{Attempt, Side};
+pub use programs::{Attempt, Quiet, Side};
 
 /// The time at which a server's clock begins: 1 January 2026, in nanoseconds since 1970.
 pub const EPOCH: u64 = 1_767_225_600 * SECOND;

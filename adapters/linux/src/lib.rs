@@ -27,6 +27,9 @@ pub use device::ASSERTIONS;
 pub use {
     call::{Errno, Memory, Outcome, Stop},
     disk::MapChange,
-    kernel::{Attempt, CALLS, EPOCH, Forecast, Kernel, News, Settings, Shortcut, Side, UPTIME},
+    kernel::{
+        Attempt, CALLS, EPOCH, Forecast, Kernel, News, PROCESS_ID, Quiet, Settings, Shortcut, Side, UPTIME,
+    },
     network::{Message, ip_of, refuse, render},
+    status::USER,
 };

@@ -8,7 +8,7 @@ use wavetank_fs::{
 use crate::call::pair;
 
 /// The user and the group of the process, and of all files.
-pub(crate) const USER: u32 = 1_000;
+pub const USER: u32 = 1_000;
 
 /// In nanoseconds.
 pub(crate) const SECOND: u64 = 1_000_000_000;

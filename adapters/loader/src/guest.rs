@@ -18,6 +18,7 @@ mod futexes;
 mod signals;
 mod code;
 mod holds;
+mod forecasts;
 mod forwarding;
 mod polling;
 mod views;

@@ -28,8 +28,8 @@ pub enum Order {
     Write(u64, Bytes),
     /// A call that had to wait has returned this result, or this negated `errno`.
     Completed(ThreadId, u64),
-    /// On these descriptors, `epoll_wait` would find nothing.
-    Quiet(Vec<i32>),
+    /// A [`wavetank_linux::Quiet`] for each descriptor.
+    Quiet(Bytes),
     /// The address of a file's map, and its accessible length.
     ResizeMap(u64, u64),
     FillMap(u64, Bytes),
@@ -51,10 +51,8 @@ pub struct Launch {
     pub mounts: Mounts,
     /// A client takes no time, and its threads run in a fixed order.
     pub is_client: bool,
+    pub traces_calls: bool,
     pub seed: u64,
-    /// What the real-time clock and the monotonic one showed at the start of the run.
-    pub epoch: u64,
-    pub uptime: u64,
     /// Timers are rounded up to multiples of this, so that those of a runtime do not use up a run's events.
     pub slack: u64,
     /// In bytes.
@@ -96,6 +94,8 @@ pub enum Report {
     Used(String),
     /// The guest was refused something that a real Linux would have given it.
     Gap(String),
+    /// Describes a system call.
+    Traced(String),
     /// A thread has reached this place for the first time.
     Place(String),
     /// The place at which a thread is held, and its description.

@@ -236,7 +236,14 @@ impl ServiceProcess {
                 self.preemption.preempted.extend(news.preempted);
             }
             Report::Log => self.log(record, context),
-            Report::ClientLog => record.text().lines().for_each(|line| self.trace("client", line, context)),
+            Report::Trace => {
+                let target = if record.first == source::CLIENT { "client" } else { "wavetank" };
+                record
+                    .text()
+                    .lines()
+                    .filter(|line| !line.is_empty())
+                    .for_each(|line| self.trace(target, line, context));
+            }
             Report::Gap => {
                 let counter = interned(&format!("{}{}", service_branches::REFUSED, record.text()));
                 self.notices.push(context.notice(Notice::Counted(counter)));

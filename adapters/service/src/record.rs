@@ -15,6 +15,8 @@ pub(crate) mod source {
     /// A request, or a membership change.
     pub(crate) const REQUEST: u64 = 1;
     pub(crate) const STATUS: u64 = 2;
+    /// A binary's client.
+    pub(crate) const CLIENT: u64 = 3;
 }
 
 /// How a call has [finished](Report::Finished).
@@ -172,8 +174,8 @@ reports! {
     Verdict,
     /// The data has lines of JSON from the Antithesis SDK. The kernel sends this, and not the process.
     Assertions,
-    /// The data is what a binary's client has written to standard error.
-    ClientLog,
+    /// The data has lines that only go to the trace. The first number is a [`source`].
+    Trace,
     /// The data names something that a binary was refused.
     Gap,
 }

@@ -12,7 +12,9 @@ use clap::{
 };
 use wavetank_sim::{cluster::implementation, random::swarm::FaultModel};
 
-use super::{file_kind::FileKind, binaries, files::OutputFileParser, implementations, programs, shell::quoted};
+use super::{
+    binaries, file_kind::FileKind, files::OutputFileParser, implementations, programs, shell::quoted,
+};
 
 /// Parses the name of an implementation, or the command line of one in [another
 /// process](crate::implementation::piped).
@@ -22,8 +24,10 @@ pub(super) struct ImplementationParser(PossibleValuesParser);
 pub(super) fn implementation_parser() -> ImplementationParser {
     let known = implementations::known().programs;
     let names = known.iter().map(|program| PossibleValue::new(program.name().to_owned()));
-    let program = PossibleValue::new("./PROGRAM").help("A Raft implementation in any language, or a Go service");
-    let binary = PossibleValue::new("./service.ron").help("An unchanged server binary, as this file describes it");
+    let program =
+        PossibleValue::new("./PROGRAM").help("A Raft implementation in any language, or a Go service");
+    let binary =
+        PossibleValue::new("./service.ron").help("An unchanged server binary, as this file describes it");
     let folder = PossibleValue::new("./FOLDER").help("A solution to the MIT 6.5840 Raft lab");
     ImplementationParser(PossibleValuesParser::new(names.chain([program, binary, folder])))
 }
@@ -35,7 +39,11 @@ impl TypedValueParser for ImplementationParser {
         match value.to_str() {
             Some(file) if file.ends_with(".ron") && Path::new(file).is_file() => {
                 if !matches!(binaries::kind_of(file), Some(FileKind::Scenario | FileKind::SavedRun)) {
-                    return Ok(if implementation::is_piped(file) { file.to_owned() } else { format!("./{file}") });
+                    return Ok(if implementation::is_piped(file) {
+                        file.to_owned()
+                    } else {
+                        format!("./{file}")
+                    });
                 }
                 let advice = format!("{file} is not an executable. To run several files, use `run`\n");
                 Err(Error::raw(ErrorKind::ValueValidation, advice).with_cmd(command))

@@ -10,7 +10,8 @@ use crate::{
     pipe::PipeEnd,
 };
 
-pub(super) const PROCESS_ID: u64 = 100;
+/// The id of the process, and of its first thread.
+pub const PROCESS_ID: u64 = 100;
 
 /// The flags that `F_SETFL` changes.
 const CHANGEABLE: u32 = O_APPEND | O_NONBLOCK | O_DIRECT | O_NOATIME;

@@ -24,6 +24,7 @@ use crate::{
     events::Event,
     pipe::PipeEnd,
 };
+pub use polling::Quiet;
 
 /// No server reaches this id.
 const FIRST_ID_OF_CLIENT: Id = 1 << 60;

@@ -113,7 +113,7 @@ impl Socket {
         self.is_stream && !self.local.is_unix()
     }
 
-    pub(super) fn is_listening(&self) -> bool {
+    pub(crate) fn is_listening(&self) -> bool {
         matches!(self.state, State::Listening(_))
     }
 

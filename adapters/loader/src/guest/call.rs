@@ -9,9 +9,8 @@ pub(super) const MICROSECOND: u64 = 1_000;
 pub(super) const MILLISECOND: u64 = 1_000_000;
 pub(super) const SECOND: u64 = 1_000_000_000;
 
-/// The same as in the simulated Linux. It is also the id of the first thread.
-pub(super) const PROCESS_ID: u32 = 100;
-pub(super) const USER: u64 = 1_000;
+pub(super) const PROCESS_ID: u32 = wavetank_linux::PROCESS_ID as u32;
+pub(super) const USER: u64 = wavetank_linux::USER as u64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Call {

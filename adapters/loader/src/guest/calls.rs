@@ -4,12 +4,12 @@ use linux_raw_sys::{errno::*, general::*};
 
 use super::{
     Guest,
-    call::{Call, Outcome},
+    call::{Call, Outcome, Stop},
     clocks::{read_time, write_time},
     host, names,
     threads::{ANOTHER_PROCESS, Wait},
 };
-use crate::protocol::Ending;
+use crate::protocol::{Ending, Report};
 
 /// Old kernels, small ones or containers lack these, so a program should do without them.
 #[rustfmt::skip]
@@ -31,12 +31,28 @@ const EXTENDED_ATTRIBUTES: &[u32] = &[
 const ANY_HANDLER: Wait = Wait::Signal { set: 0, details_at: 0 };
 
 impl Guest {
+    /// Adds a line to the trace, much as `strace` would.
+    pub(super) fn trace(&mut self, call: Call, outcome: Outcome) {
+        let mut args = call.args.map(|number| format!("{number:#x}"));
+        for &(_, nth) in call.paths() {
+            args[nth] = format!("\"{}\"", host::read_text(call.args[nth]).unwrap_or_default().escape_ascii());
+        }
+        let result = match outcome {
+            Ok(result) => result.to_string(),
+            Err(Stop::Error(errno)) => std::io::Error::from_raw_os_error(errno.cast_signed()).to_string(),
+            Err(Stop::NoReturn) => "…".to_owned(),
+        };
+        let line =
+            format!("[{}] {}({}) = {result}", self.thread().id, names::of_call(call.number), args.join(", "));
+        self.link.send(&Report::Traced(line));
+    }
+
     pub(super) fn answer(&mut self, call: Call) -> Outcome {
         let [first, second, third, ..] = call.args;
         match call.number {
             __NR_clock_gettime => {
                 // The vDSO gets here only after many readings in a row.
-                self.give_way();
+                self.note_waiting();
                 write_time(second, self.clock(call.flags(0))?, 1)
             }
             __NR_clock_getres => self.clock(call.flags(0)).and_then(|_| write_time(second, 1, 1)),
@@ -93,6 +109,10 @@ impl Guest {
 
             __NR_poll | __NR_ppoll | __NR_select | __NR_pselect6 => self.poll(call),
             __NR_epoll_wait | __NR_epoll_pwait | __NR_epoll_pwait2 => self.poll(call),
+            // These are hints, leases, seals and the sizes of pipes.
+            __NR_fcntl if F_LINUX_SPECIFIC_BASE <= call.flags(1) && call.flags(1) != F_DUPFD_CLOEXEC => {
+                self.refuse(&format!("command {} of fcntl", call.flags(1)), EINVAL)
+            }
             __NR_read | __NR_readv | __NR_pread64 | __NR_preadv | __NR_lseek | __NR_fstat
             | __NR_getdents64 | __NR_close | __NR_dup | __NR_dup2 | __NR_dup3 | __NR_fcntl => {
                 self.call_on_descriptor(call)

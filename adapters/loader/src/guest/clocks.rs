@@ -1,6 +1,7 @@
 //! The calls that read the clock or sleep.
 
 use linux_raw_sys::{errno::*, general::*};
+use wavetank_linux::{EPOCH, UPTIME};
 
 use super::{
     Guest,
@@ -32,7 +33,7 @@ impl Guest {
     pub(super) fn clock(&self, id: u32) -> Outcome {
         ensure(id.cast_signed() <= CLOCK_TAI.cast_signed(), EINVAL)?;
         let is_date = matches!(id, CLOCK_REALTIME | CLOCK_REALTIME_COARSE | CLOCK_REALTIME_ALARM | CLOCK_TAI);
-        Ok(self.now + if is_date { self.launch.epoch } else { self.launch.uptime })
+        Ok(self.now + if is_date { EPOCH } else { UPTIME })
     }
 
     pub(super) fn gettimeofday(&self, call: Call) -> Outcome {

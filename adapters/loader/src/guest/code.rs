@@ -3,6 +3,7 @@
 use std::{mem, ops::Range, rc::Rc};
 
 use litemap::LiteMap;
+use wavetank_linux::UPTIME;
 
 use super::{
     Guest,
@@ -80,7 +81,7 @@ impl Guest {
         let site = self.code.sites.get(&place).copied();
         let code = host::read(place, usize::from(site.unwrap_or(0)) + 3).unwrap_or_default();
         let Some((prefixes, &[first, second, third])) = code.split_last_chunk() else { return false };
-        let cycles = (self.launch.uptime + self.now) * CYCLES_PER_NANOSECOND;
+        let cycles = (UPTIME + self.now) * CYCLES_PER_NANOSECOND;
         let random = self.entropy.number();
         let general = &mut self.thread().registers.general;
         (first == ESCAPE || site.is_some())

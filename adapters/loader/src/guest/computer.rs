@@ -84,6 +84,10 @@ impl Guest {
             __NR_getcpu => fill(&call.args[..2], 0),
             __NR_getresuid | __NR_getresgid => fill(&call.args[..3], USER),
             __NR_sched_getparam => fill(&call.args[1..2], 0),
+            // The kernel would say the same, but some event loops ask in every round.
+            __NR_getrusage if call.flags(0) <= RUSAGE_THREAD => {
+                host::write(call.args[1], &[0; size_of::<rusage>()])
+            }
             __NR_getpriority => Ok(USUAL_PRIORITY),
             __NR_sched_setaffinity => ensure(host::read(call.args[2], 1)?[0] & 1 != 0, EINVAL).and(Ok(0)),
             // The simulated Linux knows no threads.

@@ -8,6 +8,7 @@ use linux_raw_sys::{errno::*, general::*, net::*};
 use super::{
     Guest,
     call::{Call, MICROSECOND, Outcome, Stop, outcome_of},
+    forecasts::Forecast,
     host, names, signals,
     threads::Wait,
 };
@@ -98,7 +99,7 @@ fn raises_sigpipe(call: Call) -> bool {
 }
 
 impl Guest {
-    pub(super) fn packed(&mut self, call: Call) -> protocol::Call {
+    fn packed(&mut self, call: Call) -> protocol::Call {
         let Call { number, args } = call;
         protocol::Call { thread: self.thread().id, now: self.now, number, args, regions: Regions::of(call).0 }
     }
@@ -109,6 +110,16 @@ impl Guest {
 
     pub(super) fn forward_within(&mut self, call: Call, timeout: Option<u64>) -> Outcome {
         self.work_for(CALL_TIME);
+        match self.forecast(call) {
+            Some(Forecast::FindsNoEvent) => return Ok(0),
+            Some(Forecast::WouldBlock) => return Err(EAGAIN.into()),
+            Some(Forecast::Waits) => {
+                let report = Report::Wait(self.packed(call));
+                self.tell(&report);
+                return self.wait(Wait::Kernel(call), timeout);
+            }
+            None => (),
+        }
         let report = Report::Call(self.packed(call));
         let Order::Answer(answer) = self.ask(&report) else { unreachable!() };
         match answer {

@@ -10,7 +10,7 @@ use std::{
 use linux_raw_sys::general::SIGTERM;
 
 use super::{Guest, host};
-use crate::protocol::{Ending, Inbox, Order, Report, ThreadId};
+use crate::protocol::{Bytes, Ending, Inbox, Order, Report, ThreadId};
 
 /// What a pipe usually holds.
 const CHUNK: usize = 1 << 16;
@@ -23,7 +23,7 @@ pub(super) struct Link {
     unsent: Vec<u8>,
     /// The results for threads that still count as waiting.
     pub(super) completed: Vec<(ThreadId, u64)>,
-    pub(super) quiet_pollers: Vec<i32>,
+    pub(super) quiet: Bytes,
     /// Whether the kernel has written to an invalid address since the last result.
     pub(super) has_faulted: bool,
     gaps: Vec<String>,
@@ -41,7 +41,7 @@ impl Link {
             inbox: Inbox::default(),
             unsent: Vec::new(),
             completed: Vec::new(),
-            quiet_pollers: Vec::new(),
+            quiet: Bytes::new(),
             has_faulted: false,
             gaps: Vec::new(),
         }
@@ -84,7 +84,7 @@ impl Guest {
                     let result = self.unless_faulted(result);
                     self.link.completed.push((thread, result));
                 }
-                Order::Quiet(pollers) => self.link.quiet_pollers = pollers,
+                Order::Quiet(kinds) => self.link.quiet = kinds,
                 Order::ResizeMap(address, length) => self.views.resize(address, length),
                 Order::FillMap(address, bytes) => self.views.fill(address, &bytes),
                 Order::Terminate => self.signals.send(SIGTERM),

@@ -14,6 +14,7 @@ use std::{
 
 use linux_raw_sys::{errno::*, general::*};
 use litemap::LiteMap;
+use wavetank_linux::EPOCH;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
@@ -138,12 +139,7 @@ impl Guest {
     pub(super) fn fixed_status(&self, path: &str, mode: u32, size: u64) -> Status {
         let permissions = if mode & S_IXUSR == 0 { 0o444 } else { 0o555 };
         let size = if mode & S_IFMT == S_IFDIR { PAGE } else { size };
-        Status {
-            inode: inode_of(path),
-            mode: mode & S_IFMT | permissions,
-            size,
-            modified: self.launch.epoch / SECOND,
-        }
+        Status { inode: inode_of(path), mode: mode & S_IFMT | permissions, size, modified: EPOCH / SECOND }
     }
 
     pub(super) fn status_on_host(&self, path: &str, real: &Metadata) -> Status {

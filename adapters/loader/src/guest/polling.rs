@@ -9,9 +9,7 @@ use super::{
     call::{Call, MICROSECOND, MILLISECOND, Outcome},
     clocks::{read_time, write_time},
     host,
-    threads::Wait,
 };
-use crate::protocol::Report;
 
 /// `select` keeps the address of its timeout in this argument, which the kernel ignores.
 const TIMEOUT_OF_SELECT: usize = 5;
@@ -45,14 +43,7 @@ impl Guest {
             __NR_select => Call::new(number, &[args[0], args[1], args[2], args[3], may_wait.into(), args[4]]),
             _ => Call::new(number, &[args[0], args[1], args[2], may_wait.into()]),
         };
-        let is_quiet =
-            number == __NR_epoll_wait && 0 < call.int(2) && self.link.quiet_pollers.contains(&call.int(0));
-        if is_quiet && may_wait {
-            let report = Report::Wait(self.packed(call));
-            self.tell(&report);
-            return self.wait(Wait::Kernel(call), timeout);
-        }
-        let count = if is_quiet { 0 } else { self.forward_within(call, timeout)? };
+        let count = self.forward_within(call, timeout)?;
         if count == 0 {
             self.give_way();
         }

@@ -6,6 +6,7 @@
 use std::mem;
 
 use linux_raw_sys::{errno::*, general::*};
+use wavetank_linux::{EPOCH, UPTIME};
 
 use super::{
     Guest,
@@ -79,9 +80,14 @@ impl Guest {
 
     /// The current thread seems to wait in a loop. Even a client has to let time pass in the end.
     pub(super) fn give_way(&mut self) {
+        self.turn.gives_way = true;
+        self.note_waiting();
+    }
+
+    /// A client's threads keep their order here, since its log may read the clock too.
+    pub(super) fn note_waiting(&mut self) {
         /// A client may read the clock 100,000 times before that changes a run.
         const WORK_OF_CLIENT: u64 = MICROSECOND;
-        self.turn.gives_way = true;
         self.turn.work += WORK_OF_CLIENT;
         self.work_for(YIELD_TIME);
     }
@@ -90,6 +96,7 @@ impl Guest {
         loop {
             let next = self.threads.current + usize::from(mem::take(&mut self.turn.gives_way));
             self.end_waits();
+            self.threads.current = next;
             let is_ready = |position: &usize| self.threads.all[*position].wait.is_none();
             let count = self.threads.all.len();
             let mut ready = (next..count).chain(0..next.min(count)).filter(is_ready);
@@ -110,6 +117,12 @@ impl Guest {
         self.threads.all.retain(|thread| thread.wait != Some(Wait::Ended));
         self.signals.fire_alarm(self.now);
         for position in 0..self.threads.all.len() {
+            let thread = &self.threads.all[position];
+            // Most threads of a server wait for a long time, and this loop runs for each switch.
+            let is_due = thread.deadline.is_some_and(|deadline| deadline <= self.now);
+            if !is_due && self.link.completed.is_empty() && self.signals.pending_for(thread) == 0 {
+                continue;
+            }
             self.threads.current = position;
             self.finish_if_completed();
             self.deliver_pending();
@@ -169,6 +182,7 @@ impl Guest {
                 return;
             }
             self.deliver_pending();
+            self.turn.gives_way |= MAX_WORK <= self.turn.work;
             if is_preempted || self.turn.gives_way {
                 return;
             }
@@ -178,7 +192,7 @@ impl Guest {
     /// Returns `None` if the thread spins.
     fn run_to_trap(&mut self) -> Option<Trap> {
         let reading_time = if self.launch.is_client { 0 } else { READING_TIME };
-        let clock = [self.now, FREE_READINGS, reading_time, self.launch.epoch, self.launch.uptime];
+        let clock = [self.now, FREE_READINGS, reading_time, EPOCH, UPTIME];
         _ = host::write_words(vdso::CLOCK, &clock);
         let trap = self.run_until_spin().err();
         self.now = host::read_word(vdso::CLOCK).unwrap_or(self.now);
@@ -230,6 +244,9 @@ impl Guest {
                 let call = Call { number: general[RAX] as u32, args }.modernised();
                 let outcome =
                     if self.is_held_before(call) { self.wait(Wait::Held, None) } else { self.answer(call) };
+                if self.launch.traces_calls {
+                    self.trace(call, outcome);
+                }
                 self.thread().finish(outcome);
             }
             SIGSEGV if trap.code == SI_KERNEL as i32 && self.emulate() => (),

@@ -2,7 +2,7 @@
 //!
 //! Such a call is attempted again here after each change. So the process is only woken when a thread can go on.
 
-use std::{mem, sync::PoisonError};
+use std::sync::PoisonError;
 
 use wavetank_linux::{Attempt, EPOCH, Kernel, MapChange, Memory, Outcome, Side, Stop};
 use wavetank_loader::protocol::{Answer, Bytes, Call, Inbox, Launch, Order, Report, ThreadId};
@@ -22,7 +22,8 @@ pub(super) struct Program {
     side: Side,
     link: Link,
     waiting: Vec<Waiting>,
-    quiet_pollers: Vec<i32>,
+    /// The last [`Order::Quiet`].
+    quiet: Bytes,
     /// Whether it has an order for which it has to run.
     has_news: bool,
     pub(super) timer: Option<u64>,
@@ -154,7 +155,7 @@ impl Program {
             side: if launch.is_client { Side::Client } else { Side::Server },
             link: Link { subprocess, unsent: Vec::new(), inbox: Inbox::default() },
             waiting: Vec::new(),
-            quiet_pollers: Vec::new(),
+            quiet: Bytes::new(),
             has_news: false,
             timer: None,
             is_midway: false,
@@ -216,9 +217,10 @@ impl Program {
                 });
             }
         }
-        let quiet_pollers = kernel.quiet_pollers();
-        if mem::replace(&mut self.quiet_pollers, quiet_pollers) != self.quiet_pollers {
-            self.link.queue(&Order::Quiet(self.quiet_pollers.clone()));
+        let quiet = Vec::from_iter(kernel.quiet_descriptors().map(|kind| kind as u8));
+        if self.quiet != quiet {
+            self.quiet = quiet.into();
+            self.link.queue(&Order::Quiet(self.quiet.clone()));
         }
         self.has_news = false;
         self.link.send(order)

@@ -67,6 +67,10 @@ fn linux_of(system: &mut dyn System) -> &mut Linux {
     (system as &mut dyn Any).downcast_mut().expect("only old Go services have another system")
 }
 
+fn source_of(side: Side) -> u64 {
+    if side == Side::Server { source::SERVICE } else { source::CLIENT }
+}
+
 fn failure(error: &str, report: String) -> Ended {
     Box::new(CrashInfo { report, error: error.to_owned(), ..CrashInfo::default() })
 }
@@ -218,10 +222,10 @@ impl Programs {
     fn print(&mut self, side: Side, bytes: &[u8]) {
         let (log, kind) = match side {
             Side::Server => (&mut self.server_log, Report::Log),
-            Side::Client => (&mut self.client_log, Report::ClientLog),
+            Side::Client => (&mut self.client_log, Report::Trace),
         };
         let lines = log.add(bytes, self.uptime);
-        self.report(kind, source::SERVICE, lines.into());
+        self.report(kind, source_of(side), lines.into());
     }
 
     /// Handles one report of the program that runs.
@@ -245,6 +249,7 @@ impl Programs {
                 self.gaps.push(what.clone());
                 self.report(Report::Gap, 0, what.into());
             }
+            Some(loader::Report::Traced(line)) => self.report(Report::Trace, source_of(side), line.into()),
             Some(loader::Report::Place(place)) => {
                 self.report(Report::Preemption, 0, json!({"places": [place]}).to_string().into());
             }

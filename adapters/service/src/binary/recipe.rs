@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, env, fs, io, path::Path, sync::Mutex};
 
-use wavetank_linux::{ASSERTIONS, EPOCH, UPTIME};
+use wavetank_linux::ASSERTIONS;
 use wavetank_loader::{
     mounts::{Mounts, normalised},
     protocol::Launch,
@@ -181,9 +181,8 @@ impl Recipe {
             folder: "/".to_owned(),
             mounts: self.mounts.clone(),
             is_client: false,
+            traces_calls: env::var_os("WAVETANK_TRACE_CALLS").is_some_and(|value| value == "1"),
             seed,
-            epoch: EPOCH,
-            uptime: UPTIME,
             slack: self.slack(),
             max_memory: *MAX_MEMORY,
             // The loader can show a stack, so it should give up before the simulator does.

@@ -16,6 +16,25 @@ const EVENT_BYTES: usize = size_of::<u32>() + size_of::<u64>();
 /// The events for which `select` sets a bit in each of its sets.
 const SELECTED: [u32; 3] = [READABLE | ALWAYS, WRITABLE | EPOLLERR, EPOLLPRI];
 
+/// The kind of a descriptor that has no input, no error and no end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Quiet {
+    /// It has one of those, or is not open.
+    No,
+    /// `epoll_wait` would find nothing.
+    Poller,
+    /// `accept` would fail with `EAGAIN`.
+    Listener,
+    /// `read` and `recv` would.
+    Socket,
+    /// `read` would.
+    Pipe,
+    /// `read` would wait.
+    BlockingPipe,
+    /// Only the result of `poll` is certain.
+    Other,
+}
+
 fn wait_unless_ready(count: usize, may_wait: u64) -> Outcome {
     if count == 0 && may_wait != 0 { Err(Stop::Blocked) } else { Ok(count as u64) }
 }
@@ -75,12 +94,30 @@ impl Kernel {
         Ok(self.level(&self.descriptors.open[&id]).events)
     }
 
-    /// Returns the descriptors on which `epoll_wait` would find nothing. That saves the process a round trip.
-    pub fn quiet_pollers(&mut self) -> Vec<i32> {
+    /// Returns for each descriptor which call would find nothing there. That saves the process round trips.
+    pub fn quiet_descriptors(&mut self) -> impl Iterator<Item = Quiet> {
         self.sample_edges();
-        let pollers = self.descriptors.open.values().filter(|open| !interests_of(open).is_empty());
-        let own = pollers.filter(|open| self.descriptors.is_in_table(open));
-        own.filter(|open| self.level(open).events == 0).flat_map(|open| &open.descriptors).copied().collect()
+        let kernel = &*self;
+        let table = kernel.descriptors.table.iter();
+        table.map(|descriptor| {
+            descriptor.map_or(Quiet::No, |it| kernel.quiet(&kernel.descriptors.open[&it.id]))
+        })
+    }
+
+    fn quiet(&self, open: &Open) -> Quiet {
+        let is_blocking = open.flags & O_NONBLOCK == 0;
+        match &open.object {
+            Object::File(_) | Object::Device(_) => Quiet::No,
+            _ if !open.may_read() || self.level(open).events & !WRITABLE != 0 => Quiet::No,
+            Object::Event(Event::Poller(_)) => Quiet::Poller,
+            Object::Pipe(_) if is_blocking => Quiet::BlockingPipe,
+            Object::Pipe(_) => Quiet::Pipe,
+            Object::Socket if !is_blocking && self.network.sockets[&open.id].is_listening() => {
+                Quiet::Listener
+            }
+            Object::Socket if !is_blocking => Quiet::Socket,
+            _ => Quiet::Other,
+        }
     }
 
     pub(super) fn poll(&mut self, call: &mut Call<'_>) -> Outcome {

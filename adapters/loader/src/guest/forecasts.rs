@@ -1,0 +1,46 @@
+//! Recognises the calls that will find nothing. They are half of what an event loop does, and need no round trip.
+
+use linux_raw_sys::{general::*, net::MSG_DONTWAIT};
+use wavetank_linux::Quiet;
+
+use super::{Guest, call::Call, host};
+
+pub(super) enum Forecast {
+    Waits,
+    /// It returns 0.
+    FindsNoEvent,
+    /// It fails with `EAGAIN`.
+    WouldBlock,
+}
+
+impl Guest {
+    fn is(&self, descriptor: i32, kind: Quiet) -> bool {
+        self.link.quiet.get(descriptor as usize).copied().unwrap_or(Quiet::No as u8) == kind as u8
+    }
+
+    fn polls_only_quiet_input(&self, call: Call) -> bool {
+        let mut entries = (call.args[0]..).step_by(size_of::<pollfd>()).take(call.flags(1) as usize);
+        entries.all(|address| {
+            let Ok(entry) = host::read_word(address) else { return false };
+            let events = u32::from((entry >> u32::BITS) as u16);
+            events & (POLLOUT | POLLWRNORM) == 0 && !self.is(entry as i32, Quiet::No)
+        })
+    }
+
+    /// Takes a call as the kernel would get it.
+    pub(super) fn forecast(&self, call: Call) -> Option<Forecast> {
+        let is = |kind| self.is(call.int(0), kind);
+        let has_room = 0 < call.int(2);
+        let has_only = |flags: u32| call.flags(3) & !flags == 0;
+        Some(match call.number {
+            __NR_epoll_wait if has_room && is(Quiet::Poller) && call.args[3] == 0 => Forecast::FindsNoEvent,
+            __NR_epoll_wait if has_room && is(Quiet::Poller) => Forecast::Waits,
+            __NR_poll if call.args[2] != 0 && self.polls_only_quiet_input(call) => Forecast::Waits,
+            __NR_read if has_room && is(Quiet::BlockingPipe) => Forecast::Waits,
+            __NR_read if has_room && (is(Quiet::Socket) || is(Quiet::Pipe)) => Forecast::WouldBlock,
+            __NR_recvfrom if has_room && is(Quiet::Socket) && has_only(MSG_DONTWAIT) => Forecast::WouldBlock,
+            __NR_accept4 if is(Quiet::Listener) && has_only(O_CLOEXEC | O_NONBLOCK) => Forecast::WouldBlock,
+            _ => return None,
+        })
+    }
+}
