@@ -78,6 +78,8 @@ use render::Object;
         "Examples:\n",
         "  wavetank exam ./my-raft              Test your implementation for known Raft bugs\n",
         "  wavetank explore                     Run 1,000 random simulations of raft-core\n",
+        "  wavetank explore ./my-service        Test a service that `wavetank go build` has built\n",
+        "  wavetank explore my-db/service.ron   Test an unchanged server binary (see `wavetank new`)\n",
         "  wavetank replay 17 --trace           Replay seed 17 and print every event\n",
         "  wavetank shrink 17                   Shrink the failure of seed 17 to a short scenario\n",
         "  wavetank explain 17                  Find the event that made that failure likely\n",

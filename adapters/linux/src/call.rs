@@ -139,6 +139,13 @@ impl Call<'_> {
         Ok(0)
     }
 
+    /// Stores as many bytes as the `int` at the second address allows, and then their whole number in that `int`.
+    pub(crate) fn write_with_length(&mut self, bytes: &[u8], at: u64, length_at: u64) -> Outcome {
+        let room = usize::try_from(self.read_int(length_at)?).or(Err(EINVAL))?;
+        self.write(at, &bytes[..room.min(bytes.len())])?;
+        self.write(length_at, &(bytes.len() as u32).to_le_bytes())
+    }
+
     pub(crate) fn write_words(&mut self, address: u64, words: &[u64]) -> Outcome {
         self.write(address, &bytes_of(words))
     }

@@ -1,4 +1,4 @@
-//! The descriptors that only signal events: `eventfd`, `timerfd` and `epoll`.
+//! The descriptors that only signal events: `eventfd`, `timerfd`, `epoll` and netlink.
 
 use std::mem;
 
@@ -15,9 +15,14 @@ pub(crate) const WRITABLE: u32 = EPOLLOUT | EPOLLWRNORM;
 
 #[derive(Debug)]
 pub(crate) enum Event {
-    Counter { count: u64, is_semaphore: bool },
+    Counter {
+        count: u64,
+        is_semaphore: bool,
+    },
     Timer(Timer),
     Poller(Vec<Interest>),
+    /// Has the answer that waits to be read.
+    Netlink(Vec<u8>),
 }
 
 /// Its times count from the start of the run.
@@ -103,6 +108,7 @@ impl Event {
             }
             Self::Counter { count, .. } => mem::take(count),
             Self::Timer(timer) => mem::take(&mut timer.expirations),
+            Self::Netlink(unread) => return ensure(!unread.is_empty(), EAGAIN).map(|()| mem::take(unread)),
             Self::Poller(_) => return Err(EINVAL.into()),
         };
         ensure(taken != 0, EAGAIN)?;

@@ -37,6 +37,8 @@ pub(crate) struct Network {
     last_id: Id,
     /// Set while a client runs.
     pub(crate) last_private_id: Option<Id>,
+    /// For the sockets of a client that other servers may see.
+    last_id_of_client: Id,
     last_port: u16,
     /// A socket is large, and a search would otherwise touch a cache line for each one.
     pub(crate) sockets: LiteMap<Id, Box<Socket>>,
@@ -54,6 +56,7 @@ impl Network {
             server,
             tcp_buffer_bytes: TCP_BUFFER_BYTES[seed as usize % TCP_BUFFER_BYTES.len()],
             last_id: boots << u32::BITS,
+            last_id_of_client: boots << u32::BITS | 1 << (u32::BITS - 1),
             last_port: *ports::EPHEMERAL_PORTS.start(),
             ..Self::default()
         }
@@ -79,7 +82,12 @@ impl Network {
         };
         let is_tcp = is_stream && !is_unix;
         let bytes = if is_tcp { self.tcp_buffer_bytes } else { options::MAX_BUFFER as usize };
-        let id = if is_unix { self.next_private_id() } else { self.next_id() };
+        let id = if is_unix || self.last_private_id.is_none() {
+            self.next_private_id()
+        } else {
+            self.last_id_of_client += 1;
+            self.last_id_of_client
+        };
         self.sockets
             .insert(id, Box::new(Socket::new(is_stream, local, Capacity { bytes, is_fixed: !is_tcp })));
         id

@@ -27,7 +27,8 @@ const RUNTIME_FUNCTIONS: [&[&str]; 3] = [
 #[derive(Debug)]
 pub struct Image {
     pub layout: Layout,
-    is_runtime: bool,
+    /// The name of its file, if it is one of the system's libraries. Other names may differ between hosts.
+    library: Option<String>,
     /// Both lists are sorted. The entries of the first are in `unwinding`, and those of the second in `names`.
     functions: Vec<Span>,
     symbols: Vec<Span>,
@@ -46,6 +47,23 @@ fn function_symbols(table: &[u8]) -> Vec<Span> {
         }
     }
     symbols
+}
+
+/// Returns the namespaces and the name of a function in C++, up to its first template argument.
+fn path_in_cpp(mangled: &str) -> Option<String> {
+    let encoded = mangled.strip_prefix("_Z")?;
+    let most = if encoded.starts_with('N') { usize::MAX } else { 1 };
+    // These letters stand for a nested name, a constant method and a static function.
+    let mut rest = encoded.trim_start_matches(['N', 'K', 'L']);
+    let mut names = Vec::new();
+    while let Some(digits @ 1..) =
+        rest.find(|letter: char| !letter.is_ascii_digit()).filter(|_| names.len() < most)
+    {
+        let (name, after) = rest[digits..].split_at_checked(rest[..digits].parse().ok()?)?;
+        names.push(name);
+        rest = after;
+    }
+    (!names.is_empty()).then(|| names.join("::"))
 }
 
 /// Returns how many of the spans begin at this address or earlier.
@@ -71,8 +89,7 @@ impl Image {
         let file_name = path.rsplit('/').next().unwrap_or(path);
         let mut image = Self {
             layout,
-            is_runtime: is_system_library(path)
-                && RUNTIME_LIBRARIES.iter().any(|name| file_name.starts_with(name)),
+            library: is_system_library(path).then(|| file_name.to_owned()),
             functions: frames
                 .map_or_else(Vec::new, |frames| unwinding::functions(frames.bytes, frames.address)),
             symbols: function_symbols(symbols),
@@ -109,18 +126,26 @@ impl Image {
         let name = match span_at(&self.symbols, address) {
             Some(symbol) => {
                 let mangled = String::from_utf8_lossy(text_at(&self.names, symbol.entry));
-                format!("{:#}", rustc_demangle::demangle(&mangled))
+                let name = format!("{:#}", rustc_demangle::demangle(&mangled));
+                path_in_cpp(&name).unwrap_or(name)
             }
-            None => format!("{:#x}", function.map_or(address, |function| function.start)),
+            None => {
+                let start = function.map_or(address, |function| function.start);
+                self.library
+                    .as_ref()
+                    .map_or_else(|| format!("{start:#x}"), |library| format!("{start:#x} in {library}"))
+            }
         };
         let path = name.trim_start_matches(['<', '&']).trim_start_matches("mut ");
         let is_of_runtime =
             RUNTIME_FUNCTIONS.iter().copied().flatten().any(|prefix| path.starts_with(prefix));
+        let library = self.library.as_deref().unwrap_or_default();
+        let is_in_runtime_library = RUNTIME_LIBRARIES.iter().any(|name| library.starts_with(name));
         let rule = match function {
             Some(function) => unwinding::rule(&self.unwinding, function, address),
             None => Some(Rule::FRAME_POINTER),
         };
-        Frame { function: Function { name, is_own: !self.is_runtime && !is_of_runtime }, rule }
+        Frame { function: Function { name, is_own: !is_in_runtime_library && !is_of_runtime }, rule }
     }
 }
 
@@ -129,6 +154,13 @@ mod tests {
     use xxhash_rust::xxh3::xxh3_64;
 
     use super::*;
+
+    #[test]
+    fn a_name_in_cpp_loses_its_parameters() {
+        assert_eq!(path_in_cpp("_ZNK7rocksdb6DBImpl3GetERKNS_5SliceE").unwrap(), "rocksdb::DBImpl::Get");
+        assert_eq!(path_in_cpp("_ZL5apply5Entry").unwrap(), "apply");
+        assert_eq!(path_in_cpp("_Z99short"), None);
+    }
 
     #[test]
     fn a_damaged_file_gives_an_image_or_an_error() {

@@ -9,6 +9,7 @@
 mod polling;
 mod timers;
 mod streams;
+mod netlink;
 mod operator;
 
 use std::mem;
@@ -17,7 +18,7 @@ use linux_raw_sys::{errno::*, general::*};
 
 use super::{Kernel, calls, process::Limits};
 use crate::{
-    call::{Call, Id, Memory, Outcome, ensure},
+    call::{Call, Id, Memory, Outcome, Stop, ensure},
     descriptors::{Descriptor, Object},
     device::{Device, Random},
     disk::MapChange,
@@ -41,13 +42,13 @@ pub enum Side {
 /// A call that may take several attempts.
 #[derive(Debug)]
 pub struct Attempt {
-    /// The number of the call.
-    pub number: u32,
-    /// In place of their timeout, `poll`, `select` and `epoll_wait` have 0 unless they may wait.
-    pub args: [u64; 6],
+    number: u32,
+    args: [u64; 6],
+    /// What its first argument referred to when it began.
+    open: Option<Id>,
     /// The bytes that earlier attempts have transferred.
     pub transferred: usize,
-    /// Set by the kernel: the nanoseconds for which the call's socket lets it wait.
+    /// The nanoseconds for which the call's socket lets it wait.
     pub timeout: Option<u64>,
 }
 
@@ -146,11 +147,27 @@ impl Kernel {
         mem::take(&mut self.disk.map_changes)
     }
 
+    /// In place of their timeout, `poll`, `select` and `epoll_wait` take 0 unless they may wait.
+    pub fn begin_call(&mut self, number: u32, args: [u64; 6]) -> Attempt {
+        Attempt { number, args, open: self.first_open(number, args), transferred: 0, timeout: None }
+    }
+
+    fn first_open(&mut self, number: u32, args: [u64; 6]) -> Option<Id> {
+        /// These two have no descriptor there. Other processors than x86-64 have no names for them.
+        const POLL_AND_SELECT: [u32; 2] = [7, 23];
+        let descriptor = self.descriptors.descriptor(args[0] as i32).ok()?;
+        (!POLL_AND_SELECT.contains(&number)).then_some(descriptor.id)
+    }
+
     /// Like [`call`](Self::call). If the call is blocked, the caller attempts it again after each change.
     pub fn attempt(&mut self, attempt: &mut Attempt, memory: &mut dyn Memory) -> Outcome {
         self.sample_edges();
         let call = &mut Call { args: attempt.args, skipped: attempt.transferred, memory };
-        self.changed.extend(self.descriptors.descriptor(call.int(0)).map(|descriptor| descriptor.id));
+        // As on Linux, closing a descriptor does not wake the threads that wait for it.
+        if self.first_open(attempt.number, attempt.args) != attempt.open {
+            return Err(Stop::Blocked);
+        }
+        self.changed.extend(attempt.open);
         let outcome = self.transfer_all(attempt, call);
         // Loopback may empty a buffer that the call has just filled, and that is an edge.
         self.sample_edges();
@@ -184,6 +201,7 @@ impl Kernel {
             __NR_sendfile => self.sendfile(call),
             __NR_sendmmsg => self.transfer_first_message(call, Self::sendmsg),
             __NR_recvmmsg => self.transfer_first_message(call, Self::recvmsg),
+            _ if self.concerns_netlink(number, call) => self.netlink(number, call),
             _ => calls::dispatch(self, number.into(), call),
         }
     }

@@ -42,17 +42,13 @@ fn kind_of_socket(call: &Call<'_>) -> Outcome<(bool, bool)> {
     Ok((family == AF_UNIX, kind == SOCK_STREAM))
 }
 
-/// Stores as much of an address as fits, and its whole length.
 pub(super) fn report_address(
     call: &mut Call<'_>,
     address: Option<&Address>,
     at: u64,
     length_at: u64,
 ) -> Outcome {
-    let bytes = address.map(Address::encode).unwrap_or_default();
-    let room = usize::try_from(call.read_int(length_at)?).or(Err(EINVAL))?;
-    call.write(at, &bytes[..room.min(bytes.len())])?;
-    call.write(length_at, &(bytes.len() as u32).to_le_bytes())
+    call.write_with_length(&address.map(Address::encode).unwrap_or_default(), at, length_at)
 }
 
 pub(super) fn read_address(call: &mut Call<'_>, at: u64, length: u32) -> Outcome<Vec<u8>> {

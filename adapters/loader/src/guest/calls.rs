@@ -7,7 +7,7 @@ use super::{
     call::{Call, Outcome, Stop},
     clocks::{read_time, write_time},
     host, names,
-    threads::{ANOTHER_PROCESS, Wait},
+    threads::Wait,
 };
 use crate::protocol::{Ending, Report};
 
@@ -50,11 +50,7 @@ impl Guest {
     pub(super) fn answer(&mut self, call: Call) -> Outcome {
         let [first, second, third, ..] = call.args;
         match call.number {
-            __NR_clock_gettime => {
-                // The vDSO gets here only after many readings in a row.
-                self.note_waiting();
-                write_time(second, self.clock(call.flags(0))?, 1)
-            }
+            __NR_clock_gettime => write_time(second, self.clock(call.flags(0))?, 1),
             __NR_clock_getres => self.clock(call.flags(0)).and_then(|_| write_time(second, 1, 1)),
             __NR_gettimeofday => self.gettimeofday(call),
             __NR_time => self.time(first),
@@ -80,7 +76,7 @@ impl Guest {
             }
             __NR_prctl => self.prctl(call),
             __NR_arch_prctl => self.arch_prctl(call),
-            __NR_fork | __NR_vfork | __NR_execve | __NR_execveat => self.unsupported(ANOTHER_PROCESS),
+            __NR_fork | __NR_vfork | __NR_execve | __NR_execveat => self.another_process(),
             __NR_wait4 | __NR_waitid => Err(ECHILD.into()),
 
             __NR_rt_sigaction => self.signals.sigaction(call),

@@ -9,7 +9,8 @@ use super::{
     Guest,
     call::{Outcome, PAGE},
     host::{self, READ_WRITE},
-    processor::{self, ESCAPE, HALT, RBP, RIP, RSP},
+    names,
+    processor::{self, ESCAPE, General, HALT, RBP, RIP, RSP},
     traps,
 };
 use crate::protocol::{Frame, Function, Layout, Order, Report, Rule};
@@ -111,13 +112,22 @@ impl Guest {
 
     /// Returns the current thread's frames, innermost first, up to this many of the program's own.
     pub(super) fn stack(&mut self, mut wanted: usize) -> Vec<Rc<Frame>> {
-        let mut frames = Vec::new();
+        let mut frames = Vec::<Rc<Frame>>::new();
         let thread = self.threads.all.get(self.threads.current);
-        let mut next =
-            thread.map(|thread| [RIP, RSP, RBP].map(|register| thread.registers.general[register]));
+        let start_at = |general: General| [RIP, RSP, RBP].map(|register| general[register]);
+        let mut next = thread.map(|thread| start_at(thread.registers.general));
         while let Some([place, stack, frame_pointer]) =
             next.filter(|_| 0 < wanted && frames.len() < MAX_FRAMES)
         {
+            if let Some((signal, general)) = self.signals.interrupted(place.wrapping_add(1), stack) {
+                // All crashes go through the same handler, so it must not be taken for their place.
+                frames.iter_mut().for_each(|frame| Rc::make_mut(frame).function.is_own = false);
+                let function =
+                    Function { name: format!("(after {})", names::of_signal(signal)), is_own: false };
+                frames.push(Rc::new(Frame { function, rule: None }));
+                next = Some(start_at(general));
+                continue;
+            }
             let frame = self.frame_at(place);
             wanted -= usize::from(frame.function.is_own);
             next = frame.rule.and_then(|rule| caller(rule, stack, frame_pointer));

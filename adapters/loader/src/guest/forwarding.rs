@@ -48,7 +48,7 @@ impl Regions {
         let args = call.args;
         match call.number {
             __NR_write | __NR_pwrite64 | __NR_sendto | __NR_connect | __NR_bind => {
-                regions.add(args[1], args[2])
+                regions.add(args[1], args[2]);
             }
             __NR_writev | __NR_pwritev => regions.add_vectors(args[1], args[2], true),
             __NR_readv | __NR_preadv => regions.add_vectors(args[1], args[2], false),
@@ -82,7 +82,9 @@ fn gap_behind(call: Call, errno: u32) -> Option<String> {
         (__NR_socket, EAFNOSUPPORT) if call.flags(0) == AF_INET6 => "IPv6".to_owned(),
         (__NR_socket, EAFNOSUPPORT) => "netlink".to_owned(),
         (__NR_ioctl, ENOTTY) if !TERMINAL.contains(&call.flags(1)) => format!("ioctl {:#x}", call.flags(1)),
-        (__NR_getsockopt, ENOPROTOOPT) => format!("socket option {} of level {}", call.int(2), call.int(1)),
+        (__NR_getsockopt | __NR_setsockopt, ENOPROTOOPT) => {
+            format!("socket option {} of level {}", call.int(2), call.int(1))
+        }
         (__NR_openat, EOPNOTSUPP) => "O_TMPFILE".to_owned(),
         (__NR_splice | __NR_sendfile | __NR_copy_file_range, EINVAL) | (__NR_fallocate, EOPNOTSUPP) => name(),
         (_, ENOSYS) => name(),

@@ -39,8 +39,12 @@ impl Guest {
             FUTEX_CMP_REQUEUE if host::read_int(address)? != last => Err(EAGAIN.into()),
             FUTEX_REQUEUE | FUTEX_CMP_REQUEUE => {
                 let woken = self.wake_futex(address, ANY, value);
-                let moved = Some(Wait::Futex { address: call.args[4], bits: ANY });
-                Ok(woken + self.for_waiters(address, ANY, call.flags(3), &|thread| thread.wait = moved))
+                let requeue = |thread: &mut Thread| {
+                    if let Some(Wait::Futex { address, .. }) = &mut thread.wait {
+                        *address = call.args[4];
+                    }
+                };
+                Ok(woken + self.for_waiters(address, ANY, call.flags(3), &requeue))
             }
             other => self.refuse(&format!("operation {other} of futex"), ENOSYS),
         }

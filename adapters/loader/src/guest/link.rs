@@ -78,7 +78,7 @@ impl Guest {
                     self.link.send(&Report::Memory(read.ok().map(Into::into)));
                 }
                 Order::Write(address, bytes) => {
-                    self.link.has_faulted |= self.views.write(address, &bytes).is_err()
+                    self.link.has_faulted |= self.views.write(address, &bytes).is_err();
                 }
                 Order::Completed(thread, result) => {
                     let result = self.unless_faulted(result);

@@ -15,7 +15,12 @@ use crate::protocol::Ending;
 /// For `brk`. The vDSO comes before it, and all maps after it.
 const HEAP: Range<u64> = HIGH.start + (1 << 30)..HIGH.start + (1 << 38);
 
+/// A tick may miss a brief peak, so the limit is also checked before this much memory is freed.
+const LARGE: u64 = 16 << 20;
+
 pub(super) struct Space {
+    /// `MADV_DONTNEED` must not clear these maps: shared memory, copies of files, and code that we have changed.
+    kept: Vec<Range<u64>>,
     /// Addresses are handed out in order, and never again.
     next: u64,
     end_of_heap: u64,
@@ -25,7 +30,7 @@ pub(super) struct Space {
 
 impl Default for Space {
     fn default() -> Self {
-        Self { next: HEAP.end, end_of_heap: HEAP.start, stack: 0..0 }
+        Self { kept: Vec::new(), next: HEAP.end, end_of_heap: HEAP.start, stack: 0..0 }
     }
 }
 
@@ -76,6 +81,7 @@ impl Guest {
         let Range { start, end } = addresses;
         host::map(start, end - start, protection, MAP_PRIVATE | MAP_FIXED, Some((real.as_raw_fd(), offset)))?;
         if protection & PROT_EXEC != 0 {
+            self.space.kept.push(start..end);
             self.add_code(path_on_host, addresses, offset, protection)?;
         }
         Ok(start)
@@ -91,7 +97,7 @@ impl Guest {
             return self.refuse("MAP_HUGETLB or MAP_32BIT", ENOMEM);
         }
         if flags & MAP_FIXED != 0 {
-            self.unmap_views(wanted, length)?;
+            self.release(wanted, length)?;
         }
         let is_shared = flags & MAP_SHARED != 0;
         let is_writable = protection & PROT_WRITE != 0;
@@ -100,7 +106,9 @@ impl Guest {
             self.expect_generated_code();
         }
         if flags & MAP_ANONYMOUS != 0 {
-            return self.allocate(wanted, length, protection, flags);
+            let address = self.allocate(wanted, length, protection, flags)?;
+            self.space.kept.extend(is_shared.then(|| address..address + length));
+            return Ok(address);
         }
         ensure(!(mounted.is_some() && is_shared && is_writable), EACCES)?;
         let address = self.allocate(wanted, length, PROT_NONE, flags)?;
@@ -110,6 +118,7 @@ impl Guest {
         // A private map that can change, or that belongs to a library, is a plain copy.
         if !is_shared && (protection != PROT_READ || flags & (MAP_FIXED | MAP_DENYWRITE) != 0) {
             host::protect(address, length, READ_WRITE)?;
+            self.space.kept.push(address..address + length);
             let mut done = 0;
             let read_from =
                 |done| Call::new(__NR_pread64, &[descriptor, address + done, length - done, offset + done]);
@@ -127,7 +136,12 @@ impl Guest {
         self.forward(call).inspect_err(|_| self.views.remove(address, length))
     }
 
-    fn unmap_views(&mut self, address: u64, length: u64) -> Outcome<()> {
+    /// Comes before memory is unmapped or replaced.
+    fn release(&mut self, address: u64, length: u64) -> Outcome<()> {
+        if LARGE <= length {
+            self.enforce_memory_limit();
+        }
+        self.space.kept.retain(|map| map.end <= address || address.saturating_add(length) <= map.start);
         if self.views.within(address, length).is_some() {
             self.forward(Call::new(__NR_munmap, &[address, length]))?;
             self.views.remove(address, length);
@@ -136,7 +150,7 @@ impl Guest {
     }
 
     pub(super) fn munmap(&mut self, address: u64, length: u64) -> Outcome {
-        self.unmap_views(address, length)?;
+        self.release(address, length)?;
         host::unmap(address, length).or(Err(EINVAL.into()))
     }
 
@@ -168,7 +182,11 @@ impl Guest {
     }
 
     pub(super) fn madvise(&mut self, address: u64, length: u64, advice: u32) -> Outcome {
+        if LARGE <= length {
+            self.enforce_memory_limit();
+        }
         match advice {
+            _ if advice == MADV_DONTNEED && self.space.kept.iter().any(|map| map.contains(&address)) => Ok(0),
             _ if self.views.within(address, length).is_some() => Ok(0),
             // Linux may clear freed pages at any time, and only doing it immediately repeats.
             MADV_DONTNEED | MADV_FREE => host::advise(address, length, MADV_DONTNEED),

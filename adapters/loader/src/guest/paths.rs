@@ -79,6 +79,9 @@ impl Guest {
                 call = call.with_text(nth, &normalised(&path))?;
             }
             if own_entry(&path) == Some("exe") {
+                if call.number == __NR_newfstatat && call.flags(3) & AT_SYMLINK_NOFOLLOW != 0 {
+                    return self.fixed_status(&path, S_IFLNK, 0).write(call.args[2]);
+                }
                 path.clone_from(&self.launch.executable);
                 if call.number == __NR_readlinkat {
                     return return_link(call, path.as_bytes());
@@ -93,14 +96,14 @@ impl Guest {
         if outcome != Err(ENOENT.into()) || path.is_empty() {
             return outcome;
         }
+        // `realpath` looks at each folder on the way to /proc/self/exe.
+        if matches!(&*path, "/proc" | "/proc/self") || self.launch.mounts.lie_below(&path) {
+            return self.call_outside_disk(call, path, Target::Folder);
+        }
         if path.starts_with("/proc/") || path.starts_with("/sys/") {
             self.note_gap("some files in /proc or /sys");
         }
-        if self.launch.mounts.lie_below(&path) {
-            self.call_outside_disk(call, path, Target::Folder)
-        } else {
-            outcome
-        }
+        outcome
     }
 
     fn is_outside_disk(&self, folder: &str) -> bool {

@@ -61,14 +61,20 @@ impl Registers {
         self.general[FLAGS] = FIRST_FLAGS;
     }
 
-    /// Removes the components that are not kept, and Linux's notes about the host's processor.
+    /// Removes the components that are not kept, and all that describes the host's processor.
     pub(super) fn clean_vector_header(&mut self) {
+        const MXCSR_MASK: std::ops::Range<usize> = 28..32;
         const NOTES: usize = 416;
         const HEADER: usize = 512;
         const END_OF_HEADER: usize = 576;
+        const END_OF_AVX: usize = 832;
         let components = self.vector[HEADER] & COMPONENTS;
         self.vector[NOTES..END_OF_HEADER].fill(0);
         self.vector[HEADER] = components;
+        self.vector[MXCSR_MASK].fill(0);
+        if u32::from(components) <= OFFERED_COMPONENTS {
+            self.vector[END_OF_AVX..].fill(0);
+        }
     }
 
     /// The bytes of xmm0 to xmm15.

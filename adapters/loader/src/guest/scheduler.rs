@@ -32,8 +32,12 @@ const FREE_READINGS: u64 = 64;
 /// How long a guest may work at one moment of the simulator.
 const MAX_WORK: u64 = 2 * MILLISECOND;
 
-/// The rests of a guest that stays busy grow to this multiple of its slack.
-const MAX_REST: u64 = 32;
+/// A client may do this many times as much. Only a loop should reach that, since it changes the run.
+const SPEED_OF_CLIENT: u64 = 32;
+
+/// The rests of a guest that stays busy grow by its slack after this many turns, up to this multiple of it.
+const TURNS_PER_STEP: u64 = 32;
+const MAX_REST: u64 = 8;
 
 /// Waits up to this length end without an event of the simulator, while the clock is not too far ahead of it.
 const SHORT_WAIT: u64 = 100 * MICROSECOND;
@@ -72,23 +76,17 @@ impl Guest {
     }
 
     pub(super) fn work_for(&mut self, time: u64) {
-        if !self.launch.is_client {
+        if self.launch.is_client {
+            self.turn.work += time / SPEED_OF_CLIENT;
+        } else {
             self.now += time;
             self.turn.work += time;
         }
     }
 
-    /// The current thread seems to wait in a loop. Even a client has to let time pass in the end.
+    /// The current thread seems to wait in a loop.
     pub(super) fn give_way(&mut self) {
         self.turn.gives_way = true;
-        self.note_waiting();
-    }
-
-    /// A client's threads keep their order here, since its log may read the clock too.
-    pub(super) fn note_waiting(&mut self) {
-        /// A client may read the clock 100,000 times before that changes a run.
-        const WORK_OF_CLIENT: u64 = MICROSECOND;
-        self.turn.work += WORK_OF_CLIENT;
         self.work_for(YIELD_TIME);
     }
 
@@ -141,10 +139,10 @@ impl Guest {
 
     /// Stops a guest that has used up its time. A loop would otherwise make runs very slow.
     fn rest(&mut self) {
-        if self.turn.busy_turns == 4 * MAX_REST {
-            self.note_gap("full speed for a loop that never waits");
+        if self.turn.busy_turns == TURNS_PER_STEP {
+            self.note_gap("full speed for a program that does not wait");
         }
-        let length = self.launch.slack * self.turn.busy_turns.clamp(1, MAX_REST);
+        let length = self.launch.slack * MAX_REST.min(1 + self.turn.busy_turns / TURNS_PER_STEP);
         self.tell(&Report::Idle(Some(self.now + length), true));
         self.await_input();
     }
@@ -195,8 +193,10 @@ impl Guest {
         let clock = [self.now, FREE_READINGS, reading_time, EPOCH, UPTIME];
         _ = host::write_words(vdso::CLOCK, &clock);
         let trap = self.run_until_spin().err();
-        self.now = host::read_word(vdso::CLOCK).unwrap_or(self.now);
-        self.work_for(TRAP_TIME);
+        let [now, readings_left] = host::read_words(vdso::CLOCK).unwrap_or([self.now, FREE_READINGS]);
+        self.now = now;
+        let has_polled_clock = readings_left == 0;
+        self.work_for(if has_polled_clock { YIELD_TIME } else { TRAP_TIME });
         trap
     }
 

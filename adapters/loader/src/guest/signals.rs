@@ -9,7 +9,7 @@ use super::{
     call::{Call, MICROSECOND, Outcome, PROCESS_ID, SECOND, Stop, USER, ensure},
     clocks::{read_time, write_time},
     host, names,
-    processor::{RAX, RDI, RDX, RSI, RSP, Registers, VECTOR_BYTES},
+    processor::{General, RAX, RDI, RDX, RSI, RSP, Registers, VECTOR_BYTES},
     threads::{Thread, Wait},
     traps::{Context, Trap},
 };
@@ -85,6 +85,13 @@ impl Signals {
     fn is_ignored(&self, signal: u32) -> bool {
         let handler = self.actions[signal as usize].handler;
         handler == IGNORE || handler == DEFAULT && matches!(signal, SIGCHLD | SIGCONT | SIGURG | SIGWINCH)
+    }
+
+    /// If a handler returns to this address with this stack, returns its signal and the interrupted registers.
+    pub(super) fn interrupted(&self, return_address: u64, context: u64) -> Option<(u32, General)> {
+        self.actions.iter().find(|action| action.restorer == return_address)?;
+        let signal = host::read_int(context + size_of::<Context>() as u64).ok()?;
+        Some((signal, host::read_words(context + offset_of!(Context, general) as u64).ok()?))
     }
 
     pub(super) fn fire_alarm(&mut self, now: u64) {

@@ -15,9 +15,6 @@ const MAX_THREADS: usize = 4_096;
 
 pub(super) const NAME_BYTES: usize = 16;
 
-pub(super) const ANOTHER_PROCESS: &str = "another process (fork or exec). If the program runs as a daemon or through a \
-    wrapper, start it directly and in the foreground";
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wait {
     /// The remaining time is stored at this address after a signal.
@@ -131,12 +128,26 @@ impl Guest {
 
     /// Lets the current thread wait, for at most this many nanoseconds.
     pub(super) fn wait(&mut self, wait: Wait, timeout: Option<u64>) -> Outcome {
+        if timeout == Some(0) {
+            self.give_way();
+        }
         let now = self.now;
         let thread = self.thread();
         thread.wait = Some(wait);
         thread.since = now;
         thread.deadline = timeout.map(|timeout| now + timeout);
         Err(Stop::NoReturn)
+    }
+
+    pub(super) fn another_process(&mut self) -> Outcome {
+        // Client libraries run tools such as `ldconfig` and `uname`, and can do without them.
+        if self.launch.is_client {
+            return self.refuse("another process for the client", ENOSYS);
+        }
+        self.unsupported(
+            "another process (fork or exec). If the program runs as a daemon or through a wrapper, start it \
+             directly and in the foreground",
+        )
     }
 
     pub(super) fn clone3(&mut self, address: u64) -> Outcome {
@@ -151,7 +162,7 @@ impl Guest {
     ) -> Outcome {
         let has = |flag: u32| flags & u64::from(flag) != 0;
         if !(has(CLONE_THREAD) && has(CLONE_FILES)) {
-            self.unsupported(ANOTHER_PROCESS);
+            return self.another_process();
         }
         if MAX_THREADS <= self.threads.all.len() {
             self.unsupported(&format!("more than {MAX_THREADS} threads"));

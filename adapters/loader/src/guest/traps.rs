@@ -166,6 +166,8 @@ pub(super) fn set_up() -> Result<(), &'static str> {
     }
     call(__NR_prctl, &[PR_SET_SYSCALL_USER_DISPATCH.into(), 1, restorer, end - restorer, selector])?;
     call(__NR_prctl, &[PR_SET_TSC.into(), PR_TSC_SIGSEGV.into()])?;
+    // The host's setting for huge pages must not decide whether a guest exceeds its memory.
+    call(__NR_prctl, &[PR_SET_THP_DISABLE.into(), 1])?;
     call(__NR_setitimer, &[ITIMER_PROF.into(), interval.as_ptr() as u64])?;
     Ok(())
 }

@@ -95,7 +95,7 @@ fn interpret(mut program: Reader<'_>, goal: u64) -> Option<Rule> {
             ADVANCE..SAVE => offset += operand,
             ADVANCE_1..=ADVANCE_4 => offset += program.number(1 << (opcode - ADVANCE_1))?,
             SAVE..RESTORE if operand == FRAME_POINTER => {
-                rule.saved_frame_pointer = program.variable()?.checked_mul(SLOT)
+                rule.saved_frame_pointer = program.variable()?.checked_mul(SLOT);
             }
             RESTORE.. if operand == FRAME_POINTER => rule.saved_frame_pointer = None,
             SAVE..RESTORE | ARGUMENTS_SIZE => _ = program.variable()?,

@@ -1,6 +1,6 @@
 //! The JSON lines of a user's client. They are translated from and to the records of a Go service.
 
-use std::mem;
+use std::{collections::VecDeque, mem};
 
 use serde_json::{Value, json};
 use wavetank_process::service::Call;
@@ -141,15 +141,13 @@ impl Client {
         true
     }
 
-    /// Ends one request whose answer is overdue.
-    pub(super) fn give_up(&mut self, now: u64) -> Option<Record<Report>> {
-        let position = self.open.iter().position(|(_, deadline)| *deadline <= now)?;
-        let (id, _) = self.open.remove(position);
-        self.failure(
-            id,
-            outcome::UNKNOWN,
-            "the client has not answered. It must flush its output, and keep the timeout",
-        )
+    /// Ends the requests whose answers are overdue.
+    pub(super) fn give_up(&mut self, now: u64, reports: &mut VecDeque<Record<Report>>) {
+        const ERROR: &str = "the client has not answered. It must flush its output, and keep the timeout";
+        while let Some(position) = self.open.iter().position(|(_, deadline)| *deadline <= now) {
+            let (id, _) = self.open.remove(position);
+            reports.extend(self.failure(id, outcome::UNKNOWN, ERROR));
+        }
     }
 
     /// An error says what is wrong with the line. The flag is that of the server's [program](super::program).

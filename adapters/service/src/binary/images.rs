@@ -3,6 +3,7 @@
 use std::{
     fs::{self, File},
     io::{self, Read as _},
+    os::unix::fs::MetadataExt as _,
     sync::{Arc, Mutex, PoisonError},
 };
 
@@ -13,7 +14,20 @@ use xxhash_rust::xxh3::Xxh3Default;
 /// The largest executable, which is read into memory whole.
 const MAX_GIB: u64 = 4;
 
-static KNOWN: Mutex<LiteMap<String, Result<Arc<Image>, String>>> = Mutex::new(LiteMap::new());
+static KNOWN: Mutex<LiteMap<String, Known>> = Mutex::new(LiteMap::new());
+
+#[derive(Clone)]
+struct Known {
+    version: Option<Version>,
+    image: Result<Arc<Image>, String>,
+}
+
+/// The inode, the size and the modification time of a file.
+type Version = (u64, u64, i64, i64);
+
+fn version(path: &str) -> Option<Version> {
+    fs::metadata(path).ok().map(|file| (file.ino(), file.size(), file.mtime(), file.mtime_nsec()))
+}
 
 fn open_regular(path: &str) -> io::Result<File> {
     // To open a pipe could take for ever.
@@ -33,10 +47,22 @@ fn read(path: &str) -> Result<Arc<Image>, String> {
     Image::read(path, &bytes).map(Arc::new).map_err(|problem| format!("{path} {problem}"))
 }
 
+fn known(path: &str) -> Known {
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    known
+        .entry(path.to_owned())
+        .or_insert_with(|| Known { version: version(path), image: read(path) })
+        .clone()
+}
+
 /// Returns the image of the file at this path of the host.
 pub(super) fn at(path: &str) -> Result<Arc<Image>, String> {
-    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-    known.entry(path.to_owned()).or_insert_with(|| read(path)).clone()
+    known(path).image
+}
+
+/// Whether a file no longer fits its image, as after another build.
+pub(super) fn has_changed(path: &str) -> bool {
+    known(path).version != version(path)
 }
 
 pub(super) fn hash(path: &str) -> io::Result<u64> {

@@ -24,6 +24,9 @@ const MAX_LINE_BYTES: usize = 1 << 26;
 const PANIC_CODES: [u8; 2] = [2, 101];
 const SIGABRT: u8 = 6;
 
+/// In nanoseconds. The program has survived an older one.
+const MAX_AGE_OF_PANIC: u64 = 100_000_000;
+
 /// Joins the pieces in which programs write.
 #[derive(Default)]
 pub(super) struct Lines(Vec<u8>);
@@ -45,6 +48,8 @@ impl Lines {
 #[derive(Default)]
 pub(super) struct Log {
     lines: Lines,
+    /// That of the last addition, which a program also makes when it ends.
+    uptime: u64,
     /// Each with the program's uptime.
     recent: VecDeque<(String, u64)>,
 }
@@ -65,6 +70,7 @@ fn without_colours(text: &str) -> String {
 impl Log {
     /// Returns the lines that these bytes complete.
     pub(super) fn add(&mut self, bytes: &[u8], uptime: u64) -> String {
+        self.uptime = uptime;
         let text = without_colours(&self.lines.complete(bytes));
         for line in text.lines().filter(|line| !line.trim().is_empty()) {
             if self.recent.len() == KEPT_LINES {
@@ -145,7 +151,8 @@ impl Log {
 
     /// The panic that a runtime has printed, if there is one.
     fn panic(&self, what: &str) -> Option<CrashInfo> {
-        let printed = self.recent.iter().fold(String::new(), |text, (line, _)| text + line + "\n");
+        let last = self.recent.iter().filter(|(_, uptime)| self.uptime - uptime < MAX_AGE_OF_PANIC);
+        let printed = last.fold(String::new(), |text, (line, _)| text + line + "\n");
         wavetank_pipe::crash_in(&printed, what).filter(|crash| crash.place.is_some())
     }
 }

@@ -118,8 +118,8 @@ impl Memory for GuestMemory<'_> {
 }
 
 impl Waiting {
-    fn new(Call { thread, number, args, regions, .. }: Call) -> Self {
-        Self { thread, attempt: Attempt { number, args, transferred: 0, timeout: None }, regions }
+    fn new(Call { thread, number, args, regions, .. }: Call, kernel: &mut Kernel) -> Self {
+        Self { thread, attempt: kernel.begin_call(number, args), regions }
     }
 
     fn attempt(&mut self, kernel: &mut Kernel, link: &mut Link) -> Result<Answer, Ended> {
@@ -231,7 +231,7 @@ impl Program {
             linux.kernel.advance_date((EPOCH + call.now).cast_signed());
         }
         let earlier_syncs = linux.kernel.syncs();
-        let mut call = Waiting::new(call);
+        let mut call = Waiting::new(call, &mut linux.kernel);
         let mut answer = call.attempt(&mut linux.kernel, &mut self.link)?;
         match answer {
             Answer::Blocked(_) => self.waiting.push(call),
@@ -251,7 +251,7 @@ impl Program {
     pub(super) fn serve(&mut self, linux: &mut Linux, recipe: &Recipe) -> Result<Option<Report>, Ended> {
         match self.link.receive()? {
             Report::Call(call) => self.call(call, linux)?,
-            Report::Wait(call) => self.waiting.push(Waiting::new(call)),
+            Report::Wait(call) => self.waiting.push(Waiting::new(call, &mut linux.kernel)),
             Report::Cancel(thread, wants_answer) => {
                 let position = self.waiting.iter().position(|waiting| waiting.thread == thread);
                 let transferred =
@@ -265,8 +265,11 @@ impl Program {
                     return Err(unsupported(&what));
                 }
             }
+            Report::AskLayout(path) if images::has_changed(&path) => {
+                return Err(ended(CrashCause::Host, format!("{path} has changed since wavetank started")));
+            }
             Report::AskLayout(path) => {
-                self.link.send(&Order::Layout(images::at(&path).map(|image| image.layout.clone())))?
+                self.link.send(&Order::Layout(images::at(&path).map(|image| image.layout.clone())))?;
             }
             Report::AskFrame(path, offset) => {
                 self.link.send(&Order::Frame(images::at(&path).expect("it was loaded").frame(offset)))?;

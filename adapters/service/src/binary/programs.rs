@@ -37,8 +37,9 @@ const SIGNAL_EXIT: u8 = 128;
 pub(super) struct Programs {
     recipe: Arc<Recipe>,
     plan: Plan,
-    /// `None` once the first program has started.
+    /// That of the next command, unless it follows the end of another one.
     start_time: Option<u64>,
+    has_begun: bool,
     needs_marker: bool,
     /// The server or a set-up command, with its name for reports.
     server: Option<Program>,
@@ -109,6 +110,7 @@ impl Programs {
                 recipe.plan(values, start.seed).expect(CHECKED)
             },
             start_time: (!start.only_declares).then_some(start.now + start.delay),
+            has_begun: false,
             needs_marker: false,
             server: None,
             name: String::new(),
@@ -145,10 +147,16 @@ impl Programs {
     }
 
     fn start_next_command(&mut self, kernel: &mut Kernel) -> Result<(), Ended> {
-        let launch = self.plan.commands.remove(0);
-        if self.is_set_up() && self.needs_marker {
-            disk::finish(kernel).map_err(unprepared)?;
+        if !mem::replace(&mut self.has_begun, true) {
+            self.needs_marker = disk::begin(kernel, &mut self.plan).map_err(unprepared)?;
         }
+        if self.plan.commands.len() == 1 && mem::take(&mut self.needs_marker) {
+            // The next input comes after these syncs. The server would otherwise start with an old clock.
+            self.start_time = Some(self.now + 1);
+            self.server = None;
+            return disk::finish(kernel).map_err(unprepared);
+        }
+        let launch = self.plan.commands.remove(0);
         let kind = if self.is_set_up() { "" } else { "the set-up command " };
         self.name = format!("{kind}{}", launch.executable);
         let mut program = Program::spawn(launch)?;
@@ -176,7 +184,6 @@ impl Programs {
     /// Lets one program run, or else reports that all are idle.
     fn take_turn(&mut self, kernel: &mut Kernel) -> Result<(), Ended> {
         if self.start_time.take_if(|time| *time <= self.now).is_some() {
-            self.needs_marker = disk::begin(kernel, &mut self.plan).map_err(unprepared)?;
             self.start_next_command(kernel)?;
         }
         let of_kernel =
@@ -301,9 +308,7 @@ impl Programs {
             self.uptime += server.timer.unwrap_or(now).min(now).saturating_sub(self.now);
         }
         self.now = now;
-        while let Some(record) = self.client.give_up(now) {
-            self.reports.push_back(record);
-        }
+        self.client.give_up(now, &mut self.reports);
     }
 }
 

@@ -56,6 +56,9 @@ impl Kernel {
             &Object::Event(Event::Counter { count, .. }) => {
                 Level::new(&[(EPOLLIN, 0 < count), (EPOLLOUT, count < u64::MAX - 1)], count)
             }
+            Object::Event(Event::Netlink(unread)) => {
+                Level::new(&[(READABLE, !unread.is_empty()), (WRITABLE, true)], 0)
+            }
             Object::Event(Event::Timer(timer)) => {
                 Level::new(&[(EPOLLIN, 0 < timer.expirations)], timer.expirations)
             }

@@ -1,0 +1,172 @@
+//! As much of rtnetlink(7) as it takes to list a server's interfaces, `lo` and `eth0`, and their addresses.
+
+use std::{mem::offset_of, net::Ipv4Addr};
+
+use linux_raw_sys::{
+    errno::*,
+    general::*,
+    net::{AF_INET, AF_NETLINK, MSG_PEEK, MSG_TRUNC, msghdr, net_device_flags::*},
+};
+
+use crate::{
+    call::{Buffers, Call, Outcome, ensure, unsupported},
+    descriptors::Object,
+    events::Event,
+    kernel::{Kernel, PROCESS_ID},
+    network::ip_of,
+};
+
+const NETLINK_ROUTE: u32 = 0;
+const HEADER_BYTES: usize = 16;
+const NLMSG_DONE: u16 = 3;
+const NLM_F_MULTI: u16 = 2;
+const NLM_F_DUMP: u16 = 0x300;
+const RTM_NEWLINK: u16 = 16;
+const RTM_GETLINK: u16 = 18;
+const RTM_NEWADDR: u16 = 20;
+const RTM_GETADDR: u16 = 22;
+
+struct Interface {
+    index: u32,
+    name: &'static [u8],
+    ip: Ipv4Addr,
+}
+
+/// Appends attributes, each with its type, to a message.
+fn with_attributes(mut message: Vec<u8>, attributes: &[(u16, &[u8])]) -> Vec<u8> {
+    const HEAD_BYTES: usize = 4;
+    for (kind, value) in attributes {
+        message.extend_from_slice(
+            [(HEAD_BYTES + value.len()) as u16, *kind].map(u16::to_le_bytes).as_flattened(),
+        );
+        message.extend_from_slice(value);
+        message.resize(message.len().next_multiple_of(HEAD_BYTES), 0);
+    }
+    message
+}
+
+impl Interface {
+    /// A `struct ifinfomsg` with its attributes.
+    fn link(&self) -> Vec<u8> {
+        const IFLA_ADDRESS: u16 = 1;
+        const IFLA_IFNAME: u16 = 3;
+        const IFLA_MTU: u16 = 4;
+        const ARPHRD_ETHER: u32 = 1;
+        const ARPHRD_LOOPBACK: u32 = 772;
+        let [a, b, c, d] = self.ip.octets();
+        let (hardware, flag, address, mtu) = match self.ip.is_loopback() {
+            true => (ARPHRD_LOOPBACK, IFF_LOOPBACK, [0; 6], 65_536_u32),
+            false => (ARPHRD_ETHER, IFF_BROADCAST, [2, 0, a, b, c, d], 1_500),
+        };
+        let flags = IFF_UP as u32 | IFF_RUNNING as u32 | flag as u32;
+        let head =
+            [hardware << u16::BITS, self.index, flags, 0].map(u32::to_le_bytes).as_flattened().to_vec();
+        with_attributes(
+            head,
+            &[(IFLA_IFNAME, self.name), (IFLA_MTU, &mtu.to_le_bytes()), (IFLA_ADDRESS, &address)],
+        )
+    }
+
+    /// A `struct ifaddrmsg` with its attributes.
+    fn address(&self) -> Vec<u8> {
+        const IFA_ADDRESS: u16 = 1;
+        const IFA_LOCAL: u16 = 2;
+        const IFA_LABEL: u16 = 3;
+        const IFA_F_PERMANENT: u8 = 0x80;
+        const RT_SCOPE_HOST: u8 = 254;
+        let (prefix, scope) = if self.ip.is_loopback() { (8, RT_SCOPE_HOST) } else { (24, 0) };
+        let head = [[AF_INET as u8, prefix, IFA_F_PERMANENT, scope], self.index.to_le_bytes()]
+            .as_flattened()
+            .to_vec();
+        let ip = self.ip.octets();
+        with_attributes(head, &[(IFA_ADDRESS, &ip), (IFA_LOCAL, &ip), (IFA_LABEL, self.name)])
+    }
+}
+
+/// Returns the datagram that answers a request.
+fn dump(request: &[u8], server: u64) -> Outcome<Vec<u8>> {
+    let header = request.first_chunk::<HEADER_BYTES>().ok_or(EINVAL)?;
+    let [_, _, kind, flags, sequence @ .., _, _] = header.as_chunks::<2>().0 else { unreachable!() };
+    let is_dump = u16::from_le_bytes(*flags) & NLM_F_DUMP != 0;
+    let (answer, describe): (u16, fn(&Interface) -> Vec<u8>) = match u16::from_le_bytes(*kind) {
+        RTM_GETLINK if is_dump => (RTM_NEWLINK, Interface::link),
+        RTM_GETADDR if is_dump => (RTM_NEWADDR, Interface::address),
+        other => return unsupported(&format!("the request {other} of netlink")),
+    };
+    let loopback = describe(&Interface { index: 1, name: b"lo\0", ip: Ipv4Addr::LOCALHOST });
+    let ethernet = describe(&Interface { index: 2, name: b"eth0\0", ip: ip_of(server) });
+    let mut datagram = Vec::new();
+    for (kind, body) in [(answer, &loopback[..]), (answer, &ethernet), (NLMSG_DONE, &0_u32.to_le_bytes())] {
+        datagram.extend_from_slice(&((HEADER_BYTES + body.len()) as u32).to_le_bytes());
+        datagram.extend_from_slice([kind, NLM_F_MULTI].map(u16::to_le_bytes).as_flattened());
+        datagram.extend_from_slice(sequence.as_flattened());
+        datagram.extend_from_slice(&(PROCESS_ID as u32).to_le_bytes());
+        datagram.extend_from_slice(body);
+    }
+    Ok(datagram)
+}
+
+/// Stores a `struct sockaddr_nl`, if it is wanted. The kernel's port is 0.
+fn report_port(call: &mut Call<'_>, port: u32, [at, length_at]: [u64; 2]) -> Outcome {
+    let address = [AF_NETLINK, port, 0].map(u32::to_le_bytes);
+    if at == 0 { Ok(0) } else { call.write_with_length(address.as_flattened(), at, length_at) }
+}
+
+fn receive(
+    unread: &mut Vec<u8>,
+    call: &mut Call<'_>,
+    buffers: &Buffers,
+    name: [u64; 2],
+    flags: u32,
+) -> Outcome {
+    ensure(!unread.is_empty(), EAGAIN)?;
+    report_port(call, 0, name)?;
+    let stored = call.scatter(buffers, unread)?;
+    let count = if flags & MSG_TRUNC == 0 { stored } else { unread.len() as u64 };
+    if flags & MSG_PEEK == 0 {
+        unread.clear();
+    }
+    Ok(count)
+}
+
+#[expect(non_upper_case_globals, reason = "these are Linux's names")]
+impl Kernel {
+    pub(super) fn concerns_netlink(&mut self, number: u32, call: &Call<'_>) -> bool {
+        match number {
+            __NR_socket => call.flags(0) == AF_NETLINK && call.flags(2) == NETLINK_ROUTE,
+            __NR_bind | __NR_getsockname | __NR_sendto | __NR_sendmsg | __NR_recvfrom | __NR_recvmsg
+            | __NR_connect | __NR_setsockopt | __NR_getsockopt => self
+                .descriptors
+                .usable(call.int(0))
+                .is_ok_and(|open| matches!(open.object, Object::Event(Event::Netlink(_)))),
+            _ => false,
+        }
+    }
+
+    pub(super) fn netlink(&mut self, number: u32, call: &mut Call<'_>) -> Outcome {
+        if number == __NR_socket {
+            return self.add_event(Event::Netlink(Vec::new()), call.flags(1) & (O_CLOEXEC | O_NONBLOCK));
+        }
+        let open = self.descriptors.usable(call.int(0))?;
+        let id = open.id;
+        let Object::Event(Event::Netlink(unread)) = &mut open.object else { unreachable!() };
+        let (buffers, name, flags) = match number {
+            // The interfaces never change, so a subscriber misses nothing.
+            __NR_bind | __NR_connect => return Ok(0),
+            __NR_getsockname => return report_port(call, PROCESS_ID as u32, [call.args[1], call.args[2]]),
+            __NR_sendto | __NR_recvfrom => (call.buffer(1), [call.args[4], call.args[5]], call.flags(3)),
+            __NR_sendmsg | __NR_recvmsg => {
+                let [name, _, vectors, count] = call.read_words(call.args[1])?;
+                let length_at = call.args[1] + offset_of!(msghdr, msg_namelen) as u64;
+                (call.vectors(vectors, count)?, [name, length_at], call.flags(2))
+            }
+            _ => return Err(ENOPROTOOPT.into()),
+        };
+        if matches!(number, __NR_sendto | __NR_sendmsg) {
+            *unread = dump(&call.gather(&buffers, buffers.len())?, self.settings.server)?;
+            return Ok(buffers.len() as u64);
+        }
+        let received = receive(unread, call, &buffers, name, flags);
+        self.block(id, received)
+    }
+}
