@@ -115,6 +115,7 @@ pub trait Application: Send + Sync + Sized + 'static {
     ///
     /// The future runs on a copy of the disk, in a runtime that ends with it, so its result must be in
     /// memory. A server that starts has to read that part itself, in [`start`](Self::start).
+    /// The future's clock shows one year after the start of the run, as if the server restarted then.
     fn read_back(_opened: &Self::Storage) -> Option<ReadBack<Self::Storage>> {
         None
     }

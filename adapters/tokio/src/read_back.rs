@@ -31,6 +31,10 @@ const STEP: Duration = Duration::from_millis(10);
 /// How much simulated time a reading may take.
 const TIME_LIMIT: Duration = Duration::from_secs(60);
 
+/// The time at which each reading starts. A store may reject files from the future, so this is later than
+/// the end of a run: the server restarts after a year. It is constant, so that only the disk decides the result.
+const START: LocalTime = LocalTime(Duration::from_secs(365 * 24 * 60 * 60).as_nanos() as u64);
+
 /// Equal disks must give equal results, so all readings have the same random numbers.
 const SEED: u64 = 0;
 
@@ -49,8 +53,8 @@ fn wait_for<S: Send + 'static>(reading: ReadBack<S>, flavor: Flavor) -> io::Resu
         *lock(&slot) = Some(read);
     };
     let host = Host::start(SEED, flavor, ());
-    let mut now = host.run(LocalTime(0), || drop(tokio::spawn(task)));
-    while Duration::from_nanos(now.0) < TIME_LIMIT {
+    let mut now = host.run(START, || drop(tokio::spawn(task)));
+    while Duration::from_nanos(now.0 - START.0) < TIME_LIMIT {
         if let Some(read) = lock(&result).take() {
             return read;
         }
