@@ -9,7 +9,10 @@
 //!
 //! The checks see nothing but the disk, so the decision is kept in a file.
 
-use std::io::{self, Write as _};
+use std::{
+    io::{self, Write as _},
+    mem,
+};
 
 use wavetank_tokio::process::{
     Boot,
@@ -30,6 +33,8 @@ pub(crate) enum Write {
     Vote,
     Append,
     Truncate,
+    /// The first append after a truncation. It may leave stale entries, which later appends overwrite.
+    Overwrite,
     Purge,
 }
 
@@ -44,7 +49,9 @@ pub(crate) struct Audits {
     audits_all: bool,
     is_on: bool,
     /// For each kind of write.
-    tallies: [Tally; 4],
+    tallies: [Tally; 5],
+    /// Whether the log has been truncated since the last append.
+    is_truncated: bool,
     /// The latest write if it is audited, and the number of file operations before it.
     audited: Option<(Write, u64)>,
 }
@@ -67,7 +74,7 @@ impl Audits {
         let is_on = audits_all || 0 < boot.incarnation || boot.id.number() == 1;
         switch(is_on)?;
         fs::File::open(".")?.sync_all()?;
-        Ok(Self { audits_all, is_on, tallies: Default::default(), audited: None })
+        Ok(Self { audits_all, is_on, tallies: Default::default(), is_truncated: false, audited: None })
     }
 
     /// Decides about a write. The decision lasts until the next one, so it covers a flush in the background.
@@ -75,6 +82,9 @@ impl Audits {
         if let Some((latest, operations_before)) = self.audited {
             self.tallies[latest as usize].audited_operations += count_operations() - operations_before;
         }
+        self.is_truncated |= matches!(write, Write::Truncate);
+        let overwrites = matches!(write, Write::Append) && mem::take(&mut self.is_truncated);
+        let write = if overwrites { Write::Overwrite } else { write };
         let tally = &mut self.tallies[write as usize];
         tally.writes += 1;
         let is_on = self.audits_all || tally.audited_operations <= OPERATIONS * tally.writes.isqrt();

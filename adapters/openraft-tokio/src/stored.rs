@@ -39,6 +39,14 @@ impl Stored {
         if !entries.iter().map(|entry| entry.log_id.index).eq(wanted) {
             return Err(io::Error::other(format!("the log has a gap between indexes {covered} and {last}")));
         }
+        // The checks see only confirmed entries, so they would miss old ones that remain behind those.
+        if let Some([earlier, stale]) = entries.windows(2).find(|pair| pair[1].log_id < pair[0].log_id) {
+            let [earlier, stale] = [earlier, stale].map(|entry| entry_id::<C>(Some(&entry.log_id)));
+            return Err(io::Error::other(format!(
+                "the log has the stale entry {stale} after {earlier}. Make `truncate_after` durable no later \
+                 than the entries that follow it"
+            )));
+        }
         Ok(Self { vote, purged, entries: entries.iter().map(Written::of::<C>).collect() })
     }
 
