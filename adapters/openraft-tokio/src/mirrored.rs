@@ -17,6 +17,7 @@ use wavetank_tokio::Network;
 
 use crate::{
     audits::{Audits, Write},
+    flushes::Flushes,
     log_store, members,
     network::Call,
     storage::Storage,
@@ -29,6 +30,7 @@ pub(crate) struct Mirrored<L> {
     pub(crate) network: Network<Call>,
     /// `None` for the built-in store, which changes the storage itself.
     pub(crate) audits: Option<Audits>,
+    pub(crate) flushes: Flushes,
 }
 
 impl<C: Types, L: RaftLogStorage<C>> RaftLogStorage<C> for Mirrored<L> {
@@ -47,6 +49,8 @@ impl<C: Types, L: RaftLogStorage<C>> RaftLogStorage<C> for Mirrored<L> {
         audits.before(Write::Vote)?;
         self.storage.set_vote(Ballot::of::<C>(vote));
         self.log.save_vote(vote).await?;
+        // A vote confirms all earlier entries. If their flush has failed, openraft is about to stop anyway.
+        self.flushes.check()?;
         self.storage.flush();
         Ok(())
     }
@@ -74,19 +78,7 @@ impl<C: Types, L: RaftLogStorage<C>> RaftLogStorage<C> for Mirrored<L> {
         let last = log_store::append::<C>(&self.storage, &entries);
         let (callback, called_back) = C::oneshot();
         self.log.append(entries, IOFlushed::signal(callback)).await?;
-
-        let storage = self.storage.clone();
-        let mut forward = Box::pin(async move {
-            let Ok(result) = called_back.await else { return };
-            if result.is_ok() {
-                storage.flush_entries(last);
-            }
-            flushed.io_completed(result);
-        });
-        // If the store has called back before it returned, so does this wrapper.
-        if forward.as_mut().now_or_never().is_none() {
-            tokio::spawn(forward);
-        }
+        self.flushes.forward(called_back.map(Result::ok), self.storage.clone(), last, flushed);
         Ok(())
     }
 

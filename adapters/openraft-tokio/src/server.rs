@@ -21,6 +21,7 @@ use crate::{
     application::{Application, Reply, Request, STATE_CHANGED, Server, Unserved, Watched},
     audits::{self, Audits},
     connections::Connections,
+    flushes::Flushes,
     log_store::LogStore,
     members,
     mirrored::Mirrored,
@@ -107,7 +108,13 @@ impl<A: Application> Server<A> {
         let mut log = A::open_log(LogStore::new(&storage, flush_delay)).await?;
         let purged =
             if storage.has_own_log() { recover(&mut log, &storage).await? } else { storage.ends().0.index };
-        let mut log = Mirrored { log, storage: storage.clone(), network: network.clone(), audits };
+        let mut log = Mirrored {
+            log,
+            storage: storage.clone(),
+            network: network.clone(),
+            audits,
+            flushes: Flushes::default(),
+        };
         let founding = settings.boot.founding().map_err(io::Error::other)?;
         if storage.ends().1 == EntryId::ORIGIN && founding.contains(settings.boot.id) {
             let first = [Written { term: FIRST_TERM, payload: Payload::Members(founding) }];
