@@ -6,7 +6,7 @@ use std::{
     io,
     ops::RangeBounds,
     sync::{Arc, Mutex},
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use openraft::{
@@ -17,7 +17,7 @@ use openraft::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    HASTY, Types,
+    DATED, HASTY, SEPARATE, STICKY, Types,
     files::{load, save},
 };
 
@@ -28,8 +28,17 @@ struct Content {
     vote: Option<VoteOf<Types>>,
     purged: Option<LogIdOf<Types>>,
     entries: BTreeMap<u64, EntryOf<Types>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    saved_at: Option<SystemTime>,
     #[serde(skip)]
     waiting: Vec<IOFlushed<Types>>,
+}
+
+impl Content {
+    fn ends_with(&self, command: u64) -> bool {
+        let last = self.entries.values().next_back();
+        last.is_some_and(|entry| matches!(entry.payload, EntryPayload::Normal(found) if found == command))
+    }
 }
 
 #[derive(Clone)]
@@ -37,15 +46,25 @@ pub(crate) struct Log(Arc<Mutex<Content>>);
 
 impl Log {
     pub(crate) fn open() -> io::Result<Self> {
-        Ok(Self(Arc::new(Mutex::new(load("sum-log")?))))
+        let content: Content = load("sum-log")?;
+        if Some(SystemTime::now()) < content.saved_at {
+            return Err(io::Error::other("the log was saved in the future"));
+        }
+        Ok(Self(Arc::new(Mutex::new(content))))
     }
 
     fn write(&self, change: impl FnOnce(&mut Content)) -> io::Result<()> {
         let mut log = self.0.lock().unwrap();
         change(&mut log);
+        log.saved_at = log.ends_with(DATED).then(SystemTime::now);
         let saved = save("sum-log", &*log);
+        let reports_once = log.ends_with(SEPARATE);
+        let mut error = saved.as_ref().err().map(io::Error::kind);
         for callback in log.waiting.drain(..) {
-            callback.io_completed(saved.as_ref().map(|_| ()).map_err(|error| error.kind().into()));
+            callback.io_completed(error.map_or(Ok(()), |kind| Err(kind.into())));
+            if reports_once {
+                error = None;
+            }
         }
         saved
     }
@@ -78,6 +97,13 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn save_vote(&mut self, vote: &VoteOf<Types>) -> io::Result<()> {
+        let is_separate = self.0.lock().unwrap().ends_with(SEPARATE);
+        if is_separate {
+            // The flush is in progress, and its callbacks carry its error.
+            tokio::time::sleep(FLUSH_DELAY).await;
+            self.0.lock().unwrap().vote = Some(*vote);
+            return save("sum-log", &Content { vote: Some(*vote), ..load("sum-log")? });
+        }
         self.write(|log| log.vote = Some(*vote))
     }
 
@@ -88,8 +114,7 @@ impl RaftLogStorage<Types> for Log {
     ) -> io::Result<()> {
         let mut content = self.0.lock().unwrap();
         content.entries.extend(new.into_iter().map(|entry| (entry.log_id.index, entry)));
-        let last = content.entries.values().next_back();
-        if last.is_some_and(|entry| matches!(entry.payload, EntryPayload::Normal(HASTY))) {
+        if content.ends_with(HASTY) {
             callback.io_completed(Ok(()));
             return Ok(());
         }
@@ -105,6 +130,9 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn truncate_after(&mut self, last: Option<LogIdOf<Types>>) -> io::Result<()> {
+        if self.0.lock().unwrap().ends_with(STICKY) {
+            return Ok(());
+        }
         self.write(|log| log.entries.retain(|index, _| Some(*index) <= last.map(|id| id.index)))
     }
 

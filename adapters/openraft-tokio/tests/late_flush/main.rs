@@ -1,6 +1,8 @@
 //! Tests an application whose log store flushes in the background, as openraft recommends. Its servers use
 //! and apply entries that are not on their own disks yet.
 
+#![expect(clippy::disallowed_types, reason = "the simulator controls clocks on tokio")]
+
 mod files;
 mod log;
 mod sum;
@@ -21,6 +23,16 @@ const HASTY: u64 = 100;
 
 /// For this command, the state machine responds before the new total is visible, which is a bug.
 const EARLY: u64 = 102;
+
+/// After this command, the log store ignores a truncation, which is a bug.
+const STICKY: u64 = 103;
+
+/// After this command, the log store behaves as if each write had its own sync. Only the first one reports a
+/// failure, as on Linux. That is enough, because openraft then stops.
+const SEPARATE: u64 = 104;
+
+/// After this command, the log store saves the time, and refuses to open at an earlier one.
+const DATED: u64 = 105;
 
 /// From this total on, the state machine does not save its snapshots, which is a bug.
 const FORGETFUL: u64 = 1_000_000;
@@ -94,4 +106,27 @@ fn a_loss_between_audits_is_found_at_the_restart() {
     let played = harness(|_| 1).try_play("tests/late_flush/an_unaudited_entry_is_lost.ron");
     let report = played.expect_err("the scenario has passed").to_string();
     assert!(report.contains("violates CommitDurability") && report.contains("restart(n1)"), "{report}");
+}
+
+#[test]
+fn a_later_flush_does_not_confirm_a_failed_one() {
+    harness(|_| 1).play("tests/late_flush/a_flush_follows_a_failed_flush.ron");
+}
+
+#[test]
+fn a_vote_does_not_confirm_a_failed_flush() {
+    harness(|_| 1).play("tests/late_flush/a_vote_follows_a_failed_flush.ron");
+}
+
+#[test]
+fn an_audit_does_not_turn_the_clock_back() {
+    harness(|_| 1).play("tests/late_flush/the_log_has_a_timestamp.ron");
+}
+
+#[test]
+fn a_stale_tail_is_found_without_a_restart() {
+    let played = harness(|_| 1).try_play("tests/late_flush/a_truncation_is_ignored.ron");
+    let Err(failure) = played else { panic!("the scenario has passed") };
+    let report = failure.to_string();
+    assert!(report.contains("violates Recovery") && report.contains("`truncate_after`"), "{report}");
 }
