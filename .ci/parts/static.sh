@@ -12,8 +12,16 @@ part_lints() {
         cargo clippy --package wavetank --lib --no-default-features --locked -- -D warnings
     step "the core without std" .ci/build_without_std
 
+    # No package contains these two servers.
+    local store=quality/binaries/store
+    step "formatting of the binary store" rustfmt --check --edition 2024 "$store/main.rs"
+    step "the binary store" env CLIPPY_CONF_DIR="$store" \
+        clippy-driver --edition 2024 --emit metadata --out-dir "$CARGO_TARGET_DIR/tmp" -D warnings "$store/main.rs"
+    step "C" gcc -Wall -Wextra -Werror -pthread -o /dev/null quality/binaries/probe/*.c
+
     local scripts
     mapfile -t scripts < <(grep -rl '^#!/usr/bin/env bash' .ci benches docs quality/compat quality/mutants)
+    scripts+=(examples/*/install examples/restate/reproduce)
     step "scripts" shellcheck --external-sources --check-sourced "${scripts[@]}"
     step "the CI script" .ci/test_run
     if has_micromamba; then
@@ -26,9 +34,16 @@ part_lints() {
     need_from_pip mypy==2.5.0 PySyncObj==0.3.17 ruff==0.17.8
     local python=(docs/found/pysyncobj docs/found/raftexample/bugs.py quality/rafts quality/mutants/automatic.py)
     python+=(examples/hashicorp-raft/benchmark benches/services/{run,*.py})
-    step "Python" python3 -m ruff check --no-cache "${python[@]}"
-    step "types of Python" python3 -m mypy --cache-dir "$CARGO_TARGET_DIR/mypy" --ignore-missing-imports \
-        --disallow-untyped-defs --scripts-are-modules "${python[@]}"
+    python+=(quality/binaries/listen.py)
+    local client clients=({examples/*,quality/binaries/store,quality/mutants/services/*/plain}/client.py)
+    clients+=(wavetank/embedded/service/client.py)
+    step "Python" python3 -m ruff check --no-cache "${python[@]}" "${clients[@]}"
+    local mypy=(python3 -m mypy --cache-dir "$CARGO_TARGET_DIR/mypy" --ignore-missing-imports --disallow-untyped-defs)
+    step "types of Python" "${mypy[@]}" --scripts-are-modules "${python[@]}"
+    # mypy cannot check two modules with the same name together.
+    for client in "${clients[@]}"; do
+        step "types of $client" "${mypy[@]}" "$client"
+    done
 
     local modules=$CARGO_TARGET_DIR/js/node_modules
     step "installing ESLint and TypeScript" npm install --silent --no-save --prefix "${modules%/*}" \
