@@ -13,7 +13,7 @@ use crate::{
 pub(super) fn of(service: Service, members_change: bool, counts: Counts<'_>) -> Evidence {
     let evidence = Evidence {
         has_other_runs: counts.passed < counts.runs,
-        explained_checks: vec![names::STATE_MACHINE_SAFETY.to_owned()],
+        explained_checks: vec![names::STATE_MACHINE_SAFETY.to_owned(), names::HISTORY.to_owned()],
         ..Evidence::default()
     };
     let mut audit = Audit { service, counts, evidence };
@@ -261,7 +261,8 @@ impl Audit<'_> {
     }
 
     fn own_checks(&mut self) {
-        let is_own = |name: &&String| invariants::checks().all(|check| check != name.as_str());
+        let built_in = || invariants::checks().chain([names::HISTORY]);
+        let is_own = |name: &&String| built_in().all(|check| check != name.as_str());
         for name in self.counts.checks.keys().filter(is_own) {
             self.evidence.warnings.push(format!(
                 "your check {name} did not run: it reads a Raft's state, which a service does not show"

@@ -236,8 +236,11 @@ impl View for BlackBoxView {
 
     fn check_counters(&self, _world: &World) -> BTreeMap<String, CheckCounters> {
         let states = (names::STATE_MACHINE_SAFETY, self.statuses.borrow().comparisons);
+        let history = (names::HISTORY, self.history.borrow().verdicts);
         let idle = self.idle_checks.iter().map(|name| (*name, CheckCounters::default()));
-        let all = idle.chain(self.service.has_status.then_some(states));
+        let all = idle
+            .chain(self.service.has_status.then_some(states))
+            .chain(self.service.has_check.then_some(history));
         inserted(all.map(|(name, counters)| (name.to_owned(), counters)))
     }
 
@@ -259,7 +262,7 @@ impl View for BlackBoxView {
 
     fn check_demand(&self, demand: Demand, cluster: &mut Cluster) {
         if demand == Demand::History && self.service.has_check {
-            return self.history.borrow().check(
+            return self.history.borrow_mut().check(
                 &*cluster.simulated.at(0).program,
                 &self.service,
                 &mut cluster.world,

@@ -12,7 +12,10 @@ use wavetank_process::{
 
 use super::count;
 use crate::{
-    checking::{checks::About, names},
+    checking::{
+        checks::{About, CheckCounters},
+        names,
+    },
     cluster::{implementation::Implementation, panics::Panic, world::World},
 };
 
@@ -26,6 +29,8 @@ pub(super) struct History {
     /// The position of each call of the latest processes, by its server and its number there.
     positions: LiteMap<(NodeId, u64), usize>,
     bytes: usize,
+    /// How often the user's check has given a verdict.
+    pub(super) verdicts: CheckCounters,
 }
 
 impl History {
@@ -92,13 +97,18 @@ impl History {
         Some(&call.arguments.name)
     }
 
-    pub(super) fn check(&self, program: &dyn Implementation, service: &Service, world: &mut World) {
+    pub(super) fn check(&mut self, program: &dyn Implementation, service: &Service, world: &mut World) {
         // A shrunk recording may lack the recovery, without which a correct service seems to have lost data.
         let is_final = |call: &Call| call.arguments.name == FINAL && call.end.is_some() && !call.is_refused;
         if service.has_final && !self.calls.iter().any(is_final) {
             return;
         }
-        match program.check_history(&self.calls) {
+        let objection = program.check_history(&self.calls);
+        if matches!(objection, None | Some(Objection::Violated(_))) {
+            self.verdicts.evaluations += 1;
+            self.verdicts.non_trivial += u64::from(!self.calls.is_empty());
+        }
+        match objection {
             None => count(service_branches::HISTORY_ACCEPTED, world),
             Some(Objection::Violated(error)) => {
                 // The guide says that the details, which differ between runs, follow a colon.
