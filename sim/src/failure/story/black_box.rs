@@ -30,6 +30,9 @@ const LOSSES: usize = 8;
 const LAST_OPERATIONS: usize = 4;
 const LAST_LINES: usize = 3;
 
+/// How many log lines are shown before the removal of a folder.
+const REASONS: usize = 8;
+
 /// The positions of the events to show, each with its text if that is not the usual one.
 pub(super) type Selection = BTreeMap<usize, Option<String>>;
 
@@ -138,9 +141,7 @@ fn around_crash(crash: usize, trace: &[Event]) -> Vec<usize> {
         _ => false,
     }));
     // Anything older was not interrupted.
-    let recent = Event::backdrop(trace).map(|backdrop| backdrop.election_timeout).unwrap_or_default();
-    positions
-        .retain(|position| start < *position && trace[crash].time.since(trace[*position].time) <= recent);
+    positions.retain(|position| start < *position && is_shortly_before(*position, crash, trace));
 
     positions.extend(losses(crash, trace));
     positions
@@ -192,10 +193,24 @@ fn removed_folders(trace: &[Event]) -> Vec<(usize, Option<String>)> {
 /// Returns the lines about Raft that a server has logged just before it removed a folder.
 fn reasons_for(removal: usize, trace: &[Event]) -> Vec<usize> {
     let remover = trace[removal].what.about().servers;
-    last(LAST_LINES, &trace[..removal], |what| match what {
-        What::Logged { server, line } => remover.contains(server) && log_lines::is_about_raft(&line.message),
+    // A repeated line would crowd out the decision that has led to the removal.
+    let mut seen = BTreeSet::new();
+    let mut positions = last(REASONS, &trace[..removal], |what| match what {
+        What::Logged { server, line } => {
+            remover.contains(server)
+                && log_lines::is_about_raft(&line.message)
+                && seen.insert(log_lines::shape(&line.message))
+        }
         _ => false,
-    })
+    });
+    positions.retain(|position| is_shortly_before(*position, removal, trace));
+    positions
+}
+
+/// Whether at most an election timeout lies between two events.
+fn is_shortly_before(earlier: usize, later: usize, trace: &[Event]) -> bool {
+    let timeout = Event::backdrop(trace).map(|backdrop| backdrop.election_timeout).unwrap_or_default();
+    trace[later].time.since(trace[earlier].time) <= timeout
 }
 
 /// Returns the files that a server writes before it logs anything. They usually hold its settings.

@@ -185,6 +185,31 @@ fn warnings_are_told_where_there_is_room() {
 }
 
 #[test]
+fn repeated_lines_do_not_hide_why_a_service_removes_a_folder() {
+    let logged = |message: &str| {
+        let line = Line { level: Level::Info, target: "log".to_owned(), message: message.to_owned() };
+        What::Logged { server: server(1), line }
+    };
+    let file = |operation, file: &str| What::File {
+        server: server(1),
+        operation,
+        file: file.to_owned(),
+        words: String::new(),
+    };
+    // A line that also precedes the first fault is not shown for being unusual.
+    let reason = logged("installing a snapshot");
+    let fault = What::Done { action: Action::Pause(server(2)), effect: Effect::Done };
+    let mut happened = vec![reason.clone(), file("write", "data/log"), fault, reason];
+    let position_of_reason = happened.len() - 1;
+    happened.extend(iter::repeat_n(logged("the leader is 1"), 20));
+    happened.push(file("remove", "data"));
+
+    let trace = Vec::from_iter(happened.into_iter().map(|what| event(1, what)));
+    let shown = black_box::events(&violation(About::default()), &trace);
+    assert!(shown.contains_key(&position_of_reason), "{shown:?}");
+}
+
+#[test]
 fn what_recover_does_is_told_and_who_leads_by_then() {
     let done = |action| What::Done { action, effect: Effect::Done };
     let leads = What::State {
