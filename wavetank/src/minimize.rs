@@ -99,7 +99,8 @@ pub(crate) fn minimize(
     let Searched { reduced, is_rebuilt, others, suits_other_rafts } =
         limit.of_search(&time_of_play).enter(|| shrink::reduce_run(run, *work, go_on))?;
 
-    let played = cutoff.delayed(TIME_TO_DESCRIBE).apply(|| {
+    // The effects of the steps matter more than the needed faults, so they may use the time for those.
+    let played = end.delayed(TIME_TO_DESCRIBE).apply(|| {
         let found = Found::of(reduced.clone(), subject(), check);
         let account = found.describe(subject(), ACCOUNT_LINES)?;
         Some((found, account))
@@ -160,7 +161,8 @@ fn unplayed(Reduced { script, shrunk, .. }: Reduced, violation: &Violation) -> O
     let trace = script.steps.iter().flat_map(|step| What::beginning_of(step, step.to_string()));
     let trace = trace.map(|what| Event { event: 0, time: Time::ZERO, cause: None, what });
     let message = format!(
-        "{}\nThis violation is from the full run. There was no time left to replay the steps below",
+        "{}\nThere was no time left to replay the steps below, so their effects are not shown. They fail in the \
+         same way, but this message is from the original run, and may name other servers and values",
         violation.finding().trim_end()
     );
     let about = About { state: violation.about.state.clone(), ..About::default() };

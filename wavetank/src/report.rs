@@ -57,7 +57,15 @@ const CONTINUED_INDENT: &str = "          ";
 impl ShrunkFailure {
     /// Returns the report of the failure.
     pub(crate) fn report(&self) -> Vec<Line> {
-        [steps(&self.account, self.found.settings()), self.origin_note()].concat()
+        [steps(&self.account, self.found.settings()), self.timing_note(), self.origin_note()].concat()
+    }
+
+    /// A note if the required faults may have nothing to do with the cause.
+    fn timing_note(&self) -> Vec<Line> {
+        let note = "note: in a run this long, a fault may be required only because it changes the timing of \
+                    later steps.";
+        let is_doubtful = self.found.is_long() && !self.account.needs.is_empty();
+        if is_doubtful { paragraph(note) } else { Vec::new() }
     }
 
     /// A note if the steps may have a different cause than the run that was shrunk.

@@ -215,7 +215,10 @@ fn print_unshrunk(
         return output.line("nothing to shrink: the implementation fails before a leader is elected");
     }
     if let Some(reason) = ended {
-        return output.line(format_args!("shrinking stopped before it found a scenario: {reason}"));
+        output.line(format_args!("shrinking stopped before it found a scenario: {reason}"));
+        let effort = Effort::of(arguments.until);
+        let longer = longer_command(&arguments.given.target, &target.implementation(), effort);
+        return output.hint(format_args!("to allow more time: {longer}"));
     }
     let is_chance = violation.check == names::LIVENESS;
     output.report(&report::paragraph(match is_chance {
@@ -388,7 +391,7 @@ pub(super) fn print(shrunk_failure: &ShrunkFailure, longer: &str, output: &mut O
     output.styled(FAILED, format_args!("{} is violated", shrunk_failure.account.violation.check), "");
     let before = shrunk_failure.found.notice_if_long(longer);
     let mut after = shrunk_failure.other_failures();
-    if shrunk_failure.found.ended_early && before.is_empty() {
+    if shrunk_failure.found.ended_early {
         after.push("shrinking stopped early: more time or runs may produce a shorter scenario".to_owned());
     }
     before.iter().for_each(|line| output.line(line));

@@ -31,6 +31,20 @@ fn a_long_shrink_report_is_narrow_and_ends_with_its_command() {
 
 #[test]
 #[ignore = "needs python3"]
+fn the_required_faults_of_a_long_run_come_with_a_caveat() {
+    let sandbox = Sandbox::with_python("screen-of-needs");
+    let lags = "any(len(a.log) > len(b.log) + 30 for a in servers.values() for b in servers.values())";
+    let program = crashing(&sandbox, &[lags]);
+    let writes = r#"put(to: n1, key: "x", value: "1"), settle, "#.repeat(32);
+    let script = format!("[campaign(n1), settle, partition([[n3]]), {writes}]");
+    sandbox.write("long.ron", &format!(r#"Scenario(story: "s", breaks: Panic, script: {script})"#));
+    let told = sandbox.wavetank(&["shrink", "long.ron", &program, "--runs", "1"]).exited(1);
+    told.says("required faults: ").says("a fault may be required only because");
+    assert!(told.stdout.lines().all(is_narrow), "{told:?}");
+}
+
+#[test]
+#[ignore = "needs python3"]
 fn other_failures_are_cut_to_the_width() {
     let sandbox = Sandbox::with_python("screen-of-explore");
     // The seed decides which server gets the first message, and so in which place it crashes.

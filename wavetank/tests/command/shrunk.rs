@@ -76,4 +76,5 @@ fn a_long_report_says_so_first() {
     let lines = told.stdout.lines().collect::<Vec<_>>();
     assert!(lines[1].starts_with("the run still has "), "{told:?}");
     assert!(lines[2].starts_with("  wavetank shrink found/monotonic-6.ron "), "{told:?}");
+    told.says("shrinking stopped early");
 }
