@@ -57,7 +57,7 @@ pub struct Launch {
     pub slack: u64,
     /// In bytes.
     pub max_memory: u64,
-    /// The real milliseconds for which a thread may compute without a system call.
+    /// The milliseconds of processor time that one input may take.
     pub max_computation: u64,
 }
 
@@ -78,6 +78,8 @@ pub enum Answer {
 pub enum Report {
     /// The guest waits for this timer or an input. The flag is set if it was stopped in the middle of its work.
     Idle(Option<u64>, bool),
+    /// The guest still computes. Its limit counts processor time, so that a busy host fails no run.
+    Computing,
     Call(Call),
     /// A call that is certain to wait. It gets no answer.
     Wait(Call),

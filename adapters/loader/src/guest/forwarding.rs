@@ -80,7 +80,7 @@ fn gap_behind(call: Call, errno: u32) -> Option<String> {
     let name = || names::of_call(call.number);
     Some(match (call.number, errno) {
         (__NR_socket, EAFNOSUPPORT) if call.flags(0) == AF_INET6 => "IPv6".to_owned(),
-        (__NR_socket, EAFNOSUPPORT) => "netlink".to_owned(),
+        (__NR_socket | __NR_sendto | __NR_sendmsg, EAFNOSUPPORT) => "netlink beyond interfaces".to_owned(),
         (__NR_ioctl, ENOTTY) if !TERMINAL.contains(&call.flags(1)) => format!("ioctl {:#x}", call.flags(1)),
         (__NR_getsockopt | __NR_setsockopt, ENOPROTOOPT) => {
             format!("socket option {} of level {}", call.int(2), call.int(1))

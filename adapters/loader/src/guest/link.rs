@@ -53,16 +53,23 @@ impl Link {
     }
 
     /// Ends the process if the simulator is gone.
+    pub(super) fn flush(&mut self) {
+        if self.output.write_all(&self.unsent).is_err() {
+            process::exit(0);
+        }
+        self.unsent.clear();
+    }
+
     pub(super) fn receive(&mut self) -> Order {
         loop {
             if let Some(order) = self.inbox.take_order() {
                 return order;
             }
-            match self.output.write_all(&self.unsent).and_then(|()| self.input.read(&mut self.chunk)) {
+            self.flush();
+            match self.input.read(&mut self.chunk) {
                 Ok(count @ 1..) => self.inbox.bytes.extend_from_slice(&self.chunk[..count]),
                 _ => process::exit(0),
             }
-            self.unsent.clear();
         }
     }
 }

@@ -58,6 +58,7 @@ pub(super) struct Turn {
     time: u64,
     random: Random,
     work: u64,
+    ticks: u64,
     /// How many turns in a row have used up their time.
     busy_turns: u64,
     gives_way: bool,
@@ -71,7 +72,7 @@ impl Guest {
             let busy_turns = if self.turn.work < MAX_WORK { 0 } else { self.turn.busy_turns + 1 };
             // The order depends on the time and not on earlier inputs, so that leaving one out changes little.
             let random = Random::new(self.launch.seed ^ time);
-            self.turn = Turn { time, random, work: 0, busy_turns, gives_way: false };
+            self.turn = Turn { time, random, busy_turns, ..Turn::default() };
         }
     }
 
@@ -211,15 +212,22 @@ impl Guest {
                 Some(Trap { signal: TICK, .. }) | None => ticks += 1,
                 Some(trap) => return Err(trap),
             }
-            self.enforce_memory_limit();
-            if self.launch.max_computation < ticks * TICK_MILLISECONDS {
-                self.end(Ending::Hung);
-            }
+            self.count_tick();
             // A search takes about as long as a tick, and most long computations do end.
             if 4 <= ticks && ticks.is_power_of_two() && spins::search(&mut self.thread().registers)? {
                 return Ok(());
             }
         }
+    }
+
+    fn count_tick(&mut self) {
+        self.enforce_memory_limit();
+        self.turn.ticks += 1;
+        if self.launch.max_computation < self.turn.ticks * TICK_MILLISECONDS {
+            self.end(Ending::Hung);
+        }
+        self.link.send(&Report::Computing);
+        self.link.flush();
     }
 
     fn stop_spinning(&mut self) {

@@ -142,7 +142,7 @@ impl Guest {
     pub(super) fn another_process(&mut self) -> Outcome {
         // Client libraries run tools such as `ldconfig` and `uname`, and can do without them.
         if self.launch.is_client {
-            return self.refuse("another process for the client", ENOSYS);
+            return self.refuse("another process", ENOSYS);
         }
         self.unsupported(
             "another process (fork or exec). If the program runs as a daemon or through a wrapper, start it \

@@ -34,10 +34,15 @@ pub struct ServiceFile {
     maintenance: Vec<String>,
     /// As it is written, such as `1s`.
     pub election_timeout: Option<String>,
+    // Hints tell users to set these fields by their names in Go.
+    #[serde(alias = "RecoveryFactor")]
     recovery_factor: Option<u64>,
     cluster_sizes: Option<Vec<i64>>,
+    #[serde(alias = "ExpectedExits")]
     expected_exits: Vec<String>,
+    #[serde(alias = "SnapshotLogs")]
     snapshot_logs: Vec<String>,
+    #[serde(alias = "RestoreLogs")]
     restore_logs: Vec<String>,
     stale_reads: bool,
     early_writes: bool,

@@ -24,8 +24,10 @@ const MAX_LINE_BYTES: usize = 1 << 26;
 const PANIC_CODES: [u8; 2] = [2, 101];
 const SIGABRT: u8 = 6;
 
-/// In nanoseconds. The program has survived an older one.
-const MAX_AGE_OF_PANIC: u64 = 100_000_000;
+const ERROR_LEVELS: [&str; 2] = ["ERROR", "FATAL"];
+
+/// In nanoseconds. The program has survived an older panic or error.
+const LAST_MOMENT: u64 = 100_000_000;
 
 /// Joins the pieces in which programs write.
 #[derive(Default)]
@@ -97,8 +99,13 @@ impl Log {
         let mut crash = match ending {
             Ending::Exited(code) => {
                 let report = format!("{program} exited with the code {code}");
-                let error = self.recent.back().map_or_else(|| report.clone(), |(line, _)| line.clone());
+                let last = self.recent.back().map(|(line, _)| line);
+                // The last line is often the same for every fatal error.
+                let cause =
+                    self.last_moment().find(|line| ERROR_LEVELS.iter().any(|level| line.contains(level)));
+                let error = cause.or(last).unwrap_or(&report).clone();
                 let panic = self.panic(&report).filter(|_| PANIC_CODES.contains(code));
+                let report = cause.map_or_else(|| report.clone(), |cause| format!("{report} after: {cause}"));
                 Box::new(panic.unwrap_or(CrashInfo { report, error, ..CrashInfo::default() }))
             }
             Ending::Killed(number, name) => {
@@ -128,7 +135,7 @@ impl Log {
             ),
             Ending::Hung => {
                 let report = format!(
-                    "{program} seems to spin for ever: one thread makes no system call, so no other can run\n  if it \
+                    "{program} seems to spin for ever: it keeps computing, and threads switch only at system calls\n  if it \
                      is just slow, set WAVETANK_ANSWER_SECONDS to raise the timeout"
                 );
                 Box::new(CrashInfo { report, has_hung: true, ..CrashInfo::default() })
@@ -149,10 +156,13 @@ impl Log {
         crash
     }
 
+    fn last_moment(&self) -> impl Iterator<Item = &String> {
+        self.recent.iter().filter(|(_, uptime)| self.uptime - uptime < LAST_MOMENT).map(|(line, _)| line)
+    }
+
     /// The panic that a runtime has printed, if there is one.
     fn panic(&self, what: &str) -> Option<CrashInfo> {
-        let last = self.recent.iter().filter(|(_, uptime)| self.uptime - uptime < MAX_AGE_OF_PANIC);
-        let printed = last.fold(String::new(), |text, (line, _)| text + line + "\n");
+        let printed = self.last_moment().fold(String::new(), |text, line| text + line + "\n");
         wavetank_pipe::crash_in(&printed, what).filter(|crash| crash.place.is_some())
     }
 }

@@ -250,6 +250,7 @@ impl Program {
     /// Handles the next report, or returns it if it concerns the caller.
     pub(super) fn serve(&mut self, linux: &mut Linux, recipe: &Recipe) -> Result<Option<Report>, Ended> {
         match self.link.receive()? {
+            Report::Computing => self.link.subprocess.begin_input(),
             Report::Call(call) => self.call(call, linux)?,
             Report::Wait(call) => self.waiting.push(Waiting::new(call, &mut linux.kernel)),
             Report::Cancel(thread, wants_answer) => {

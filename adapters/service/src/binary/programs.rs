@@ -253,6 +253,7 @@ impl Programs {
         match report {
             Some(loader::Report::Idle(..)) => self.running = None,
             Some(loader::Report::Gap(what)) if !self.gaps.contains(&what) => {
+                let what = if side == Side::Client { format!("{what} (client)") } else { what };
                 self.gaps.push(what.clone());
                 self.report(Report::Gap, 0, what.into());
             }

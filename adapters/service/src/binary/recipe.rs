@@ -185,8 +185,7 @@ impl Recipe {
             seed,
             slack: self.slack(),
             max_memory: *MAX_MEMORY,
-            // The loader can show a stack, so it should give up before the simulator does.
-            max_computation: wavetank_pipe::ANSWER_SECONDS.saturating_mul(1_000) / 2,
+            max_computation: wavetank_pipe::ANSWER_SECONDS.saturating_mul(1_000),
         })
     }
 

@@ -9,7 +9,7 @@ use linux_raw_sys::{
 };
 
 use crate::{
-    call::{Buffers, Call, Outcome, ensure, unsupported},
+    call::{Buffers, Call, Outcome, ensure},
     descriptors::Object,
     events::Event,
     kernel::{Kernel, PROCESS_ID},
@@ -83,7 +83,7 @@ impl Interface {
     }
 }
 
-/// Returns the datagram that answers a request.
+/// Returns the datagram that answers a request. Any other request fails as it would without netlink.
 fn dump(request: &[u8], server: u64) -> Outcome<Vec<u8>> {
     let header = request.first_chunk::<HEADER_BYTES>().ok_or(EINVAL)?;
     let [_, _, kind, flags, sequence @ .., _, _] = header.as_chunks::<2>().0 else { unreachable!() };
@@ -91,7 +91,7 @@ fn dump(request: &[u8], server: u64) -> Outcome<Vec<u8>> {
     let (answer, describe): (u16, fn(&Interface) -> Vec<u8>) = match u16::from_le_bytes(*kind) {
         RTM_GETLINK if is_dump => (RTM_NEWLINK, Interface::link),
         RTM_GETADDR if is_dump => (RTM_NEWADDR, Interface::address),
-        other => return unsupported(&format!("the request {other} of netlink")),
+        _ => return Err(EAFNOSUPPORT.into()),
     };
     let loopback = describe(&Interface { index: 1, name: b"lo\0", ip: Ipv4Addr::LOCALHOST });
     let ethernet = describe(&Interface { index: 2, name: b"eth0\0", ip: ip_of(server) });
