@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# The job `golang`: the Go module, and the Rafts and services that use it.
+# The job `golang`: the Go module, and the Rafts and services that use it. Server binaries are here
+# too, since they run on the same simulated Linux.
 
 # shellcheck source=.ci/parts/expect.sh
 source .ci/parts/expect.sh
@@ -44,6 +45,39 @@ part_services() {
         step "compiling $patch" quality/mutants/services/build "$patch" "$service"
         [[ -z ${SMALL:-} ]] || break
     done
+}
+
+part_binaries() {
+    need python3:/usr/bin/python3 gcc libc6-dev:/usr/lib/x86_64-linux-gnu/libc.a
+    step "the command" build_command
+    step "unchanged binaries" .ci/test_binaries "$CARGO_TARGET_DIR/debug/wavetank"
+}
+
+part_binary_examples() {
+    need python3:/usr/bin/python3 gcc libc6-dev:/usr/lib/x86_64-linux-gnu/libc.a npm patch
+    need ca-certificates:/etc/ssl/certs/ISRG_Root_X1.pem
+    need_go
+    step "the command" build_command
+    local example service wavetank=$CARGO_TARGET_DIR/debug/wavetank
+    step "random runs of the store" .ci/test_binaries "$wavetank" searches
+    # A new container has no package lists, which the download needs.
+    apt-cache show openvswitch-common &> /dev/null || step "updating the package lists" apt-get update -qq
+    local -A bug_of=([ovsdb]='does not belong to cluster' [restate]='cluster name mismatch')
+    for example in ovsdb restate; do
+        step "installing $example" "examples/$example/install"
+        step "the bug of $example" expect 1 "${bug_of[$example]}" "$wavetank" run --trace \
+            "examples/$example/crash_while_joining.ron" --implementation "examples/$example/service.ron"
+    done
+    step "compiling hashicorp-service" "$GO" -C examples/hashicorp-service build -trimpath -o target/server .
+    for example in ovsdb restate hashicorp-service; do
+        service=./examples/$example/service.ron
+        step "$example" "$wavetank" explore "$service" --known "examples/$example/known.ron" --seeds "$(amount 200 10)"
+        step "the same runs twice" examples/hashicorp-raft/compare_hashes "$wavetank" "$service" "$(amount 50 4)"
+    done
+    step "compiling a planted bug" quality/mutants/services/build --plain \
+        quality/mutants/services/hashicorp-service/apply-reads-the-clock.patch "$CARGO_TARGET_DIR/planted-binary"
+    step "the planted bug is found" expect 1 'violates StateMachineSafety' \
+        "$wavetank" explore "$CARGO_TARGET_DIR/planted-binary/service.ron" --seeds 10 --shrink 0
 }
 
 part_oldest_go() {
