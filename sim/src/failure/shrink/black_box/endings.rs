@@ -20,8 +20,24 @@ const REQUESTS: usize = 2;
 const STEPS_PER_ROUND: usize = 3_000;
 const STEPS_TO_START: usize = 15;
 
+/// A script that waits for at most this many client timeouts is about the start of a cluster. Its endings would
+/// skip that start, and take as long as the script itself.
+const TIMEOUTS_OF_START: u64 = 3;
+
+fn ends_soon(script: &Annotated) -> bool {
+    let waits = script.steps.iter().map(|(step, _)| match step {
+        Step::RunFor(span) => span.0,
+        Step::Recover => u64::MAX,
+        _ => 0,
+    });
+    waits.fold(0, u64::saturating_add) / TIMEOUTS_OF_START <= script.cluster.client_timeout.0
+}
+
 /// Returns candidates with at most two thirds of the steps. The shorter an ending is, the more seeds it gets.
 pub(super) fn of(whole: &Annotated, round: u64) -> Vec<Annotated> {
+    if ends_soon(whole) {
+        return Vec::new();
+    }
     let with_faults = |faults| [true, false].map(|is_sparse| ending(whole, faults, is_sparse));
     let mut endings = FAULTS.into_iter().flat_map(with_faults).map(|ending| (ending, 0)).collect::<Vec<_>>();
     endings.retain(|(ending, _)| 3 * ending.steps.len() <= 2 * whole.steps.len());
