@@ -217,7 +217,7 @@ impl Implementations {
             } else if binaries::named(name)?.is_none() && programs::is_missing_path(name) {
                 return Err(Mistake::with_advice(
                     format!("no such file or folder: {name}"),
-                    "pass an executable, a service file, or a folder that contains a solution to the MIT 6.5840 Raft lab",
+                    "pass an executable, or a folder that contains a solution to the MIT 6.5840 Raft lab",
                 ));
             }
         }

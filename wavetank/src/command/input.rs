@@ -37,14 +37,10 @@ impl TypedValueParser for ImplementationParser {
 
     fn parse_ref(&self, command: &Command, argument: Option<&Arg>, value: &OsStr) -> Result<String, Error> {
         match value.to_str() {
+            Some(file) if is_meant_as_service(file) => {
+                Ok(if implementation::is_piped(file) { file.to_owned() } else { format!("./{file}") })
+            }
             Some(file) if file.ends_with(".ron") && Path::new(file).is_file() => {
-                if !matches!(binaries::kind_of(file), Some(FileKind::Scenario | FileKind::SavedRun)) {
-                    return Ok(if implementation::is_piped(file) {
-                        file.to_owned()
-                    } else {
-                        format!("./{file}")
-                    });
-                }
                 let advice = format!("{file} is not an executable. To run several files, use `run`\n");
                 Err(Error::raw(ErrorKind::ValueValidation, advice).with_cmd(command))
             }
@@ -62,6 +58,13 @@ impl TypedValueParser for ImplementationParser {
     fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
         self.0.possible_values()
     }
+}
+
+/// A RON file of no known kind counts too, so that its errors are shown. An executable one does not.
+fn is_meant_as_service(file: &str) -> bool {
+    let is_text =
+        file.ends_with(".ron") && Path::new(file).is_file() && !programs::is_executable(Path::new(file));
+    binaries::kind_of(file).map_or(is_text, |kind| kind == FileKind::Service)
 }
 
 /// The implementations that a build has only with the feature of their name.
@@ -88,7 +91,7 @@ fn advice(name: &str) -> Option<String> {
 /// An implementation, named with `--implementation` or as the last argument.
 #[derive(Debug, Default, Args)]
 pub(super) struct Named {
-    /// The Raft to test: a command, a lab folder, or a built-in name (same as --implementation)
+    /// The Raft to test: a command, a service file, a lab folder, or a built-in name (same as --implementation)
     #[arg(value_name = "IMPLEMENTATION", value_parser = implementation_parser(), conflicts_with = "implementation")]
     name: Option<String>,
     /// Implementation to run [default: the one named in the input file, if any, or raft-core]
@@ -99,6 +102,14 @@ pub(super) struct Named {
 impl Named {
     pub(super) fn given(&self) -> Option<&str> {
         self.name.as_deref().or(self.implementation.as_deref())
+    }
+
+    /// Returns the last argument if it is a service file beside this file. The shell may have made both from
+    /// a pattern such as `report/*`, and then nobody chose to start it.
+    pub(super) fn service_beside(&self, file: &str) -> Option<&str> {
+        let folder = |name: &str| Path::new(".").join(name).parent().map(Path::to_owned);
+        let is_beside = |name: &&str| Path::new(file).is_file() && folder(name) == folder(file);
+        self.name.as_deref().filter(|name| is_meant_as_service(name)).filter(is_beside)
     }
 
     pub(super) fn or_usual(&self) -> String {

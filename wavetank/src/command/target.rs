@@ -51,6 +51,12 @@ impl GivenRun {
     /// # Errors
     /// When there is no such run.
     pub(super) fn find(&self) -> Result<Target, Mistake> {
+        if let Some(service) = self.implementation.service_beside(&self.target) {
+            return Err(Mistake::with_advice(
+                format!("refusing to start {service}: a pattern such as * may have named it"),
+                "if you trust this service file, put --implementation before it",
+            ));
+        }
         Target::find(&self.target, self.implementation.given())
     }
 

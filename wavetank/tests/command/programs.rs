@@ -64,6 +64,11 @@ fn a_file_that_a_pattern_has_named_is_not_started() {
         .wavetank(&["replay", "report/bug.ron", "report/second.ron"])
         .exited(2)
         .complains("is not an executable");
+    sandbox.write("report/service.ron", "Service()");
+    sandbox
+        .wavetank(&["replay", "report/bug.ron", "report/service.ron"])
+        .exited(2)
+        .complains("refusing to start");
     assert!(!sandbox.0.join("marked").exists());
 }
 
