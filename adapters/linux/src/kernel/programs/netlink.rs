@@ -5,7 +5,7 @@ use std::{mem::offset_of, net::Ipv4Addr};
 use linux_raw_sys::{
     errno::*,
     general::*,
-    net::{AF_INET, AF_NETLINK, MSG_PEEK, MSG_TRUNC, msghdr, net_device_flags::*},
+    net::{AF_INET, AF_INET6, AF_NETLINK, MSG_DONTWAIT, MSG_PEEK, MSG_TRUNC, msghdr, net_device_flags::*},
 };
 
 use crate::{
@@ -95,8 +95,12 @@ fn dump(request: &[u8], server: u64) -> Outcome<Vec<u8>> {
     };
     let loopback = describe(&Interface { index: 1, name: b"lo\0", ip: Ipv4Addr::LOCALHOST });
     let ethernet = describe(&Interface { index: 2, name: b"eth0\0", ip: ip_of(server) });
+    let wants_ipv6 = request.get(HEADER_BYTES) == Some(&(AF_INET6 as u8));
     let mut datagram = Vec::new();
     for (kind, body) in [(answer, &loopback[..]), (answer, &ethernet), (NLMSG_DONE, &0_u32.to_le_bytes())] {
+        if kind == RTM_NEWADDR && wants_ipv6 {
+            continue;
+        }
         datagram.extend_from_slice(&((HEADER_BYTES + body.len()) as u32).to_le_bytes());
         datagram.extend_from_slice([kind, NLM_F_MULTI].map(u16::to_le_bytes).as_flattened());
         datagram.extend_from_slice(sequence.as_flattened());
@@ -135,7 +139,7 @@ impl Kernel {
         match number {
             __NR_socket => call.flags(0) == AF_NETLINK && call.flags(2) == NETLINK_ROUTE,
             __NR_bind | __NR_getsockname | __NR_sendto | __NR_sendmsg | __NR_recvfrom | __NR_recvmsg
-            | __NR_connect | __NR_setsockopt | __NR_getsockopt => self
+            | __NR_connect | __NR_setsockopt | __NR_getsockopt | __NR_write => self
                 .descriptors
                 .usable(call.int(0))
                 .is_ok_and(|open| matches!(open.object, Object::Event(Event::Netlink(_)))),
@@ -154,6 +158,7 @@ impl Kernel {
             // The interfaces never change, so a subscriber misses nothing.
             __NR_bind | __NR_connect => return Ok(0),
             __NR_getsockname => return report_port(call, PROCESS_ID as u32, [call.args[1], call.args[2]]),
+            __NR_write => (call.buffer(1), [0; 2], 0),
             __NR_sendto | __NR_recvfrom => (call.buffer(1), [call.args[4], call.args[5]], call.flags(3)),
             __NR_sendmsg | __NR_recvmsg => {
                 let [name, _, vectors, count] = call.read_words(call.args[1])?;
@@ -162,11 +167,17 @@ impl Kernel {
             }
             _ => return Err(ENOPROTOOPT.into()),
         };
-        if matches!(number, __NR_sendto | __NR_sendmsg) {
+        if matches!(number, __NR_write | __NR_sendto | __NR_sendmsg) {
+            ensure(unread.is_empty(), EBUSY)?;
             *unread = dump(&call.gather(&buffers, buffers.len())?, self.settings.server)?;
             return Ok(buffers.len() as u64);
         }
+        let reported = if buffers.len() < unread.len() { MSG_TRUNC } else { 0 };
         let received = receive(unread, call, &buffers, name, flags);
-        self.block(id, received)
+        if let (__NR_recvmsg, Ok(_)) = (number, &received) {
+            call.write_words(call.args[1] + offset_of!(msghdr, msg_controllen) as u64, &[0])?;
+            call.write(call.args[1] + offset_of!(msghdr, msg_flags) as u64, &reported.to_le_bytes())?;
+        }
+        if flags & MSG_DONTWAIT == 0 { self.block(id, received) } else { received }
     }
 }
