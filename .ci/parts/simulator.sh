@@ -19,7 +19,7 @@ part_known_histories() {
 part_units() {
     # With the first two packages, the features are those of `cargo test`, whose build is used again.
     local small=(--package={wavetank,unit-tests,wavetank-sim,linearizability,wavetank-store,wavetank-pipe})
-    small+=(--package={wavetank-fs,raft-wire,wavetank-raft-core,wavetank-service})
+    small+=(--package={wavetank-fs,raft-wire,wavetank-raft-core,wavetank-service,wavetank-loader})
     local large=(--package={wavetank-engine,wavetank-process,wavetank-raft,raft-wal}) programs
     need python3
     # Those of linearizability run in `cargo test`.
