@@ -54,9 +54,13 @@ fn complaints(files: &[File], verb: &str, find: fn(&str) -> Vec<&str>) -> Vec<St
     complaints
 }
 
-/// The Rust code on the page about tests that the example does not have, so that nothing compiles it.
+/// The Rust code in the README and the page about tests that the example does not have, so that nothing compiles it.
 pub(crate) fn uncompiled_examples(files: &[File]) -> Vec<String> {
-    let page = files.iter().find(|file| file.path == "docs/cargo-test.md").expect("it is there");
+    ["README.md", "docs/cargo-test.md"].iter().flat_map(|path| uncompiled_in(path, files)).collect()
+}
+
+fn uncompiled_in(path: &str, files: &[File]) -> Vec<String> {
+    let page = files.iter().find(|file| file.path == path).expect("it is there");
     let is_compiled = |code: &str| {
         files.iter().any(|file| file.path.starts_with("examples/tiny-raft/tests") && file.text.contains(code))
     };

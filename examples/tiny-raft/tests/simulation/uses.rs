@@ -3,6 +3,11 @@
 use crate::harness;
 
 #[test]
+fn random_clusters() {
+    harness().seeds(0..200).run();
+}
+
+#[test]
 fn seed_17_passes() {
     harness().replay(17);
 }
