@@ -101,7 +101,7 @@ fn new_service(folder: &Path, output: &mut Output) -> Result<(), Mistake> {
 pub(super) fn new(Arguments { kind, folder }: &Arguments, output: &mut Output) -> Result<Exit, Mistake> {
     match kind {
         Kind::Python => {
-            new_raft(folder, "python3", ("raft.py", include_str!("../../embedded/raft.py")), output)?
+            new_raft(folder, "python3", ("raft.py", include_str!("../../embedded/raft.py")), output)?;
         }
         Kind::Js => new_raft(folder, "node", ("raft.js", include_str!("../../embedded/raft.js")), output)?,
         Kind::Service => new_service(folder, output)?,
