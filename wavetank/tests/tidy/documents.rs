@@ -54,7 +54,7 @@ fn complaints(files: &[File], verb: &str, find: fn(&str) -> Vec<&str>) -> Vec<St
     complaints
 }
 
-/// The Rust code in the README and the page about tests that the example does not have, so that nothing compiles it.
+/// Finds Rust snippets in the README and the testing guide that are not compiled as part of `tiny-raft`.
 pub(crate) fn uncompiled_examples(files: &[File]) -> Vec<String> {
     ["README.md", "docs/cargo-test.md"].iter().flat_map(|path| uncompiled_in(path, files)).collect()
 }

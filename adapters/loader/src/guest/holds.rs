@@ -1,4 +1,4 @@
-//! Holds a thread before a system call, while the others go on.
+//! Holds a thread before a system call, while the others continue.
 //!
 //! A *place* is named after two functions and the kind of the call, as in `commit/append:sync`. The simulator
 //! either names one, or a class and a seed, as in `?storage 17`. The classes are those of Go services. A thread

@@ -107,7 +107,9 @@ impl Guest {
         }
         if flags & MAP_ANONYMOUS != 0 {
             let address = self.allocate(wanted, length, protection, flags)?;
-            self.space.kept.extend(is_shared.then(|| address..address + length));
+            if is_shared {
+                self.space.kept.push(address..address + length);
+            }
             return Ok(address);
         }
         ensure(!(mounted.is_some() && is_shared && is_writable), EACCES)?;

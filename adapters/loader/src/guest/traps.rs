@@ -58,7 +58,7 @@ global_asm!(
     "mov rax, [rdi + {thread_pointer}]; wrfsbase rax",
     "mov eax, {components}; xor edx, edx; xrstor64 [rdi]",
     "add rdi, {general}",
-    // Only `iretq` sets the stack pointer, the flags and the instruction pointer at once.
+    // Only `iretq` sets the stack pointer, the flags and the instruction pointer atomically.
     "mov eax, ss; push rax; push [rdi + 120]; push [rdi + 136]",
     "mov eax, cs; push rax; push [rdi + 128]",
     "mov r8, [rdi]; mov r9, [rdi + 8]; mov r10, [rdi + 16]; mov r11, [rdi + 24]",

@@ -1,6 +1,6 @@
 //! One loader process, and the calls of its threads that wait in the kernel.
 //!
-//! Such a call is attempted again here after each change. So the process is only woken when a thread can go on.
+//! Such a call is attempted again here after each change. So the process is only woken when a thread can continue.
 
 use std::sync::PoisonError;
 
@@ -165,7 +165,7 @@ impl Program {
         Ok(program)
     }
 
-    /// Queues an order that may let a thread go on.
+    /// Queues an order that may let a thread continue.
     pub(super) fn order(&mut self, order: &Order) {
         self.link.queue(order);
         self.has_news = true;

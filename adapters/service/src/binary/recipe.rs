@@ -144,7 +144,9 @@ impl Recipe {
         let mounted = self.mounts.on_host(&linker);
         let lacks_linker = |problem| format!("this executable needs a dynamic linker: {problem}");
         images::at(mounted.as_ref().unwrap_or(&linker)).map_err(lacks_linker)?;
-        if let (None, Mounts::Listed(mounts)) = (mounted, &mut self.mounts) {
+        if mounted.is_none()
+            && let Mounts::Listed(mounts) = &mut self.mounts
+        {
             mounts.push((normalised(&linker), linker));
         }
         Ok(())

@@ -174,7 +174,7 @@ impl Kernel {
         }
         let reported = if buffers.len() < unread.len() { MSG_TRUNC } else { 0 };
         let received = receive(unread, call, &buffers, name, flags);
-        if let (__NR_recvmsg, Ok(_)) = (number, &received) {
+        if number == __NR_recvmsg && received.is_ok() {
             call.write_words(call.args[1] + offset_of!(msghdr, msg_controllen) as u64, &[0])?;
             call.write(call.args[1] + offset_of!(msghdr, msg_flags) as u64, &reported.to_le_bytes())?;
         }
