@@ -9,6 +9,8 @@ use wavetank_sim::{
 use super::{Exploration, runner::Unfinished};
 use crate::command::{implementations, render};
 
+const POWER_LOSS: &str = "power_loss";
+
 #[derive(Default)]
 pub(super) struct Gaps {
     pub(super) warnings: Vec<String>,
@@ -45,8 +47,13 @@ impl Gaps {
         let explained = self.evidence.as_ref().map_or(&[][..], |evidence| &evidence.explained_checks);
         let mut checks = found.summary.idle_checks();
         checks.retain(|check| explained.iter().all(|other| other != check));
+        let mut faults = found.summary.idle_faults();
+        if let Some(warning) = nothing_lost(found.summary) {
+            faults.retain(|fault| *fault != POWER_LOSS);
+            self.warnings.push(format!("{warning}{more}"));
+        }
         for (idle, what) in [
-            (found.summary.idle_faults(), "never took effect, and therefore not tested"),
+            (faults, "never took effect, and therefore not tested"),
             (checks, "never exercised, and therefore not verified"),
         ] {
             let (unsupported, idle): (Vec<_>, Vec<_>) =
@@ -83,6 +90,18 @@ pub(super) fn cut_off(Unfinished { seed, time }: Unfinished, implementation: &st
     )
 }
 
+/// Returns a warning if servers lost power, but never any data. "Not tested" would mislead the
+/// author of a server that leaves nothing unsynced.
+fn nothing_lost(summary: &Summary) -> Option<String> {
+    let counters = summary.faults.get(POWER_LOSS)?;
+    (0 < counters.fired && counters.effective == 0).then(|| {
+        format!(
+            "{POWER_LOSS}: injected, but no unsynced data was ever lost. This is likely if every write is \
+             synced immediately. Otherwise, run more seeds"
+        )
+    })
+}
+
 /// Returns a warning if preemptions were planned, but the implementation has no preemption points.
 fn no_preemption(summary: &Summary) -> Option<String> {
     const WARNING: &str = "no goroutine was preempted, so races between critical sections were not tested. \
@@ -102,5 +121,20 @@ fn lacks(summary: &Summary, name: &str) -> bool {
         names::CONFIGURATION_SAFETY => *changes == 0,
         names::SNAPSHOT_DURABILITY => !branches.contains_key("snapshot_taken"),
         _ => invariants::depends_on_design(name),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_injected_power_losses_without_effect_are_explained() {
+        for (fired, effective, is_explained) in [(0, 0, false), (3, 0, true), (3, 1, false)] {
+            let mut summary = Summary::default();
+            let counters = summary.faults.entry(POWER_LOSS.to_owned()).or_default();
+            (counters.armed, counters.fired, counters.effective) = (3, fired, effective);
+            assert_eq!(nothing_lost(&summary).is_some(), is_explained, "{effective} of {fired}");
+        }
     }
 }
