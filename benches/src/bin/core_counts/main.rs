@@ -70,9 +70,9 @@ fn instructions(replica: usize, operation: usize, rounds: u64) -> u64 {
     total.unwrap_or_else(|| panic!("valgrind printed no instruction count:\n{said}"))
 }
 
-/// The counts of both implementations, and their ratio.
+/// The counts of both implementations, and their rounded ratio.
 fn pair([ours, theirs]: [u64; 2], show: fn(u64) -> String) -> String {
-    let percent = 100 * ours / theirs.max(1);
+    let percent = (100 * ours + theirs / 2) / theirs.max(1);
     format!("{:>11} {:>11} {:>3}.{:02}", show(ours), show(theirs), percent / 100, percent % 100)
 }
 
