@@ -28,7 +28,8 @@ pub struct Outcome {
     /// executed.
     pub verdict: Result<Verdict, Mistake>,
     /// The source text of the skipped steps. A step is skipped if the cluster was already in the
-    /// requested state, or if it is listed under `then` and could not be executed.
+    /// requested state, if its file operation or preemption point was never reached, or if it is listed
+    /// under `then` and could not be executed.
     pub passed_over: Vec<String>,
     /// All events of the run, with each step included as a heading.
     pub trace: Vec<Event>,

@@ -10,12 +10,17 @@ use wavetank::{
     swarm::RunOptions,
 };
 
-/// Plays steps on two servers. Returns whether the run has passed, and its trace.
-fn play(variant: GroupCommit, steps: &str) -> (bool, String) {
+/// Plays steps on two servers.
+fn outcome(variant: GroupCommit, steps: &str) -> scenario::Outcome {
     let script = format!(r#"run_for("10ms"), {steps}, expect(no_leader)"#);
     let source = format!(r#"Scenario(story: "s", cluster: (voters: 2, clients: 3), script: [{script}])"#);
     let scenario = scenario::parse("background.ron", &source).unwrap_or_else(|error| panic!("{error}"));
-    let played = scenario::play(&scenario, Subject::new(&[variant.implementation()]));
+    scenario::play(&scenario, Subject::new(&[variant.implementation()]))
+}
+
+/// Returns whether these steps have passed, and their trace.
+fn play(variant: GroupCommit, steps: &str) -> (bool, String) {
+    let played = outcome(variant, steps);
     let lines = Vec::from_iter(played.trace.iter().map(|event| event.what.to_string()));
     (played.verdict.unwrap_or_else(|error| panic!("{error}")) == Verdict::Pass, lines.join("\n"))
 }
@@ -38,6 +43,14 @@ const PUT: &str = r#"put(to: n1, key: "x", value: "first")"#;
 const UNTIL_SYNC: &str = r#"run_until_disk(server: n1, begins: "sync log", within: "1s")"#;
 const READ_AFTER_POWER_LOSS: &str =
     r#"lose_power(n1, lost), restart(n1), get(client: c3, to: n1, key: "x"), run_for("150ms")"#;
+
+#[test]
+fn a_file_operation_that_never_begins_is_named() {
+    let skipped = |wait: &str| outcome(GroupCommit::WithFailingSyncs, &format!("{PUT}, {wait}")).passed_over;
+    assert!(skipped(UNTIL_SYNC).is_empty());
+    let in_vain = UNTIL_SYNC.replace("sync log", "sync other");
+    assert_eq!(skipped(&in_vain), [in_vain.as_str()]);
+}
 
 #[test]
 fn a_sync_does_not_cover_a_write_that_overtakes_it() {

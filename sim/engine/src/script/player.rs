@@ -117,7 +117,8 @@ pub struct Player {
     timer_seed: u64,
     /// The traffic of each `run_for` step so far.
     traffic: Vec<Traffic>,
-    /// The numbers of the steps that were skipped, because the cluster had already reached their goal.
+    /// The numbers of the steps that were skipped, because the cluster had already reached their goal
+    /// or never began the file operation that they waited for.
     pub skipped: Vec<usize>,
 }
 

@@ -21,6 +21,8 @@ impl Player {
         self.pass(until, |scene| has_begun(scene.cluster))?;
         if !has_begun(&self.cluster) {
             self.cluster.run_to(until);
+            // The next step interrupts nothing, so a pass says little about this operation.
+            self.skipped.push(self.number);
         }
         Ok(())
     }
