@@ -71,7 +71,7 @@ impl ShrunkFailure {
     /// A note if the steps may have a different cause than the run that was shrunk.
     pub(crate) fn origin_note(&self) -> Vec<Line> {
         let note = "note: these steps fail in the same way as the original run, but may have another \
-                    cause. After a fix, replay the original too.";
+                    cause. After a fix, replay the original run or its seed too.";
         if self.is_rebuilt { paragraph(note) } else { Vec::new() }
     }
 

@@ -68,7 +68,8 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "N", value_parser = parse_count, allow_negative_numbers = true)]
     runs: Option<u64>,
     /// Stop after this much time (e.g. 30s, 5m) and keep the best scenario so far
-    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    // `explore` calls this limit `--shrink`.
+    #[arg(long, alias = "shrink", value_name = "TIME", value_parser = parse_duration)]
     until: Option<Duration>,
     /// Print the result as one line of JSON
     #[arg(long)]
