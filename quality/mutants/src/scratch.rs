@@ -87,7 +87,9 @@ fn collect(directory: &Path, prefix: &str, sources: &mut Sources) -> Result<(), 
     for entry in fs::read_dir(directory).map_err(at(directory))? {
         let path = entry.map_err(at(directory))?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        if name.starts_with('.') || (prefix.is_empty() && name.starts_with("target")) {
+        // Examples and other workspaces have their own `target`, which may be huge or hold broken links.
+        let is_built = name == "target" || (prefix.is_empty() && name.starts_with("target"));
+        if name.starts_with('.') || is_built {
             continue;
         }
         if path.is_dir() {
