@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use wavetank_process::{
-    Adapter, Boot, Bytes, ClientId, Committed, Observation, Outputs, ReadOutcome, Recovered, Refusal,
-    RequestId, Role,
+    Adapter, Boot, Bytes, ClientId, Committed, Observation, Outputs, Persist, ReadOutcome, Recovered,
+    Refusal, RequestId, Role,
     raft_core::{
         AppendOutcome, Entry, EntryId, Envelope, HardState, Leave, LogIndex, LogSlice, Message, NodeId,
         Payload, Term,
@@ -19,6 +19,28 @@ use crate::twist::Twist;
 pub struct Untwisted;
 
 impl Twist for Untwisted {}
+
+/// Repeats the term and vote of each write in a second write. This is correct, but slower.
+#[derive(Clone, Debug, Default)]
+pub struct WritesTwice {
+    durable_writes: u64,
+}
+
+impl Twist for WritesTwice {
+    fn drained(&mut self, _core: &mut RaftCore, outputs: &mut Outputs) {
+        for write in std::mem::take(&mut outputs.writes) {
+            let second = Persist { snapshot: None, entries: None, ..write };
+            outputs.writes.extend([write, second]);
+        }
+    }
+
+    fn persisted(&mut self, core: &mut RaftCore) {
+        self.durable_writes += 1;
+        if self.durable_writes.is_multiple_of(2) {
+            core.persisted();
+        }
+    }
+}
 
 /// Nobody can say what its messages are.
 #[derive(Clone, Debug, Default)]

@@ -457,6 +457,17 @@ fn a_raft_without_threads_cannot_be_preempted() {
     assert!(mistake.to_string().contains("has no preemptible threads"), "{mistake}");
 }
 
+#[test]
+fn settling_waits_for_replies_that_follow_several_writes() {
+    let raft = [planted::adapter::<planted::adapters::WritesTwice>()];
+    for settle in ["settle", "settle_among([n1, n2])"] {
+        let script = format!("campaign(n1), {settle}, expect(leader(n1)), expect(holds_log_of(n2, n1))");
+        let source = format!("Scenario(story: \"s\", cluster: ({PLAIN}), script: [{script}])");
+        let scenario = scenario::parse("settle.ron", &source).unwrap_or_else(|error| panic!("{error}"));
+        assert_eq!(scenario::play(&scenario, Subject::new(&raft)).verdict, Ok(Verdict::Pass), "{settle}");
+    }
+}
+
 /// `.ci/test_services` plays this step on a service.
 const FILE_OPERATION: &str =
     r#"run_until_disk(server: n1, begins: "sync log", within: "1s"), expect(no_leader)"#;

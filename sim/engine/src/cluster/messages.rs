@@ -172,7 +172,15 @@ impl Cluster {
             // The search continues after the last delivered message, because the responses to it
             // were sent later. So a message that stays in flight is looked at only once. Copies come
             // after all other messages.
-            let next = self.world.network.in_flight_after(last).find(arrives).map(|message| message.id);
+            let next_in = |cluster: &Self| {
+                cluster.world.network.in_flight_after(last).find(arrives).map(|message| message.id)
+            };
+            let mut next = next_in(self);
+            if next.is_none() && !self.world.is_manual {
+                // A reply may still wait for the last of several writes, which end a nanosecond apart.
+                self.settle_moment();
+                next = next_in(self);
+            }
             let Some(next) = next.filter(|_| self.world.violation.is_none()) else { return Ok(Effect::Done) };
             last = Some(next.original());
             // A message that cannot arrive is lost, as it would be at its due time.
