@@ -44,7 +44,7 @@ class Trace:
         self.events: list[Event] = [record for record in records if "kind" in record]
         violations = [record["violation"] for record in records if "violation" in record]
         if not violations:
-            raise ValueError("a seed that failed has passed in its replay; try `wavetank replay --check-determinism`")
+            raise ValueError("the replay of a failed seed was aborted or has passed; try it with --check-determinism")
         self.violation = violations[0]
         self.servers = {event["server"] for event in self.events if "server" in event}
         self.blamed = set(self.violation.get("about", {}).get("servers") or self.servers)

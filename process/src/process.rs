@@ -223,6 +223,15 @@ pub struct Context<'a> {
     choices: &'a mut dyn Choose,
     /// The process's files, if they are simulated.
     files: Option<Rc<RefCell<Files>>>,
+    counted: Counted,
+}
+
+/// How many of the first outputs are file operations. A service asks for this at every log line, and
+/// may have very many outputs for one input.
+#[derive(Default)]
+struct Counted {
+    outputs: usize,
+    file_operations: usize,
 }
 
 impl<'a> Context<'a> {
@@ -230,7 +239,7 @@ impl<'a> Context<'a> {
     /// clock, and `outputs` collects the process's outputs.
     #[inline]
     pub fn new(now: LocalTime, outputs: &'a mut Vec<Output>, choices: &'a mut dyn Choose) -> Self {
-        Self { now, outputs, choices, files: fs::simulated::current() }
+        Self { now, outputs, choices, files: fs::simulated::current(), counted: Counted::default() }
     }
 
     /// Returns the current time on the process's own clock.
@@ -271,7 +280,10 @@ impl<'a> Context<'a> {
     #[doc(hidden)] // Internal.
     pub fn count_file_operations(&mut self) -> usize {
         self.file_operations(u64::MAX);
-        self.outputs.iter().filter(|output| matches!(output, Output::File(_))).count()
+        let new = self.outputs[self.counted.outputs..].iter();
+        self.counted.file_operations += new.filter(|output| matches!(output, Output::File(_))).count();
+        self.counted.outputs = self.outputs.len();
+        self.counted.file_operations
     }
 
     /// Lets everything overtake the operations on files so far, except replies to clients.
@@ -281,6 +293,7 @@ impl<'a> Context<'a> {
             |output: &Output| matches!(output, Output::File(_) | Output::Reply { .. } | Output::Halt { .. });
         let waiting = self.outputs.extract_if(.., |output| waits(output)).collect::<Vec<_>>();
         self.outputs.extend(waiting);
+        self.counted = Counted::default();
     }
 
     /// Adds the operations on files as outputs, up to the first `count` of them.
