@@ -26,7 +26,8 @@ const OPTIONAL: &[u32] = &[
 #[rustfmt::skip]
 const EXTENDED_ATTRIBUTES: &[u32] = &[
     __NR_getxattr, __NR_lgetxattr, __NR_fgetxattr, __NR_setxattr, __NR_lsetxattr, __NR_fsetxattr,
-    __NR_listxattr, __NR_llistxattr, __NR_flistxattr,
+    __NR_listxattr, __NR_llistxattr, __NR_flistxattr, __NR_removexattr, __NR_lremovexattr,
+    __NR_fremovexattr,
 ];
 
 const ANY_HANDLER: Wait = Wait::Signal { set: 0, details_at: 0 };
