@@ -38,8 +38,8 @@
 //!   were created, renamed or removed since then may or may not be present ([fsync(2)]). Syncing a
 //!   new directory also makes its own entry durable, as on common Linux file systems.
 //!
-//! By default, simulated disks are *mild*. Use wavetank's `Harness::strict_disks` to enable every
-//! outcome that the man pages allow.
+//! By default, simulated disks are *mild*. Use wavetank's `Harness::strict_disks` to enable nearly
+//! every outcome that the man pages allow.
 //!
 //! Data written since the last sync may or may not survive, in units of 512 bytes or 4 KiB. A
 //! renamed file can therefore end up with its new name but without its contents, as on [ext4] with

@@ -417,7 +417,7 @@ impl Harness {
         self
     }
 
-    /// Allows a power loss to leave a disk in any state that the man pages permit. See
+    /// Allows a power loss to leave a disk in nearly any state that the man pages permit. See
     /// [`crate::sim::disk::DiskOptions::strict`].
     pub fn strict_disks(mut self) -> Self {
         self.has_strict_disks = true;
