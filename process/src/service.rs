@@ -14,7 +14,7 @@ pub struct Service {
     pub election_timeout: u64,
     /// Whether its processes report if they lead, and what they have applied.
     pub has_status: bool,
-    /// Whether a power loss may destroy everything that the man pages allow.
+    /// Whether a power loss may destroy nearly everything that the man pages allow.
     pub has_strict_disks: bool,
     pub has_failing_syncs: bool,
     pub has_delete: bool,

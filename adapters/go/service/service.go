@@ -100,7 +100,7 @@ type Service struct {
 	// Clients then retry after a timeout. See [RequestID].
 	Retries bool
 
-	// StrictDisks lets a power loss destroy everything that the manual pages of Linux do not promise,
+	// StrictDisks lets a power loss destroy nearly all that the manual pages of Linux do not promise,
 	// such as the name of a new file whose folder was not synced.
 	StrictDisks bool
 	// FailingSyncs lets syncs fail. The service may then exit, but must not lose acknowledged writes.

@@ -358,7 +358,10 @@ impl PlayedFile {
                 }
             }
             Verdict::Pass => {
-                format!(", skipping steps that had nothing left to do: {}", passed_over.join(", "))
+                format!(
+                    ", skipping steps that had nothing left to do or waited in vain: {}",
+                    passed_over.join(", ")
+                )
             }
             Verdict::Fail(violation) => format!(": {violation}"),
             Verdict::Inconclusive(reason) => format!(": {reason}"),

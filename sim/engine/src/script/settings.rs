@@ -46,7 +46,7 @@ pub struct ScenarioCluster {
     pub tuning: Tuning,
     /// The behaviour of the servers' file systems.
     pub file_system: FileSystem,
-    /// The disk states that a power loss may leave: `as_documented` for everything that the man
+    /// The disk states that a power loss may leave: `as_documented` for nearly everything that the man
     /// pages allow, or `ext4`. If unset, disks are more forgiving.
     pub strict_disks: Option<Guarantees>,
     /// A fault that a minority of the servers keeps until the end of the run, after `recover` has
