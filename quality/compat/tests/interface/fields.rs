@@ -13,6 +13,12 @@ use std::{
 use syn::{Attribute, ItemImpl, ItemStruct, ItemType, Type, UseRename, Visibility, visit::Visit};
 use tempfile::TempDir;
 
+/// Marks an item that was only public for another crate of this workspace.
+const INTERNAL: &str = "#[doc(hidden)] // Internal.\n";
+
+/// Published packages that are workspaces of their own.
+const OTHER_WORKSPACES: [&str; 1] = ["adapters/openraft-tokio"];
+
 /// A struct that users can write whole: it and its fields are public, and it is exhaustive.
 struct Whole {
     name: String,
@@ -48,7 +54,8 @@ impl Declared {
     /// The structs of a released file that users can no longer write as they did.
     fn broken(&self, released_source: &str) -> Vec<String> {
         let mut released = Self::default();
-        released.read(released_source);
+        // The parser drops comments, so the mark becomes an attribute that also allows new fields.
+        released.read(&released_source.replace(INTERNAL, "#[non_exhaustive]"));
         let fixed = released.structs.iter().filter(|old| !released.with_default.contains(&old.name));
         fixed
             .filter(|old| self.has_changed(old))
@@ -150,7 +157,7 @@ fn structs_without_a_default_keep_their_fields() {
     let workspace = fs::read_to_string(here.join("../../Cargo.toml")).unwrap();
     let (_, members) = workspace.split_once("\nmembers = [").unwrap();
     let (members, _) = members.split_once(']').unwrap();
-    for member in members.split('"').skip(1).step_by(2) {
+    for member in members.split('"').skip(1).step_by(2).chain(OTHER_WORKSPACES) {
         let package = here.join("../..").join(member);
         if is_published(&package.join("Cargo.toml")) {
             sources(&package).for_each(|source| present.read(&source));
@@ -173,6 +180,9 @@ fn a_new_field_is_found_unless_users_cannot_miss_it() {
     };
     let plain = "pub struct A { pub a: u8 }";
     let grown = "pub struct A { pub a: u8, pub b: u8 }";
+    assert!(!is_broken(&format!("{INTERNAL}{plain}"), grown));
+    assert!(is_broken(&format!("#[doc(hidden)] // Released.\n{plain}"), grown));
+    assert!(is_broken(plain, &format!("{INTERNAL}{grown}")), "a later mark takes nothing back");
     assert!(is_broken(plain, grown));
     assert!(is_broken(plain, "pub struct A { pub a: u8, b: u8 }"));
     assert!(is_broken(plain, &format!("#[non_exhaustive] {plain}")));
