@@ -10,7 +10,10 @@ use wavetank::{
 };
 
 /// How many seeds of each implementation.
-const SEEDS: u64 = 10;
+const SEEDS: usize = 10;
+
+/// Seeds that end early, at a bug in the implementation's `known.ron`. The next seeds replace them.
+const KNOWN_FAILURES: [(&str, u64); 1] = [("raft-rs", 8)];
 
 const FILE: &str = "tests/golden/hashes.txt";
 
@@ -52,7 +55,10 @@ fn programs() -> Vec<Arc<dyn Implementation>> {
 /// The lines as they should be now.
 fn lines() -> Vec<String> {
     let programs = programs();
-    let runs = programs.iter().flat_map(|program| (0..SEEDS).map(move |seed| (program, seed)));
+    let runs = programs.iter().flat_map(|program| {
+        let seeds = (0..).filter(|seed| !KNOWN_FAILURES.contains(&(program.name(), *seed)));
+        seeds.take(SEEDS).map(move |seed| (program, seed))
+    });
     runs.map(|(program, seed)| {
         let report = run_seed_of(program, seed, Keep::default());
         let program = program.name();
