@@ -51,9 +51,8 @@ impl fmt::Debug for RunOptions {
     /// lines.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { programs, tank, faults } = self;
-        let is_summary = f.alternate();
-        let mut fields = f.debug_struct("RunOptions");
-        if !is_summary {
+        if !f.alternate() {
+            let mut fields = f.debug_struct("RunOptions");
             return fields.field("programs", programs).field("tank", tank).field("faults", faults).finish();
         }
         let parts = [
@@ -62,12 +61,15 @@ impl fmt::Debug for RunOptions {
             ("disk", unusual_settings(&tank.disk)),
             ("faults", unusual_settings(faults)),
         ];
+        write!(f, "RunOptions {{")?;
+        let mut separator = " ";
         for (name, settings) in parts {
             if let Some(settings) = settings {
-                fields.field(name, &format_args!("{settings}"));
+                write!(f, "{separator}{name}: {settings},")?;
+                separator = "\n    ";
             }
         }
-        fields.finish_non_exhaustive()
+        write!(f, " .. }}")
     }
 }
 
