@@ -1,5 +1,5 @@
 /*
- * Shows four bugs of Canonical's C library `raft` 0.15 with the library alone. On Debian 12 it is in libraft-dev:
+ * Shows five bugs of Canonical's C library `raft` 0.15 with the library alone. On Debian 12 it is in libraft-dev:
  *
  *     gcc -std=c11 main.c -lraft && ./a.out
  *
@@ -323,10 +323,35 @@ static void two_servers_refuse_each_others_pre_votes(void)
     printf("two servers refuse each other's pre-votes: %s in %d rounds\n", has_leader ? "a leader" : "no leader", ROUNDS);
 }
 
+/*
+ * While its leadership transfer is in progress, a former leader votes for the target even if it has already voted.
+ * Raft: a server votes for at most one candidate in a term (paper, §5.2).
+ */
+static void a_former_leader_votes_twice(void)
+{
+    struct raft_transfer transfer = {0};
+    start_voters(3);
+    elect(1, 2);
+    deliver(1, 3);
+    raft_transfer(&servers[1].raft, &transfer, 2, NULL);
+    wait(2, 2000);
+    wait(3, 2000);
+    lose_messages();
+    wait(1, 200);
+    deliver(1, 3);
+    deliver(3, 1); /* The reply to a heartbeat deposes server 1. */
+    lose_messages();
+    elect(3, 1);
+    elect(2, 1);
+    printf("a former leader votes twice: server 3 leads term %llu, and server 2 term %llu\n", servers[3].disk.term,
+           servers[2].disk.term);
+}
+
 int main(void)
 {
     an_entry_counts_where_another_one_is();
     an_entry_of_an_earlier_term_is_committed();
     two_entries_have_one_index_and_term();
     two_servers_refuse_each_others_pre_votes();
+    a_former_leader_votes_twice();
 }

@@ -42,6 +42,7 @@ fn what_was_found_in_canonicals_raft_needs_no_simulator() {
             "server 1 has applied A, and server 3 BC",
             "server 1 has applied ACD, and server 2 ABD",
             "no leader in 100 rounds",
+            "server 3 leads term 4, and server 2 term 4",
         ],
     );
 }
