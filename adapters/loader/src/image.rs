@@ -23,7 +23,7 @@ const RUNTIME_FUNCTIONS: [&[&str]; 3] = [
     &["runtime.", "internal/", "os.", "net.", "io.", "bufio.", "fmt.", "log.", "golang.org/x/sys/"],
 ];
 
-/// See the [module documentation](self).
+/// An executable, prepared for loading.
 #[derive(Debug)]
 pub struct Image {
     pub layout: Layout,
