@@ -56,7 +56,7 @@ part_lints() {
 }
 
 part_documentation() {
-    step "rustdoc" env RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --locked
+    step "rustdoc" env RUSTDOCFLAGS="-D warnings" cargo doc --keep-going --workspace --no-deps --locked
 }
 
 part_interface() {
