@@ -3,7 +3,7 @@
 //!
 //! The simulation runs on a single thread, one event at a time, in virtual time. Every random
 //! value, such as the latency of a message, is one of the run's [choices](crate::choices). After
-//! each event, the [checks] inspect the state that it changed.
+//! each event, the [checks](crate::checking::checks) inspect the state that it changed.
 //!
 //! | type | purpose |
 //! |---|---|

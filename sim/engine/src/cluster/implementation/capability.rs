@@ -3,7 +3,7 @@
 //! Each fault in the [fault model](crate::model) lists the capabilities that it needs. Random runs inject
 //! it only if the implementation [offers](super::Implementation::offers) all of them.
 
-/// See the [module documentation](self).
+/// Something that an implementation supports, and that some faults need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Capability {
