@@ -68,6 +68,8 @@ part_binary_examples() {
         step "the bug of $example" expect 1 "${bug_of[$example]}" "$wavetank" run --trace \
             "examples/$example/crash_while_joining.ron" --implementation "examples/$example/service.ron"
     done
+    step "the report in the README" expect 1 "${bug_of[ovsdb]}.*shrunk to 4 steps" \
+        "$wavetank" shrink 52 examples/ovsdb/service.ron --save "$CARGO_TARGET_DIR/ovsdb.ron"
     step "compiling hashicorp-service" "$GO" -C examples/hashicorp-service build -trimpath -o target/server .
     for example in ovsdb restate hashicorp-service; do
         service=./examples/$example/service.ron
