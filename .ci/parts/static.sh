@@ -79,5 +79,5 @@ part_oldest_rust() {
     oldest=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
     need_from_conda "rust-$oldest" "rust=$oldest"
     step "all targets compile with Rust $oldest" env PATH="$tools/rust-$oldest/bin:$PATH" \
-        cargo check --workspace --all-targets --features "$features" --locked
+        cargo check --keep-going --workspace --all-targets --features "$features" --locked
 }

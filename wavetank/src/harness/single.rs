@@ -232,8 +232,8 @@ impl Harness {
             let (whole, _) = scenario.play_in_test(self.subject(), Skipping::Impossible, keep).ok()?;
             let options = scenario.run_options(vec![self.program.name().to_owned()]);
             let effort = directions::shrink_effort().ok().filter(|effort| !effort.is_none())?;
-            let script = Some(&scenario.whole_script());
-            self.shrink(&options, violation, &whole.recording, script, &effort.limit(&Cutoff::NEVER))
+            let script = scenario.whole_script();
+            self.shrink(&options, violation, &whole.recording, Some(&script), &effort.limit(&Cutoff::NEVER))
         })?;
         Some((found.scenario?, account))
     }
