@@ -1,7 +1,7 @@
 //! Reads the records that the process of a service sends, and shows their data as TCP frames.
 #![no_main]
 
-#[path = "../../../adapters/service/src/frame.rs"]
+#[path = "../../../adapters/service/src/own_kernel/frame.rs"]
 #[expect(dead_code, reason = "the module also has frames to send")]
 mod frame;
 #[path = "../../../adapters/service/src/record.rs"]
