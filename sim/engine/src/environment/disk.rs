@@ -93,8 +93,9 @@ pub struct DiskOptions {
     pub reorder: bool,
     /// Determines the possible outcomes of a power loss. If `None`, the disk is mild: an unsynced
     /// sector keeps either its old or its latest contents, and a directory only loses its most
-    /// recent changes. Otherwise, any outcome is possible that a file system with the given
-    /// guarantees allows.
+    /// recent changes. Otherwise, nearly any outcome is possible that a file system with the given
+    /// guarantees allows. However, changes to one name survive in order, and a rename into a new
+    /// directory survives only with that directory.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub strict: Option<Guarantees>,
     /// The behaviour of the disk's file system.
