@@ -6,7 +6,7 @@ part_lints() {
     step "formatting" cargo fmt --all --check
     step "formatting of the examples" cargo fmt --all --check --manifest-path examples/Cargo.toml
     step "formatting of the openraft adapter" cargo fmt --all --check --manifest-path adapters/openraft-tokio/Cargo.toml
-    # This also notices that a source file has moved, which they include by its path.
+    # This also fails if a file that the targets include by its path has moved.
     step "formatting of the fuzz targets" cargo fmt --check --manifest-path quality/fuzz/Cargo.toml
     step "Rust, with the benchmarks" env RUSTFLAGS="$tokio_flags" \
         cargo clippy --keep-going --workspace --all-targets --features "$features" --locked -- -D warnings
