@@ -3,7 +3,7 @@
 
 # An optional sibling of the clone has the test data that is not in the repository. See CONTRIBUTING.md.
 shared="$(cd .. && pwd)/shared"
-if [[ -d $shared/linearizability && -d $shared/etcd-raft ]]; then
+if [[ -d $shared/linearizability || -d $shared/etcd-raft || -d $shared/compat ]]; then
     export LINEARIZABILITY_DIR="${LINEARIZABILITY_DIR:-$shared/linearizability}"
     export ETCD_RAFT_DIR="${ETCD_RAFT_DIR:-$shared/etcd-raft:$shared/inputs/etcd-raft}"
     export COMPAT_DIR="${COMPAT_DIR:-$shared/compat}"
