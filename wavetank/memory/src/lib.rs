@@ -1,5 +1,5 @@
 //! The global allocator for the `wavetank` command. Simulations allocate heavily, and the system
-//! allocator takes twice as long.
+//! allocator is slower.
 //!
 //! This is a separate package because `cargo test` compiles the rest of the command without
 //! optimizations.
