@@ -67,6 +67,8 @@ pub(crate) fn measure(mutants: &[&Mutant], page: Option<&str>, scratch: &Scratch
         let found = Found::of(mutant, scratch).map_err(|error| format!("{}: {error}", mutant.name))?;
         let is_expected = match (&mutant.origin, &found) {
             (Origin::Automatic { harmless: None }, Found::Missed) => false,
+            // A harmless mutant is a correct Raft, so to detect it is a false alarm.
+            (Origin::Automatic { harmless: Some(_) }, found) => *found == Found::Missed,
             (_, found) => mutant.question.is_none() || matches!(found, Found::ByItsRule(_)),
         };
         println!(
@@ -75,6 +77,9 @@ pub(crate) fn measure(mutants: &[&Mutant], page: Option<&str>, scratch: &Scratch
             mutant.name,
             found.words(&mutant.origin)
         );
+        if !is_expected && let Origin::Automatic { harmless: Some(why) } = &mutant.origin {
+            println!("  Fix this false alarm, or remove the mutant from harmless.json, which says: {why}");
+        }
         as_expected &= is_expected;
         rows.push((mutant, found));
     }

@@ -7,7 +7,7 @@ use wavetank::{
     cluster::{Cluster, ClusterOptions, Keep},
     harness::Harness,
     network::NetworkOptions,
-    run::Subject,
+    run::{Subject, Verdict},
     scenario,
     time::Span,
 };
@@ -160,4 +160,16 @@ fn a_program_is_told_its_incarnation_if_it_asks() {
     assert_passes(&raft, "", "crash(n1), restart(n1), crash(n2), restart(n2)");
     let third = violation(&raft, "", "crash(n1), restart(n1), crash(n1), restart(n1)").expect("it throws");
     assert!(third.message.contains("a third start"), "{third}");
+}
+
+/// Figure 2 of the paper does not reset the election timer when a leader steps down.
+#[test]
+#[ignore = "needs node"]
+fn a_deposed_leader_may_campaign_immediately() {
+    let expired_timer = ("'leader') this.resetTimer();", "'leader') this.timeout = 0;");
+    let raft = raft("deposed", &[expired_timer], "");
+    let question = include_str!("../../../exam/leader-adopts-term-of-reply.ron");
+    let question = scenario::parse("test.ron", question).unwrap_or_else(|mistake| panic!("{mistake}"));
+    let verdict = scenario::examine(&question, Subject::new(&[raft])).verdict;
+    assert_eq!(verdict.unwrap_or_else(|mistake| panic!("{mistake}")), Verdict::Pass);
 }
