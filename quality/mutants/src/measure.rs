@@ -55,8 +55,8 @@ impl Found {
 
 type Row<'m> = (&'m Mutant, Found);
 
-/// Takes each mutant through the exam, and prints how it is found. With `writes`, replaces the tables of
-/// this page. Returns whether each is found as its file says.
+/// Takes each mutant through the exam, and prints how it is found. With a `page`, replaces its
+/// tables. Returns whether each is found as its file says.
 ///
 /// # Errors
 /// When the exam cannot be run, or the page cannot be written.
@@ -67,7 +67,7 @@ pub(crate) fn measure(mutants: &[&Mutant], page: Option<&str>, scratch: &Scratch
         let found = Found::of(mutant, scratch).map_err(|error| format!("{}: {error}", mutant.name))?;
         let is_expected = match (&mutant.origin, &found) {
             (Origin::Automatic { harmless: None }, Found::Missed) => false,
-            // A harmless mutant is a correct Raft, so to detect it is a false alarm.
+            // A harmless mutant is a correct Raft, so detecting it is a false alarm.
             (Origin::Automatic { harmless: Some(_) }, found) => *found == Found::Missed,
             (_, found) => mutant.question.is_none() || matches!(found, Found::ByItsRule(_)),
         };
