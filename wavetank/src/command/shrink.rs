@@ -393,7 +393,11 @@ pub(super) fn print(shrunk_failure: &ShrunkFailure, longer: &str, output: &mut O
     let before = shrunk_failure.found.notice_if_long(longer);
     let mut after = shrunk_failure.other_failures();
     if shrunk_failure.found.ended_early {
-        after.push("shrinking stopped early: more time or runs may produce a shorter scenario".to_owned());
+        after.push("shrinking stopped early: more time may produce a shorter scenario".to_owned());
+        // The notice about a long run already has the command.
+        if !shrunk_failure.found.is_long() {
+            after.push(format!("  {longer}"));
+        }
     }
     before.iter().for_each(|line| output.line(line));
     output.report(&shrunk_failure.report());
