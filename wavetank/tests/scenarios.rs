@@ -94,7 +94,12 @@ fn near_misses(expectation: &Condition) -> Vec<Condition> {
         C::Down(server) => vec![C::Halted(*server)],
         C::Halted(server) => vec![C::Down(*server)],
         C::LaterTerm(server, other) => vec![C::LaterTerm(*other, *server)],
-        C::NoLeader | C::Converged | C::UsualTraffic | C::HoldsLogOf(..) | C::CommitsLogOf(..) => {
+        C::NoLeader
+        | C::Campaigned(_)
+        | C::Converged
+        | C::UsualTraffic
+        | C::HoldsLogOf(..)
+        | C::CommitsLogOf(..) => {
             vec![contrary()]
         }
         C::Not(expectation) => vec![(**expectation).clone()],

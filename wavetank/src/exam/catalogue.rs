@@ -19,7 +19,8 @@
 //!   unless the steps guarantee it. A run that lacks one of them is "not reached" instead of
 //!   "passed".
 //! - Its result does not depend on the timer seed. A server's timer may fire at any time from one
-//!   to two election timeouts after it was reset.
+//!   to two election timeouts after it was reset. A candidate may become a follower between its
+//!   attempts. To require that a timer fires, restart its server first, and then expect `campaigned`.
 
 use wavetank_process::StateHasher;
 use wavetank_sim::script::{Script, Step};

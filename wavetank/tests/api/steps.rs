@@ -392,6 +392,15 @@ fn clusters_are_steered_by_their_state() {
 }
 
 #[test]
+fn a_campaign_is_remembered_until_the_server_restarts() {
+    let script = "expect(not(campaigned(n1))), campaign(n1), expect(campaigned(n1)), drop(), \
+                  elect(server: n2), settle, expect(role(n1, follower)), expect(campaigned(n1)), \
+                  crash(n1), restart(n1), expect(not(campaigned(n1)))";
+    play(PLAIN, script);
+    play("pre_vote: true", script);
+}
+
+#[test]
 fn clients_ask_as_told() {
     CLIENTS.into_iter().for_each(|(cluster, script)| play(cluster, script));
 }

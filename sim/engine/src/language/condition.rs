@@ -77,6 +77,9 @@ pub enum Condition {
     /// The inner condition is false: `not(leader(n1))`. This fails if the inner condition cannot be
     /// evaluated, for example if it asks for the role of a server that is down.
     Not(Box<Condition>),
+    /// The server has been a pre-candidate, candidate or leader since it last started, even if it
+    /// is a follower again: `campaigned(n2)`. A service only reports whether a server is the leader.
+    Campaigned(Server),
 }
 
 impl Condition {
@@ -99,6 +102,7 @@ impl Condition {
         match self {
             Self::Leader(server)
             | Self::Role(server, _)
+            | Self::Campaigned(server)
             | Self::Term(server, _)
             | Self::NoVote(server)
             | Self::Joint(server)

@@ -16,6 +16,7 @@ impl Condition {
             Self::Leader(server) => scene.leads(*server),
             Self::NoLeader => scene.nobody_leads(),
             Self::Role(server, role) => scene.plays(*server, *role),
+            Self::Campaigned(server) => scene.has_campaigned(*server),
             Self::Term(server, term) => scene.is_in_term(*server, *term),
             Self::Vote(server, candidate) => scene.has_voted(*server, Some(*candidate)),
             Self::NoVote(server) => scene.has_voted(*server, None),
@@ -66,6 +67,7 @@ impl Condition {
             Self::LaterTerm(server, other) => {
                 format!("{} is in a later term than {}", id(server)?, id(other)?)
             }
+            Self::Campaigned(server) => format!("{} has campaigned", id(server)?),
             Self::NoVote(server) => format!("{} has not voted", id(server)?),
             Self::Joint(server) => format!("{} is in a joint configuration", id(server)?),
             Self::HoldsLogOf(server, other) => format!("{} holds the log of {}", id(server)?, id(other)?),

@@ -128,6 +128,12 @@ impl Scene<'_> {
         equal(shown.role, role.role(), |role| format!("{id} is a {}", role.name()))
     }
 
+    pub(super) fn has_campaigned(&self, server: Server) -> Evaluation {
+        let (id, _) = self.observation(server)?;
+        let instead = |_| format!("{id} has been a follower since it started");
+        equal(self.server(server)?.has_campaigned, true, instead)
+    }
+
     pub(super) fn is_in_term(&self, server: Server, term: u64) -> Evaluation {
         let (id, shown) = self.observation(server)?;
         equal(shown.term.0, term, |term| format!("{id} is in t{term}"))

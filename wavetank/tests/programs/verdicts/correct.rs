@@ -1,11 +1,14 @@
 //! Correct designs, each with the steps that could be mistaken for a bug.
 
+use std::sync::Arc;
+
 use wavetank::{
     action::Action,
     checks,
     choices::{Choices, Random},
     cluster::{Cluster, ClusterOptions, Keep},
     harness::Harness,
+    implementation::Implementation,
     network::NetworkOptions,
     run::{Subject, Verdict},
     scenario,
@@ -162,14 +165,29 @@ fn a_program_is_told_its_incarnation_if_it_asks() {
     assert!(third.message.contains("a third start"), "{third}");
 }
 
+fn assert_passes_question(raft: Arc<dyn Implementation>, question: &str) {
+    let question = scenario::parse("test.ron", question).unwrap_or_else(|mistake| panic!("{mistake}"));
+    let verdict = scenario::examine(&question, Subject::new(&[raft])).verdict;
+    assert_eq!(verdict.unwrap_or_else(|mistake| panic!("{mistake}")), Verdict::Pass);
+}
+
 /// Figure 2 of the paper does not reset the election timer when a leader steps down.
 #[test]
 #[ignore = "needs node"]
 fn a_deposed_leader_may_campaign_immediately() {
     let expired_timer = ("'leader') this.resetTimer();", "'leader') this.timeout = 0;");
     let raft = raft("deposed", &[expired_timer], "");
-    let question = include_str!("../../../exam/leader-adopts-term-of-reply.ron");
-    let question = scenario::parse("test.ron", question).unwrap_or_else(|mistake| panic!("{mistake}"));
-    let verdict = scenario::examine(&question, Subject::new(&[raft])).verdict;
-    assert_eq!(verdict.unwrap_or_else(|mistake| panic!("{mistake}")), Verdict::Pass);
+    assert_passes_question(raft, include_str!("../../../exam/leader-adopts-term-of-reply.ron"));
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_candidate_may_become_a_follower_between_its_attempts() {
+    // Only n2 does so, because the question needs to find n3 as a candidate.
+    let gives_up = (
+        "this.elapsed += ticks;",
+        "this.elapsed += ticks; if (this.id === 2 && this.role === 'candidate') this.role = 'follower';",
+    );
+    let raft = raft("gives-up", &[gives_up], "");
+    assert_passes_question(raft, include_str!("../../../exam/timer-reset-by-a-refused-request.ron"));
 }

@@ -3,7 +3,8 @@
 use std::{collections::BTreeSet, convert::Infallible, fmt, hash::Hash, ops::Range, sync::Arc};
 
 use wavetank_process::{
-    CommitQuorum, Declaration, DeclarationSyntax, InForce, LocalTime, Observation, Semantics, StateHasher,
+    CommitQuorum, Declaration, DeclarationSyntax, InForce, LocalTime, Observation, Role, Semantics,
+    StateHasher,
     disk::FileName,
     raft_core::{Configuration, EntryId, LogIndex, NodeId, Term},
 };
@@ -95,6 +96,8 @@ pub struct ObservedServer {
     pub(crate) told_commit: LogIndex,
     /// The terms in which the server was a leader.
     pub(crate) led: BTreeSet<Term>,
+    /// Whether the latest process that was observed has had any role other than follower.
+    pub(crate) has_campaigned: bool,
     /// Reads everything that the process has handed to its disk, synced or not.
     pub(crate) written: Option<SharedAuditor>,
     /// Reads what would survive a loss of power now.
@@ -113,6 +116,14 @@ impl ObservedServer {
         // The released pipe protocol does not guarantee that `refuse` is final, but the Go packages do.
         let is_go = declared.vocabulary.declarations == DeclarationSyntax::Go;
         self.has_final_refusals = is_go || !declared.is_program;
+    }
+
+    /// Records the state of the server's process, and returns its previous state. A new process has none.
+    pub(crate) fn observe(&mut self, now: Observation) -> Option<Observation> {
+        let before = self.observation.replace(now);
+        let campaigned_earlier = before.is_some() && self.has_campaigned;
+        self.has_campaigned = campaigned_earlier || now.role != Role::Follower;
+        before
     }
 
     /// Returns what follows if this server breaks the rule.
@@ -198,6 +209,8 @@ impl ObservedServer {
             highest_commit: _,
             told_commit: _,
             led,
+            // Only the conditions of a script read this.
+            has_campaigned: _,
             written: _,
             durable: _,
         } = self;
@@ -256,6 +269,7 @@ impl ObservedServer {
             highest_commit: LogIndex(0),
             told_commit: LogIndex(0),
             led: BTreeSet::new(),
+            has_campaigned: false,
             written: None,
             durable: None,
         }

@@ -84,7 +84,7 @@ impl Statuses {
     ) {
         let id = server.id();
         let now = observation(status);
-        let before = world.observed[id].observation.replace(now);
+        let before = world.observed[id].observe(now);
         if before == Some(now) {
             return;
         }

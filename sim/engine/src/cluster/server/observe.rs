@@ -48,7 +48,7 @@ impl SimulatedServer {
         }
         let Some(now) = self.shown(|process| process.observe()) else { return };
         let observed = &mut world.observed[self.id];
-        let before = observed.observation.replace(now);
+        let before = observed.observe(now);
         observed.highest_commit = observed.highest_commit.max(now.commit);
         let has_changed = observed.log_changed || before != Some(now);
         world.contents.difference = None;
