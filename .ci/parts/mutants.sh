@@ -20,6 +20,7 @@ part_bugs() {
 part_questions() {
     need python3 nodejs:node
     need_go
+    start_interpreters_quickly
     step "each question finds its bug" mutants "$quick_bugs $quick_others" --exam
     WAVETANK_TIMER_SEEDS=$(amount 8 1) step "no question depends on lucky timers" \
         tests_named timers:: cargo test --locked --test programs -- --include-ignored

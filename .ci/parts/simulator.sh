@@ -34,6 +34,7 @@ part_units() {
 part_ignored() {
     need python3 nodejs:node chromium elvish fish zsh "$etcd_in_go"
     need_go
+    start_interpreters_quickly
     step "vet of the adapter for etcd's raft" "$GO" -C examples/etcd-raft vet .
     # The part `libraries` runs the first ones. The others are ignored only if their data is missing.
     step "what cargo test ignores" cargo test --locked --no-fail-fast --tests -- --ignored \

@@ -133,6 +133,18 @@ need_from_pip() {
     step "installing $*" python3 -m pip install --quiet --upgrade --target "$PYTHONPATH" "$@"
 }
 
+# For a part that starts Python and Node thousands of times, and uses neither pip nor npm.
+start_interpreters_quickly() {
+    # The system's Python starts several times as fast as one behind a version manager such as pyenv.
+    if [[ -x /usr/bin/python3 ]]; then
+        mkdir -p "$tools/system-python"
+        ln -sf /usr/bin/python3 "$tools/system-python/python3"
+        export PATH=$tools/system-python:$PATH
+    fi
+    # With this variable, Node parses certificates at every start.
+    unset NODE_EXTRA_CA_CERTS
+}
+
 has_micromamba() {
     command -v micromamba > /dev/null
 }
