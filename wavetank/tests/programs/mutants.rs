@@ -44,7 +44,7 @@ fn mutant(name: &str, undeclared: Option<&str>) -> String {
 }
 
 /// The exit code and the line of JSON for one question.
-fn ask(program: &str, question: &str) -> (Option<i32>, Value) {
+pub(crate) fn ask(program: &str, question: &str) -> (Option<i32>, Value) {
     let mut wavetank = Command::new(env!("CARGO_BIN_EXE_wavetank"));
     wavetank.current_dir(env!("CARGO_TARGET_TMPDIR")).args(["exam", program, "--json", "--only", question]);
     let output = wavetank.output().expect("the command is there");

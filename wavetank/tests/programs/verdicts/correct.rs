@@ -1,21 +1,19 @@
 //! Correct designs, each with the steps that could be mistaken for a bug.
 
-use std::sync::Arc;
-
 use wavetank::{
     action::Action,
     checks,
     choices::{Choices, Random},
     cluster::{Cluster, ClusterOptions, Keep},
     harness::Harness,
-    implementation::Implementation,
     network::NetworkOptions,
-    run::{Subject, Verdict},
+    run::Subject,
     scenario,
     time::Span,
 };
 
-use super::program::{Edit, NO_CAMPAIGN, assert_passes, raft, violation};
+use super::program::{Edit, NO_CAMPAIGN, assert_passes, command, raft, violation};
+use crate::mutants::ask;
 
 #[test]
 #[ignore = "needs node"]
@@ -165,10 +163,9 @@ fn a_program_is_told_its_incarnation_if_it_asks() {
     assert!(third.message.contains("a third start"), "{third}");
 }
 
-fn assert_passes_question(raft: Arc<dyn Implementation>, question: &str) {
-    let question = scenario::parse("test.ron", question).unwrap_or_else(|mistake| panic!("{mistake}"));
-    let verdict = scenario::examine(&question, Subject::new(&[raft])).verdict;
-    assert_eq!(verdict.unwrap_or_else(|mistake| panic!("{mistake}")), Verdict::Pass);
+fn assert_passes_question(program: &str, question: &str) {
+    let (code, line) = ask(program, question);
+    assert!(code == Some(0) && line["result"] == "passed", "{line}");
 }
 
 /// Figure 2 of the paper does not reset the election timer when a leader steps down.
@@ -176,8 +173,8 @@ fn assert_passes_question(raft: Arc<dyn Implementation>, question: &str) {
 #[ignore = "needs node"]
 fn a_deposed_leader_may_campaign_immediately() {
     let expired_timer = ("'leader') this.resetTimer();", "'leader') this.timeout = 0;");
-    let raft = raft("deposed", &[expired_timer], "");
-    assert_passes_question(raft, include_str!("../../../exam/leader-adopts-term-of-reply.ron"));
+    let raft = command("deposed", &[expired_timer], "");
+    assert_passes_question(&raft, "leader-adopts-term-of-reply");
 }
 
 #[test]
@@ -188,6 +185,6 @@ fn a_candidate_may_become_a_follower_between_its_attempts() {
         "this.elapsed += ticks;",
         "this.elapsed += ticks; if (this.id === 2 && this.role === 'candidate') this.role = 'follower';",
     );
-    let raft = raft("gives-up", &[gives_up], "");
-    assert_passes_question(raft, include_str!("../../../exam/timer-reset-by-a-refused-request.ron"));
+    let raft = command("gives-up", &[gives_up], "");
+    assert_passes_question(&raft, "timer-reset-by-a-refused-request");
 }
