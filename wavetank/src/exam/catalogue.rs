@@ -18,9 +18,10 @@
 //!   the situation. Include the decisive event itself, such as the arrival of a stale message,
 //!   unless the steps guarantee it. A run that lacks one of them is "not reached" instead of
 //!   "passed".
-//! - Its result does not depend on the timer seed. A server's timer may fire at any time from one
-//!   to two election timeouts after it was reset. A candidate may become a follower between its
+//! - A correct Raft does not fail it with any timer seed. A server's timer may fire at any time from
+//!   one to two election timeouts after it was reset. A candidate may become a follower between its
 //!   attempts. To require that a timer fires, restart its server first, and then expect `campaigned`.
+//!   Add the precondition that it has not campaigned when `then` begins.
 
 use wavetank_process::StateHasher;
 use wavetank_sim::script::{Script, Step};

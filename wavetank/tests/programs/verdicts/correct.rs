@@ -188,3 +188,17 @@ fn a_candidate_may_become_a_follower_between_its_attempts() {
     let raft = command("gives-up", &[gives_up], "");
     assert_passes_question(&raft, "timer-reset-by-a-refused-request");
 }
+
+#[test]
+#[ignore = "needs node"]
+fn a_campaign_at_startup_does_not_count_as_an_election_timeout() {
+    let campaigns_at_startup = (
+        "this.findMembers();\n    this.resetTimer();",
+        "this.findMembers(); this.resetTimer(); if (this.id === 2 && this.term > 0) this.campaign(true);",
+    );
+    // Only a request with a later term than its own makes n2 a follower again.
+    let skips_terms = ("this.term += 1;", "this.term += this.id;");
+    let raft = command("campaigns-at-startup", &[campaigns_at_startup, skips_terms], "");
+    let (_, line) = ask(&raft, "timer-reset-by-a-refused-request");
+    assert_eq!(line["result"], "not reached", "{line}");
+}
