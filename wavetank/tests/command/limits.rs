@@ -121,6 +121,7 @@ fn the_first_signal_ends_a_search_with_what_it_has_found() {
     let told =
         signalled(&sandbox, "TERM", &["shrink", "long.ron", &program, "--save", "short.ron"]).exited(1);
     told.says("shrinking stopped early").says("deliver(");
+    told.says("a shorter scenario\n  wavetank shrink short.ron ");
     sandbox.wavetank(&["run", "short.ron"]).exited(1).says("Monotonic violated");
     signalled(&sandbox, "TERM", &["explain", "long.ron", &program]).exited(1).says("the search ended early");
     let told = signalled(&sandbox, "TERM", &["exam", &program]).exited(1);
