@@ -29,11 +29,13 @@ part_questions() {
 
 part_other_bugs() {
     need python3 nodejs:node
+    start_interpreters_quickly
     step "the exam finds them" mutants "$quick_others" --others
 }
 
 part_automatic() {
     need python3
+    start_interpreters_quickly
     # The automatic mutants have no stable names, so a small run takes a small shard instead.
     shard=$(amount "$shard" 1/200) step "the exam finds them" mutants "" --automatic
 }
@@ -53,6 +55,7 @@ part_shrink_tokio() {
 
 part_shrink_programs() {
     need python3 nodejs:node
+    start_interpreters_quickly
     step "failures get short" mutants "half-is-a-majority refusal-counted-as-a-vote no-election" \
         --shrink --quick --others --seeds 16
 }
