@@ -42,7 +42,7 @@ part_histories() {
 
 part_fuzz() {
     need g++
-    local host target settings=()
+    local host target limit settings=()
     host=$(rustc -vV | sed -n 's/^host: //p')
     if [[ -z ${SMALL:-} ]]; then
         write_profile
@@ -56,9 +56,11 @@ part_fuzz() {
     coverage+=" -Cllvm-args=-sanitizer-coverage-inline-8bit-counters -Cllvm-args=-sanitizer-coverage-pc-table"
     step "compiling" env RUSTFLAGS="$coverage" \
         cargo "${settings[@]}" build --manifest-path quality/fuzz/Cargo.toml --target "$host" --bins
+    # A small run counts inputs, because some targets need several seconds before their first one.
+    limit=$(amount -max_total_time=100 -runs=500)
     for target in quality/fuzz/fuzz_targets/*.rs; do
         target=$(basename "$target" .rs)
-        step "$target" "$CARGO_TARGET_DIR/$host/debug/$target" -max_total_time="$(amount 100 2)" -timeout=60 \
+        step "$target" "$CARGO_TARGET_DIR/$host/debug/$target" "$limit" -timeout=60 \
             -rss_limit_mb=2048 -len_control=0 -max_len=8000 -verbosity=0 -print_funcs=0 -print_final_stats=1 \
             -artifact_prefix="$CARGO_TARGET_DIR/fuzz-$target-"
     done
