@@ -201,4 +201,5 @@ fn a_campaign_at_startup_does_not_count_as_an_election_timeout() {
     let raft = command("campaigns-at-startup", &[campaigns_at_startup, skips_terms], "");
     let (_, line) = ask(&raft, "timer-reset-by-a-refused-request");
     assert_eq!(line["result"], "not reached", "{line}");
+    assert!(line.to_string().contains("n2 has campaigned"), "{line}");
 }
