@@ -21,7 +21,8 @@
 //! - A correct Raft does not fail it with any timer seed. A server's timer may fire at any time from
 //!   one to two election timeouts after it was reset. A candidate may become a follower between its
 //!   attempts. To require that a timer fires, restart its server first, and then expect `campaigned`.
-//!   Add the precondition that it has not campaigned when `then` begins.
+//!   Add the precondition that the server has not campaigned when `then` begins. For the Rafts in
+//!   `tests/programs/timers.rs`, the result and the warnings must be the same with every timer seed.
 
 use wavetank_process::StateHasher;
 use wavetank_sim::script::{Script, Step};
