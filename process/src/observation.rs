@@ -98,4 +98,11 @@ impl Description {
     pub fn known_kind(&self) -> MessageKind {
         MessageKind::of(self.kind)
     }
+
+    /// Returns `true` if the message has the name of this kind. This is faster than [`Self::known_kind`].
+    #[doc(hidden)] // Internal.
+    #[inline]
+    pub fn is_named(&self, kind: MessageKind) -> bool {
+        self.kind == kind.name()
+    }
 }

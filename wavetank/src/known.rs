@@ -182,6 +182,10 @@ impl Gate {
         Objection::of(self.file.as_ref()?, &self.seen(), self.accepts)
     }
 
+    pub(crate) fn has_file(&self) -> bool {
+        self.file.is_some()
+    }
+
     /// Records the [`fingerprint`] of the search whose runs follow.
     pub(crate) fn note_search(&self, fingerprint: &str) {
         fingerprint.clone_into(&mut self.seen().search);

@@ -8,6 +8,7 @@ mod summary;
 pub(super) mod for_exam;
 
 use std::{
+    cell::LazyCell,
     io::Write as _,
     ops::{ControlFlow, RangeInclusive},
     path::{Path, PathBuf},
@@ -296,8 +297,12 @@ fn run_seeds<'a>(
     // The exam leaves out most seeds of one kind, so its failures have other rates.
     let prefers_short_terms = arguments.prefers_short_terms && program.offers(Capability::VisibleState);
     let name = if prefers_short_terms { "exam" } else { "explore" };
-    let search = &known::fingerprint(name, &**program, &|seed| known.options(&**program, seed));
-    gate.note_search(search);
+    // This costs nearly as much as a run, and only known failures and journals need it.
+    let search =
+        &LazyCell::new(|| known::fingerprint(name, &**program, &|seed| known.options(&**program, seed)));
+    if gate.has_file() {
+        gate.note_search(search);
+    }
     let open = |folder| {
         ExplorationJournal::open(folder, program.name(), seeds, until.is_some(), arguments.shard, search, run)
     };

@@ -32,7 +32,7 @@ impl Harness {
         // Print the blind spots before the runs, since one of them may be why the runs fail.
         let blind_spots = BlindSpots::of(self.subject(), &self.options(seeds.start).tank);
         announce_lines(&blind_spots.lines());
-        if self.known_failures.is_some() {
+        if gate.has_file() {
             let name = format!("{} in {}", self.program.name(), place.test.as_deref().unwrap_or_default());
             gate.note_search(&known::fingerprint(&name, &*self.program, &|seed| self.options(seed)));
         }

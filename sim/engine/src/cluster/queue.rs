@@ -50,7 +50,9 @@ struct Queued {
 
 impl Ord for Queued {
     fn cmp(&self, other: &Self) -> Ordering {
-        (self.time, self.age).cmp(&(other.time, other.age))
+        // Unlike a tuple, one number is compared without a branch.
+        let key = |entry: &Self| (u128::from(entry.time.0) << u64::BITS) | u128::from(entry.age);
+        key(self).cmp(&key(other))
     }
 }
 

@@ -131,24 +131,23 @@ impl PreVote {
 
 impl PreVoteQuorum {
     fn note(&mut self, fact: &Fact<'_>, position: usize) {
-        let is = |message: &Description, kind: MessageKind| message.known_kind() == kind;
         if self.pre_votes.len() <= position {
             self.pre_votes.resize_with(position + 1, PreVote::default);
         }
         let pre_vote = &mut self.pre_votes[position];
         match fact {
-            Fact::Received { from, message } if is(message, MessageKind::RequestPreVoteReply) => {
+            Fact::Received { from, message } if message.is_named(MessageKind::RequestPreVoteReply) => {
                 pre_vote.hears(*from, message.term);
             }
             // A server that is told to take over campaigns without a pre-vote (§3.10).
-            Fact::Received { message, .. } if is(message, MessageKind::TimeoutNow) => {
+            Fact::Received { message, .. } if message.is_named(MessageKind::TimeoutNow) => {
                 pre_vote.seen = false;
                 pre_vote.transfer = pre_vote.transfer.max(Some(message.term));
             }
-            Fact::Sent { to, message } if is(message, MessageKind::RequestPreVote) => {
+            Fact::Sent { to, message } if message.is_named(MessageKind::RequestPreVote) => {
                 pre_vote.asks(*to, message.term);
             }
-            Fact::Sent { message, .. } if is(message, MessageKind::RequestPreVoteReply) => {
+            Fact::Sent { message, .. } if message.is_named(MessageKind::RequestPreVoteReply) => {
                 pre_vote.named = pre_vote.named.max(message.term);
             }
             Fact::Persisted => pre_vote.released = true,
@@ -209,7 +208,7 @@ impl BuiltIn for PreVoteQuorum {
             Fact::Recovered { now, .. } => (now, now),
             // A request can arrive before its sender is observed again: the sender may block on its disk
             // in the same event, or crash.
-            Fact::Sent { message, .. } if message.known_kind() == MessageKind::RequestPreVote => {
+            Fact::Sent { message, .. } if message.is_named(MessageKind::RequestPreVote) => {
                 let in_memory = server.observation.map(|shown| shown.last);
                 if let Some(last) = in_memory.or_else(|| server.written().map(DurableState::last)) {
                     self.note_log(server.id, last);
@@ -220,7 +219,7 @@ impl BuiltIn for PreVoteQuorum {
                 self.pre_votes[position].request.0 = VoteRequest::arriving(server, *from, message);
                 return Finding::Unconcerned;
             }
-            Fact::Sent { to, message } if message.known_kind() == MessageKind::RequestPreVoteReply => {
+            Fact::Sent { to, message } if message.is_named(MessageKind::RequestPreVoteReply) => {
                 return self.check_reply(position, server, *to, message);
             }
             _ => return Finding::Unconcerned,

@@ -485,20 +485,20 @@ impl BuiltIn for StepDown {
                 self.followers[position].note_leader(message.term, server.clock);
                 Finding::Unconcerned
             }
-            Fact::Received { message, .. } if message.known_kind() == MessageKind::TimeoutNow => {
+            Fact::Received { message, .. } if message.is_named(MessageKind::TimeoutNow) => {
                 self.followers[position].told = server.clock;
                 Finding::Unconcerned
             }
-            Fact::Sent { message, .. } if message.known_kind() == MessageKind::Heartbeat => {
+            Fact::Sent { message, .. } if message.is_named(MessageKind::Heartbeat) => {
                 leader.check_heartbeat(server)
             }
             // Most Rafts send `AppendEntries` without entries instead.
             Fact::Sent { message, .. }
-                if message.known_kind() == MessageKind::AppendEntries && !server.gives_up_as_etcd =>
+                if message.is_named(MessageKind::AppendEntries) && !server.gives_up_as_etcd =>
             {
                 leader.check_heartbeat(server)
             }
-            Fact::Sent { to, message } if message.known_kind() == MessageKind::RequestPreVoteReply => {
+            Fact::Sent { to, message } if message.is_named(MessageKind::RequestPreVoteReply) => {
                 self.check_pre_vote(position, *to, message, cluster)
             }
             Fact::Observed { before, now } => {
