@@ -171,7 +171,11 @@ pub(crate) fn search(
     if recording.iter().any(|input| MAX_EVENT < input.event) {
         return None;
     }
-    let given = given.and_then(|script| counted(oracle.attempt(script), budget));
+    let fair = given.and_then(|script| counted(oracle.attempt(script), budget));
+    // A user's scenario may break an assumption of Raft on purpose, such as the bound on clock drift.
+    let exception = given.filter(|_| fair.is_none()).and_then(|script| oracle.exception_for(script));
+    let oracle = &oracle.with_exception(exception.as_ref());
+    let given = fair.or_else(|| counted(oracle.attempt(exception.as_ref()?), budget));
     let whole = given
         .clone()
         .or_else(|| counted(oracle.attempt_recording(&recovery::own(recording, oracle.check)), budget));

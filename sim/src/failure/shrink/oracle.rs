@@ -136,6 +136,8 @@ pub(crate) struct Oracle<'s, 'a> {
     has_own_lease: bool,
     /// Whether the steps may include a `preempt`.
     pub(super) may_preempt: bool,
+    /// The user's own script, if it fails only under conditions that a search would never create.
+    exception: Option<&'s Script>,
 }
 
 impl<'s, 'a> Oracle<'s, 'a> {
@@ -157,12 +159,18 @@ impl<'s, 'a> Oracle<'s, 'a> {
             recovery_steps,
             has_own_lease,
             may_preempt: true,
+            exception: None,
         }
     }
 
     /// The same oracle for only this failure of its check.
     pub(super) fn only(self, signature: &'s Signature) -> Self {
         Self { signature: Some(signature), ..self }
+    }
+
+    /// The same oracle, but scripts may also be unfair in the way that this one is.
+    pub(super) fn with_exception(self, exception: Option<&'s Script>) -> Self {
+        Self { exception, ..self }
     }
 
     fn is_wanted(&self, violation: &Violation) -> bool {
@@ -255,7 +263,8 @@ impl Oracle<'_, '_> {
             && player.recovery().is_none()
             && let Some(mut step) = next(player.cluster())
         {
-            if needs_equal_clocks && player.moves_one_clock(&step) {
+            let is_excepted = self.exception.is_some_and(|script| clock_steps(script).any(|it| *it == step));
+            if needs_equal_clocks && player.moves_one_clock(&step) && !is_excepted {
                 continue;
             }
             let result = player.take(&step);
@@ -308,17 +317,71 @@ impl Oracle<'_, '_> {
             + if has_crashed || super::Method::of(self).starts_processes { EVENTS_TO_RESTART } else { 0 }
     }
 
-    /// Whether a correct Raft may fail in this script. Without PreVote and CheckQuorum, a removed server
-    /// may disrupt the others for ever (§4.2.3 of the Raft dissertation). And a Raft need not work in a
-    /// cluster of a size that it has not declared.
+    /// The steps of a user's script up to its violation, if the script is unfair and fails in the right way.
+    pub(super) fn exception_for(&self, given: &Script) -> Option<Script> {
+        if !self.is_unfair(given) && !self.may_break_lease(given) {
+            return None;
+        }
+        let mut taken = Script { cluster: given.cluster.clone(), steps: Vec::new() };
+        let mut player = played(&taken, (self.subject)(), Keep::default());
+        for step in &given.steps {
+            if player.cluster().violation().is_some() {
+                break;
+            }
+            if player.take(step).is_ok()
+                || player.cluster().violation().is_some()
+                || player.has_lost_election()
+            {
+                taken.steps.push(step.clone());
+            }
+        }
+        self.accepts(&conclude(player, self.recovery_limit).verdict).then_some(taken)
+    }
+
+    /// Whether a correct Raft may fail in this script, for a reason that the user's own script does not have.
     fn is_unfair(&self, script: &Script) -> bool {
-        let programs = (self.subject)().programs;
+        let Some(exception) = self.exception else {
+            return self.is_disrupted(script) || self.has_undeclared_size(script);
+        };
+        let adds_disruption = self.is_disrupted(script) && !self.is_disrupted(exception);
+        let adds_size = self.has_undeclared_size(script) && script.cluster.voters != exception.cluster.voters;
+        let changes_clocks = self.may_break_lease(script) && !has_same_clocks(script, exception);
+        adds_disruption || adds_size || changes_clocks
+    }
+
+    /// Without PreVote and CheckQuorum, a removed server may disrupt the others for ever (§4.2.3 of the
+    /// Raft dissertation).
+    fn is_disrupted(&self, script: &Script) -> bool {
         let is_change = |step: &Step| matches!(step, Step::Change(_) | Step::Update { .. });
         let is_protected = script.cluster.pre_vote || script.cluster.check_quorum;
-        let is_disrupted =
-            self.check == names::LIVENESS && !is_protected && script.steps.iter().any(is_change);
-        is_disrupted || programs.iter().any(|program| !program.declared().setup.allows(script.cluster.voters))
+        self.check == names::LIVENESS && !is_protected && script.steps.iter().any(is_change)
     }
+
+    /// A Raft need not work in a cluster of a size that it has not declared.
+    fn has_undeclared_size(&self, script: &Script) -> bool {
+        (self.subject)()
+            .programs
+            .iter()
+            .any(|program| !program.declared().setup.allows(script.cluster.voters))
+    }
+
+    fn may_break_lease(&self, script: &Script) -> bool {
+        self.needs_equal_clocks(&script.cluster.cluster_options()) && clock_steps(script).next().is_some()
+    }
+}
+
+/// The steps that can move the clock of a single server.
+fn clock_steps(script: &Script) -> impl Iterator<Item = &Step> {
+    script.steps.iter().filter(|step| matches!(step, Step::Skew { .. } | Step::Wake(_)))
+}
+
+/// Whether two scripts have the same clock steps and the same lease. Even removing one such step can move
+/// the clocks further apart.
+fn has_same_clocks(one: &Script, other: &Script) -> bool {
+    let lease = |Script { cluster, .. }: &Script| {
+        (cluster.tick, cluster.election_timeout_ticks, cluster.tuning.lease_margin_ticks)
+    };
+    lease(one) == lease(other) && clock_steps(one).eq(clock_steps(other))
 }
 
 /// Recordings, and the ways between them and scripts.

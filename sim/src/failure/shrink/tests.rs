@@ -75,6 +75,30 @@ fn a_run_with_leases_is_not_reduced_to_one_with_wrong_clocks() {
     assert_stays_whole(core(), &script, names::FRESH_ANSWERS);
 }
 
+/// Shrinks a user's scenario, and returns the script that remains.
+fn shrunk_scenario<'a>(script: &Script, subject: &(dyn Fn() -> Subject<'a> + Sync)) -> Script {
+    let player = played(script, subject(), Keep { recording: true, ..Keep::default() });
+    let options = &options_of(script);
+    let report = run::conclude(player, options.clone(), run::RECOVERY_LIMIT);
+    let run::Verdict::Fail(violation) = &report.verdict else { panic!("{}", report.verdict) };
+    let run = FailingRun { options, subject, violation, recording: &report.recording, script: Some(script) };
+    let searched = reduce_run(&run, Work::Runs(300), &mut |_| ControlFlow::Continue(()));
+    searched.expect("it fails again").reduced.script.expect("a scenario shrinks to a script")
+}
+
+#[test]
+fn a_scenario_that_breaks_a_lease_on_purpose_shrinks_and_keeps_its_clocks() {
+    let after_the_violation = ["skew(server: n1, ppm: 1)"];
+    let mut given = script(&[&CLOCKS_BREAK_A_LEASE[..], &after_the_violation].concat());
+    given.cluster.tuning.lease_margin_ticks = Some(1);
+    let programs = [core()];
+    let mut shrunk = shrunk_scenario(&given, &|| Subject::new(&programs));
+    assert!(shrunk.steps.len() <= 10, "{shrunk:?}");
+    assert_eq!(shrunk.cluster.tuning.lease_margin_ticks, Some(1));
+    shrunk.steps.retain(|step| matches!(step, Step::Skew { .. } | Step::Wake(_)));
+    assert_eq!(shrunk.steps, script(&[CLOCKS_BREAK_A_LEASE[7], CLOCKS_BREAK_A_LEASE[9]]).steps);
+}
+
 /// The core with a lease, whatever the settings say.
 struct OwnLease(Arc<dyn Implementation>);
 
