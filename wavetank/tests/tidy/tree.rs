@@ -1,6 +1,6 @@
 //! The files of the workspace, in order.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, process::Command};
 
 /// A file to judge.
 #[derive(Debug)]
@@ -32,15 +32,36 @@ impl File {
 /// Every file that belongs to the workspace.
 pub(crate) fn workspace() -> Vec<File> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("this package is a member");
-    let mut files = Vec::new();
-    collect(root, "", &mut files);
-    files.sort_by(|one, other| one.path.cmp(&other.path));
-    files
+    files_in(root)
 }
 
-fn collect(directory: &Path, prefix: &str, files: &mut Vec<File>) {
-    let entries = fs::read_dir(directory).unwrap_or_else(|error| panic!("{prefix}: {error}"));
-    for entry in entries {
+fn files_in(root: &Path) -> Vec<File> {
+    let mut paths = tracked(root).unwrap_or_else(|| paths_below(root, ""));
+    paths.sort();
+    // Git also lists a file that was deleted since the last commit.
+    paths.retain(|path| root.join(path).exists());
+    let read = |path: String| File { text: fs::read_to_string(root.join(&path)).unwrap_or_default(), path };
+    paths.into_iter().map(read).collect()
+}
+
+/// The files that git tracks, which leaves out saved logs and traces. `None` without git or a repository.
+fn tracked(root: &Path) -> Option<Vec<String>> {
+    let output = git(root).args(["ls-files", "-z"]).output().ok()?;
+    let listed = String::from_utf8_lossy(&output.stdout);
+    // The list is also empty for a copy that is unpacked inside another repository.
+    (!listed.is_empty()).then(|| listed.split_terminator('\0').map(str::to_owned).collect())
+}
+
+fn git(folder: &Path) -> Command {
+    let mut git = Command::new("git");
+    // In a git hook, these would select the hook's repository, whatever the folder is.
+    git.current_dir(folder).env_remove("GIT_DIR").env_remove("GIT_INDEX_FILE").env_remove("GIT_WORK_TREE");
+    git
+}
+
+fn paths_below(directory: &Path, prefix: &str) -> Vec<String> {
+    let mut paths = Vec::new();
+    for entry in fs::read_dir(directory).unwrap_or_else(|error| panic!("{prefix}: {error}")) {
         let entry = entry.unwrap_or_else(|error| panic!("{prefix}: {error}"));
         let name = entry.file_name().to_string_lossy().into_owned();
         // What a build makes is not ours, nor is what version control keeps.
@@ -49,11 +70,29 @@ fn collect(directory: &Path, prefix: &str, files: &mut Vec<File>) {
         }
         let path = format!("{prefix}{name}");
         if entry.path().is_dir() {
-            collect(&entry.path(), &format!("{path}/"), files);
+            paths.extend(paths_below(&entry.path(), &format!("{path}/")));
         } else {
-            // A file may go away while others work on the tree.
-            let Ok(bytes) = fs::read(entry.path()) else { continue };
-            files.push(File { path, text: String::from_utf8(bytes).unwrap_or_default() });
+            paths.push(path);
         }
     }
+    paths
+}
+
+#[test]
+#[ignore = "needs git"]
+fn a_saved_log_is_left_out_in_a_repository() {
+    let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join("tidy-tree");
+    _ = fs::remove_dir_all(&root);
+    fs::create_dir_all(root.join("src")).unwrap();
+    for path in ["deleted.rs", "saved.log", "src/a b.rs"] {
+        fs::write(root.join(path), path).unwrap();
+    }
+    let texts = || Vec::from_iter(files_in(&root).into_iter().map(|file| file.text));
+    assert_eq!(texts(), ["deleted.rs", "saved.log", "src/a b.rs"]);
+
+    for arguments in [&["init"][..], &["add", "deleted.rs", "src"]] {
+        assert!(git(&root).args(arguments).output().unwrap().status.success());
+    }
+    fs::remove_file(root.join("deleted.rs")).unwrap();
+    assert_eq!(texts(), ["src/a b.rs"]);
 }
