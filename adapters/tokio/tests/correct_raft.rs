@@ -23,6 +23,10 @@ use wavetank_tokio::{
 /// fails.
 static HOOK: RwLock<()> = RwLock::new(());
 
+/// Tests share this design, because the server is compiled once for each.
+struct Plain;
+impl Design for Plain {}
+
 fn correct<D: Design>() -> Harness {
     Harness::server::<Tokio<Server<D>>>()
 }
@@ -39,8 +43,6 @@ fn violation<D: Design>() -> String {
 /// `SEEDS` and `FIRST_SEED` choose other seeds.
 #[test]
 fn a_correct_raft_passes() {
-    struct Plain;
-    impl Design for Plain {}
     let _shared = HOOK.read();
     let number = |name, usual| env::var(name).map_or(usual, |number| number.parse().unwrap());
     let first = number("FIRST_SEED", 0);
@@ -51,8 +53,6 @@ fn a_correct_raft_passes() {
 #[test]
 #[cfg_attr(not(tokio_unstable), ignore = "needs `--cfg tokio_unstable`")]
 fn an_answer_that_comes_too_late_is_not_heard() {
-    struct Plain;
-    impl Design for Plain {}
     let _shared = HOOK.read();
     let seed = 1_798_380_321_556;
     match correct::<Plain>().enforce("leadership-kept").seeds(seed..seed + 1).try_run() {
@@ -122,8 +122,6 @@ fn a_panic_is_reported_although_the_raft_sets_a_hook() {
 
 #[test]
 fn a_request_that_hangs_on_a_candidate_breaks_a_rule() {
-    struct Refuses;
-    impl Design for Refuses {}
     struct Hangs;
     impl Design for Hangs {
         const TRANSFER_HANGS: bool = true;
@@ -142,16 +140,13 @@ fn a_request_that_hangs_on_a_candidate_breaks_a_rule() {
     let _shared = HOOK.read();
     let question = include_str!("../../../wavetank/exam/request-to-a-candidate-hangs.ron");
     assert_eq!(broken_rule::<Hangs>(question).as_deref(), Some("operator-answered"));
-    assert_eq!(broken_rule::<Refuses>(question), None);
+    assert_eq!(broken_rule::<Plain>(question), None);
     let to_the_leader = question.replace("transfer(from: n3,", "transfer(from: n1,");
     assert_eq!(broken_rule::<Hangs>(&to_the_leader), None);
 }
 
 #[test]
 fn a_test_takes_steps_and_replays_a_seed() {
-    struct Plain;
-    impl Design for Plain {}
-
     let _shared = HOOK.read();
     let harness = correct::<Plain>();
     let mut cluster = harness.cluster(3);

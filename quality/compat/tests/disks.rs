@@ -132,14 +132,20 @@ impl History {
                 [&pair[0], &pair[1]].map(|state| state.files.get(&file).map_or(0, Vec::len));
             after < before
         });
-        has_length
-            && found.iter().enumerate().all(|(place, byte)| match setting {
-                Setting::Mild => {
-                    let ends = [&states[0], &states[states.len() - 1]];
-                    ends.iter().any(|state| state.byte(file, place) == *byte) || was_cut && *byte == 0
-                }
-                _ => states.iter().any(|state| state.byte(file, place) == *byte),
-            })
+        let (sources, may_be_zero) = match setting {
+            Setting::Mild => (vec![&states[0], &states[states.len() - 1]], was_cut),
+            _ => (Vec::from_iter(states), false),
+        };
+        let has_byte = |(place, byte): (usize, &u8)| {
+            may_be_zero && *byte == 0 || sources.iter().any(|state| state.byte(file, place) == *byte)
+        };
+        // Most chunks come from a single state, which is much faster to check than each byte.
+        const CHUNK_BYTES: usize = 128;
+        let has_chunk = |(start, chunk): (usize, &[u8])| {
+            let mut rests = sources.iter().filter_map(|state| state.files.get(&file)?.get(start..));
+            rests.any(|rest| rest.starts_with(chunk)) || (start..).zip(chunk).all(has_byte)
+        };
+        has_length && (0..).step_by(CHUNK_BYTES).zip(found.chunks(CHUNK_BYTES)).all(has_chunk)
     }
 }
 

@@ -52,7 +52,7 @@ fn explore_and_exam_warn_of_a_program_without_preemption_points() {
     let explore = |program: &str| sandbox.wavetank(&["explore", program, "--seeds", "3"]).exited(0);
     let without_points = program("without.py", "[]");
     explore(&without_points).says(WARNING);
-    sandbox.wavetank(&["exam", &without_points, "--until", "10s"]).exited(0).says(WARNING);
+    sandbox.wavetank(&["exam", &without_points, "--until", "3s"]).exited(0).says(WARNING);
     for program in [program("with.py", "['f#1']"), sandbox.raft("plain.py", &[])] {
         assert!(!explore(&program).stdout.contains(WARNING), "{program}");
     }

@@ -163,7 +163,9 @@ fn structs_without_a_default_keep_their_fields() {
             sources(&package).for_each(|source| present.read(&source));
         }
     }
-    let broken: Vec<_> = packages.flat_map(sources).flat_map(|source| present.broken(&source)).collect();
+    // Parsing is slow, and many files have no struct.
+    let with_structs = packages.flat_map(sources).filter(|source| source.contains("pub struct "));
+    let broken: Vec<_> = with_structs.flat_map(|source| present.broken(&source)).collect();
     assert!(
         broken.is_empty(),
         "users write these structs whole, so they must keep exactly these public fields:\n{}",

@@ -85,7 +85,8 @@ fn states_with_the_same_digest_go_on_alike() {
                 let state = position.state(&mut hasher).expect("it can be recognised");
                 let all = position.next(&scope, &mut hasher);
                 let mut after = Vec::new();
-                let interrupted = [Interruption::PowerLoss, Interruption::SlowDisk]
+                let interrupted = position
+                    .interruptions(&scope)
                     .into_iter()
                     .flat_map(|what| [0, 1].map(|answers| Some((what, answers))));
                 for interruption in iter::once(None).chain(interrupted) {

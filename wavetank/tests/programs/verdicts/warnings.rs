@@ -158,7 +158,7 @@ fn a_warning_has_a_seed_its_steps_and_the_line_that_makes_it_a_failure() {
     assert!(warning["seed"].as_u64().is_some_and(|seed| seed < 3), "{warning}");
     assert!(warning["steps"].as_array().is_some_and(|steps| 2 < steps.len()), "{warning}");
 
-    let (_, text) = explore(&program, &[]);
+    let (_, text) = explore(&program, &["--shrink", "0"]);
     for (field, name, exit) in [("to_fail", "old_reply_fails", 1), ("to_allow", "old_reply_allowed", 0)] {
         let line = warning[field].as_str().unwrap();
         assert!(text.contains(line), "{text}");
