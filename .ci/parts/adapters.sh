@@ -1,17 +1,17 @@
 # shellcheck shell=bash
-# The job `adapters`: third-party Rafts and the Rust examples, nearly all built with tokio's flags.
+# The job `adapters`: third-party Rafts and the Rust examples.
 
 part_tokio() {
     need python3 nodejs:node gcc
-    # The code in the pages needs the flags too. The last three packages only share this build.
-    local packages=(--package={wavetank-tokio,on-tonic,doctests,compat,mutants,mistakes})
+    local packages=(--package={features,wavetank-tokio,on-tonic,doctests,compat,mutants,mistakes})
     local ignored=(--include-ignored)
     if ! has_fuse; then
         ignored+=(--skip a_mounted_disk)
         not_tested "what real disks keep. This needs FUSE"
     fi
+    step "compiling" compile_tests "${packages[@]}"
     step "tokio, tonic, the code in the pages, old files, and that each mutant fits" \
-        env RUSTFLAGS="$tokio_flags" cargo test --locked --no-fail-fast "${packages[@]}" -- "${ignored[@]}"
+        cargo test --locked --no-fail-fast "${packages[@]}" -- "${ignored[@]}"
 }
 
 # Those of the guides for Rust. The parts `go` and `ignored` run those of the two other guides.
@@ -89,5 +89,5 @@ part_openraft() {
 }
 
 part_tokio_without_flags() {
-    step "tokio" cargo test --locked --no-fail-fast --package wavetank-tokio
+    step "tokio" env RUSTFLAGS= cargo test --locked --no-fail-fast --package wavetank-tokio
 }

@@ -2,12 +2,17 @@
 # The job `simulator`: the simulator and the command, in the build of plain `cargo test`.
 
 part_tests() {
+    need python3
+    step "the README's first command" cargo run --locked -- explore --seeds 200
+    step "compiling" compile_tests
     step "cargo test" cargo test --locked --no-fail-fast
     [[ -n ${ETCD_RAFT_DIR:-} ]] || not_tested "etcd's test files. This needs ETCD_RAFT_DIR"
 }
 
-# `cargo test` runs these too if it has their data. They are a part of their own so that `tests` is
-# complete without that data.
+part_more_tests() {
+    step "cargo test-more" cargo test-more --locked --no-fail-fast
+}
+
 part_known_histories() {
     if [[ -z ${LINEARIZABILITY_DIR:-} ]]; then
         not_tested "histories with known verdicts. This needs LINEARIZABILITY_DIR"
@@ -17,27 +22,29 @@ part_known_histories() {
 }
 
 part_units() {
-    # With the first two packages, the features are those of `cargo test`, whose build is used again.
-    local small=(--package={wavetank,unit-tests,wavetank-sim,linearizability,wavetank-store,wavetank-pipe})
-    small+=(--package={wavetank-fs,raft-wire,wavetank-raft-core,wavetank-service,wavetank-loader})
-    local large=(--package={wavetank-engine,wavetank-process,wavetank-raft,raft-wal}) programs
+    # With the first three packages, the features are those of `cargo test`, whose build is used again.
+    local small=(--package={wavetank,features,unit-tests,wavetank-sim,linearizability})
+    small+=(--package={raft-wire,wavetank-raft-core,wavetank-service,wavetank-loader})
+    # quality/unit-tests compiles the other tests of these.
+    local large=(--package={wavetank-{engine,process,raft,store,pipe,fs},raft-wal}) programs
     need python3
-    # Those of linearizability run in `cargo test`.
-    programs=$(test_programs_of wavetank-{sim,store,pipe,fs,raft-core} raft-wire)
+    # Those of linearizability run in the part `known-histories`.
+    programs=$(test_programs_of wavetank-{sim,raft-core} raft-wire)
     mapfile -t programs <<< "$programs"
     # `upgrade` contains the third example, with its tests.
-    step "unit tests" cargo test --locked --no-fail-fast "${small[@]}" --lib "${programs[@]}" \
-        --test engine_lib --example own_check --example upgrade -- --include-ignored
+    local targets=(--lib "${programs[@]}" --example own_check --example upgrade)
+    step "compiling" compile_tests "${small[@]}" "${targets[@]}"
+    step "unit tests" cargo test --locked --no-fail-fast "${small[@]}" "${targets[@]}" -- --include-ignored
     step "doctests" cargo test --locked --no-fail-fast "${small[@]}" "${large[@]}" --doc
 }
 
 part_ignored() {
-    need python3 nodejs:node chromium elvish fish zsh "$etcd_in_go"
+    need git python3 nodejs:node chromium elvish fish zsh "$etcd_in_go"
     need_go
     start_interpreters_quickly
     step "vet of the adapter for etcd's raft" "$GO" -C examples/etcd-raft vet .
     # The part `libraries` runs the first ones. The others are ignored only if their data is missing.
-    step "what cargo test ignores" cargo test --locked --no-fail-fast --tests -- --ignored \
+    step "what cargo test ignores" cargo test --locked --no-fail-fast --test '*' -- --ignored \
         --skip libraries:: --skip without_their_data --skip its_known_verdict --skip histories_of_knossos
 }
 

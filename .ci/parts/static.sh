@@ -1,15 +1,22 @@
 # shellcheck shell=bash
 # The job `static`: checks that run no simulation.
 
+# `--all-targets` would miss the test binaries with `test = false`. `--benches` includes the unit tests.
+all_targets=(--lib --bins --benches --examples --test '*')
+
 part_lints() {
     need shellcheck nodejs:node npm gcc
     step "formatting" cargo fmt --all --check
-    step "formatting of the examples" cargo fmt --all --check --manifest-path examples/Cargo.toml
-    step "formatting of the openraft adapter" cargo fmt --all --check --manifest-path adapters/openraft-tokio/Cargo.toml
+    # With `--all`, this would check the main workspace again.
+    step "formatting of the examples" env --chdir examples cargo fmt --check
+    step "formatting of the openraft adapter" cargo fmt --check --manifest-path adapters/openraft-tokio/Cargo.toml \
+        --package={wavetank-openraft-tokio,openraft-inventory}
     # This also fails if a file that the targets include by its path has moved.
     step "formatting of the fuzz targets" cargo fmt --check --manifest-path quality/fuzz/Cargo.toml
-    step "Rust, with the benchmarks" env RUSTFLAGS="$tokio_flags" \
-        cargo clippy --keep-going --workspace --all-targets --features "$features" --locked -- -D warnings
+    # The sources of `unit-tests` are checked in their own packages.
+    step "Rust, with the benchmarks" \
+        cargo clippy --keep-going --workspace --exclude unit-tests "${all_targets[@]}" \
+        --features "$features" --locked -- -D warnings
     step "Rust, as a user's test compiles it" \
         cargo clippy --package wavetank --lib --no-default-features --locked -- -D warnings
     step "the core without std" .ci/build_without_std
@@ -81,5 +88,5 @@ part_oldest_rust() {
     oldest=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
     need_from_conda "rust-$oldest" "rust=$oldest"
     step "all targets compile with Rust $oldest" env PATH="$tools/rust-$oldest/bin:$PATH" \
-        cargo check --keep-going --workspace --all-targets --features "$features" --locked
+        cargo check --keep-going --workspace "${all_targets[@]}" --features "$features" --locked
 }

@@ -50,11 +50,9 @@ tests_named() {
 
 # ---- Builds
 #
-# Cargo compiles the simulator again for each other selection of packages, features or flags. So
-# the parts use as few as they can: plain `cargo test`, plain `--release`, and those below.
+# Cargo compiles the simulator again for other features or flags. All per-commit tests share the build
+# of plain `cargo test`. Other parts also use plain `--release`, and `cargo_wide`.
 
-# The flags that docs/tokio.md asks for.
-tokio_flags="--cfg tokio_unstable --cfg rustix_use_libc"
 features=wavetank/raft-rs,wavetank/openraft,wavetank/proptest,wavetank-kv/mistakes,wavetank-openraft/power-loss
 # What plain `cargo test` leaves out. The benchmarks are only compiled, by the lints.
 other_packages=(
@@ -62,15 +60,36 @@ other_packages=(
     power-loss compat doctests mutants mistakes
 )
 
-# A subcommand of Cargo for these packages and wavetank, with all features and flags.
+# A subcommand of Cargo for these packages and wavetank, with all features.
 cargo_wide() {
-    RUSTFLAGS=$tokio_flags cargo "$1" --locked --package wavetank "${other_packages[@]/#/--package=}" \
+    cargo "$1" --locked --package={wavetank,features} "${other_packages[@]/#/--package=}" \
         --features "$features" "${@:2}"
 }
 
-# Builds target/debug/wavetank. Because a test is named, it is the build of `cargo test`.
+# Builds target/debug/wavetank.
 build_command() {
-    cargo build --locked --bin wavetank --test tidy
+    cargo build --locked --bin wavetank
+}
+
+# Prints the file of wavetank's library in the build with these arguments of Cargo.
+library_of() {
+    cargo "$@" --locked --message-format json-render-diagnostics | python3 -c '
+import json, sys
+built = [line for line in map(json.loads, sys.stdin) if line["reason"] == "compiler-artifact"]
+[library] = [it for it in built if it["target"]["name"] == "wavetank" and not it["executable"]]
+print(library["filenames"][0])
+'
+}
+
+# Compiles the tests that these arguments select, and fails unless they share the build of the command.
+compile_tests() {
+    local of_command of_tests
+    of_command=$(library_of build --bin wavetank)
+    of_tests=$(library_of test --no-run "$@")
+    [[ $of_command != "$of_tests" ]] || return 0
+    echo "error: these tests compile wavetank again, because they add a feature to one of its dependencies." >&2
+    echo "Find it with \`cargo tree --format '{p} {f}'\`, and add it to quality/features/Cargo.toml" >&2
+    return 1
 }
 
 # Writes the workspace's profile where Cargo finds it from every project in the target folder.
@@ -130,7 +149,7 @@ need() {
 
 need_from_pip() {
     python3 -m pip --version &> /dev/null || need python3 python3-pip:pip3
-    step "installing $*" python3 -m pip install --quiet --upgrade --target "$PYTHONPATH" "$@"
+    step "installing $*" python3 -m pip install --quiet --no-compile --upgrade --target "$PYTHONPATH" "$@"
 }
 
 # For a part that starts Python and Node thousands of times, and uses neither pip nor npm.

@@ -1,15 +1,12 @@
 //! What a test says when it fails: what happened, where, and what to do next.
 
 mod known;
-mod service;
-mod service_search;
 mod single;
 mod warnings;
 
 use std::{
     env, fs,
     path::Path,
-    process::Command,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -27,6 +24,8 @@ use wavetank::{
     swarm::{Amount, FaultModel},
     time::Span,
 };
+
+use crate::child::{assert_says, run_test};
 
 /// What is wrong with a program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -147,12 +146,6 @@ fn harness(wrong: Wrong) -> Harness {
 
 fn failure(harness: &Harness) -> String {
     harness.try_run().expect_err("it must fail").to_string()
-}
-
-fn assert_says(text: &str, expected: &[&str]) {
-    for words in expected {
-        assert!(text.contains(words), "it does not say {words:?}:\n{text}");
-    }
 }
 
 /// One history, in which a process panics.
@@ -313,16 +306,7 @@ fn this_test_again(name: &str, variable: &str, value: &str) -> (bool, String) {
 }
 
 fn this_test_with(name: &str, variables: &[(&str, &str)]) -> (bool, String) {
-    let name = format!("harness::{name}");
-    let mut command = Command::new(env::current_exe().expect("this is running"));
-    // With one thread, as on one core, the test's name would precede its first line.
-    command.env("RUST_TEST_THREADS", "2");
-    let command = command.args(["--exact", &name, "--nocapture"]).envs(variables.iter().copied());
-    let output = command.output().expect("it can be run");
-    (
-        output.status.success(),
-        String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr),
-    )
+    run_test(&format!("harness::{name}"), variables)
 }
 
 #[test]

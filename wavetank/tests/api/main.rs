@@ -2,6 +2,8 @@
 //! errors in files.
 
 mod background;
+#[path = "../common/child.rs"]
+mod child;
 mod harness;
 mod input_files;
 #[cfg(feature = "slog")]

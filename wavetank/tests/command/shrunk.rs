@@ -1,6 +1,9 @@
 //! What shrinking makes of a failure: the same failure, in fewer steps, on every computer.
 
-use super::sandbox::{Sandbox, VOTES_TWICE};
+use super::{
+    examples, needs,
+    sandbox::{Sandbox, VOTES_TWICE},
+};
 
 /// With this edit, a server crashes when a conflict cuts its log.
 const CRASHES_AT_A_CONFLICT: (&str, &str) = (
@@ -77,4 +80,47 @@ fn a_long_report_says_so_first() {
     assert!(lines[1].starts_with("the run still has "), "{told:?}");
     assert!(lines[2].starts_with("  wavetank shrink found/monotonic-6.ron "), "{told:?}");
     told.says("shrinking stopped early");
+}
+
+#[test]
+#[ignore = "needs node"]
+fn a_scenario_shrinks_in_a_cluster_size_that_is_not_declared() {
+    needs::program("node");
+    let sandbox = Sandbox::new("undeclared-size");
+    let edits = [
+        ("  members_change: true,\n", "  members_change: true, cluster_sizes: [5],\n"),
+        ("in line) return this.campaign(true);", "in line) throw new Error('no campaigns');"),
+    ];
+    sandbox.write("raft.js", &examples::edited(include_str!("../../../examples/js-raft/raft.js"), &edits));
+    // A crash before the first election would not be shrunk.
+    let script = r#"run_for("1s"), crash(n2), restart(n2), pause(n3), campaign(n2), recover"#;
+    sandbox.write("bug.ron", &format!("Scenario(story: \"s\", cluster: (voters: 3), script: [{script}])"));
+    let shrunk =
+        sandbox.wavetank(&["shrink", "bug.ron", "node ./raft.js", "--runs", "20", "--json"]).exited(1);
+    assert_eq!(shrunk.last_json()["steps"], 1);
+    assert!(!sandbox.read("found/panic-bug.ron").contains("voters"), "the size is still the default");
+}
+
+#[test]
+fn the_failure_in_the_readme_shrinks_as_shown() {
+    let sandbox = Sandbox::new("readme");
+    let readme = include_str!("../../../README.md");
+    let (_, session) = readme.split_once("$ cargo run -- shrink ").expect("the README has this command");
+    let mut lines = session.lines().take_while(|line| *line != "```");
+    let (path, options) = lines.next().and_then(|line| line.split_once(' ')).expect("it has options");
+    let path = format!("{}/../{path}", env!("CARGO_MANIFEST_DIR"));
+    let told =
+        sandbox.wavetank(&Vec::from_iter(["shrink", &path].into_iter().chain(options.split(' ')))).exited(1);
+    for line in lines.filter(|line| line.trim() != "...") {
+        told.says(line);
+    }
+    assert!(sandbox.read("found/trace.html").contains("FreshAnswers"));
+    sandbox.wavetank(&["run", "found/freshanswers-stale_read.ron"]).exited(1).says("FreshAnswers");
+
+    // The reference Raft has no bug here: the failure needs both the lease and the slow clock.
+    let scenario = std::fs::read_to_string(path).expect("it has just been shrunk");
+    for cause in [", tuning: (lease_margin_ticks: 2)", "skew(server: n1, ppm: -900000),"] {
+        sandbox.write("safe.ron", &scenario.replace(cause, ""));
+        sandbox.wavetank(&["run", "safe.ron"]).exited(0);
+    }
 }

@@ -61,6 +61,11 @@ fn cargo_test_runs_all_tests_of_the_optimised_packages() {
 }
 
 #[test]
+fn every_test_binary_runs() {
+    assert_tidy(sources::tests_that_never_run);
+}
+
+#[test]
 fn modules_are_in_reading_order() {
     assert_tidy(imports::out_of_order);
 }

@@ -143,6 +143,25 @@ pub(crate) fn forgotten_tests(files: &[File]) -> Vec<String> {
     files.iter().filter(is_forgotten).map(|file| format!("{UNIT_TESTS} lacks {}", file.path)).collect()
 }
 
+/// This test binary needs external data, so it has a part of CI to itself.
+const KNOWN_HISTORIES: &str = "known_histories";
+
+/// Finds the test binaries that neither `cargo test` nor `cargo test-more` runs.
+pub(crate) fn tests_that_never_run(files: &[File]) -> Vec<String> {
+    let config = files.iter().find(|file| file.path == ".cargo/config.toml").expect("it is there");
+    let selected = config.text.split("--test ").skip(1).filter_map(|rest| rest.split([' ', '"']).next());
+    let run = Vec::from_iter(selected.chain([KNOWN_HISTORIES]));
+    let mut complaints = Vec::new();
+    for manifest in files.iter().filter(|file| file.path.ends_with("Cargo.toml")) {
+        let tables = manifest.text.split("\n[").filter_map(|table| table.strip_prefix("[test]]\nname = \""));
+        let left_out = tables.filter(|table| table.contains("\ntest = false"));
+        let names = left_out.filter_map(|table| table.split('"').next()).filter(|name| !run.contains(name));
+        complaints
+            .extend(names.map(|name| format!("{}: add {name} to the alias `test-more`", manifest.path)));
+    }
+    complaints
+}
+
 /// The members that a workspace's manifest lists.
 pub(crate) fn members(manifest: &str) -> Vec<&str> {
     let list = manifest.split_once("\nmembers = [").and_then(|(_, rest)| rest.split_once(']'));
@@ -176,6 +195,16 @@ mod tests {
             ("a/tests/c/main.rs", 1),
         ] {
             assert_eq!(forgotten_tests(&[manifest(), File::new(path, "")]).len(), complaints, "{path}");
+        }
+    }
+
+    #[test]
+    fn a_test_binary_that_never_runs_is_found() {
+        for (name, is_default, complaints) in [("ab", false, 0), ("a", true, 0), ("a", false, 1)] {
+            let config = File::new(".cargo/config.toml", "test-more = \"test --test ab\"");
+            let manifest =
+                File::new("Cargo.toml", &format!("\n[[test]]\nname = \"{name}\"\ntest = {is_default}"));
+            assert_eq!(tests_that_never_run(&[config, manifest]).len(), complaints, "{name}");
         }
     }
 

@@ -2,6 +2,8 @@
 
 mod adapter;
 #[cfg(feature = "fixed")]
+mod readme;
+#[cfg(feature = "fixed")]
 mod uses;
 
 use adapter::TinyRaft;

@@ -3,22 +3,6 @@
 use crate::harness;
 
 #[test]
-fn random_clusters() {
-    harness().seeds(0..200).run();
-}
-
-#[test]
-fn seed_17_passes() {
-    harness().replay(17);
-}
-
-#[test]
-fn an_election() {
-    let run = harness().play("elect(server: n1), settle");
-    insta::assert_snapshot!(run.messages());
-}
-
-#[test]
 fn golden_traces() {
     wavetank::assert_golden_traces!(harness(), "scenarios");
 }

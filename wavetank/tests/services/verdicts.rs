@@ -12,7 +12,7 @@ use wavetank::{
     sim::signature::StableSignature,
 };
 
-use super::{assert_says, this_test_with};
+use crate::child::{assert_says, run_test};
 
 fn explore(bugs: &[Bug], seeds: u64) -> Summary {
     explore_implementation(&black_box::with(bugs), 0..seeds, |_| std::ops::ControlFlow::Continue(()))
@@ -138,7 +138,7 @@ impl Gate {
     fn expect(&self, bug: Bug, variables: &[(&str, &str)], passes: bool, words: &[&str]) {
         let bug = format!("{bug:?}");
         let own = [("BUG", &*bug), ("KNOWN", self.0.to_str().unwrap()), ("WAVETANK_SHRINK", "0")];
-        let (passed, output) = this_test_with("service::gated", &[&own, variables].concat());
+        let (passed, output) = run_test("verdicts::gated", &[&own, variables].concat());
         assert_eq!(passed, passes, "{output}");
         assert_says(&output.split_whitespace().collect::<Vec<_>>().join(" "), words);
     }

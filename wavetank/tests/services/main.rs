@@ -1,0 +1,6 @@
+//! The simulation of services, on a service in Rust with planted bugs.
+
+#[path = "../common/child.rs"]
+mod child;
+mod search;
+mod verdicts;
