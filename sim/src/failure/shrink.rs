@@ -171,11 +171,8 @@ pub(crate) fn search(
     if recording.iter().any(|input| MAX_EVENT < input.event) {
         return None;
     }
-    let fair = given.and_then(|script| counted(oracle.attempt(script), budget));
-    // A user's scenario may break an assumption of Raft on purpose, such as the bound on clock drift.
-    let exception = given.filter(|_| fair.is_none()).and_then(|script| oracle.exception_for(script));
-    let oracle = &oracle.with_exception(exception.as_ref());
-    let given = fair.or_else(|| counted(oracle.attempt(exception.as_ref()?), budget));
+    let (given, lenient) = given.and_then(|script| failing_given(script, *oracle, budget)).unzip();
+    let oracle = &lenient.unwrap_or(*oracle);
     let whole = given
         .clone()
         .or_else(|| counted(oracle.attempt_recording(&recovery::own(recording, oracle.check)), budget));
@@ -224,6 +221,17 @@ pub(crate) fn search(
         is_rebuilt,
         others: Vec::new(),
     })
+}
+
+/// Plays the script of a run, and returns it with the oracle that accepts it. A user's scenario may break an
+/// assumption of Raft on purpose, such as the bound on clock drift.
+fn failing_given<'s, 'a>(
+    script: &'s Script,
+    strict: Oracle<'s, 'a>,
+    budget: &mut Budget<'_>,
+) -> Option<(Failing, Oracle<'s, 'a>)> {
+    let mut attempt = |oracle: Oracle<'s, 'a>| Some((counted(oracle.attempt(script), budget)?, oracle));
+    attempt(strict).or_else(|| attempt(strict.with_exception(script)?))
 }
 
 /// The failing script of an attempt that is made whatever is left of the budget.

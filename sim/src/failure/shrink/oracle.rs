@@ -3,7 +3,11 @@
 
 use wavetank_engine::{
     checking::{checks::Violation, names},
-    cluster::{Cluster, ClusterOptions, Entry, Keep, Subject, action::Action, implementation::Capability},
+    cluster::{
+        Cluster, ClusterOptions, Entry, Keep, Subject,
+        action::Action,
+        implementation::{self, Capability},
+    },
     limits::cutoff::{self, Cutoff},
     random::{
         run::{self, Concluded, Report, Verdict},
@@ -136,8 +140,10 @@ pub(crate) struct Oracle<'s, 'a> {
     has_own_lease: bool,
     /// Whether the steps may include a `preempt`.
     pub(super) may_preempt: bool,
-    /// The user's own script, if it fails only under conditions that a search would never create.
+    /// A user's own script. Other scripts may be [unfair](Self::is_unfair) in the same way.
     exception: Option<&'s Script>,
+    /// The steps that may move a single clock in spite of a lease.
+    allowed_clock_steps: &'s [Step],
 }
 
 impl<'s, 'a> Oracle<'s, 'a> {
@@ -160,6 +166,7 @@ impl<'s, 'a> Oracle<'s, 'a> {
             has_own_lease,
             may_preempt: true,
             exception: None,
+            allowed_clock_steps: &[],
         }
     }
 
@@ -168,9 +175,23 @@ impl<'s, 'a> Oracle<'s, 'a> {
         Self { signature: Some(signature), ..self }
     }
 
-    /// The same oracle, but scripts may also be unfair in the way that this one is.
-    pub(super) fn with_exception(self, exception: Option<&'s Script>) -> Self {
-        Self { exception, ..self }
+    /// If a user's script breaks an assumption of Raft, returns an oracle that lets other scripts do the same.
+    pub(super) fn with_exception(self, given: &'s Script) -> Option<Self> {
+        let breaks_lease = self.breaks_correct_lease(given);
+        let allowed_clock_steps = if breaks_lease { &given.steps[..] } else { &[] };
+        (breaks_lease || self.is_unfair(given)).then_some(Self {
+            exception: Some(given),
+            allowed_clock_steps,
+            ..self
+        })
+    }
+
+    /// Whether the reference Raft fails with these clocks too. Otherwise the script shows a real bug, and must not
+    /// shrink to one in which the clocks are further apart.
+    fn breaks_correct_lease(&self, script: &Script) -> bool {
+        let core = [implementation::built_in().remove(0)];
+        script.cluster.cluster_options().needs_equal_clocks(self.check)
+            && violates(script, Subject { programs: &core, ..(self.subject)() }, self.check)
     }
 
     fn is_wanted(&self, violation: &Violation) -> bool {
@@ -263,8 +284,10 @@ impl Oracle<'_, '_> {
             && player.recovery().is_none()
             && let Some(mut step) = next(player.cluster())
         {
-            let is_excepted = self.exception.is_some_and(|script| clock_steps(script).any(|it| *it == step));
-            if needs_equal_clocks && player.moves_one_clock(&step) && !is_excepted {
+            if needs_equal_clocks
+                && player.moves_one_clock(&step)
+                && !self.allowed_clock_steps.contains(&step)
+            {
                 continue;
             }
             let result = player.take(&step);
@@ -317,36 +340,13 @@ impl Oracle<'_, '_> {
             + if has_crashed || super::Method::of(self).starts_processes { EVENTS_TO_RESTART } else { 0 }
     }
 
-    /// The steps of a user's script up to its violation, if the script is unfair and fails in the right way.
-    pub(super) fn exception_for(&self, given: &Script) -> Option<Script> {
-        if !self.is_unfair(given) && !self.may_break_lease(given) {
-            return None;
-        }
-        let mut taken = Script { cluster: given.cluster.clone(), steps: Vec::new() };
-        let mut player = played(&taken, (self.subject)(), Keep::default());
-        for step in &given.steps {
-            if player.cluster().violation().is_some() {
-                break;
-            }
-            if player.take(step).is_ok()
-                || player.cluster().violation().is_some()
-                || player.has_lost_election()
-            {
-                taken.steps.push(step.clone());
-            }
-        }
-        self.accepts(&conclude(player, self.recovery_limit).verdict).then_some(taken)
-    }
-
     /// Whether a correct Raft may fail in this script, for a reason that the user's own script does not have.
     fn is_unfair(&self, script: &Script) -> bool {
-        let Some(exception) = self.exception else {
-            return self.is_disrupted(script) || self.has_undeclared_size(script);
-        };
-        let adds_disruption = self.is_disrupted(script) && !self.is_disrupted(exception);
-        let adds_size = self.has_undeclared_size(script) && script.cluster.voters != exception.cluster.voters;
-        let changes_clocks = self.may_break_lease(script) && !has_same_clocks(script, exception);
-        adds_disruption || adds_size || changes_clocks
+        let may_be_disrupted = self.exception.is_some_and(|given| self.is_disrupted(given));
+        let has_given_size =
+            self.exception.is_some_and(|given| given.cluster.voters == script.cluster.voters);
+        (self.is_disrupted(script) && !may_be_disrupted)
+            || (self.has_undeclared_size(script) && !has_given_size)
     }
 
     /// Without PreVote and CheckQuorum, a removed server may disrupt the others for ever (§4.2.3 of the
@@ -364,24 +364,6 @@ impl Oracle<'_, '_> {
             .iter()
             .any(|program| !program.declared().setup.allows(script.cluster.voters))
     }
-
-    fn may_break_lease(&self, script: &Script) -> bool {
-        self.needs_equal_clocks(&script.cluster.cluster_options()) && clock_steps(script).next().is_some()
-    }
-}
-
-/// The steps that can move the clock of a single server.
-fn clock_steps(script: &Script) -> impl Iterator<Item = &Step> {
-    script.steps.iter().filter(|step| matches!(step, Step::Skew { .. } | Step::Wake(_)))
-}
-
-/// Whether two scripts have the same clock steps and the same lease. Even removing one such step can move
-/// the clocks further apart.
-fn has_same_clocks(one: &Script, other: &Script) -> bool {
-    let lease = |Script { cluster, .. }: &Script| {
-        (cluster.tick, cluster.election_timeout_ticks, cluster.tuning.lease_margin_ticks)
-    };
-    lease(one) == lease(other) && clock_steps(one).eq(clock_steps(other))
 }
 
 /// Recordings, and the ways between them and scripts.

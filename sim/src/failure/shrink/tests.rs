@@ -87,16 +87,26 @@ fn shrunk_scenario<'a>(script: &Script, subject: &(dyn Fn() -> Subject<'a> + Syn
 }
 
 #[test]
-fn a_scenario_that_breaks_a_lease_on_purpose_shrinks_and_keeps_its_clocks() {
-    let after_the_violation = ["skew(server: n1, ppm: 1)"];
-    let mut given = script(&[&CLOCKS_BREAK_A_LEASE[..], &after_the_violation].concat());
+fn a_scenario_that_breaks_a_lease_on_purpose_shrinks() {
+    let mut given = script(&CLOCKS_BREAK_A_LEASE);
     given.cluster.tuning.lease_margin_ticks = Some(1);
     let programs = [core()];
-    let mut shrunk = shrunk_scenario(&given, &|| Subject::new(&programs));
+    let shrunk = shrunk_scenario(&given, &|| Subject::new(&programs));
     assert!(shrunk.steps.len() <= 10, "{shrunk:?}");
-    assert_eq!(shrunk.cluster.tuning.lease_margin_ticks, Some(1));
-    shrunk.steps.retain(|step| matches!(step, Step::Skew { .. } | Step::Wake(_)));
-    assert_eq!(shrunk.steps, script(&[CLOCKS_BREAK_A_LEASE[7], CLOCKS_BREAK_A_LEASE[9]]).steps);
+    let skews = Vec::from_iter(shrunk.steps.iter().filter(|step| matches!(step, Step::Skew { .. })));
+    assert!(!skews.is_empty() && skews.iter().all(|skew| given.steps.contains(skew)), "{shrunk:?}");
+}
+
+#[test]
+fn clocks_that_a_correct_lease_tolerates_get_no_exception() {
+    let mut given =
+        script(&["elect(server: n1)", "skew(server: n1, ppm: -10)", r#"get(key: "x")"#, "settle"]);
+    given.cluster.tuning.lease_margin_ticks = Some(1);
+    let programs = [core()];
+    let subject = || Subject::new(&programs);
+    let options = options_of(&given);
+    let oracle = Oracle::new(&options, &subject, names::FRESH_ANSWERS, run::RECOVERY_LIMIT);
+    assert!(oracle.with_exception(&given).is_none());
 }
 
 /// The core with a lease, whatever the settings say.
