@@ -31,6 +31,7 @@ part_services() {
         step "the same runs twice" examples/hashicorp-raft/compare_hashes "$wavetank" "$service" "$(amount 50 4)"
     done
     for example in etcd-server nats; do
+        step "the recorded hash of $example" .ci/test_service_hash "$wavetank" "examples/$example/$example"
         step "vet of $example" env --chdir "examples/$example" ../../adapters/go/wavetank-go vet .
     done
     step "etcd's applier can be preempted" expect 1 'failed to open snapshot backend' \
