@@ -43,6 +43,13 @@ pub struct Preempted {
     pub before: String,
 }
 
+impl Preempted {
+    #[doc(hidden)] // Internal.
+    pub fn new(place: String, before: String) -> Self {
+        Self { place, before }
+    }
+}
+
 /// A set of places from which a service chooses one itself.
 #[derive(Clone, Copy, Debug)]
 #[doc(hidden)] // Internal.

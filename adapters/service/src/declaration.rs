@@ -1,4 +1,4 @@
-//! Starts a service once before its runs, to read what the user's file has registered.
+//! What a service declares, in Go or in its service file.
 
 use std::collections::BTreeSet;
 
@@ -8,12 +8,7 @@ use wavetank_process::{
     service::{FINAL, Operation, OperationKind, SETUP},
 };
 
-use crate::{
-    child::Details,
-    counters::interned,
-    record::{VERSION, VERSION_WITH_OWN_KERNEL},
-    standalone::{self, Answer},
-};
+use crate::counters::interned;
 
 /// A history uses these names for other calls than a service's own operations.
 pub(crate) const RESERVED_NAMES: [&str; 6] = ["Get", "Put", "Delete", "Append", SETUP, FINAL];
@@ -33,9 +28,9 @@ type Invalid = (&'static str, String);
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 pub(crate) struct Declared {
-    pub(crate) version: u64,
-    /// What is wrong with the user's file, if anything.
-    pub(crate) problem: String,
+    /// Whether it speaks protocol 2, which has no signals, numbered calls or syncs in the background.
+    #[serde(skip)]
+    pub(crate) has_own_kernel: bool,
     pub(crate) election_timeout: i64,
     pub(crate) expected_exits: Vec<String>,
     pub(crate) recovery_factor: Option<u64>,
@@ -67,34 +62,9 @@ pub(crate) struct Declared {
     pub(crate) truncated_files: bool,
     pub(crate) lost_disks: bool,
     pub(crate) full_disks: bool,
-    /// How init functions have used files and sockets.
-    #[serde(skip)]
-    pub(crate) uses_in_init: Vec<String>,
 }
 
 impl Declared {
-    /// Runs the init functions of a service on an empty disk.
-    ///
-    /// # Errors
-    /// When the process ends before that is done, or has registered something invalid.
-    pub(crate) fn read(command: &str) -> Result<Self, String> {
-        let declared = match standalone::ask(command, Details::default()) {
-            Ok(Answer::Given(json, uses_in_init)) => {
-                Self { uses_in_init, ..serde_json::from_slice(&json).map_err(|error| error.to_string())? }
-            }
-            Ok(Answer::Unsupported(what)) => return Err(format!("it {what}")),
-            Ok(Answer::Missing) => return Err("one of its init functions never returns".to_owned()),
-            Err(crash) => return Err(format!("while its init functions ran, {}", crash.report)),
-        };
-        if declared.version != VERSION && !declared.has_own_kernel() {
-            return Err("it was built with another version of wavetank. Build it again".to_owned());
-        }
-        if !declared.problem.is_empty() {
-            return Err(declared.problem);
-        }
-        declared.completed().map_err(|(_, message)| message)
-    }
-
     /// Lists the operations, and checks the limits.
     pub(crate) fn completed(mut self) -> Result<Self, Invalid> {
         // Each service is read only once.
@@ -121,7 +91,7 @@ impl Declared {
             retries: self.retries,
             reports_snapshots: !self.snapshot_logs.is_empty(),
             reports_restores: !self.restore_logs.is_empty(),
-            takes_signals: !self.has_own_kernel(),
+            takes_signals: !self.has_own_kernel,
             operations: self.own_operations,
             lacks_keys: self.lacks_keys,
             has_setup: self.has_setup,
@@ -132,7 +102,7 @@ impl Declared {
             has_truncated_files: self.truncated_files,
             has_lost_disks: self.lost_disks,
             has_full_disks: self.full_disks,
-            chooses_places: !self.has_own_kernel(),
+            chooses_places: !self.has_own_kernel,
         }
     }
 
@@ -169,10 +139,6 @@ impl Declared {
         None
     }
 
-    pub(crate) fn has_own_kernel(&self) -> bool {
-        self.version == VERSION_WITH_OWN_KERNEL
-    }
-
     /// In nanoseconds.
     pub(crate) fn election_timeout(&self) -> u64 {
         self.election_timeout.unsigned_abs()
@@ -182,7 +148,7 @@ impl Declared {
     /// service gets at least the time to recover that one with the usual election timeout has.
     pub(crate) fn recovery_factor(&self) -> Option<u64> {
         let least = USUAL_TIMEOUT.div_ceil(self.election_timeout());
-        self.recovery_factor.max((1 < least && !self.has_own_kernel()).then_some(least))
+        self.recovery_factor.max((1 < least && !self.has_own_kernel).then_some(least))
     }
 
     /// The numbers of founders that the user has listed.

@@ -7,23 +7,22 @@
 //!
 //! Only the `wavetank` command uses this crate, and its interface may change in any version.
 
-mod record;
-mod child;
-mod system;
-mod running;
-mod memory;
-mod linux;
-mod own_kernel;
+mod parts;
 mod counters;
 mod assertions;
-mod standalone;
 mod declaration;
+mod start;
+mod messages;
+mod system;
+mod linux;
+mod running;
+mod standalone;
 mod process;
-mod service;
+mod go;
 mod binary;
 
 #[doc(hidden)] // Internal.
 pub use {
     binary::{BinaryService, Problem, ServiceFile},
-    service::GoService,
+    go::GoService,
 };

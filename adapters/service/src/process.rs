@@ -1,36 +1,28 @@
-//! One server of a service, as a process of the simulator.
+//! The supervisor of one server: it starts the service, passes inputs on, and restarts it after an expected exit.
+//! To the simulator, it is the server's process.
 
 mod calls;
 
-use std::{collections::BTreeMap, fmt::Display, iter, mem, panic::panic_any};
+use std::{collections::BTreeMap, fmt::Display, mem, panic::panic_any, sync::Arc};
 
-use serde::Deserialize;
-use wavetank_linux::Settings;
 use wavetank_process::{
-    Boot, ClientId, Context, Control, CrashInfo, Input, Label, LastError, LocalTime, Observation, Outcome,
-    Output, Process, RequestId, Unsupported,
+    Boot, Context, Control, CrashInfo, Input, Label, LastError, LocalTime, Observation, Output, Process,
+    Unsupported,
     logging::{self, Level, Line},
-    preemption::{Preempted, Preemption, PreemptionOrder},
+    preemption::{Preemption, PreemptionOrder},
     raft_core::{LogIndex, MemberChange, NodeId},
     service::{Instruction, Logged, Notice, PendingNotice, Remains, Status},
     service_branches,
 };
-use wavetank_store::{self as kv, Reply};
-use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::{
     assertions,
-    child::{Details, Ended, MAX_MEMORY, Start},
     counters::interned,
     declaration::Declared,
-    linux::Linux,
-    own_kernel::OwnKernel,
-    record::{
-        Order, QUOTED_CHARACTERS, Record, Report, source,
-        status::{HAS_STATE, IS_LEADER},
-        take_part,
-    },
-    running::{Launcher, Running},
+    messages::{Change, Exit, Sample, ServiceEvent, ServiceInput, Source, State},
+    running::{Ended, Launcher, QUOTED_CHARACTERS, Running},
+    start::{Details, Start},
     system::System,
 };
 use calls::Calls;
@@ -43,81 +35,59 @@ const DELAY_DIVISOR: u64 = 10;
 const MANY_EXITS: u64 = 10;
 
 /// See the [module documentation](self).
-pub(crate) struct ServiceProcess {
+pub(crate) struct Supervisor<S> {
     boot: Boot,
-    launcher: Launcher,
-    election_timeout: u64,
-    has_own_kernel: bool,
-    /// Each branch with the parts of the log lines that show it.
-    logged_branches: [(&'static str, Vec<String>); 2],
-    /// `None` while a supervisor waits to restart the service after an expected exit.
-    child: Option<Box<dyn Running>>,
+    declared: Arc<Declared>,
+    launcher: Launcher<S>,
+    /// `None` while the service waits for its restart after an expected exit.
+    child: Option<Box<dyn Running<S>>>,
     /// The time of the child's next timer, or else of its restart.
     timer: Option<u64>,
-    system: Box<dyn System>,
+    /// It needs a seed, so it boots at the first input.
+    system: Option<S>,
     /// The last one that the child has sent.
-    status: Option<Record<Report>>,
+    status: Option<Sample>,
     /// The last thing that the child has printed during the present input.
-    last_log: Vec<u8>,
-    /// `Some` once the child has announced its exit, with whether the user's file expects it.
-    exit: Option<bool>,
+    last_log: String,
+    /// `Some` once the child has announced its exit.
+    exit: Option<Exit>,
     expected_exits: u64,
     last_error: Option<LastError>,
     preemption: Preemption,
-    /// The servers that the child was last asked to add and to remove. Version 2 does not repeat them.
-    joining: Option<NodeId>,
-    leaving: Option<NodeId>,
     members: Vec<NodeId>,
     calls: Calls,
     /// The instructions that wait for the next input.
     instructions: Vec<Instruction>,
     /// Whether the child has got SIGTERM.
     is_terminating: bool,
-    exit_code: u64,
     notices: Vec<PendingNotice>,
     logged: Vec<Logged>,
 }
 
-/// The data of [`Report::Preemption`].
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct PreemptionNews {
-    places: Vec<String>,
-    preempted: Vec<Preempted>,
-}
-
 /// The beginning of a text's first line.
-fn quoted(text: &[u8]) -> Option<String> {
-    Some(String::from_utf8_lossy(text).trim().lines().next()?.chars().take(QUOTED_CHARACTERS).collect())
+fn quoted(text: &str) -> Option<String> {
+    Some(text.trim().lines().next()?.chars().take(QUOTED_CHARACTERS).collect())
 }
 
-impl ServiceProcess {
-    pub(crate) fn new(boot: Boot, declared: &Declared, launcher: Launcher) -> Self {
+impl<S: System> Supervisor<S> {
+    pub(crate) fn new(boot: Boot, declared: &Arc<Declared>, launcher: Launcher<S>) -> Self {
         Self {
-            system: Box::new(OwnKernel::new(&boot, declared.members_change)),
             boot,
+            declared: Arc::clone(declared),
             launcher,
-            election_timeout: declared.election_timeout(),
-            has_own_kernel: declared.has_own_kernel(),
-            logged_branches: [
-                (service_branches::SNAPSHOT_TAKEN, declared.snapshot_logs.clone()),
-                (service_branches::SNAPSHOT_RESTORED, declared.restore_logs.clone()),
-            ],
+            system: None,
             child: None,
             timer: None,
             status: None,
-            last_log: Vec::new(),
+            last_log: String::new(),
             exit: None,
             expected_exits: 0,
             last_error: None,
             preemption: Preemption::default(),
-            joining: None,
-            leaving: None,
             members: Vec::new(),
             calls: Calls::new(declared),
             instructions: Vec::new(),
             is_terminating: false,
-            exit_code: 0,
             notices: Vec::new(),
             logged: Vec::new(),
         }
@@ -129,46 +99,32 @@ impl ServiceProcess {
         xxh3_64_with_seed(&numbers.map(u64::to_le_bytes).concat(), 0)
     }
 
-    /// A kernel needs a seed, so it cannot boot before the first input.
-    fn boot_linux(&mut self, seed: u64) {
-        if !self.has_own_kernel {
-            let server = self.boot.id.number();
-            let boots = self.boot.incarnation;
-            self.system = Box::new(Linux::new(Settings {
-                server,
-                boots,
-                seed,
-                memory: *MAX_MEMORY,
-                reports_uses: false,
-            }));
-        }
+    fn system(&mut self) -> &mut S {
+        self.system.as_mut().expect("the first input of a process is its start")
     }
 
     fn start(&mut self, seed: u64, context: &mut Context<'_>) {
+        let snapshots = self.boot.options.snapshots.clone();
+        let members = self.members.clone();
         let start = Start {
             now: context.now().0,
             seed,
             id: self.boot.id,
             founders: self.boot.voters.len(),
-            snapshots: &self.boot.options.snapshots,
-            delay: seed % (self.election_timeout / DELAY_DIVISOR),
+            snapshots: &snapshots,
+            delay: seed % (self.declared.election_timeout() / DELAY_DIVISOR),
             only_declares: false,
-            details: Details { members: &self.members, history: None },
+            details: Details { members: &members, history: None },
         };
-        let order = start.order();
         match (self.launcher)(&start) {
             Ok(child) => self.child = Some(child),
             Err(crash) => return self.end(*crash, context),
         }
-        self.deliver(&order, context);
+        self.deliver(ServiceInput::Start(&start), context);
     }
 
     /// Gives the child an input, if there is a child.
-    fn send_input(&mut self, kind: Order, number: u64, data: impl Into<Vec<u8>>, context: &mut Context<'_>) {
-        self.deliver(&Record::new(kind, context.now().0, number, data), context);
-    }
-
-    fn deliver(&mut self, input: &Record<Order>, context: &mut Context<'_>) {
+    fn deliver(&mut self, input: ServiceInput<'_>, context: &mut Context<'_>) {
         let Some(mut child) = self.child.take() else { return };
         self.last_log.clear();
         match self.serve(&mut *child, input, context) {
@@ -180,102 +136,83 @@ impl ServiceProcess {
     /// Serves the child until it is idle again.
     fn serve(
         &mut self,
-        child: &mut dyn Running,
-        input: &Record<Order>,
+        child: &mut dyn Running<S>,
+        input: ServiceInput<'_>,
         context: &mut Context<'_>,
     ) -> Result<(), Ended> {
         if self.preemption.is_over {
             child.end_preemption()?;
         }
-        child.begin_input(input, &mut *self.system)?;
+        child.give(input, context.now().0, self.system())?;
         loop {
-            let record = child.next_report(&mut *self.system, context)?;
-            if record.kind == Report::Idle {
-                self.timer = (record.second != 0).then_some(record.first);
+            let event = child.next(self.system(), context)?;
+            let is_last = matches!(event, ServiceEvent::Idle { .. });
+            self.handle_event(event, context);
+            if is_last {
                 return Ok(());
             }
-            self.handle_report(record, context);
         }
     }
 
-    fn handle_report(&mut self, record: Record<Report>, context: &mut Context<'_>) {
-        let id = RequestId { client: ClientId(record.first), sequence: record.second };
-        let reply = |reply: Reply| Output::Reply { id, outcome: Outcome::Done(kv::encode(&reply)) };
-        if matches!(record.kind, Report::Value | Report::Written | Report::Appended | Report::Refused) {
-            self.last_error = None;
-        }
-        match record.kind {
-            Report::Value => {
-                context.emit(reply(Reply::Value(Some(record.text()).filter(|it| !it.is_empty()))));
+    fn handle_event(&mut self, event: ServiceEvent, context: &mut Context<'_>) {
+        match event {
+            ServiceEvent::Idle { timer } => self.timer = timer,
+            ServiceEvent::Recorded(call, value) => self.record_value(call, value, context),
+            ServiceEvent::Finished(call, ending) => self.finish_call(call, ending, context),
+            ServiceEvent::Replied(id, outcome) => {
+                self.last_error = None;
+                context.emit(Output::Reply { id, outcome });
             }
-            Report::Written => context.emit(reply(Reply::Written)),
-            Report::Appended => context.emit(reply(Reply::Appended)),
-            Report::Refused => context.emit(Output::Reply { id, outcome: Outcome::Refused { leader: None } }),
-            Report::MemberAdded => {
-                self.confirm(NodeId::new(record.first).or(self.joining).map(MemberChange::AddVoter), context);
+            ServiceEvent::Changed(change, id) => {
+                let change = match change {
+                    Change::Add => MemberChange::AddVoter(id),
+                    Change::Remove => MemberChange::Remove(id),
+                };
+                self.notices.push(context.notice(Notice::Confirmed(change)));
             }
-            Report::MemberRemoved => {
-                self.confirm(NodeId::new(record.first).or(self.leaving).map(MemberChange::Remove), context);
+            ServiceEvent::Status(status) => {
+                if self.status.as_ref().is_none_or(|before| before.applied != status.applied) {
+                    self.trace("status", format_args!("applied {}", status.applied), context);
+                }
+                self.status = Some(status);
             }
-            Report::Recorded => self.record_value(&record, context),
-            Report::Finished => self.finish_call(&record, context),
-            Report::Assertions => {
-                for notice in record.text().lines().flat_map(assertions::notices) {
+            ServiceEvent::Holds { places, preempted } => {
+                self.preemption.new_places.extend(places);
+                self.preemption.preempted.extend(preempted);
+            }
+            ServiceEvent::Log(source, text) => self.log(source, text, context),
+            ServiceEvent::Assertions(lines) => {
+                for notice in lines.lines().flat_map(assertions::notices) {
                     self.notices.push(context.notice(notice));
                 }
             }
-            Report::Status => {
-                if self.status.as_ref().is_none_or(|before| before.first != record.first) {
-                    self.trace("status", format_args!("applied {}", record.first), context);
-                }
-                self.status = Some(record);
-            }
-            Report::Preemption => {
-                let news = serde_json::from_slice::<PreemptionNews>(&record.data).unwrap_or_default();
-                self.preemption.new_places.extend(news.places);
-                self.preemption.preempted.extend(news.preempted);
-            }
-            Report::Log => self.log(record, context),
-            Report::Trace => {
-                let target = if record.first == source::CLIENT { "client" } else { "wavetank" };
-                record
-                    .text()
-                    .lines()
-                    .filter(|line| !line.is_empty())
-                    .for_each(|line| self.trace(target, line, context));
-            }
-            Report::Gap => {
-                let counter = interned(&format!("{}{}", service_branches::REFUSED, record.text()));
+            ServiceEvent::Gap(what) => {
+                let counter = interned(&format!("{}{what}", service_branches::REFUSED));
                 self.notices.push(context.notice(Notice::Counted(counter)));
             }
-            Report::Exit => {
-                let code = record.first;
-                let is_expected = record.second != 0 && !self.is_terminating;
-                self.exit_code = code;
-                self.exit = Some(is_expected);
-                let last_log = String::from_utf8_lossy(&self.last_log);
-                if is_expected
-                    && code != 0
-                    && !last_log.is_empty()
-                    && !last_log.contains(record.text().trim())
-                {
-                    context.emit(Output::Reached { branch: service_branches::EXIT_AFTER_OTHER_LINE });
-                }
-                self.last_error = quoted(&record.data).map(LastError::Exit);
-            }
-            Report::Unsupported => panic_any(Unsupported(record.text())),
-            // The others only matter before the runs.
-            _ => (),
+            ServiceEvent::Unsupported(what) => panic_any(Unsupported(what)),
+            ServiceEvent::Exit(exit) => self.note_exit(exit, context),
+            ServiceEvent::Declaration(_) | ServiceEvent::UseInInit(_) | ServiceEvent::Verdict(_) => (),
         }
     }
 
-    fn confirm(&mut self, change: Option<MemberChange>, context: &mut Context<'_>) {
-        self.notices.extend(change.map(|change| context.notice(Notice::Confirmed(change))));
+    fn note_exit(&mut self, exit: Exit, context: &mut Context<'_>) {
+        let is_excused_failure = exit.is_expected && exit.code != 0 && !self.is_terminating;
+        let has_other_line = !self.last_log.is_empty() && !self.last_log.contains(exit.announcement.trim());
+        if is_excused_failure && has_other_line {
+            context.emit(Output::Reached { branch: service_branches::EXIT_AFTER_OTHER_LINE });
+        }
+        self.last_error = quoted(&exit.announcement).map(LastError::Exit);
+        self.exit = Some(exit);
     }
 
-    fn count_logged_branches(&self, text: &[u8], context: &mut Context<'_>) {
-        for (branch, parts) in self.logged_branches.iter().filter(|(_, parts)| !parts.is_empty()) {
-            for line in String::from_utf8_lossy(text).lines() {
+    fn count_logged_branches(&self, text: &str, context: &mut Context<'_>) {
+        let branches = [
+            (service_branches::SNAPSHOT_TAKEN, &self.declared.snapshot_logs),
+            (service_branches::SNAPSHOT_RESTORED, &self.declared.restore_logs),
+        ];
+        for (branch, parts) in branches.into_iter().filter(|(_, parts)| !parts.is_empty()) {
+            for line in text.lines() {
                 if parts.iter().any(|part| line.contains(part)) {
                     context.emit(Output::Reached { branch });
                 }
@@ -291,44 +228,49 @@ impl ServiceProcess {
         }
     }
 
-    fn log(&mut self, record: Record<Report>, context: &mut Context<'_>) {
-        let is_of_service = record.first == source::SERVICE;
+    fn log(&mut self, source: Source, text: String, context: &mut Context<'_>) {
         if logging::is_collecting() {
-            let target = if is_of_service { "log" } else { "wavetank" };
-            for line in record.text().lines().filter(|line| !line.trim().is_empty()) {
+            let target = match source {
+                Source::Server => "log",
+                Source::Client => "client",
+                Source::Loader | Source::Request | Source::Status => "wavetank",
+            };
+            for line in text.lines().filter(|line| !line.trim().is_empty()) {
                 self.trace(target, line.trim_end().replace('\t', "  "), context);
             }
         }
         // After an exit, requests fail because the service is starting again.
         let has_exited = matches!(self.last_error, Some(LastError::Exit(_)));
-        let matters = record.first == source::REQUEST || self.status.is_none();
-        if is_of_service {
-            self.count_logged_branches(&record.data, context);
-            self.last_log = record.data;
+        let matters = source == Source::Request || (source == Source::Status && self.status.is_none());
+        if source == Source::Server {
+            self.count_logged_branches(&text, context);
+            self.last_log = text;
         } else if matters && !has_exited {
-            self.last_error = quoted(&record.data).map(LastError::Call);
+            self.last_error = quoted(&text).map(LastError::Call);
         }
     }
 
     /// The child has ended. Unless that is expected, so does the run.
     fn end(&mut self, mut crash: CrashInfo, context: &mut Context<'_>) {
-        self.system.send(context);
+        self.system().send(context);
         let exit = self.exit.take();
         self.interrupt_calls(context);
-        if self.is_terminating && exit.is_some() {
+        if self.is_terminating
+            && let Some(Exit { code, .. }) = exit
+        {
             self.timer = None;
-            let reason = format!("it exits with the code {} after SIGTERM", self.exit_code.cast_signed());
+            let reason = format!("it exits with the code {code} after SIGTERM");
             return context.emit(Output::Halt { reason });
         }
-        if exit == Some(true) {
+        if let Some(Exit { is_expected: true, .. }) = exit {
             self.trace("wavetank", "the process exits as expected, and will be restarted", context);
             context.emit(Output::Reached { branch: service_branches::EXPECTED_EXIT });
             self.expected_exits += 1;
             if self.expected_exits == MANY_EXITS {
                 context.emit(Output::Reached { branch: service_branches::KEEPS_EXITING });
             }
-            self.system.end_process();
-            self.timer = Some(context.now().0 + self.election_timeout);
+            self.system().end_process();
+            self.timer = Some(context.now().0 + self.declared.election_timeout());
             return;
         }
         let mut report = format!("{}: {}", self.boot.program, crash.report);
@@ -356,7 +298,7 @@ impl ServiceProcess {
     fn terminate(&mut self, context: &mut Context<'_>) {
         self.is_terminating = true;
         if self.child.is_some() {
-            self.send_input(Order::Terminate, 0, [], context);
+            self.deliver(ServiceInput::Terminate, context);
         } else {
             self.timer = None;
             context.emit(Output::Halt { reason: "its supervisor gets SIGTERM".to_owned() });
@@ -365,53 +307,47 @@ impl ServiceProcess {
 
     fn wake(&mut self, context: &mut Context<'_>) {
         let now = context.now().0;
-        while let Some(input) = self.system.wake(context) {
-            self.deliver(&input, context);
+        while self.system().fire_timers(context) {
+            self.deliver(ServiceInput::Wake, context);
         }
         match (self.timer.is_some_and(|timer| timer <= now), &self.child) {
-            (true, Some(_)) => self.send_input(Order::Timer, 0, [], context),
+            (true, Some(_)) => self.deliver(ServiceInput::Wake, context),
             (true, None) => self.start(self.choose_seed(context), context),
             (false, _) => (),
         }
     }
 }
 
-impl Process for ServiceProcess {
+impl<S: System> Process for Supervisor<S> {
     fn handle(&mut self, input: Input, context: &mut Context<'_>) {
         for order in mem::take(&mut self.preemption.orders) {
             match order {
-                PreemptionOrder::HoldAt(place) => self.send_input(Order::Hold, 0, place, context),
-                PreemptionOrder::Resume => self.send_input(Order::Resume, 0, [], context),
+                PreemptionOrder::HoldAt(place) => self.deliver(ServiceInput::Hold(&place), context),
+                PreemptionOrder::Resume => self.deliver(ServiceInput::Resume, context),
             }
         }
         match input {
             Input::Start => {
                 let seed = self.choose_seed(context);
-                self.boot_linux(seed);
+                self.system = Some(S::boot(&self.boot, &self.declared, seed));
                 self.start(seed, context);
             }
             Input::Message { from, bytes } => {
-                if let Some(input) = self.system.receive(from, &bytes, self.child.is_some(), context.now().0)
-                {
-                    self.deliver(&input, context);
+                let has_child = self.child.is_some();
+                if self.system().receive(from, &bytes, has_child, context.now().0) {
+                    self.deliver(ServiceInput::Wake, context);
                 }
             }
             Input::Disk { id, .. } => {
-                if let Some(input) = self.system.end_sync(id.0, context.now().0) {
-                    self.deliver(&input, context);
+                if let Some(input) = self.system().end_sync(id.0) {
+                    self.deliver(input, context);
                 }
             }
             Input::Request { id, bytes } => self.request(id, &bytes, context),
             // The simulator refuses all other requests of an operator.
             Input::Control(Control::Change(change)) => match change.changes[..] {
-                [MemberChange::AddVoter(id)] => {
-                    self.joining = Some(id);
-                    self.send_input(Order::AddMember, id.number(), [], context);
-                }
-                [MemberChange::Remove(id)] => {
-                    self.leaving = Some(id);
-                    self.send_input(Order::RemoveMember, id.number(), [], context);
-                }
+                [MemberChange::AddVoter(id)] => self.deliver(ServiceInput::Change(Change::Add, id), context),
+                [MemberChange::Remove(id)] => self.deliver(ServiceInput::Change(Change::Remove, id), context),
                 _ => (),
             },
             Input::Timer => self.wake(context),
@@ -423,17 +359,19 @@ impl Process for ServiceProcess {
                 _ => self.set_up(context),
             }
         }
-        if self.child.as_ref().is_some_and(|child| child.needs_input(&*self.system)) {
-            self.send_input(Order::Timer, 0, [], context);
+        if let (Some(child), Some(system)) = (&self.child, &self.system)
+            && child.needs_input(system)
+        {
+            self.deliver(ServiceInput::Wake, context);
         }
-        self.system.send(context);
+        self.system().send(context);
     }
 
     fn deadline(&self) -> Option<LocalTime> {
         if !self.instructions.is_empty() {
             return Some(LocalTime(0));
         }
-        self.system.deadline().into_iter().chain(self.timer).min().map(LocalTime)
+        self.system.as_ref()?.deadline().into_iter().chain(self.timer).min().map(LocalTime)
     }
 
     fn observe(&self) -> Option<Observation> {
@@ -441,11 +379,11 @@ impl Process for ServiceProcess {
     }
 
     fn service_status(&self) -> Option<Status> {
-        let Record { first: applied, second: flags, data: state, .. } = self.status.as_ref()?;
+        let Sample { is_leader, applied, state } = self.status.as_ref()?;
         Some(Status {
-            is_leader: flags & IS_LEADER != 0 && self.child.is_some(),
+            is_leader: *is_leader && self.child.is_some(),
             applied: LogIndex(*applied),
-            state: (flags & HAS_STATE != 0).then(|| xxh3_128(state)),
+            state: state.as_ref().map(State::digest),
         })
     }
 
@@ -466,13 +404,11 @@ impl Process for ServiceProcess {
     }
 
     fn digest(&self) -> u128 {
-        self.system.digest().into()
+        self.system.as_ref().map_or(0, S::digest).into()
     }
 
     fn contents(&self) -> BTreeMap<String, String> {
-        let mut parts = self.status.as_ref().map_or(&[][..], |status| &status.data);
-        let mut text = || Some(String::from_utf8_lossy(take_part(&mut parts)?).into_owned());
-        iter::from_fn(|| Some((text()?, text()?))).collect()
+        self.status.as_ref().and_then(|status| status.state.as_ref()).map(State::entries).unwrap_or_default()
     }
 
     fn preemption(&mut self) -> Option<&mut Preemption> {
@@ -480,15 +416,15 @@ impl Process for ServiceProcess {
     }
 
     fn syncs_in_background(&self) -> bool {
-        !self.has_own_kernel
+        !self.declared.has_own_kernel
     }
 
     fn waits_for_sync(&self, nth: u64) -> bool {
-        self.system.waits_for_sync(nth)
+        self.system.as_ref().is_none_or(|system| system.waits_for_sync(nth))
     }
 
     fn remains(&self) -> Option<Remains> {
-        self.system.remains()
+        self.system.as_ref()?.remains()
     }
 
     fn last_error(&self) -> Option<&LastError> {

@@ -1,62 +1,37 @@
-//! One start of a service, as [its process](crate::process) sees it: a Go service, or a binary with its client.
+//! One start of a service, as [its supervisor](crate::process) sees it: a Go service, or a binary with its client.
 
-use wavetank_process::Context;
+use wavetank_process::{Context, CrashCause, CrashInfo};
 
 use crate::{
-    child::{Child, Ended, Start},
-    record::{Order, Record, Report},
-    system::System,
+    linux::Linux,
+    messages::{ServiceEvent, ServiceInput},
+    start::Start,
 };
 
-/// Starts a service. Its first input is the [order](Start::order) to start.
-pub(crate) type Launcher = Box<dyn Fn(&Start<'_>) -> Result<Box<dyn Running>, Ended>>;
+/// The most characters of a log line that the report of a crash quotes.
+pub(crate) const QUOTED_CHARACTERS: usize = 2_000;
 
-/// Its real processes are killed when this is dropped.
-pub(crate) trait Running {
-    fn begin_input(&mut self, input: &Record<Order>, system: &mut dyn System) -> Result<(), Ended>;
+/// The end of a process.
+pub(crate) type Ended = Box<CrashInfo>;
 
-    /// Serves system calls until there is another report. The last one for an input is [`Report::Idle`].
-    fn next_report(
-        &mut self,
-        system: &mut dyn System,
-        context: &mut Context<'_>,
-    ) -> Result<Record<Report>, Ended>;
+pub(crate) fn ended(cause: CrashCause, report: String) -> Ended {
+    Box::new(CrashInfo { report, cause, ..CrashInfo::default() })
+}
+
+/// Starts a service. Its first input is [`ServiceInput::Start`].
+pub(crate) type Launcher<S = Linux> = Box<dyn Fn(&Start<'_>) -> Result<Box<dyn Running<S>>, Ended>>;
+
+/// A service on the [system](crate::system::System) `S`. Its real processes are killed when this is dropped.
+pub(crate) trait Running<S = Linux> {
+    /// Begins an input at this time on the server's clock.
+    fn give(&mut self, input: ServiceInput<'_>, now: u64, system: &mut S) -> Result<(), Ended>;
+
+    /// Serves system calls until there is another event.
+    fn next(&mut self, system: &mut S, context: &mut Context<'_>) -> Result<ServiceEvent, Ended>;
 
     /// Whether something may have happened in the kernel that wakes a thread.
-    fn needs_input(&self, system: &dyn System) -> bool;
+    fn needs_input(&self, system: &S) -> bool;
 
     /// Lets it stop looking for places at which to hold a thread.
     fn end_preemption(&mut self) -> Result<(), Ended>;
-}
-
-impl Running for Child {
-    fn begin_input(&mut self, input: &Record<Order>, system: &mut dyn System) -> Result<(), Ended> {
-        system.prepare_input(self, input.first);
-        self.begin(input)
-    }
-
-    fn next_report(
-        &mut self,
-        system: &mut dyn System,
-        context: &mut Context<'_>,
-    ) -> Result<Record<Report>, Ended> {
-        let now = context.now().0;
-        loop {
-            let Some(record) = system.serve(self.next()?, self, context)? else { continue };
-            if record.kind != Report::Idle || !system.has_urgent_news() {
-                return Ok(record);
-            }
-            // This continues the same input, whose limits end an endless loop.
-            system.prepare_input(self, now);
-            self.answer(&Record::new(Order::Timer, now, 0, []))?;
-        }
-    }
-
-    fn needs_input(&self, system: &dyn System) -> bool {
-        system.has_urgent_news()
-    }
-
-    fn end_preemption(&mut self) -> Result<(), Ended> {
-        self.stop_watching()
-    }
 }

@@ -3,34 +3,24 @@
 use std::rc::Rc;
 
 use wavetank_linux::Settings;
-use wavetank_process::{Choose, Context, Label, LocalTime, SnapshotOptions, fs::simulated};
+use wavetank_process::{
+    Choose, Context, CrashCause, Label, LocalTime, SnapshotOptions,
+    fs::simulated,
+    service::{Call, Objection},
+};
 
 use crate::{
-    child::{Child, Details, Ended, MAX_MEMORY, Start},
     linux::Linux,
-    own_kernel::OwnKernel,
-    record::{Order, Record, Report},
-    system::System,
+    messages::{ServiceEvent, ServiceInput},
+    running::{Ended, Launcher},
+    start::{Details, MAX_MEMORY, Start},
 };
 
 /// How often the process may wait for a timer.
-pub(crate) const MAX_TIMERS: usize = 10_000;
-
-pub(crate) enum Answer {
-    /// The data of the last record, and how the process has used files and sockets.
-    Given(Vec<u8>, Vec<String>),
-    Unsupported(String),
-    /// The process waits for ever.
-    Missing,
-}
-
-/// Runs the init functions on an empty disk, and then the check if there is a history.
-pub(crate) fn ask(command: &str, details: Details<'_>) -> Result<Answer, Ended> {
-    simulated::enter(&Rc::default(), || run(command, details))
-}
+const MAX_TIMERS: usize = 10_000;
 
 /// Nothing unusual happens outside a run.
-pub(crate) struct NoChoices;
+struct NoChoices;
 
 impl Choose for NoChoices {
     fn choose(&mut self, _: Label, _: u64) -> u64 {
@@ -38,41 +28,53 @@ impl Choose for NoChoices {
     }
 }
 
-fn run(command: &str, details: Details<'_>) -> Result<Answer, Ended> {
-    let snapshots = SnapshotOptions::default();
-    let start = Start::outside_run(&snapshots, details);
-    let mut child = Child::spawn(command, true)?;
-    let outputs = &mut Vec::new();
-    let choices = &mut NoChoices;
-    let context = &mut Context::new(LocalTime(0), outputs, choices);
-    // Only the declaration says which of the two the process needs.
-    let mut own_kernel = OwnKernel::default();
-    let mut linux =
-        Linux::new(Settings { server: 1, memory: *MAX_MEMORY, reports_uses: true, ..Settings::default() });
-    let mut uses_in_init = Vec::new();
-    let mut timers = 0;
-    let mut now = 0;
-    child.begin(&start.order())?;
-    loop {
-        let Some(record) = linux.serve(child.next()?, &mut child, context)? else { continue };
-        let Some(record) = own_kernel.serve(record, &mut child, context)? else { continue };
-        match record.kind {
-            Report::Declaration | Report::Verdict => return Ok(Answer::Given(record.data, uses_in_init)),
-            Report::Unsupported => return Ok(Answer::Unsupported(record.text())),
-            Report::Warning => uses_in_init.push(record.text()),
-            Report::Idle if linux.has_urgent_news() => {
-                linux.prepare_input(&mut child, now);
-                child.answer(&Record::new(Order::Timer, now, 0, []))?;
+/// Runs a service on an empty disk, until `answer_in` finds an answer in an event. Returns `None` if the service
+/// waits for ever.
+pub(crate) fn run<Answer>(
+    launcher: &Launcher,
+    history: Option<&[Call]>,
+    mut answer_in: impl FnMut(ServiceEvent) -> Option<Answer>,
+) -> Result<Option<Answer>, Ended> {
+    simulated::enter(&Rc::default(), || {
+        let snapshots = SnapshotOptions::default();
+        let start = Start::outside_run(&snapshots, Details { history, ..Details::default() });
+        let linux = &mut Linux::new(Settings {
+            server: 1,
+            memory: *MAX_MEMORY,
+            reports_uses: true,
+            ..Settings::default()
+        });
+        let mut service = launcher(&start)?;
+        let mut now = start.now;
+        let mut timers = 0;
+        service.give(ServiceInput::Start(&start), now, linux)?;
+        loop {
+            let event =
+                service.next(linux, &mut Context::new(LocalTime(now), &mut Vec::new(), &mut NoChoices))?;
+            let idle = if let ServiceEvent::Idle { timer } = event { Some(timer) } else { None };
+            if let Some(answer) = answer_in(event) {
+                return Ok(Some(answer));
             }
-            Report::Idle if record.second == 0 || MAX_TIMERS <= timers => {
-                return Ok(Answer::Missing);
-            }
-            Report::Idle => {
-                timers += 1;
-                now = record.first;
-                child.begin(&Record::new(Order::Timer, now, 0, []))?;
-            }
-            _ => (),
+            let Some(timer) = idle else { continue };
+            let Some(timer) = timer.filter(|_| timers < MAX_TIMERS) else { return Ok(None) };
+            timers += 1;
+            now = timer;
+            service.give(ServiceInput::Wake, now, linux)?;
         }
+    })
+}
+
+/// Gives a history to the user's check, in a new process.
+pub(crate) fn check(launcher: &Launcher, history: &[Call]) -> Option<Objection> {
+    let verdict_in = |event| match event {
+        ServiceEvent::Verdict(objection) => Some(objection),
+        ServiceEvent::Unsupported(what) => Some(Some(Objection::Broken(format!("it {what}")))),
+        _ => None,
+    };
+    match run(launcher, Some(history), verdict_in) {
+        Ok(Some(objection)) => objection,
+        Ok(None) => Some(Objection::Broken("it never returns".to_owned())),
+        Err(crash) if crash.cause == CrashCause::Host => Some(Objection::NotRun(crash.report)),
+        Err(crash) => Some(Objection::Broken(crash.report)),
     }
 }

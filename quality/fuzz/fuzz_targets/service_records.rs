@@ -1,10 +1,12 @@
 //! Reads the records that the process of a service sends, and shows their data as TCP frames.
 #![no_main]
 
-#[path = "../../../adapters/service/src/own_kernel/frame.rs"]
+#[path = "../../../adapters/service/src/go/protocol_two/frame.rs"]
 #[expect(dead_code, reason = "the module also has frames to send")]
 mod frame;
-#[path = "../../../adapters/service/src/record.rs"]
+#[path = "../../../adapters/service/src/parts.rs"]
+mod parts;
+#[path = "../../../adapters/service/src/go/record.rs"]
 #[expect(dead_code, reason = "the module also writes records")]
 mod record;
 

@@ -1,13 +1,16 @@
-//! The JSON lines of a user's client. They are translated from and to the records of a Go service.
+//! The JSON lines of a user's client.
 
 use std::{collections::VecDeque, mem};
 
 use serde_json::{Value, json};
-use wavetank_process::service::Call;
+use wavetank_process::{
+    raft_core::NodeId,
+    service::{Arguments, Call, Ending, Objection},
+};
 
 use crate::{
     declaration::{Declared, RESERVED_NAMES},
-    record::{Order, Record, Report, outcome, push_part, source, status},
+    messages::{Change, Sample, ServiceEvent, Source, State},
 };
 
 /// The election timeouts that the client gets for a status or a membership change.
@@ -23,8 +26,7 @@ const MAX_SKIPPED: u64 = 3;
 enum Purpose {
     /// A call with this number, and whether it is a read.
     Call(u64, bool),
-    /// The report that confirms the change, and its server.
-    Change(Report, u64),
+    Change(Change, NodeId),
     Status,
     Check,
 }
@@ -96,31 +98,34 @@ impl Client {
         self.open.iter().any(|(id, _)| is_meant(&self.requests[*id].purpose))
     }
 
-    /// Takes the data of an [`Order::Request`].
-    pub(super) fn call(&mut self, request: &[u8], now: u64) {
-        let request = serde_json::from_slice::<Value>(request).expect("wavetank has written it");
-        let op = operation(request["Operation"].as_str().unwrap_or_default());
-        let mut line = json!({"op": op, "client": request["Client"], "sequence": request["Sequence"]});
-        let fields: &[&str] = match &*op {
-            "get" | "delete" => &["Key"],
-            "put" | "append" => &["Key", "Value"],
-            _ => &["Choice"],
-        };
-        for field in fields {
-            line[field.to_lowercase()] = request[field].clone();
+    pub(super) fn call(&mut self, number: u64, arguments: &Arguments, timeout: u64, now: u64) {
+        let Arguments { name, choice, key, value, client, sequence } = arguments;
+        let op = operation(name);
+        let mut line = json!({"op": op, "client": client, "sequence": sequence});
+        match &*op {
+            "get" | "delete" => line["key"] = json!(key),
+            "put" | "append" => {
+                line["key"] = json!(key);
+                line["value"] = json!(value);
+            }
+            _ => line["choice"] = json!(choice),
         }
-        let purpose = Purpose::Call(request["Call"].as_u64().unwrap_or_default(), op == "get");
-        self.send(line, purpose, now, request["Timeout"].as_u64());
+        self.send(line, Purpose::Call(number, op == "get"), now, Some(timeout));
     }
 
     /// Asks for a membership change, unless an earlier one has no answer yet.
-    pub(super) fn change_members(&mut self, order: Order, member: u64, now: u64) {
-        let (op, done) = match order {
-            Order::AddMember => ("add_member", Report::MemberAdded),
-            _ => ("remove_member", Report::MemberRemoved),
+    pub(super) fn change_members(&mut self, change: Change, member: NodeId, now: u64) {
+        let op = match change {
+            Change::Add => "add_member",
+            Change::Remove => "remove_member",
         };
         if !self.has_open(|purpose| matches!(purpose, Purpose::Change(..))) {
-            self.send(json!({"op": op, "member": member}), Purpose::Change(done, member), now, None);
+            self.send(
+                json!({"op": op, "member": member.number()}),
+                Purpose::Change(change, member),
+                now,
+                None,
+            );
         }
     }
 
@@ -142,11 +147,11 @@ impl Client {
     }
 
     /// Ends the requests whose answers are overdue.
-    pub(super) fn give_up(&mut self, now: u64, reports: &mut VecDeque<Record<Report>>) {
+    pub(super) fn give_up(&mut self, now: u64, events: &mut VecDeque<ServiceEvent>) {
         const ERROR: &str = "the client has not answered. It must flush its output, and keep the timeout";
         while let Some(position) = self.open.iter().position(|(_, deadline)| *deadline <= now) {
             let (id, _) = self.open.remove(position);
-            reports.extend(self.failure(id, outcome::UNKNOWN, ERROR));
+            events.extend(self.failure(id, ERROR));
         }
     }
 
@@ -156,7 +161,7 @@ impl Client {
         line: &str,
         now: u64,
         is_midway: bool,
-    ) -> Result<Option<Record<Report>>, &'static str> {
+    ) -> Result<Option<ServiceEvent>, &'static str> {
         let answer = serde_json::from_slice::<Value>(line.as_bytes());
         let answer = answer.or(Err("it is not JSON. Print anything else to standard error"))?;
         let id = answer["id"].as_u64().map_or(usize::MAX, |id| id as usize);
@@ -165,53 +170,49 @@ impl Client {
             let (Purpose::Call(number, _), None) = (&request.purpose, answer.get("result")) else {
                 return Err("a \"record\" needs a line of its own, with the id of an operation");
             };
-            return Ok(Some(Record::new(Report::Recorded, *number, 0, value.to_string())));
+            return Ok(Some(ServiceEvent::Recorded(*number, value.to_string())));
         }
-        let result = match answer["result"].as_str() {
-            Some("ok") => outcome::SUCCEEDED,
-            Some("refused") => outcome::REFUSED,
-            Some("unknown") => outcome::UNKNOWN,
-            _ => return Err("its \"result\" must be \"ok\", \"refused\" or \"unknown\""),
+        let Some(result @ ("ok" | "refused" | "unknown")) = answer["result"].as_str() else {
+            return Err("its \"result\" must be \"ok\", \"refused\" or \"unknown\"");
         };
         let Some(position) = self.open.iter().position(|(open, _)| *open == id) else { return Ok(None) };
         self.open.remove(position);
-        if result != outcome::SUCCEEDED {
-            return Ok(self.failure(id, result, &text_of(answer.get("error").unwrap_or(&answer["result"]))));
-        }
         let value = &answer["value"];
         Ok(Some(match request.purpose {
-            Purpose::Call(number, true) => {
-                Record::new(Report::Finished, number, result, optional_text(value)?)
+            Purpose::Call(number, _) if result == "refused" => {
+                ServiceEvent::Finished(number, Ending::Refused)
             }
-            Purpose::Call(number, false) => Record::new(Report::Finished, number, result, []),
-            Purpose::Change(done, member) => Record::new(done, member, 0, []),
+            _ if result != "ok" => {
+                return Ok(self.failure(id, &text_of(answer.get("error").unwrap_or(&answer["result"]))));
+            }
+            Purpose::Call(number, is_read) => {
+                let read = if is_read { optional_text(value)? } else { "" };
+                ServiceEvent::Finished(number, Ending::Succeeded(read.to_owned()))
+            }
+            Purpose::Change(change, member) => ServiceEvent::Changed(change, member),
             // Otherwise, the index and the state may be from different moments.
-            Purpose::Status => self.status(value, request.begun == now && !is_midway)?,
+            Purpose::Status => ServiceEvent::Status(self.status(value, request.begun == now && !is_midway)?),
             Purpose::Check if value == "" => return Err("its \"value\" must be null, or say what is wrong"),
-            Purpose::Check => Record::new(Report::Verdict, 0, result, optional_text(value)?),
+            Purpose::Check => ServiceEvent::verdict(optional_text(value)?.to_owned()),
         }))
     }
 
-    fn failure(&mut self, id: usize, result: u64, error: &str) -> Option<Record<Report>> {
+    fn failure(&mut self, id: usize, error: &str) -> Option<ServiceEvent> {
         Some(match self.requests[id].purpose {
-            Purpose::Call(number, _) => Record::new(Report::Finished, number, result, error),
-            Purpose::Change(_, member) => Record::new(
-                Report::Log,
-                source::REQUEST,
-                0,
-                format!("the membership change of n{member} failed: {error}"),
+            Purpose::Call(number, _) => ServiceEvent::Finished(number, Ending::Unknown(error.to_owned())),
+            Purpose::Change(_, member) => ServiceEvent::Log(
+                Source::Request,
+                format!("the membership change of {member} failed: {error}"),
             ),
             Purpose::Status if mem::replace(&mut self.last_error_of_status, error.to_owned()) == error => {
                 return None;
             }
-            Purpose::Status => {
-                Record::new(Report::Log, source::STATUS, 0, format!("a status is discarded: {error}"))
-            }
-            Purpose::Check => Record::new(Report::Verdict, 0, result, error),
+            Purpose::Status => ServiceEvent::Log(Source::Status, format!("a status is discarded: {error}")),
+            Purpose::Check => ServiceEvent::Verdict(Some(Objection::Broken(error.to_owned()))),
         })
     }
 
-    fn status(&mut self, value: &Value, is_consistent: bool) -> Result<Record<Report>, &'static str> {
+    fn status(&mut self, value: &Value, is_consistent: bool) -> Result<Sample, &'static str> {
         const SHAPE: &str =
             r#"its "value" must be like {"is_leader":true,"applied":12}, and may have an object "state""#;
         let applied = value["applied"].as_u64().ok_or(SHAPE)?;
@@ -220,17 +221,15 @@ impl Client {
         self.repeats = if is_same { MAX_SKIPPED.min(self.repeats + 1) } else { 0 };
         self.next_sample += self.repeats * self.election_timeout / SAMPLES_PER_TIMEOUT;
 
-        let mut record =
-            Record::new(Report::Status, applied, if is_leader { status::IS_LEADER } else { 0 }, []);
+        let mut sample = Sample { is_leader, applied, state: None };
         if is_consistent && !value["state"].is_null() {
-            record.second |= status::HAS_STATE;
-            let mut state = value["state"].clone();
-            state.sort_all_objects();
-            for (name, content) in state.as_object().ok_or(SHAPE)? {
-                push_part(&mut record.data, name.as_bytes());
-                push_part(&mut record.data, text_of(content).as_bytes());
+            let state = sample.state.insert(State::default());
+            let mut sorted = value["state"].clone();
+            sorted.sort_all_objects();
+            for (name, content) in sorted.as_object().ok_or(SHAPE)? {
+                state.push(name, &text_of(content));
             }
         }
-        Ok(record)
+        Ok(sample)
     }
 }

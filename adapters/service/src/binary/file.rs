@@ -8,7 +8,7 @@ use serde::{
 };
 
 use super::template::List;
-use crate::{declaration::Declared, record::VERSION};
+use crate::declaration::Declared;
 
 /// The most entries of one map.
 const MAX_ENTRIES: usize = 1_000;
@@ -188,7 +188,6 @@ impl ServiceFile {
     pub(super) fn declared(&self, election_timeout: i64) -> Result<Declared, Problem> {
         self.check_declarations()?;
         let declared = Declared {
-            version: VERSION,
             election_timeout,
             expected_exits: self.expected_exits.clone(),
             recovery_factor: self.recovery_factor,

@@ -6,8 +6,8 @@ use wavetank_loader::protocol::{Ending, Function};
 use wavetank_process::{CrashCause, CrashInfo};
 
 use crate::{
-    child::{Ended, MAX_MEMORY, ended},
-    record::QUOTED_CHARACTERS,
+    running::{Ended, QUOTED_CHARACTERS, ended},
+    start::MAX_MEMORY,
 };
 
 /// Enough for the stack that a panic prints.

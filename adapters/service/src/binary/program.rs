@@ -11,8 +11,8 @@ use wavetank_process::CrashCause;
 
 use super::{images, recipe::Recipe};
 use crate::{
-    child::{Ended, ended},
     linux::Linux,
+    running::{Ended, ended},
 };
 
 /// A loader needs little memory, and to clear huge pages would take most of the time of its start.

@@ -2,12 +2,11 @@
 //!
 //! The two take turns, and each runs until it is idle. So the server cannot tell how its client is written.
 
-use std::{any::Any, collections::VecDeque, io, mem, sync::Arc};
+use std::{collections::VecDeque, io, mem, sync::Arc};
 
-use serde_json::json;
 use wavetank_linux::{Kernel, Side, Stop};
 use wavetank_loader::protocol::{self as loader, Ending, Function, Launch};
-use wavetank_process::{Context, CrashInfo, service_branches};
+use wavetank_process::{Context, CrashInfo, preemption::Preempted, service_branches};
 
 use super::{
     client::Client,
@@ -18,11 +17,10 @@ use super::{
     template::Values,
 };
 use crate::{
-    child::{Ended, Start},
     linux::Linux,
-    record::{Order, QUOTED_CHARACTERS, Record, Report, source, take_number},
-    running::Running,
-    system::System,
+    messages::{Exit, ServiceEvent, ServiceInput, Source, lossy},
+    running::{Ended, QUOTED_CHARACTERS, Running},
+    start::Start,
 };
 
 /// For how many nanoseconds a log line excuses an exit with the code 0, and any other exit.
@@ -56,20 +54,12 @@ pub(super) struct Programs {
     /// It leaves out syncs, holds, and the time for which a pause has kept a timer from firing.
     uptime: u64,
     running: Option<Side>,
-    reports: VecDeque<Record<Report>>,
-    /// It comes after the reports.
+    events: VecDeque<ServiceEvent>,
+    /// It comes after the events.
     ended: Option<Ended>,
     gaps: Vec<String>,
     is_preemptible: bool,
     is_terminating: bool,
-}
-
-fn linux_of(system: &mut dyn System) -> &mut Linux {
-    (system as &mut dyn Any).downcast_mut().expect("only old Go services have another system")
-}
-
-fn source_of(side: Side) -> u64 {
-    if side == Side::Server { source::SERVICE } else { source::CLIENT }
 }
 
 fn failure(error: &str, report: String) -> Ended {
@@ -123,7 +113,7 @@ impl Programs {
             now: start.now,
             uptime: 0,
             running: None,
-            reports: VecDeque::new(),
+            events: VecDeque::new(),
             ended: None,
             gaps: Vec::new(),
             is_preemptible: true,
@@ -138,12 +128,6 @@ impl Programs {
 
     fn is_midway(&self) -> bool {
         self.server.as_ref().is_some_and(|server| server.is_midway)
-    }
-
-    fn report(&mut self, kind: Report, first: u64, data: Vec<u8>) {
-        if !data.is_empty() {
-            self.reports.push_back(Record::new(kind, first, 0, data));
-        }
     }
 
     fn start_next_command(&mut self, kernel: &mut Kernel) -> Result<(), Ended> {
@@ -208,7 +192,7 @@ impl Programs {
             let timer_of = |program: &Option<Program>| program.as_ref()?.timer;
             let timers = [self.start_time, of_kernel, timer_of(&self.server), timer_of(&self.client_program)];
             let timer = timers.into_iter().flatten().min();
-            self.reports.push_back(Record::new(Report::Idle, timer.unwrap_or(0), timer.is_some().into(), []));
+            self.events.push_back(ServiceEvent::Idle { timer });
         }
         Ok(())
     }
@@ -217,22 +201,24 @@ impl Programs {
         const ERROR: &str = "its client has written an invalid line";
         let text = self.client_output.complete(&kernel.read_from_client());
         for line in text.lines().filter(|line| !line.trim().is_empty()) {
-            let record = self.client.receive(line, self.now, self.is_midway()).map_err(|problem| {
+            let event = self.client.receive(line, self.now, self.is_midway()).map_err(|problem| {
                 let quoted = String::from_iter(line.chars().take(QUOTED_CHARACTERS));
                 failure(ERROR, format!("{ERROR}: {problem}\n  {quoted}"))
             })?;
-            self.reports.extend(record);
+            self.events.extend(event);
         }
         Ok(())
     }
 
     fn print(&mut self, side: Side, bytes: &[u8]) {
-        let (log, kind) = match side {
-            Side::Server => (&mut self.server_log, Report::Log),
-            Side::Client => (&mut self.client_log, Report::Trace),
+        let (log, source) = match side {
+            Side::Server => (&mut self.server_log, Source::Server),
+            Side::Client => (&mut self.client_log, Source::Client),
         };
         let lines = log.add(bytes, self.uptime);
-        self.report(kind, source_of(side), lines.into());
+        if !lines.is_empty() {
+            self.events.push_back(ServiceEvent::Log(source, lines));
+        }
     }
 
     /// Handles one report of the program that runs.
@@ -246,7 +232,10 @@ impl Programs {
             }
         })?;
         self.print(side, &linux.kernel.take_printed());
-        self.report(Report::Assertions, 0, linux.kernel.take_assertions());
+        let assertions = linux.kernel.take_assertions();
+        if !assertions.is_empty() {
+            self.events.push_back(ServiceEvent::Assertions(lossy(&assertions)));
+        }
         if side == Side::Client {
             self.read_answers(&mut linux.kernel)?;
         }
@@ -256,16 +245,19 @@ impl Programs {
                 let what = if side == Side::Client { format!("{what} (client)") } else { what };
                 if !self.gaps.contains(&what) {
                     self.gaps.push(what.clone());
-                    self.report(Report::Gap, 0, what.into());
+                    self.events.push_back(ServiceEvent::Gap(what));
                 }
             }
-            Some(loader::Report::Traced(line)) => self.report(Report::Trace, source_of(side), line.into()),
+            Some(loader::Report::Traced(line)) => {
+                let source = if side == Side::Client { Source::Client } else { Source::Loader };
+                self.events.push_back(ServiceEvent::Log(source, line));
+            }
             Some(loader::Report::Place(place)) => {
-                self.report(Report::Preemption, 0, json!({"places": [place]}).to_string().into());
+                self.events.push_back(ServiceEvent::Holds { places: vec![place], preempted: Vec::new() });
             }
             Some(loader::Report::Held(place, before)) => {
-                let news = json!({"preempted": [{"place": place, "before": before}]});
-                self.report(Report::Preemption, 0, news.to_string().into());
+                let preempted = vec![Preempted::new(place, before)];
+                self.events.push_back(ServiceEvent::Holds { places: Vec::new(), preempted });
             }
             Some(loader::Report::Ended(ending, stack)) => {
                 self.running = None;
@@ -301,8 +293,8 @@ impl Programs {
         let limit = if code == 0 { BEFORE_SUCCESS } else { BEFORE_FAILURE };
         let announcement = self.server_log.announcement(&self.recipe.declared.expected_exits);
         let is_expected = announcement.is_some_and(|(_, uptime)| self.uptime - uptime < limit);
-        let line = announcement.map_or("", |(line, _)| line);
-        self.reports.push_back(Record::new(Report::Exit, code.into(), is_expected.into(), line));
+        let announcement = announcement.map(|(line, _)| line.clone()).unwrap_or_default();
+        self.events.push_back(ServiceEvent::Exit(Exit { code: code.into(), announcement, is_expected }));
         Err(crash)
     }
 
@@ -311,49 +303,45 @@ impl Programs {
             self.uptime += server.timer.unwrap_or(now).min(now).saturating_sub(self.now);
         }
         self.now = now;
-        self.client.give_up(now, &mut self.reports);
+        self.client.give_up(now, &mut self.events);
     }
 }
 
 impl Running for Programs {
-    fn begin_input(&mut self, input: &Record<Order>, system: &mut dyn System) -> Result<(), Ended> {
-        let kernel = &mut linux_of(system).kernel;
-        kernel.set_time(input.first);
-        self.advance_clock(input.first);
-        self.is_terminating |= input.kind == Order::Terminate;
-        match (input.kind, self.server.as_mut().filter(|_| self.plan.commands.is_empty())) {
-            (Order::Start, _) => kernel.renew_client(),
-            (Order::Request, _) => self.client.call(&input.data, self.now),
-            (Order::AddMember | Order::RemoveMember, _) if !self.is_terminating => {
-                self.client.change_members(input.kind, input.second, self.now);
+    fn give(&mut self, input: ServiceInput<'_>, now: u64, linux: &mut Linux) -> Result<(), Ended> {
+        linux.kernel.set_time(now);
+        self.advance_clock(now);
+        self.is_terminating |= matches!(input, ServiceInput::Terminate);
+        match (input, self.server.as_mut().filter(|_| self.plan.commands.is_empty())) {
+            (ServiceInput::Start(_), _) => linux.kernel.renew_client(),
+            (ServiceInput::Call { number, arguments, timeout }, _) => {
+                self.client.call(number, arguments, timeout, now)
             }
-            (Order::Synced, Some(server)) => {
-                let result = take_number(&mut &input.data[..]).unwrap_or_default();
-                server.order(&loader::Order::Completed(input.second as loader::ThreadId, result));
+            (ServiceInput::Change(..), _) if self.is_terminating => (),
+            (ServiceInput::Change(change, member), _) => self.client.change_members(change, member, now),
+            (ServiceInput::Synced { ticket, result }, Some(server)) => {
+                server.order(&loader::Order::Completed(ticket as loader::ThreadId, result));
             }
-            (Order::Hold, Some(server)) => {
-                server.inform(&loader::Order::Hold(String::from_utf8_lossy(&input.data).into_owned()));
+            (ServiceInput::Hold(place), Some(server)) => {
+                server.inform(&loader::Order::Hold(place.to_owned()))
             }
-            (Order::Resume, Some(server)) => server.order(&loader::Order::Resume),
-            (Order::Terminate, Some(server)) => server.order(&loader::Order::Terminate),
-            (Order::Terminate, None) => {
-                self.reports.push_back(Record::new(Report::Exit, (SIGNAL_EXIT + SIGTERM).into(), 0, []));
+            (ServiceInput::Resume, Some(server)) => server.order(&loader::Order::Resume),
+            (ServiceInput::Terminate, Some(server)) => server.order(&loader::Order::Terminate),
+            (ServiceInput::Terminate, None) => {
+                let code = (SIGNAL_EXIT + SIGTERM).into();
+                let exit = Exit { code, announcement: String::new(), is_expected: false };
+                self.events.push_back(ServiceEvent::Exit(exit));
                 self.ended = Some(Ended::default());
             }
-            _ => (),
+            (ServiceInput::Wake, _) | (_, None) => (),
         }
         Ok(())
     }
 
-    fn next_report(
-        &mut self,
-        system: &mut dyn System,
-        context: &mut Context<'_>,
-    ) -> Result<Record<Report>, Ended> {
-        let linux = linux_of(system);
+    fn next(&mut self, linux: &mut Linux, context: &mut Context<'_>) -> Result<ServiceEvent, Ended> {
         loop {
-            if let Some(record) = self.reports.pop_front() {
-                return Ok(record);
+            if let Some(event) = self.events.pop_front() {
+                return Ok(event);
             }
             if let Some(mut crash) = self.ended.take() {
                 linux.kernel.renew_client();
@@ -373,8 +361,8 @@ impl Running for Programs {
         }
     }
 
-    fn needs_input(&self, system: &dyn System) -> bool {
-        (system as &dyn Any).downcast_ref::<Linux>().is_some_and(|linux| linux.kernel.has_changes())
+    fn needs_input(&self, linux: &Linux) -> bool {
+        linux.kernel.has_changes()
     }
 
     fn end_preemption(&mut self) -> Result<(), Ended> {

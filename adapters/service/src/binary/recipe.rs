@@ -1,6 +1,11 @@
 //! Checks a service file against the host, and works out what to run for each start of a server.
 
-use std::{collections::BTreeSet, env, fs, io, path::Path, sync::Mutex};
+use std::{
+    collections::BTreeSet,
+    env, fs, io,
+    path::Path,
+    sync::{Arc, Mutex},
+};
 
 use wavetank_linux::ASSERTIONS;
 use wavetank_loader::{
@@ -13,7 +18,7 @@ use super::{
     images,
     template::{BUILT_IN, Values},
 };
-use crate::{child::MAX_MEMORY, declaration::Declared};
+use crate::{declaration::Declared, start::MAX_MEMORY};
 
 /// Timers fire at most this many times in an election timeout.
 const TIMERS_PER_TIMEOUT: u64 = 100;
@@ -27,7 +32,7 @@ pub(super) type ReadText<'r> = &'r dyn Fn(&Path) -> io::Result<String>;
 #[derive(Debug)]
 pub(super) struct Recipe {
     file: ServiceFile,
-    pub(super) declared: Declared,
+    pub(super) declared: Arc<Declared>,
     /// The absolute path of the file's folder.
     folder: String,
     pub(super) mounts: Mounts,
@@ -72,7 +77,7 @@ fn find_client(folder: &Path, name: &str) -> Result<String, Problem> {
 impl Recipe {
     pub(super) fn new(
         mut file: ServiceFile,
-        declared: Declared,
+        declared: Arc<Declared>,
         folder: &Path,
         read: ReadText<'_>,
     ) -> Result<Self, Problem> {

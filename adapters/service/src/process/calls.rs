@@ -9,10 +9,11 @@ use wavetank_process::{
 };
 use wavetank_store::{self as kv, Command, Reply};
 
-use super::ServiceProcess;
+use super::Supervisor;
 use crate::{
     declaration::Declared,
-    record::{Order, Record, Report, outcome, source},
+    messages::{ServiceInput, Source},
+    system::System,
 };
 
 /// The election timeouts after which a call should return.
@@ -76,7 +77,7 @@ fn arguments_of(request: &[u8]) -> Option<Arguments> {
     Some(Arguments { name: name.to_owned(), key, value, ..Arguments::default() })
 }
 
-impl ServiceProcess {
+impl<S: System> Supervisor<S> {
     pub(super) fn request(&mut self, id: RequestId, request: &[u8], context: &mut Context<'_>) {
         // The user's functions may bypass the listener, which a service closes first when it shuts down.
         let is_open = self.calls.is_set_up && !self.is_terminating;
@@ -101,54 +102,38 @@ impl ServiceProcess {
     }
 
     fn begin_call(&mut self, arguments: Arguments, context: &mut Context<'_>) {
-        let Arguments { name, choice, key, value, client, sequence } = &arguments;
-        let mut request = serde_json::json!({
-            "Client": client, "Sequence": sequence, "Operation": name, "Key": key, "Value": value,
-        });
-        if !self.has_own_kernel {
-            let number = self.calls.labels.len() as u64;
-            let is_long = self.calls.kind(name) == OperationKind::Long;
-            let timeouts = if is_long { LONG_TIMEOUTS } else { USUAL_TIMEOUTS };
-            request["Call"] = number.into();
-            request["Choice"] = (*choice).into();
-            request["Timeout"] = (timeouts * self.election_timeout).into();
+        let Arguments { name, key, client, sequence, .. } = &arguments;
+        let number = self.calls.labels.len() as u64;
+        if !self.declared.has_own_kernel {
             let sender = if name == SETUP { "operator".to_owned() } else { format!("c{client} #{sequence}") };
             self.calls.labels.push([sender, format!("{name} {key}").trim_end().to_owned()]);
             self.notices.push(context.notice(Notice::Began(number, arguments.clone())));
-            self.calls.open.insert(number, arguments);
+            self.calls.open.insert(number, arguments.clone());
         }
-        self.send_input(Order::Request, 0, request.to_string(), context);
+        let timeouts =
+            if self.calls.kind(name) == OperationKind::Long { LONG_TIMEOUTS } else { USUAL_TIMEOUTS };
+        let timeout = timeouts * self.declared.election_timeout();
+        self.deliver(ServiceInput::Call { number, arguments: &arguments, timeout }, context);
     }
 
-    pub(super) fn record_value(&mut self, record: &Record<Report>, context: &mut Context<'_>) {
-        let Some([request, name]) = self.calls.labels.get(record.first as usize).cloned() else { return };
-        let value = record.text();
+    pub(super) fn record_value(&mut self, call: u64, value: String, context: &mut Context<'_>) {
+        let Some([request, name]) = self.calls.labels.get(call as usize).cloned() else { return };
         self.trace(&format!("{RECORD} {request}"), format_args!("{name} {value}"), context);
-        self.notices.push(context.notice(Notice::Recorded(record.first, value)));
+        self.notices.push(context.notice(Notice::Recorded(call, value)));
     }
 
-    pub(super) fn finish_call(&mut self, record: &Record<Report>, context: &mut Context<'_>) {
-        let Some(Arguments { name, client, sequence, .. }) = self.calls.open.remove(&record.first) else {
-            return;
-        };
-        let ending = match record.second {
-            // A function that bypasses the listener may have read a store that was closed.
-            outcome::SUCCEEDED if self.is_terminating && name == "Get" => {
-                Ending::Unknown("its result is ignored after SIGTERM".to_owned())
-            }
-            outcome::SUCCEEDED => Ending::Succeeded(record.text()),
-            outcome::REFUSED => Ending::Refused,
-            _ => Ending::Unknown(record.text()),
-        };
-        let label = self.calls.labels[record.first as usize].join(": ");
+    pub(super) fn finish_call(&mut self, call: u64, mut ending: Ending, context: &mut Context<'_>) {
+        let Some(Arguments { name, client, sequence, .. }) = self.calls.open.remove(&call) else { return };
+        // A function that bypasses the listener may have read a store that was closed.
+        if self.is_terminating && name == "Get" && matches!(ending, Ending::Succeeded(_)) {
+            ending = Ending::Unknown("its result is ignored after SIGTERM".to_owned());
+        }
+        let label = self.calls.labels[call as usize].join(": ");
         // Only the error of a request can explain why clients are not served.
         let is_request = self.calls.kind(&name) == OperationKind::Request;
         match &ending {
             Ending::Unknown(error) if is_request => {
-                self.log(
-                    Record::new(Report::Log, source::REQUEST, 0, format!("{label} failed: {error}")),
-                    context,
-                );
+                self.log(Source::Request, format!("{label} failed: {error}"), context);
             }
             Ending::Unknown(error) => self.trace("wavetank", format!("{label} failed: {error}"), context),
             _ => self.last_error = None,
@@ -156,7 +141,7 @@ impl ServiceProcess {
         if let Some(outcome) = self.calls.reply(&name, &ending).filter(|_| name != SETUP) {
             context.emit(Output::Reply { id: RequestId { client: ClientId(client), sequence }, outcome });
         }
-        self.notices.push(context.notice(Notice::Finished(record.first, ending)));
+        self.notices.push(context.notice(Notice::Finished(call, ending)));
     }
 
     /// The child has ended during these calls.

@@ -14,7 +14,10 @@ use wavetank_process::{
     fs::{self, File},
 };
 
-use crate::record::{Order, Record, Report, take_number};
+use crate::{
+    go::record::{Order, Record, Report},
+    parts::take_number,
+};
 
 /// The flags of [`Report::Open`].
 const MAY_CREATE: u64 = 1;
@@ -24,11 +27,11 @@ const TRUNCATES: u64 = 4;
 /// The files and folders that a process has looked up, by their numbers. Descriptors, offsets and locks
 /// stay in the process.
 #[derive(Default)]
-pub(crate) struct OpenFiles(LiteMap<u64, File>);
+pub(super) struct OpenFiles(LiteMap<u64, File>);
 
 impl OpenFiles {
     /// Performs an operation. Returns its result, unless the process does not wait for one.
-    pub(crate) fn serve(&mut self, operation: &Record<Report>) -> Option<Record<Order>> {
+    pub(super) fn serve(&mut self, operation: &Record<Report>) -> Option<Record<Order>> {
         let result = self.perform(operation);
         // The process has checked everything that could make these fail, and has gone on.
         if matches!(operation.kind, Report::Write | Report::Resize) {

@@ -4,17 +4,21 @@ use std::iter;
 
 use wavetank_linux::Memory;
 
+use super::{
+    pipe::Pipe,
+    record::{Order, Record},
+};
 use crate::{
-    child::{Child, Ended},
-    record::{Order, Record, take_number, take_part},
+    parts::{take_number, take_part},
+    running::Ended,
 };
 
 /// Reads from the regions that came with the call, and asks the child for anything else.
-pub(crate) struct ChildMemory<'c> {
-    pub(crate) child: &'c mut Child,
-    pub(crate) regions: &'c [u8],
+pub(super) struct ChildMemory<'c> {
+    pub(super) pipe: &'c mut Pipe,
+    pub(super) regions: &'c [u8],
     /// Set if the child has ended meanwhile, as it does after an invalid address.
-    pub(crate) ended: Option<Ended>,
+    pub(super) ended: Option<Ended>,
 }
 
 /// The bytes of each region that begins at this address. A region is an address and a part.
@@ -35,8 +39,8 @@ impl ChildMemory<'_> {
         if let Some(bytes) = find(self.regions) {
             return Some(bytes);
         }
-        let asked = self.child.answer(&Record::new(Order::ReadMemory, address, length as u64, []));
-        let answer = asked.and_then(|()| self.child.next()).map_err(|ended| self.ended = Some(ended)).ok()?;
+        let asked = self.pipe.answer(&Record::new(Order::ReadMemory, address, length as u64, []));
+        let answer = asked.and_then(|()| self.pipe.next()).map_err(|ended| self.ended = Some(ended)).ok()?;
         find(&answer.data)
     }
 }
@@ -51,6 +55,6 @@ impl Memory for ChildMemory<'_> {
     }
 
     fn write(&mut self, address: u64, bytes: &[u8]) {
-        self.child.queue(Order::WriteMemory, [address, 0], bytes);
+        self.pipe.queue(Order::WriteMemory, [address, 0], bytes);
     }
 }

@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use wavetank_process::{Choose, Label};
 
 use super::frame::{self, BREAK, GREETING};
-use crate::record::{push_part, take_number, take_part};
+use crate::parts::{push_part, take_number, take_part};
 
 /// Decides whether a link breaks instead of resending.
 const BREAKS: Label = Label(10);

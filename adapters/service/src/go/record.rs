@@ -3,44 +3,39 @@
 //! A record has a byte for its kind, two numbers of 64 bits, and a [part](push_part) with data. All numbers
 //! are little-endian. The Go side is `adapters/go/internal/kernel/records.go`.
 
+use crate::parts::{push_part, take_number, take_part};
+
 /// Identifies the kinds and their contents.
-pub(crate) const VERSION: u64 = 4;
+pub(super) const VERSION: u64 = 4;
 
 /// In this version, the process sends frames and file operations instead of system calls.
-pub(crate) const VERSION_WITH_OWN_KERNEL: u64 = 2;
+pub(super) const VERSION_WITH_OWN_KERNEL: u64 = 2;
 
-/// Where the text of a [`Report::Log`] comes from.
-pub(crate) mod source {
+/// Where the text of a [`Report::Log`] comes from. Any other number stands for the status.
+pub(super) mod source {
     pub(crate) const SERVICE: u64 = 0;
     /// A request, or a membership change.
     pub(crate) const REQUEST: u64 = 1;
-    pub(crate) const STATUS: u64 = 2;
-    /// A binary's client.
-    pub(crate) const CLIENT: u64 = 3;
 }
 
-/// How a call has [finished](Report::Finished).
-pub(crate) mod outcome {
+/// How a call has [finished](Report::Finished). With any other number, its outcome is unknown.
+pub(super) mod outcome {
     pub(crate) const SUCCEEDED: u64 = 0;
     pub(crate) const REFUSED: u64 = 1;
-    pub(crate) const UNKNOWN: u64 = 2;
 }
 
 /// The flags of [`Report::Status`].
-pub(crate) mod status {
+pub(super) mod status {
     pub(crate) const IS_LEADER: u64 = 1;
     pub(crate) const HAS_STATE: u64 = 2;
 }
-
-/// The most characters of a log line that the report of a crash quotes.
-pub(crate) const QUOTED_CHARACTERS: usize = 2_000;
 
 /// The most data in a record: more than one system call transfers.
 const MAX_DATA: usize = 1 << 28;
 
 /// What a process receives. The first number of an input is the time on the server's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Order {
+pub(super) enum Order {
     /// The second number is the seed. The data has the numbers of `kernel.Settings`, and then JSON.
     Start,
     /// The second number is the sender. Each part of the data is a frame.
@@ -98,7 +93,7 @@ macro_rules! reports {
     ($($(#[$about:meta])+ $kind:ident,)+) => {
         /// What a process sends.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub(crate) enum Report {
+        pub(super) enum Report {
             $($(#[$about])+ $kind,)+
         }
 
@@ -170,23 +165,17 @@ reports! {
     Recorded,
     /// The numbers are a call and its [`outcome`]. The data is the value that was read, or an error.
     Finished,
-    /// The data is the error of the user's check, or empty. The second number is an [`outcome`].
+    /// The data is the error of the user's check, or empty.
     Verdict,
-    /// The data has lines of JSON from the Antithesis SDK. The kernel sends this, and not the process.
-    Assertions,
-    /// The data has lines that only go to the trace. The first number is a [`source`].
-    Trace,
-    /// The data names something that a binary was refused.
-    Gap,
 }
 
 impl Report {
-    pub(crate) fn is_file_operation(self) -> bool {
+    pub(super) fn is_file_operation(self) -> bool {
         self.changes_disk() || matches!(self, Self::Open | Self::List | Self::Read)
     }
 
     /// An `Open` may create a file too, but most only look one up.
-    pub(crate) fn changes_disk(self) -> bool {
+    pub(super) fn changes_disk(self) -> bool {
         matches!(
             self,
             Self::CreateFolder | Self::Remove | Self::Rename | Self::Write | Self::Resize | Self::Sync
@@ -196,20 +185,20 @@ impl Report {
 
 /// A record of either side.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Record<Kind> {
-    pub(crate) kind: Kind,
-    pub(crate) first: u64,
-    pub(crate) second: u64,
-    pub(crate) data: Vec<u8>,
+pub(super) struct Record<Kind> {
+    pub(super) kind: Kind,
+    pub(super) first: u64,
+    pub(super) second: u64,
+    pub(super) data: Vec<u8>,
 }
 
 impl<Kind> Record<Kind> {
-    pub(crate) fn new(kind: Kind, first: u64, second: u64, data: impl Into<Vec<u8>>) -> Self {
+    pub(super) fn new(kind: Kind, first: u64, second: u64, data: impl Into<Vec<u8>>) -> Self {
         Self { kind, first, second, data: data.into() }
     }
 }
 
-pub(crate) fn push_record(bytes: &mut Vec<u8>, kind: Order, [first, second]: [u64; 2], data: &[u8]) {
+pub(super) fn push_record(bytes: &mut Vec<u8>, kind: Order, [first, second]: [u64; 2], data: &[u8]) {
     bytes.push(kind as u8);
     bytes.extend_from_slice(&first.to_le_bytes());
     bytes.extend_from_slice(&second.to_le_bytes());
@@ -218,14 +207,14 @@ pub(crate) fn push_record(bytes: &mut Vec<u8>, kind: Order, [first, second]: [u6
 
 /// Why bytes do not begin with a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum NoRecord {
+pub(super) enum NoRecord {
     Incomplete,
     Invalid,
 }
 
 impl Record<Report> {
     /// Removes the first record from these bytes, if it is complete.
-    pub(crate) fn take(bytes: &mut &[u8]) -> Result<Self, NoRecord> {
+    pub(super) fn take(bytes: &mut &[u8]) -> Result<Self, NoRecord> {
         let mut rest = *bytes;
         let kind = rest.split_off_first().ok_or(NoRecord::Incomplete)?;
         let kind = *REPORTS.get(usize::from(*kind)).ok_or(NoRecord::Invalid)?;
@@ -239,28 +228,9 @@ impl Record<Report> {
         Ok(Self { kind, first, second, data })
     }
 
-    pub(crate) fn text(&self) -> String {
+    pub(super) fn text(&self) -> String {
         String::from_utf8_lossy(&self.data).into_owned()
     }
-}
-
-pub(crate) fn take_number(bytes: &mut &[u8]) -> Option<u64> {
-    let (number, rest) = bytes.split_first_chunk()?;
-    *bytes = rest;
-    Some(u64::from_le_bytes(*number))
-}
-
-/// Appends a part: its length in 32 bits, and then its bytes.
-pub(crate) fn push_part(bytes: &mut Vec<u8>, part: &[u8]) {
-    bytes.extend_from_slice(&(part.len() as u32).to_le_bytes());
-    bytes.extend_from_slice(part);
-}
-
-pub(crate) fn take_part<'b>(bytes: &mut &'b [u8]) -> Option<&'b [u8]> {
-    let (length, rest) = bytes.split_first_chunk()?;
-    let (part, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
-    *bytes = rest;
-    Some(part)
 }
 
 #[cfg(test)]

@@ -1,0 +1,178 @@
+//! A Go service that forwards its system calls to the simulated Linux.
+
+use wavetank_linux::{Forecast, MapChange, News, Outcome, Shortcut, Stop};
+use wavetank_process::Context;
+
+use super::{
+    memory::ChildMemory,
+    pipe::Pipe,
+    record::{Order, Record, Report},
+    translation::{event_of, record_of},
+};
+use crate::{
+    linux::Linux,
+    messages::{ServiceEvent, ServiceInput, Source, lossy},
+    parts::take_number,
+    running::{Ended, Running},
+};
+
+/// The flags of [`Report::Call`].
+const IS_FORECAST: u64 = 1;
+const STOPS_PROCESS: u64 = 2;
+const IS_CERTAIN_TO_SYNC: u64 = 4;
+
+pub(super) struct GoChild {
+    pub(super) pipe: Pipe,
+}
+
+/// Ends the run after a write that has failed although the child has gone on. Only a limit of the
+/// simulation causes that.
+fn late_failure(stop: Stop) -> ServiceEvent {
+    let words = match stop {
+        Stop::Unsupported(what) => format!("uses {what}, which is not simulated"),
+        other => {
+            format!("was told that a call would succeed, but it gave {other:?}. This is a bug in wavetank")
+        }
+    };
+    ServiceEvent::Unsupported(words)
+}
+
+fn answer_for(outcome: Outcome) -> Record<Order> {
+    match outcome {
+        Ok(result) => Record::new(Order::Returned, result, 0, []),
+        Err(Stop::Error(errno)) => Record::new(Order::Returned, u64::from(errno).wrapping_neg(), 0, []),
+        Err(Stop::Blocked) => Record::new(Order::Blocked, 0, 0, []),
+        Err(Stop::Unsupported(what)) => Record::new(Order::UnsupportedFeature, 0, 0, what),
+        Err(Stop::Unknown) => Record::new(Order::UnknownCall, 0, 0, []),
+    }
+}
+
+fn queue_forecast(pipe: &mut Pipe, descriptor: i32, forecast: Forecast) {
+    let Forecast { is_pollable, is_readable, is_writable, is_log, room, unread, shortcut } = forecast;
+    let (is_tcp, end, map, local_room, reader) = match shortcut {
+        Shortcut::None => (false, 0, 0, 0, 0),
+        Shortcut::File(end, map) => (false, end, map, 0, 0),
+        Shortcut::Tcp => (true, 0, 0, 0, 0),
+        Shortcut::Loopback(room, reader) => (true, 0, 0, room, reader),
+    };
+    let is_local = matches!(shortcut, Shortcut::Loopback(..));
+    let bits = [is_pollable, is_readable, is_writable, is_log, unread.is_some(), is_tcp, is_local];
+    let flags = bits.iter().rfold(0, |higher, bit| higher << 1 | u64::from(*bit));
+    let numbers = [room as u64, end, map, local_room as u64, reader as u64].map(u64::to_le_bytes);
+    let data = [numbers.as_flattened(), &unread.unwrap_or_default()].concat();
+    pipe.queue(Order::Forecast, [descriptor as u64, flags], &data);
+}
+
+fn queue_news(linux: &mut Linux, pipe: &mut Pipe) {
+    for news in linux.kernel.take_news() {
+        match news {
+            News::Descriptor(descriptor, forecast) => queue_forecast(pipe, descriptor, forecast),
+            News::Map(MapChange::Resize(map, length)) => {
+                pipe.queue(Order::ResizeMap, [map, length], &[]);
+            }
+            News::Map(MapChange::Fill(address, bytes)) => {
+                pipe.queue(Order::FillMap, [address, 0], &bytes);
+            }
+            News::Retry => pipe.queue(Order::Retry, [0, 0], &[]),
+            News::Use(words) => pipe.queue(Order::Use, [0, 0], words.as_bytes()),
+        }
+    }
+}
+
+fn call(linux: &mut Linux, record: &Record<Report>, pipe: &mut Pipe) -> Result<Option<ServiceEvent>, Ended> {
+    let number = record.first;
+    let date = record.second.cast_signed();
+    let mut regions = &record.data[..];
+    let [flags, ticket, args @ ..] = [(); 8].map(|()| take_number(&mut regions).unwrap_or_default());
+    linux.kernel.advance_date(date);
+    let mut memory = ChildMemory { pipe, regions, ended: None };
+    if flags & IS_FORECAST != 0 {
+        let outcome = linux.kernel.call_as_forecast(number, args, &mut memory);
+        // The child has filled its buffer itlinux.
+        pipe.discard_queued();
+        if let Err(stop) = outcome {
+            return Ok(Some(late_failure(stop)));
+        }
+    } else {
+        let earlier_syncs = linux.kernel.syncs();
+        let outcome = linux.kernel.call(number, args, &mut memory);
+        memory.ended.map_or(Ok(()), Err)?;
+        let mut answer = answer_for(outcome);
+        if flags & STOPS_PROCESS == 0 && linux.await_syncs(earlier_syncs, ticket, answer.first) {
+            answer.kind = Order::Syncing;
+        }
+        if flags & IS_CERTAIN_TO_SYNC == 0 {
+            queue_news(linux, pipe);
+            pipe.answer(&answer)?;
+        }
+    }
+    let assertions = linux.kernel.take_assertions();
+    if !assertions.is_empty() {
+        pipe.count_effect();
+        return Ok(Some(ServiceEvent::Assertions(lossy(&assertions))));
+    }
+    let printed = linux.kernel.take_printed();
+    if printed.is_empty() {
+        return Ok(None);
+    }
+    pipe.count_effect();
+    Ok(Some(ServiceEvent::Log(Source::Server, lossy(&printed))))
+}
+
+impl GoChild {
+    /// Queues what the process must know before its next input.
+    fn prepare_input(&mut self, now: u64, linux: &mut Linux) {
+        linux.kernel.set_time(now);
+        queue_news(linux, &mut self.pipe);
+    }
+
+    /// Handles a record, and returns its event if it has one.
+    pub(super) fn serve(
+        &mut self,
+        record: Record<Report>,
+        linux: &mut Linux,
+        context: &mut Context<'_>,
+    ) -> Result<Option<ServiceEvent>, Ended> {
+        let before = linux.mark();
+        let event = match record.kind {
+            Report::Call => call(linux, &record, &mut self.pipe)?,
+            Report::StoredPage => linux.kernel.store(record.first, &record.data).err().map(late_failure),
+            Report::Idle if self.needs_input(linux) => {
+                // This continues the same input, whose limits end an endless loop.
+                self.prepare_input(context.now().0, linux);
+                self.pipe.answer(&record_of(ServiceInput::Wake, context.now().0))?;
+                return Ok(None);
+            }
+            _ => return Ok(event_of(record)),
+        };
+        if let Some(sent) = linux.emit_effects(before, context) {
+            self.pipe.count_effect();
+            self.pipe.count_bytes(sent)?;
+        }
+        Ok(event)
+    }
+}
+
+impl Running for GoChild {
+    fn give(&mut self, input: ServiceInput<'_>, now: u64, linux: &mut Linux) -> Result<(), Ended> {
+        self.prepare_input(now, linux);
+        self.pipe.begin(&record_of(input, now))
+    }
+
+    fn next(&mut self, linux: &mut Linux, context: &mut Context<'_>) -> Result<ServiceEvent, Ended> {
+        loop {
+            let record = self.pipe.next()?;
+            if let Some(event) = self.serve(record, linux, context)? {
+                return Ok(event);
+            }
+        }
+    }
+
+    fn needs_input(&self, linux: &Linux) -> bool {
+        linux.kernel.has_urgent_news()
+    }
+
+    fn end_preemption(&mut self) -> Result<(), Ended> {
+        self.pipe.stop_watching()
+    }
+}

@@ -1,0 +1,112 @@
+//! Translates inputs to records, and records to events.
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+use wavetank_process::{
+    preemption::Preempted,
+    raft_core::NodeId,
+    service::{Arguments, Ending},
+};
+
+use super::record::{Order, Record, Report, outcome, source, status};
+use crate::{
+    messages::{Change, Exit, Sample, ServiceEvent, ServiceInput, Source, State},
+    start::{MAX_MEMORY, Start},
+};
+
+/// The data of [`Report::Preemption`].
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct PreemptionNews {
+    places: Vec<String>,
+    preempted: Vec<Preempted>,
+}
+
+fn settings_of(start: &Start<'_>) -> Vec<u8> {
+    let numbers = [
+        start.id.number(),
+        start.founders as u64,
+        start.snapshot_entries(),
+        start.snapshots.keep_entries_behind_snapshot,
+        start.delay,
+        *MAX_MEMORY,
+        start.only_declares.into(),
+    ];
+    let mut data = numbers.map(u64::to_le_bytes).concat();
+    serde_json::to_writer(&mut data, &start.details).expect("they have no map");
+    data
+}
+
+/// The fields that a request has in every version.
+pub(super) fn request_of(Arguments { name, key, value, client, sequence, .. }: &Arguments) -> Value {
+    json!({"Client": client, "Sequence": sequence, "Operation": name, "Key": key, "Value": value})
+}
+
+pub(super) fn record_of(input: ServiceInput<'_>, now: u64) -> Record<Order> {
+    match input {
+        ServiceInput::Start(start) => Record::new(Order::Start, now, start.seed, settings_of(start)),
+        ServiceInput::Wake => Record::new(Order::Timer, now, 0, []),
+        ServiceInput::Synced { ticket, result } => {
+            Record::new(Order::Synced, now, ticket, result.to_le_bytes())
+        }
+        ServiceInput::Call { number, arguments, timeout } => {
+            let mut request = request_of(arguments);
+            request["Call"] = number.into();
+            request["Choice"] = arguments.choice.into();
+            request["Timeout"] = timeout.into();
+            Record::new(Order::Request, now, 0, request.to_string())
+        }
+        ServiceInput::Change(Change::Add, id) => Record::new(Order::AddMember, now, id.number(), []),
+        ServiceInput::Change(Change::Remove, id) => Record::new(Order::RemoveMember, now, id.number(), []),
+        ServiceInput::Hold(place) => Record::new(Order::Hold, now, 0, place),
+        ServiceInput::Resume => Record::new(Order::Resume, now, 0, []),
+        ServiceInput::Terminate => Record::new(Order::Terminate, now, 0, []),
+    }
+}
+
+/// Returns `None` for a record that only concerns the kernel.
+pub(super) fn event_of(record: Record<Report>) -> Option<ServiceEvent> {
+    let Record { kind, first, second, .. } = record;
+    Some(match kind {
+        Report::Idle => ServiceEvent::Idle { timer: (second != 0).then_some(first) },
+        Report::Recorded => ServiceEvent::Recorded(first, record.text()),
+        Report::Finished => {
+            let ending = match second {
+                outcome::SUCCEEDED => Ending::Succeeded(record.text()),
+                outcome::REFUSED => Ending::Refused,
+                _ => Ending::Unknown(record.text()),
+            };
+            ServiceEvent::Finished(first, ending)
+        }
+        Report::MemberAdded => ServiceEvent::Changed(Change::Add, NodeId::new(first)?),
+        Report::MemberRemoved => ServiceEvent::Changed(Change::Remove, NodeId::new(first)?),
+        Report::Status => ServiceEvent::Status(Sample {
+            is_leader: second & status::IS_LEADER != 0,
+            applied: first,
+            state: (second & status::HAS_STATE != 0).then_some(State(record.data)),
+        }),
+        Report::Preemption => {
+            let PreemptionNews { places, preempted } =
+                serde_json::from_slice(&record.data).unwrap_or_default();
+            ServiceEvent::Holds { places, preempted }
+        }
+        Report::Log => {
+            let source = match first {
+                source::SERVICE => Source::Server,
+                source::REQUEST => Source::Request,
+                _ => Source::Status,
+            };
+            ServiceEvent::Log(source, record.text())
+        }
+        Report::Unsupported => ServiceEvent::Unsupported(record.text()),
+        Report::Exit => ServiceEvent::Exit(Exit {
+            code: first.cast_signed(),
+            announcement: record.text(),
+            is_expected: second != 0,
+        }),
+        Report::Declaration => ServiceEvent::Declaration(record.data),
+        Report::Warning => ServiceEvent::UseInInit(record.text()),
+        Report::Verdict => ServiceEvent::verdict(record.text()),
+        _ => return None,
+    })
+}
