@@ -31,7 +31,7 @@ mod start;
 mod calls;
 mod scheduler;
 
-use crate::protocol::{Ending, Launch, Order};
+use crate::protocol::{Ending, Launch, Order, Report};
 use link::Link;
 use random::Random;
 
@@ -39,6 +39,7 @@ use random::Random;
 struct Guest {
     launch: Launch,
     link: Link,
+    traps: traps::Traps,
     /// In nanoseconds since the start of the run. It is a little ahead of the simulator's clock.
     now: u64,
     /// For `rdrand`, and the seed that a program finds on its stack.
@@ -56,8 +57,16 @@ struct Guest {
 pub(super) fn run() -> ! {
     let mut link = Link::new();
     let Order::Launch(launch) = link.receive() else { unreachable!("that order comes first") };
+    let traps = traps::set_up().unwrap_or_else(|problem| {
+        link.send(&Report::Ended(Ending::NotRun(problem.to_owned()), Vec::new()));
+        // The simulator kills a loader that has ended.
+        loop {
+            link.receive();
+        }
+    });
     let mut guest = Guest {
         link,
+        traps,
         now: 0,
         entropy: Random::new(launch.seed),
         launch: *launch,

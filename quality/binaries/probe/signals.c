@@ -166,12 +166,28 @@ static void alarms(void) {
     SHOW(last.si_signo);
 }
 
+static void damage_frame(int signal, siginfo_t *information, void *context) {
+    note(signal, information, context);
+    // Its upper bits are reserved.
+    ((ucontext_t *)context)->uc_mcontext.fpregs->mxcsr = ~0u;
+}
+
+static void damaged_frames(void) {
+    handle(SIGSEGV, 0);
+    sigaction(SIGUSR1, &(struct sigaction){.sa_sigaction = damage_frame, .sa_flags = SA_SIGINFO}, NULL);
+    if (!sigsetjmp(after_fault, 1)) raise(SIGUSR1);
+    SHOW(deliveries);
+    SHOW(last.si_signo);
+    SHOW(last.si_code);
+}
+
 void probe_signals(void) {
     main_thread = pthread_self();
     masks();
     interruptions();
     waits();
     stacks_and_faults();
+    damaged_frames();
     broken_pipes();
     alarms();
 }

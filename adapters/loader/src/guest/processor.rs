@@ -78,6 +78,12 @@ impl Registers {
         }
     }
 
+    /// `xrstor` faults if one of the reserved bits of MXCSR is set.
+    pub(super) fn can_be_restored(&self) -> bool {
+        const RESERVED_OF_MXCSR: std::ops::Range<usize> = 26..28;
+        self.vector[RESERVED_OF_MXCSR] == [0, 0]
+    }
+
     /// The bytes of xmm0 to xmm15.
     pub(super) fn sse(&self) -> &[u8] {
         &self.vector[160..416]

@@ -210,19 +210,22 @@ impl Guest {
     /// Runs the current thread until it traps or is found to spin. Invariant: the timing of the
     /// host's ticks does not affect the run, unless the guest exceeds a limit.
     fn run_until_spin(&mut self) -> Result<(), Trap> {
-        if 0 < self.thread().spins && spins::continues(&mut self.thread().registers)? {
+        if 0 < self.thread().spins && spins::continues(self.traps, &mut self.thread().registers)? {
             return Ok(());
         }
         let mut ticks = 0_u64;
         loop {
-            match spins::run(&mut self.thread().registers, false) {
+            match spins::run(self.traps, &mut self.thread().registers, false) {
                 Some(Trap { signal: TICK, .. }) | None => ticks += 1,
                 Some(trap) => return Err(trap),
             }
             self.count_tick();
             // Search for a spin loop with exponential backoff: a search takes about as long as a
             // tick, and most long computations do end.
-            if 4 <= ticks && ticks.is_power_of_two() && spins::search(&mut self.thread().registers)? {
+            if 4 <= ticks
+                && ticks.is_power_of_two()
+                && spins::search(self.traps, &mut self.thread().registers)?
+            {
                 return Ok(());
             }
         }

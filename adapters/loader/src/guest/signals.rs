@@ -214,14 +214,26 @@ impl Guest {
     }
 
     pub(super) fn sigreturn(&mut self) -> Outcome {
-        let thread = self.thread();
-        let context = thread.registers.general[RSP];
-        let vector = host::read_word(context + offset_of!(Context, vector) as u64)?;
-        host::read_into(vector, &mut thread.registers.vector)?;
-        thread.registers.clean_vector_header();
-        thread.registers.general = host::read_words(context + offset_of!(Context, general) as u64)?;
-        thread.mask = host::read_word(context + offset_of!(Context, mask) as u64)? & !NEVER_BLOCKED;
+        if self.leave_handler().is_err() {
+            // Linux answers a damaged frame with this signal.
+            self.deliver(Trap { signal: SIGSEGV, code: SI_KERNEL as i32, ..Trap::default() });
+        }
         Err(Stop::NoReturn)
+    }
+
+    /// Restores the registers and the mask from a signal frame. After an error, nothing has changed.
+    fn leave_handler(&mut self) -> Outcome<()> {
+        let thread = self.thread();
+        let mut restored = thread.registers.clone();
+        let context = restored.general[RSP];
+        let vector = host::read_word(context + offset_of!(Context, vector) as u64)?;
+        host::read_into(vector, &mut restored.vector)?;
+        restored.clean_vector_header();
+        ensure(restored.can_be_restored(), EINVAL)?;
+        restored.general = host::read_words(context + offset_of!(Context, general) as u64)?;
+        thread.mask = host::read_word(context + offset_of!(Context, mask) as u64)? & !NEVER_BLOCKED;
+        thread.registers = restored;
+        Ok(())
     }
 
     pub(super) fn sigprocmask(&mut self, call: Call) -> Outcome {

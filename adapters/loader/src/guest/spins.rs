@@ -11,7 +11,7 @@ use super::{
     call::PAGE,
     host,
     processor::{FLAGS, R11, RSP, Registers},
-    traps::{self, TICK, Trap},
+    traps::{self, TICK, Trap, Traps},
 };
 
 const TRAP_FLAG: u64 = 1 << 8;
@@ -26,11 +26,11 @@ const SEARCHED_STEPS: usize = 3 * MAX_PERIOD;
 const STACK_BYTES: u64 = PAGE / 16;
 
 /// Runs a thread up to its next trap, or for one instruction. Returns `None` in the second case.
-pub(super) fn run(registers: &mut Registers, is_single_step: bool) -> Option<Trap> {
+pub(super) fn run(traps: Traps, registers: &mut Registers, is_single_step: bool) -> Option<Trap> {
     if is_single_step {
         registers.general[FLAGS] |= TRAP_FLAG;
     }
-    let trap = traps::enter(registers);
+    let trap = traps::enter(traps, registers);
     registers.general[FLAGS] &= !(TRAP_FLAG | RESUME_FLAG);
     // `syscall` copies the flags to r11.
     if trap.signal == SIGSYS {
@@ -46,9 +46,9 @@ fn state(registers: &Registers) -> u64 {
 }
 
 /// Performs one instruction, and returns the new state.
-fn step(registers: &mut Registers) -> Result<u64, Trap> {
+fn step(traps: Traps, registers: &mut Registers) -> Result<u64, Trap> {
     loop {
-        match run(registers, true) {
+        match run(traps, registers, true) {
             None => return Ok(state(registers)),
             Some(Trap { signal: TICK, .. }) => (),
             Some(trap) => return Err(trap),
@@ -56,9 +56,9 @@ fn step(registers: &mut Registers) -> Result<u64, Trap> {
     }
 }
 
-fn reaches(registers: &mut Registers, goal: u64) -> Result<bool, Trap> {
+fn reaches(traps: Traps, registers: &mut Registers, goal: u64) -> Result<bool, Trap> {
     for _ in 0..MAX_PERIOD {
-        if step(registers)? == goal {
+        if step(traps, registers)? == goal {
             return Ok(true);
         }
     }
@@ -66,16 +66,16 @@ fn reaches(registers: &mut Registers, goal: u64) -> Result<bool, Trap> {
 }
 
 /// Returns whether a thread spins, unless it traps during the search.
-pub(super) fn search(registers: &mut Registers) -> Result<bool, Trap> {
+pub(super) fn search(traps: Traps, registers: &mut Registers) -> Result<bool, Trap> {
     let mut states = [0; SEARCHED_STEPS];
     for state in &mut states {
-        *state = step(registers)?;
+        *state = step(traps, registers)?;
     }
     let repeats = (1..=MAX_PERIOD).any(|period| states[period..] == states[..SEARCHED_STEPS - period]);
-    Ok(repeats && reaches(registers, states.into_iter().fold(u64::MAX, u64::min))?)
+    Ok(repeats && reaches(traps, registers, states.into_iter().fold(u64::MAX, u64::min))?)
 }
 
 /// Returns whether a thread that was stopped in a spin loop still spins, without waiting for a tick.
-pub(super) fn continues(registers: &mut Registers) -> Result<bool, Trap> {
-    reaches(registers, state(registers))
+pub(super) fn continues(traps: Traps, registers: &mut Registers) -> Result<bool, Trap> {
+    reaches(traps, registers, state(registers))
 }

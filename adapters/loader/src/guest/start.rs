@@ -11,7 +11,7 @@ use super::{
     host::{self, ANONYMOUS, READ_WRITE},
     paths::{SCRATCH, SCRATCH_BYTES},
     processor::Registers,
-    traps, vdso,
+    vdso,
 };
 use crate::protocol::{Layout, Segment};
 
@@ -25,7 +25,6 @@ const IMAGE_ALIGNMENT: u64 = 2 << 20;
 impl Guest {
     /// An error says why the host cannot run the guest.
     pub(super) fn start(&mut self) -> Result<(), String> {
-        traps::set_up()?;
         match self.execute() {
             Err(Stop::Error(errno)) => {
                 let error = io::Error::from_raw_os_error(errno.cast_signed());

@@ -12,7 +12,7 @@ use linux_raw_sys::{auxvec::AT_HWCAP2, general::*, prctl::*};
 
 use super::{
     call::{MICROSECOND, MILLISECOND},
-    host::{linux, wavetank_after_copy, wavetank_copy},
+    host::{is_of_guest, linux, wavetank_after_copy, wavetank_copy},
     processor::{self, COMPONENTS, ESCAPE, General, RIP, Registers, VECTOR_BYTES},
 };
 
@@ -136,8 +136,12 @@ extern "C" fn handle_own(signal: u32, cause: &Trap, context: &mut Context) {
     panic!("the loader got the signal {signal} for the address {:#x}", cause.address);
 }
 
+/// Proves that [`set_up`] has succeeded.
+#[derive(Clone, Copy)]
+pub(super) struct Traps(());
+
 /// Makes system calls and `rdtsc` trap. An error says what the host lacks.
-pub(super) fn set_up() -> Result<(), &'static str> {
+pub(super) fn set_up() -> Result<Traps, &'static str> {
     const HAS_FSGSBASE: u64 = 2;
     const OLD_LINUX: &str = "binaries need Linux 5.11 or later, with syscall user dispatch. Emulators and sandboxes \
         such as Rosetta and gVisor may lack it";
@@ -154,6 +158,11 @@ pub(super) fn set_up() -> Result<(), &'static str> {
     }
     let memory = vec![0_u8; SIGNAL_STACK_BYTES + VECTOR_BYTES].leak();
     let stack = [memory.as_mut_ptr() as u64, 0, SIGNAL_STACK_BYTES as u64];
+    // The safe functions of `host` rely on this, and an update of the allocator could change it.
+    let heap_and_stack = [memory.as_ptr() as u64, &raw const stack as u64];
+    if heap_and_stack.iter().any(|address| is_of_guest(*address, 1)) {
+        return Err("wavetank's own memory is at addresses that binaries need. Build it with `--locked`");
+    }
     // No signal may stay blocked when the handler jumps away.
     let flags = SA_SIGINFO | SA_ONSTACK | SA_NODEFER | SA_RESTART | SA_RESTORER;
     let action = [handler, flags.into(), restorer, 0];
@@ -170,7 +179,7 @@ pub(super) fn set_up() -> Result<(), &'static str> {
     // The host's setting for huge pages must not decide whether a guest exceeds its memory.
     call(__NR_prctl, &[PR_SET_THP_DISABLE.into(), 1])?;
     call(__NR_setitimer, &[ITIMER_PROF.into(), interval.as_ptr() as u64])?;
-    Ok(())
+    Ok(Traps(()))
 }
 
 /// Makes `cpuid` trap in generated code too, and returns whether the host can. This slows each switch between
@@ -181,8 +190,8 @@ pub(super) fn trap_cpuid() -> bool {
     unsafe { linux(__NR_arch_prctl, &[ARCH_SET_CPUID, 0]) }.is_ok()
 }
 
-/// Runs the guest with these registers until its next trap. [`set_up`] must have succeeded.
-pub(super) fn enter(registers: &mut Registers) -> Trap {
+/// Runs the guest with these registers until its next trap.
+pub(super) fn enter(_: Traps, registers: &mut Registers) -> Trap {
     let mut trap = Trap::default();
     // SAFETY: the guest is trusted, and knows no address of ours. The handler restores what Rust expects.
     unsafe { wavetank_enter(registers, &mut trap) };
