@@ -333,7 +333,7 @@ impl Cluster {
         match step {
             Step::Abandon(_) => self.has_formed(),
             Step::Damage(..) | Step::Fill(_) => self.is_complete(),
-            Step::ChangeVersion(..) => self.is_complete() && self.roster().unconfirmed().is_none(),
+            Step::ChangeVersion(..) => self.may_upgrade(),
             Step::Change(_) => self.may_begin_change() || self.roster().unconfirmed().is_some(),
             _ => true,
         }
@@ -344,6 +344,10 @@ impl Cluster {
     pub(crate) fn may_begin_change(&self) -> bool {
         let are_repeated = self.black_box().is_some_and(|view| view.service.has_repeated_changes);
         self.is_set_up() && (!are_repeated || self.is_complete())
+    }
+
+    pub(crate) fn may_upgrade(&self) -> bool {
+        self.is_complete() && self.roster().unconfirmed().is_none()
     }
 
     pub(crate) fn is_set_up(&self) -> bool {

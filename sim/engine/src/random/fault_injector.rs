@@ -41,10 +41,7 @@ mod black_box;
 mod planning;
 mod summing;
 
-use std::{
-    collections::{BTreeSet, VecDeque},
-    sync::Arc,
-};
+use std::collections::{BTreeSet, VecDeque};
 
 use litemap::LiteMap;
 
@@ -73,7 +70,7 @@ use phases::Phase;
 use preemptions::{PreemptionTurn, Preemptions};
 use quiet_period::QuietPeriod;
 use returns::Returning;
-use tactics::Tactics;
+use tactics::{Operated, Strike, Tactics};
 use terms::Terms;
 
 pub use crate::random::model::{Budget, FaultKind};
@@ -168,7 +165,7 @@ pub struct FaultInjector {
     preemptions: Option<Preemptions>,
     episodes: Vec<Episode>,
     budget: Budget,
-    tactics: Arc<dyn Tactics>,
+    tactics: Box<dyn Tactics>,
     /// Whether the recovery phase has begun.
     is_over: bool,
     /// Whether the operator lets a joint configuration last, so that clients are judged in it.
@@ -252,7 +249,11 @@ impl FaultInjector {
     }
 
     fn see_to_members(&mut self, cluster: &mut Cluster) {
-        Arc::clone(&self.tactics).operate(self, cluster);
+        match self.tactics.operate(cluster) {
+            Operated::NeedsConfigurations => self.operate_raft(cluster),
+            Operated::Done if !self.is_over => (),
+            Operated::Done | Operated::Unconfirmed => self.return_later(cluster),
+        }
     }
 
     fn preempt(&mut self, cluster: &mut Cluster) {
@@ -368,7 +369,14 @@ impl FaultInjector {
                 self.counter(kind).fired += 1;
                 return self.episodes.push(episode);
             }
-            if let Some(fault) = Arc::clone(&self.tactics).strike(self, kind, victim, cluster) {
+            let fault = match self.tactics.strike(kind, victim, cluster, &mut self.choices) {
+                Strike::Usual => {
+                    self.strike(kind, victim, cluster).map(|fault| self.tactics.adapt(kind, fault))
+                }
+                Strike::Special(fault) => Some(fault),
+                Strike::Waits => None,
+            };
+            if let Some(fault) = fault {
                 let requests = requests::choose(kind, victim, &fault, cluster, &mut self.choices);
                 if self.carry_out(kind, fault, cluster) {
                     self.planned.remove(position);

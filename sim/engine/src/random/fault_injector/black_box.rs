@@ -9,10 +9,7 @@ mod plans;
 mod operator;
 mod operations;
 
-use std::{
-    collections::BTreeSet,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::BTreeSet;
 
 use litemap::LiteMap;
 use wavetank_process::{
@@ -22,7 +19,7 @@ use wavetank_process::{
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{
-    Budget, Fault, FaultInjector, FaultKind, Phase, Planned, Proof, QuietPeriod, Tactics,
+    Budget, Fault, FaultInjector, FaultKind, Operated, Phase, Planned, Proof, QuietPeriod, Strike, Tactics,
     episodes::{Episode, Plan, Stage},
 };
 use crate::{
@@ -71,18 +68,14 @@ const RECOVERED_ANSWERS: u64 = 15;
 #[derive(Debug)]
 pub(super) struct BlackBoxTactics {
     service: Service,
-    memory: Mutex<Memory>,
+    memory: Memory,
 }
 
 impl BlackBoxTactics {
     pub(super) fn new(service: Service, choices: &mut Choices) -> Self {
         let mut memory = Memory::default();
         memory.progress.begins_early = choices.chance(SITE, 1, EARLY_ODDS);
-        Self { service, memory: Mutex::new(memory) }
-    }
-
-    fn memory(&self) -> MutexGuard<'_, Memory> {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+        Self { service, memory }
     }
 }
 
@@ -106,7 +99,7 @@ impl Tactics for BlackBoxTactics {
             return Planned { phase: Phase::RareOperation, ..planned };
         }
         if is_crash && choices.chance(SITE, 2, 3) {
-            let is_early = self.memory().progress.begins_early && choices.chance(SITE, 1, BOOTSTRAP_ODDS);
+            let is_early = self.memory.progress.begins_early && choices.chance(SITE, 1, BOOTSTRAP_ODDS);
             let event = if is_early { choices.choose(SITE, BOOTSTRAP_PROGRESS) } else { planned.event };
             return Planned { event, phase: Phase::RareOperation, ..planned };
         }
@@ -117,14 +110,13 @@ impl Tactics for BlackBoxTactics {
         }
     }
 
-    fn watch(&self, cluster: &Cluster, faults_wait: bool) {
-        let mut memory = self.memory();
-        memory.watch_file_operations(cluster);
-        memory.progress.update(cluster, faults_wait);
+    fn watch(&mut self, cluster: &Cluster, faults_wait: bool) {
+        self.memory.watch_file_operations(cluster);
+        self.memory.progress.update(cluster, faults_wait);
     }
 
     fn progress(&self, _cluster: &Cluster) -> u64 {
-        self.memory().progress.counted()
+        self.memory.progress.counted()
     }
 
     fn lasts_whole_run(&self, _kind: FaultKind) -> bool {
@@ -132,7 +124,7 @@ impl Tactics for BlackBoxTactics {
     }
 
     fn episode(
-        &self,
+        &mut self,
         Planned { kind, phase, .. }: Planned,
         victim: NodeId,
         cluster: &Cluster,
@@ -164,16 +156,16 @@ impl Tactics for BlackBoxTactics {
             }
             FaultKind::Preemption if can_hold && choices.chance(SITE, 2, 3) => plans::interrupt_write,
             FaultKind::Preemption if can_hold => return concurrent(plans::hold_thread),
-            FaultKind::Stop if self.memory().begins_upgrade(cluster) => {
+            FaultKind::Stop if self.memory.begins_upgrade(cluster) => {
                 return concurrent(operator::upgrade_all);
             }
-            FaultKind::Stop if self.memory().is_upgrade_due(cluster) => return None,
+            FaultKind::Stop if self.memory.is_upgrade_due(cluster) => return None,
             FaultKind::SlowDisk if choices.chance(SITE, 1, 3) => plans::stall_disk,
             FaultKind::Stop if phase == Phase::Any && can_hold => {
                 return concurrent(operator::stop_while_starting);
             }
             FaultKind::Stop if cluster.status(position(victim)).hears() => return concurrent(operator::stop),
-            FaultKind::RottenDisk if self.memory().may_damage(victim, cluster) => operator::damage,
+            FaultKind::RottenDisk if self.memory.may_damage(victim, cluster) => operator::damage,
             _ => return None,
         };
         Some(Episode::exclusive(kind, plan, victim, cluster))
@@ -185,7 +177,7 @@ impl Tactics for BlackBoxTactics {
 
     fn may_change_version(&self, injector: &FaultInjector) -> bool {
         // Do not upgrade during the recovery phase, because a script has no steps to reproduce that.
-        self.memory().is_upgrading && !injector.is_over
+        self.memory.is_upgrading && !injector.is_over
     }
 
     fn needs_restart(&self, server: NodeId, cluster: &Cluster) -> bool {
@@ -202,7 +194,7 @@ impl Tactics for BlackBoxTactics {
         cluster: &Cluster,
         choices: &mut Choices,
     ) -> Option<usize> {
-        let (server, count) = self.memory().begun?;
+        let (server, count) = self.memory.begun?;
         let odds = match phase {
             Phase::UnsyncedRename => {
                 cluster.has_unsynced_renamed_file(server).then_some(AFTER_RENAME_ODDS)?
@@ -212,33 +204,31 @@ impl Tactics for BlackBoxTactics {
         choices.chance(SITE, 1, odds).then(|| position(server))
     }
 
-    fn strike(
-        &self,
-        injector: &mut FaultInjector,
-        kind: FaultKind,
-        victim: usize,
-        cluster: &Cluster,
-    ) -> Option<Fault> {
+    fn strike(&mut self, kind: FaultKind, victim: usize, cluster: &Cluster, choices: &mut Choices) -> Strike {
+        let server = cluster.servers()[victim].id;
         match kind {
-            FaultKind::Crash | FaultKind::PowerLoss => {
-                Some(crash(kind, &mut injector.choices, cluster.servers()[victim].id, cluster))
-            }
+            FaultKind::Crash | FaultKind::PowerLoss => Strike::Special(crash(kind, choices, server, cluster)),
             // These wait until their episodes are possible.
-            FaultKind::Stop | FaultKind::RottenDisk => None,
-            FaultKind::FullDisk if !self.memory().may_damage(cluster.servers()[victim].id, cluster) => None,
+            FaultKind::Stop | FaultKind::RottenDisk => Strike::Waits,
+            FaultKind::FullDisk if !self.memory.may_damage(server, cluster) => Strike::Waits,
             // An old version may be unable to join a cluster that is being upgraded.
-            FaultKind::Change if self.memory().is_upgrading => None,
-            FaultKind::Change if self.memory().is_upgrade_due(cluster) || !cluster.may_begin_change() => None,
-            FaultKind::Change => change_members(&mut injector.choices, victim, cluster),
-            FaultKind::SlowDisk => injector.strike(kind, victim, cluster).map(with_constant_latency),
-            _ => injector.strike(kind, victim, cluster),
+            FaultKind::Change if self.memory.is_upgrading => Strike::Waits,
+            FaultKind::Change if self.memory.is_upgrade_due(cluster) || !cluster.may_begin_change() => {
+                Strike::Waits
+            }
+            FaultKind::Change => {
+                change_members(choices, victim, cluster).map_or(Strike::Waits, Strike::Special)
+            }
+            _ => Strike::Usual,
         }
     }
 
-    fn operate(&self, injector: &mut FaultInjector, cluster: &mut Cluster) {
-        if self.memory().operate(cluster) || injector.is_over {
-            injector.return_later(cluster);
-        }
+    fn adapt(&self, kind: FaultKind, fault: Fault) -> Fault {
+        if kind == FaultKind::SlowDisk { with_constant_latency(fault) } else { fault }
+    }
+
+    fn operate(&mut self, cluster: &mut Cluster) -> Operated {
+        self.memory.operate(cluster)
     }
 
     fn has_recovered(&self, period: &QuietPeriod, cluster: &Cluster) -> bool {
@@ -283,8 +273,7 @@ impl Memory {
 
     /// Returns `true` if a stop is to begin the rolling upgrade.
     fn begins_upgrade(&mut self, cluster: &Cluster) -> bool {
-        let begins =
-            self.is_upgrade_due(cluster) && cluster.roster().unconfirmed().is_none() && cluster.is_complete();
+        let begins = self.is_upgrade_due(cluster) && cluster.may_upgrade();
         self.is_upgrading |= begins;
         begins
     }
@@ -306,9 +295,8 @@ impl Memory {
     }
 
     /// Restarts servers that have halted, switches off one that was removed, and repeats a request
-    /// for a change that is not confirmed. Returns `true` if a change is still unconfirmed, so that
-    /// this must be called again.
-    fn operate(&mut self, cluster: &mut Cluster) -> bool {
+    /// for a change that is not confirmed.
+    fn operate(&mut self, cluster: &mut Cluster) -> Operated {
         for server in cluster.ids() {
             let action = match cluster.status(position(server)) {
                 Status::Up if !cluster.roster().may_run(server) => Action::Crash(server),
@@ -319,7 +307,7 @@ impl Memory {
             _ = cluster.apply(action);
         }
         let Some(change) = cluster.roster().unconfirmed() else {
-            return false;
+            return Operated::Done;
         };
         let members = cluster.roster().members();
         self.repetitions += 1;
@@ -327,7 +315,7 @@ impl Memory {
         let server = cluster.leader().map_or(in_turn, |leader| cluster.servers()[leader].id);
         // This fails if the chosen server is down. The request is repeated later.
         _ = cluster.apply(request(server, change));
-        true
+        Operated::Unconfirmed
     }
 }
 

@@ -1,6 +1,6 @@
 //! Creates an injector, and chooses a moment for each fault in its budget.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::collections::BTreeSet;
 
 use litemap::LiteMap;
 use wavetank_process::raft_core::LogIndex;
@@ -27,9 +27,9 @@ impl FaultInjector {
         let changes = if members::may_change(cluster) { budget.changes } else { 0 };
         let lost_servers = if changes == 0 { budget.lost_servers } else { 0 };
         let mut budget = Budget { changes, lost_servers, ..budget.clone() };
-        let tactics: Arc<dyn Tactics> = match cluster.service() {
-            Some(service) => Arc::new(BlackBoxTactics::new(service, &mut choices)),
-            None => Arc::new(RaftTactics),
+        let tactics: Box<dyn Tactics> = match cluster.service() {
+            Some(service) => Box::new(BlackBoxTactics::new(service, &mut choices)),
+            None => Box::new(RaftTactics),
         };
         if !tactics.may_corrupt(&budget, cluster) {
             budget.rotten_disks = 0;

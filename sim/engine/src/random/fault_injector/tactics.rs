@@ -1,6 +1,9 @@
 //! The decisions of the fault injector that depend on what it can see of a cluster.
 
-use std::{fmt::Debug, panic::RefUnwindSafe};
+use std::{
+    fmt::Debug,
+    panic::{RefUnwindSafe, UnwindSafe},
+};
 
 use wavetank_process::raft_core::NodeId;
 
@@ -10,16 +13,33 @@ use crate::{
     environment::choices::Choices,
 };
 
-/// Tactics are called with the injector that holds them, so they keep their own state behind a
-/// lock. The trait bounds preserve the traits that the public injector implements.
-pub(super) trait Tactics: Debug + Send + Sync + RefUnwindSafe {
+/// What a fault does that is due.
+pub(super) enum Strike {
+    /// The same as to any cluster.
+    Usual,
+    Special(Fault),
+    /// It cannot strike this server now.
+    Waits,
+}
+
+/// What is left for the injector after [`Tactics::operate`].
+pub(super) enum Operated {
+    /// It has to compare the configurations that the servers show.
+    NeedsConfigurations,
+    /// A change is unconfirmed, so the operator has to return.
+    Unconfirmed,
+    Done,
+}
+
+/// The default methods suit a Raft. The trait bounds preserve the traits that the public injector implements.
+pub(super) trait Tactics: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
     /// Adjusts a planned fault, so that it waits for a moment that the simulator can observe.
     fn aim(&self, planned: Planned, _choices: &mut Choices) -> Planned {
         planned
     }
 
     /// Is called after each event. Planned faults wait during a quiet period, and during some episodes.
-    fn watch(&self, _cluster: &Cluster, _faults_wait: bool) {}
+    fn watch(&mut self, _cluster: &Cluster, _faults_wait: bool) {}
 
     /// Returns how far the run has come, in the unit in which its faults are planned.
     fn progress(&self, cluster: &Cluster) -> u64 {
@@ -32,7 +52,7 @@ pub(super) trait Tactics: Debug + Send + Sync + RefUnwindSafe {
     }
 
     /// Returns an episode to play instead of this simple fault.
-    fn episode(&self, _: Planned, _victim: NodeId, _: &Cluster, _: &mut Choices) -> Option<Episode> {
+    fn episode(&mut self, _: Planned, _victim: NodeId, _: &Cluster, _: &mut Choices) -> Option<Episode> {
         None
     }
 
@@ -62,41 +82,27 @@ pub(super) trait Tactics: Debug + Send + Sync + RefUnwindSafe {
         None
     }
 
-    /// Returns what a fault of this kind does to that server, or `None` if it cannot strike there.
-    fn strike(
-        &self,
-        injector: &mut FaultInjector,
-        kind: FaultKind,
-        victim: usize,
-        cluster: &Cluster,
-    ) -> Option<Fault>;
-
-    /// Does what an operator has to do after a membership change.
-    fn operate(&self, injector: &mut FaultInjector, cluster: &mut Cluster);
-
-    fn has_recovered(&self, period: &QuietPeriod, cluster: &Cluster) -> bool;
-}
-
-/// The tactics for a Raft that shows its state.
-#[derive(Debug)]
-pub(super) struct RaftTactics;
-
-impl Tactics for RaftTactics {
-    fn strike(
-        &self,
-        injector: &mut FaultInjector,
-        kind: FaultKind,
-        victim: usize,
-        cluster: &Cluster,
-    ) -> Option<Fault> {
-        injector.strike(kind, victim, cluster)
+    fn strike(&mut self, _: FaultKind, _victim: usize, _: &Cluster, _: &mut Choices) -> Strike {
+        Strike::Usual
     }
 
-    fn operate(&self, injector: &mut FaultInjector, cluster: &mut Cluster) {
-        injector.operate_raft(cluster);
+    /// Adapts a [usual](Strike::Usual) fault.
+    fn adapt(&self, _: FaultKind, fault: Fault) -> Fault {
+        fault
+    }
+
+    /// Does what an operator has to do after a membership change.
+    fn operate(&mut self, _cluster: &mut Cluster) -> Operated {
+        Operated::NeedsConfigurations
     }
 
     fn has_recovered(&self, period: &QuietPeriod, cluster: &Cluster) -> bool {
         period.has_recovered(cluster)
     }
 }
+
+/// The tactics for a Raft that shows its state.
+#[derive(Debug)]
+pub(super) struct RaftTactics;
+
+impl Tactics for RaftTactics {}
