@@ -13,7 +13,7 @@ part_wheel() {
     need_go
     local wheels=$CARGO_TARGET_DIR/quick-wheel
     rm -rf "$wheels"
-    # With this profile, it is the build of `cargo test`.
+    # This profile shortens the build.
     step "building it" env MATURIN_PEP517_ARGS="--profile dev" python3 -m pip wheel --quiet --wheel-dir "$wheels" .
     step "without Rust and a clone" .ci/test_wheel "$wheels"/*.whl
 }

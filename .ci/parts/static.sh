@@ -17,7 +17,7 @@ part_lints() {
     step "Rust, with the benchmarks" \
         cargo clippy --keep-going --workspace --exclude unit-tests "${all_targets[@]}" \
         --features "$features" --locked -- -D warnings
-    step "Rust, as a user's test compiles it" \
+    step "Rust, as a user's test compiles it" env RUSTFLAGS= \
         cargo clippy --package wavetank --lib --no-default-features --locked -- -D warnings
     step "the core without std" .ci/build_without_std
 

@@ -173,11 +173,7 @@ pub(crate) fn comes_down(program: &Arc<dyn Implementation>, check: &str, most: u
     let subject = || Subject::new(slice::from_ref(program));
     let find = |seed| {
         let whole = run::run_seed_of(program, seed, Keep { recording: true, ..Keep::default() }).recording;
-        // A comparison of threads covers the whole search. Otherwise it may stop at its goal.
-        let go_on = |stage: scenario::Stage| match stage.left <= most && !compare_threads {
-            true => ControlFlow::Break(()),
-            false => ControlFlow::Continue(()),
-        };
+        let go_on = |_| ControlFlow::Continue(());
         scenario::find(&options(program, seed), subject, check, &whole, 10_000, go_on)
             .expect("it fails")
             .scenario
