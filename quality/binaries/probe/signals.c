@@ -168,14 +168,17 @@ static void alarms(void) {
 
 static void damage_frame(int signal, siginfo_t *information, void *context) {
     note(signal, information, context);
+    mcontext_t *saved = &((ucontext_t *)context)->uc_mcontext;
     // Its upper bits are reserved.
-    ((ucontext_t *)context)->uc_mcontext.fpregs->mxcsr = ~0u;
+    saved->fpregs->mxcsr = ~0u;
+    if (signal == SIGUSR2) saved->fpregs = NULL;
 }
 
-static void damaged_frames(void) {
+static void damaged_frame(int signal) {
     handle(SIGSEGV, 0);
-    sigaction(SIGUSR1, &(struct sigaction){.sa_sigaction = damage_frame, .sa_flags = SA_SIGINFO}, NULL);
-    if (!sigsetjmp(after_fault, 1)) raise(SIGUSR1);
+    struct sigaction action = {.sa_sigaction = damage_frame, .sa_flags = SA_SIGINFO, .sa_mask = only(SIGSEGV)};
+    sigaction(signal, &action, NULL);
+    if (!sigsetjmp(after_fault, 1)) raise(signal);
     SHOW(deliveries);
     SHOW(last.si_signo);
     SHOW(last.si_code);
@@ -187,7 +190,8 @@ void probe_signals(void) {
     interruptions();
     waits();
     stacks_and_faults();
-    damaged_frames();
+    damaged_frame(SIGUSR1);
+    damaged_frame(SIGUSR2);
     broken_pipes();
     alarms();
 }

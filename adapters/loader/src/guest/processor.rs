@@ -53,13 +53,17 @@ impl Registers {
 
     /// Continues elsewhere, with fresh flags and vector registers.
     pub(super) fn jump(&mut self, entry: u64, stack: u64) {
+        self.reset_vector();
+        self.general[RIP] = entry;
+        self.general[RSP] = stack;
+        self.general[FLAGS] = FIRST_FLAGS;
+    }
+
+    pub(super) fn reset_vector(&mut self) {
         const MXCSR: std::ops::Range<usize> = 24..26;
         const ALL_EXCEPTIONS_MASKED: u16 = 0x1f80;
         self.vector.fill(0);
         self.vector[MXCSR].copy_from_slice(&ALL_EXCEPTIONS_MASKED.to_le_bytes());
-        self.general[RIP] = entry;
-        self.general[RSP] = stack;
-        self.general[FLAGS] = FIRST_FLAGS;
     }
 
     /// Removes the components that are not kept, and all that describes the host's processor.

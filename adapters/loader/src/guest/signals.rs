@@ -221,19 +221,22 @@ impl Guest {
         Err(Stop::NoReturn)
     }
 
-    /// Restores the registers and the mask from a signal frame. After an error, nothing has changed.
+    /// Restores the mask and the registers from a signal frame, in the order in which Linux does.
     fn leave_handler(&mut self) -> Outcome<()> {
-        let thread = self.thread();
-        let mut restored = thread.registers.clone();
-        let context = restored.general[RSP];
+        let Thread { mask, registers, .. } = self.thread();
+        let context = registers.general[RSP];
+        *mask = host::read_word(context + offset_of!(Context, mask) as u64)? & !NEVER_BLOCKED;
+        registers.general = host::read_words(context + offset_of!(Context, general) as u64)?;
         let vector = host::read_word(context + offset_of!(Context, vector) as u64)?;
-        host::read_into(vector, &mut restored.vector)?;
-        restored.clean_vector_header();
-        ensure(restored.can_be_restored(), EINVAL)?;
-        restored.general = host::read_words(context + offset_of!(Context, general) as u64)?;
-        thread.mask = host::read_word(context + offset_of!(Context, mask) as u64)? & !NEVER_BLOCKED;
-        thread.registers = restored;
-        Ok(())
+        let is_restored =
+            host::read_into(vector, &mut registers.vector).is_ok() && registers.can_be_restored();
+        if is_restored {
+            registers.clean_vector_header();
+        } else {
+            registers.reset_vector();
+        }
+        // A null pointer asks for fresh vector registers.
+        ensure(is_restored || vector == 0, EINVAL)
     }
 
     pub(super) fn sigprocmask(&mut self, call: Call) -> Outcome {
