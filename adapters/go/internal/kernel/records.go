@@ -3,7 +3,7 @@
 package kernel
 
 // The kernel and the simulator exchange binary records through standard input and output. The crate
-// wavetank-service has the other side, and documents each kind in record.rs.
+// wavetank-service has the other side, and documents each kind in go/record.rs.
 
 import (
 	"encoding/binary"

@@ -315,7 +315,7 @@ impl Running for Programs {
         match (input, self.server.as_mut().filter(|_| self.plan.commands.is_empty())) {
             (ServiceInput::Start(_), _) => linux.kernel.renew_client(),
             (ServiceInput::Call { number, arguments, timeout }, _) => {
-                self.client.call(number, arguments, timeout, now)
+                self.client.call(number, arguments, timeout, now);
             }
             (ServiceInput::Change(..), _) if self.is_terminating => (),
             (ServiceInput::Change(change, member), _) => self.client.change_members(change, member, now),
@@ -323,7 +323,7 @@ impl Running for Programs {
                 server.order(&loader::Order::Completed(ticket as loader::ThreadId, result));
             }
             (ServiceInput::Hold(place), Some(server)) => {
-                server.inform(&loader::Order::Hold(place.to_owned()))
+                server.inform(&loader::Order::Hold(place.to_owned()));
             }
             (ServiceInput::Resume, Some(server)) => server.order(&loader::Order::Resume),
             (ServiceInput::Terminate, Some(server)) => server.order(&loader::Order::Terminate),

@@ -88,7 +88,7 @@ fn call(linux: &mut Linux, record: &Record<Report>, pipe: &mut Pipe) -> Result<O
     let mut memory = ChildMemory { pipe, regions, ended: None };
     if flags & IS_FORECAST != 0 {
         let outcome = linux.kernel.call_as_forecast(number, args, &mut memory);
-        // The child has filled its buffer itlinux.
+        // The child has filled its buffer itself.
         pipe.discard_queued();
         if let Err(stop) = outcome {
             return Ok(Some(late_failure(stop)));
