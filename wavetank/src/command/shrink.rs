@@ -186,14 +186,14 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         original_file
             .iter()
             .for_each(|file| output.line(format_args!("the original run is saved as {file}")));
-        if let Some(path) = arguments.html.as_ref().filter(|_| drawn.is_ok()) {
-            output.line(format_args!("HTML trace: {}", path.display()));
-        }
         if let Some(steps) = shorter {
             let steps = count(steps as u64, "step");
             output.line(format_args!(
                 "kept the existing scenario in that file, which fails the same way in {steps}"
             ));
+        }
+        if let Some(path) = arguments.html.as_ref().filter(|_| drawn.is_ok()) {
+            output.line(format_args!("HTML trace: {}", path.display()));
         }
     }
     Ok(output.written(Exit::of(&verdict), [written.map(drop), original.map(drop), drawn]))
