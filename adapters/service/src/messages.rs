@@ -112,7 +112,7 @@ pub(crate) struct Sample {
     pub(crate) state: Option<State>,
 }
 
-/// Names and their values in turn, as [parts](crate::parts). Most states are only hashed, and never decoded.
+/// Alternating names and values, as length-prefixed [parts](crate::parts). Most states are only hashed, and never decoded.
 #[derive(Default)]
 pub(crate) struct State(pub(crate) Vec<u8>);
 

@@ -158,7 +158,7 @@ pub(super) fn set_up() -> Result<Traps, &'static str> {
     }
     let memory = vec![0_u8; SIGNAL_STACK_BYTES + VECTOR_BYTES].leak();
     let stack = [memory.as_mut_ptr() as u64, 0, SIGNAL_STACK_BYTES as u64];
-    // The safe functions of `host` rely on this, and an update of the allocator could change it.
+    // `host` is only sound if our memory is outside the guest's ranges, which depends on the allocator.
     let heap_and_stack = [memory.as_ptr() as u64, &raw const stack as u64];
     if heap_and_stack.iter().any(|address| is_of_guest(*address, 1)) {
         return Err("wavetank's own memory is at addresses that binaries need. Build it with `--locked`");

@@ -1,4 +1,4 @@
-//! The simulator's side of the kernel that such an executable contains.
+//! The simulator's side of the kernel that a protocol 2 executable contains.
 
 use litemap::LiteMap;
 use wavetank_process::{

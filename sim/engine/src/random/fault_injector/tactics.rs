@@ -13,9 +13,9 @@ use crate::{
     environment::choices::Choices,
 };
 
-/// What a fault does that is due.
+/// How to inject a fault that is due.
 pub(super) enum Strike {
-    /// The same as to any cluster.
+    /// With the injector's default actions for its kind.
     Usual,
     Special(Fault),
     /// It cannot strike this server now.
@@ -31,7 +31,7 @@ pub(super) enum Operated {
     Done,
 }
 
-/// The default methods suit a Raft. The trait bounds preserve the traits that the public injector implements.
+/// The default methods suit a Raft. The bounds preserve `Debug` and the auto traits of the public injector.
 pub(super) trait Tactics: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
     /// Adjusts a planned fault, so that it waits for a moment that the simulator can observe.
     fn aim(&self, planned: Planned, _choices: &mut Choices) -> Planned {
