@@ -60,7 +60,7 @@ pub struct Declaration {
     pub has_chosen_configuration: bool,
     /// Set if the implementation is a service, whose terms, log and messages the checks cannot read.
     #[doc(hidden)] // Internal.
-    pub service: Option<Service>,
+    pub service: Option<&'static Service>,
 }
 
 impl Default for Declaration {

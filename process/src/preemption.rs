@@ -6,7 +6,7 @@
 //! A *place* is a lock or send operation in the implementation's code. Place names do not include
 //! line numbers, so a scenario remains valid when the user adds a line for debugging.
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 /// The preemption requests and reports exchanged between the simulator and a process. Each side
 /// removes the items that the other has added.
@@ -50,8 +50,8 @@ impl Preempted {
     }
 }
 
-/// A set of places from which a service chooses one itself.
-#[derive(Clone, Copy, Debug)]
+/// A set of places from which a service chooses one itself. `preempt.Class` in Go has the same order.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[doc(hidden)] // Internal.
 pub enum PlaceClass {
     /// The frequent places of threads that change files.
@@ -66,20 +66,35 @@ pub enum PlaceClass {
     RareStorage,
 }
 
-impl PlaceClass {
-    /// Returns `false` for the name of a single place.
-    pub fn is_request(place: &str) -> bool {
-        place.starts_with('?')
+/// Saved runs contain these names, so they must not change.
+const CLASS_NAMES: [(PlaceClass, &str); 5] = [
+    (PlaceClass::Storage, "?storage"),
+    (PlaceClass::Rare, "?rare"),
+    (PlaceClass::Any, "?any"),
+    (PlaceClass::Soon, "?soon"),
+    (PlaceClass::RareStorage, "?rare-storage"),
+];
+
+/// Where the next thread is held.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[doc(hidden)] // Internal.
+pub enum Hold {
+    At(String),
+    /// The seed chooses one of the places.
+    In(PlaceClass, u64),
+}
+
+impl Hold {
+    /// Returns the form in which actions and scenarios store a hold, such as `?storage 17`.
+    pub fn encode(&self) -> String {
+        match self {
+            Self::At(place) => place.clone(),
+            Self::In(class, seed) => format!("{} {seed}", CLASS_NAMES[*class as usize].1),
+        }
     }
 
-    /// Returns what [`PreemptionOrder::HoldAt`] takes instead of a place.
-    pub fn request(self, seed: u64) -> String {
-        match self {
-            Self::Storage => format!("?storage {seed}"),
-            Self::Rare => format!("?rare {seed}"),
-            Self::Any => format!("?any {seed}"),
-            Self::Soon => format!("?soon {seed}"),
-            Self::RareStorage => format!("?rare-storage {seed}"),
-        }
+    pub fn decode(stored: &str) -> Self {
+        let in_class = |(class, name)| Some(Self::In(class, stored.strip_prefix(name)?.trim().parse().ok()?));
+        CLASS_NAMES.into_iter().find_map(in_class).unwrap_or_else(|| Self::At(stored.to_owned()))
     }
 }

@@ -66,7 +66,7 @@ pub trait BlackBox: Send + Sync {
     fn name(&self) -> &str;
 
     /// Returns what the service declares, and sets the properties that any implementation may have.
-    fn declare(&self, declaration: &mut Declaration) -> crate::service::Service;
+    fn declare(&self, declaration: &mut Declaration) -> &'static crate::service::Service;
 
     /// Starts a process.
     fn boot(&self, boot: Boot) -> Box<dyn Process>;

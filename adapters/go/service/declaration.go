@@ -4,84 +4,47 @@ package service
 
 import (
 	"maps"
+	"reflect"
 	"slices"
-	"time"
 
 	"wavetank/internal/kernel"
 )
 
-// A declaration tells the simulator which runs and checks suit the service.
-type declaration struct {
-	Version int
-	// Problem says what is wrong with the user's file.
-	Problem string
-
-	ElectionTimeout time.Duration
-	ExpectedExits   []string `json:",omitempty"`
-	RecoveryFactor  uint64   `json:",omitempty"`
-	ClusterSizes    []int
-
-	SnapshotLogs, RestoreLogs []string `json:",omitempty"`
-
-	Operations, LongOperations, Maintenance []string `json:",omitempty"`
-
-	LacksKeys, HasSetup, HasFinal, HasCheck, RepeatedChanges bool
-	FlippedBits, TruncatedFiles, LostDisks, FullDisks        bool
-
-	HasDelete, HasAppend, HasStatus, MembersChange bool
-	StaleReads, EarlyWrites, Retries               bool
-	StrictDisks, FailingSyncs                      bool
+// declare returns the fields of the service for the simulator, which checks most of them.
+func declare(s *Service) map[string]any {
+	declaration := map[string]any{"Version": kernel.Version, "Problem": s.problem()}
+	if s == nil {
+		return declaration
+	}
+	fields := reflect.ValueOf(*s)
+	for i := range fields.NumField() {
+		name, field := fields.Type().Field(i).Name, fields.Field(i)
+		if operations, ok := field.Interface().(map[string]Operation); ok {
+			field = reflect.ValueOf(slices.Sorted(maps.Keys(operations)))
+		}
+		if field.Kind() == reflect.Func {
+			declaration["Has"+name] = !field.IsNil()
+		} else if !field.IsZero() {
+			declaration[name] = field.Interface()
+		}
+	}
+	declaration["ElectionTimeout"] = s.electionTimeout()
+	return declaration
 }
 
-func declare(s *Service) declaration {
-	d := declaration{Version: kernel.Version}
+// problem says what is wrong with the user's file, if anything.
+func (s *Service) problem() string {
 	switch {
 	case s == nil:
-		d.Problem = "no init function calls service.Register"
-	case s.Args == nil || (s.Get == nil) != (s.Put == nil) || s.Get == nil && len(s.Operations) == 0:
-		d.Problem = "service.Register needs the functions Args, Get and Put, or else Args and Operations"
-	case s.Get == nil && (s.Delete != nil || s.Append != nil):
-		d.Problem = "its Delete and Append need Get and Put. Move them to Operations"
+		return "no init function calls service.Register"
+	case s.Args == nil:
+		return "service.Register needs the function Args"
 	case s.hasNilOperation():
-		d.Problem = "one of its operations is nil"
-	case (s.AddMember == nil) != (s.RemoveMember == nil):
-		d.Problem = "service.Register needs both AddMember and RemoveMember, or neither"
+		return "one of its operations is nil"
 	case slices.Contains(s.SnapshotLogs, "") || slices.Contains(s.RestoreLogs, ""):
-		d.Problem = "its SnapshotLogs or RestoreLogs has an empty string, which would match every line"
+		return "its SnapshotLogs or RestoreLogs has an empty string, which would match every line"
 	}
-	if d.Problem != "" {
-		return d
-	}
-	return declaration{
-		Version:         kernel.Version,
-		ElectionTimeout: s.electionTimeout(),
-		ExpectedExits:   s.ExpectedExits,
-		RecoveryFactor:  s.RecoveryFactor,
-		ClusterSizes:    s.ClusterSizes,
-		SnapshotLogs:    s.SnapshotLogs,
-		RestoreLogs:     s.RestoreLogs,
-		Operations:      slices.Sorted(maps.Keys(s.Operations)),
-		LongOperations:  slices.Sorted(maps.Keys(s.LongOperations)),
-		Maintenance:     slices.Sorted(maps.Keys(s.Maintenance)),
-		LacksKeys:       s.Get == nil,
-		HasSetup:        s.Setup != nil,
-		HasFinal:        s.Final != nil,
-		HasCheck:        s.Check != nil,
-		RepeatedChanges: s.RepeatedChanges,
-		FlippedBits:     s.FlippedBits,
-		TruncatedFiles:  s.TruncatedFiles,
-		LostDisks:       s.LostDisks,
-		FullDisks:       s.FullDisks,
-		HasDelete:       s.Delete != nil,
-		HasAppend:       s.Append != nil,
-		HasStatus:       s.Status != nil,
-		MembersChange:   s.AddMember != nil,
-		StaleReads:      s.StaleReads,
-		EarlyWrites:     s.EarlyWrites,
-		Retries:         s.Retries,
-		StrictDisks:     s.StrictDisks,
-		FailingSyncs:    s.FailingSyncs,
-	}
+	return ""
 }
 
 func (s *Service) hasNilOperation() bool {

@@ -138,7 +138,6 @@ func (d *driver) run() {
 	s := registered
 	members = told.Members
 	sendRecord = func(call uint64, value []byte) { k.Tell(kernel.Recorded, call, 0, value) }
-	k.ExpectedExits = s.ExpectedExits
 	// The path of the executable would make runs differ between computers.
 	os.Args = []string{"service"}
 	os.Args = append(os.Args, s.Args(Server{
@@ -166,7 +165,9 @@ func (d *driver) handle(input kernel.Record) {
 		d.isTerminating = true
 		go d.kernel.Raise(syscall.SIGTERM)
 	case kernel.Hold:
-		if d.service != nil {
+		if class, seed := preempt.Class(input.Second), input.Second>>8; d.service != nil && class != 0 {
+			d.goroutines.HoldIn(class, seed)
+		} else if d.service != nil {
 			d.goroutines.HoldAt(string(input.Data))
 		}
 	case kernel.Resume:

@@ -4,6 +4,7 @@
 
 pub use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use wavetank_process::preemption::Hold;
 
 use crate::mounts::Mounts;
 
@@ -36,7 +37,7 @@ pub enum Order {
     /// The guest gets SIGTERM.
     Terminate,
     /// Holds the next thread that reaches this place.
-    Hold(String),
+    Hold(Hold),
     Resume,
     EndHolds,
 }

@@ -7,7 +7,7 @@ mod images;
 mod file;
 mod recipe;
 mod program;
-mod log;
+mod output;
 mod client;
 mod disk;
 mod programs;
@@ -23,8 +23,15 @@ use wavetank_process::{
     service::{Call, Objection},
 };
 
-use crate::{messages::ServiceEvent, process::Supervisor, running::Launcher, standalone};
-pub use file::{Problem, ServiceFile};
+use crate::{
+    declaration::{Problem, declare},
+    messages::ServiceEvent,
+    process::Supervisor,
+    running::Launcher,
+    standalone,
+};
+pub use file::ServiceFile;
+pub use images::FileHash;
 use programs::Programs;
 use recipe::{ReadText, Recipe};
 
@@ -46,12 +53,9 @@ impl BinaryService {
         election_timeout: Duration,
         read: ReadText<'_>,
     ) -> Result<Self, Problem> {
-        let declared = file.declared(election_timeout.as_nanos().try_into().unwrap_or(i64::MAX))?;
+        let declared = file.declared(election_timeout)?;
         let folder = Path::new(path).parent().unwrap_or(Path::new("."));
-        Ok(Self {
-            path: path.to_owned(),
-            recipe: Arc::new(Recipe::new(file, Arc::new(declared), folder, read)?),
-        })
+        Ok(Self { path: path.to_owned(), recipe: Arc::new(Recipe::new(file, declared, folder, read)?) })
     }
 
     /// Starts the client once, so that a broken client or an unsuitable computer does not fail every seed.
@@ -59,18 +63,22 @@ impl BinaryService {
     /// # Errors
     /// Returns the report of its end.
     pub fn try_client(&self) -> Result<(), String> {
-        let until_idle = |event| matches!(event, ServiceEvent::Idle { .. }).then_some(());
+        let until_idle = |event: &ServiceEvent| matches!(event, ServiceEvent::Idle { .. }).then_some(());
         standalone::run(&self.launcher(), None, until_idle).map(drop).map_err(|crash| crash.report)
     }
 
-    /// Returns the paths, in the simulation, of the mounted files that servers have opened so far.
-    pub fn used_files(&self) -> Vec<String> {
-        self.recipe.used.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
+    /// Returns the mounted files that servers have opened so far.
+    pub fn used_files(&self) -> Vec<FileHash> {
+        let used = self.recipe.used.lock().unwrap_or_else(PoisonError::into_inner);
+        used.iter()
+            .filter(|path| !path.contains(char::is_control))
+            .filter_map(|path| self.hash_of(path))
+            .collect()
     }
 
-    /// Returns the hash of the file at such a path, if it can be read.
-    pub fn hash_of(&self, path: &str) -> Option<u64> {
-        images::hash(&self.recipe.mounts.on_host(path)?).ok()
+    /// Returns the hash of the file at this path in the simulation, if it can be read.
+    pub fn hash_of(&self, path: &str) -> Option<FileHash> {
+        Some(FileHash { path: path.to_owned(), hash: images::hash(&self.recipe.mounts.on_host(path)?)? })
     }
 
     fn launcher(&self) -> Launcher {
@@ -84,12 +92,12 @@ impl BlackBox for BinaryService {
         &self.path
     }
 
-    fn declare(&self, declaration: &mut Declaration) -> Service {
-        self.recipe.declared.service(declaration)
+    fn declare(&self, declaration: &mut Declaration) -> &'static Service {
+        declare(self.recipe.declared, declaration)
     }
 
     fn boot(&self, boot: Boot) -> Box<dyn Process> {
-        Box::new(Supervisor::new(boot, &self.recipe.declared, self.launcher()))
+        Box::new(Supervisor::new(boot, self.recipe.declared, self.launcher()))
     }
 
     fn check(&self, history: &[Call]) -> Option<Objection> {

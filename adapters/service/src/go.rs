@@ -7,22 +7,29 @@ mod memory;
 mod child;
 mod protocol_two;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::{
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
 
 use litemap::LiteMap;
-use serde::Deserialize;
+use serde_json::Value;
 use wavetank_process::{
     BlackBox, Boot, Declaration, DeclarationSyntax, Process, Service,
-    service::{Call, Objection},
+    service::{Call, Function, Objection},
 };
 
 use crate::{
-    declaration::Declared, messages::ServiceEvent, process::Supervisor, running::Launcher, standalone,
+    declaration::{FUNCTIONS, complete, declare},
+    messages::ServiceEvent,
+    process::Supervisor,
+    running::Launcher,
+    standalone,
 };
 use child::GoChild;
 use pipe::Pipe;
 use protocol_two::{EitherProtocol, ProtocolTwo};
-use record::{VERSION, VERSION_WITH_OWN_KERNEL};
+use record::{VERSION_WITH_OWN_KERNEL, VERSIONS};
 
 /// The most uses of files and sockets in init functions that are listed.
 const MAX_WARNINGS: usize = 3;
@@ -37,31 +44,31 @@ static KNOWN: Mutex<LiteMap<String, Result<Arc<GoService>, String>>> = Mutex::ne
 #[derive(Debug)]
 pub struct GoService {
     command: String,
-    declared: Arc<Declared>,
+    declared: &'static Service,
     /// How init functions have used files and sockets.
     uses_in_init: Vec<String>,
 }
 
-/// The fields that say whether the rest of a declaration can be used.
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "PascalCase")]
-struct Header {
-    version: u64,
-    /// What is wrong with the user's file, if anything.
-    problem: String,
-}
-
-fn parse_declaration(json: &[u8]) -> Result<Declared, String> {
-    let Header { version, problem } = serde_json::from_slice(json).map_err(|error| error.to_string())?;
-    let has_own_kernel = version == VERSION_WITH_OWN_KERNEL;
-    if version != VERSION && !has_own_kernel {
-        return Err("it was built with another version of wavetank. Build it again".to_owned());
+fn parse_declaration(json: &[u8]) -> Result<&'static Service, String> {
+    let fields = serde_json::from_slice::<Value>(json).map_err(|error| error.to_string())?;
+    let version = fields["Version"].as_u64().filter(|version| VERSIONS.contains(version));
+    let version = version.ok_or("it was built with another version of wavetank. Build it again")?;
+    if let Some(problem) = fields["Problem"].as_str().filter(|problem| !problem.is_empty()) {
+        return Err(problem.to_owned());
     }
-    if !problem.is_empty() {
-        return Err(problem);
-    }
-    let declared = serde_json::from_slice(json).map_err(|error| error.to_string())?;
-    Declared { has_own_kernel, ..declared }.completed().map_err(|(_, message)| message)
+    // Before version 5, two flags stood for two functions each.
+    let has = |function: &Function| match (fields[format!("Has{function:?}")].as_bool(), function) {
+        (None, Function::Get | Function::Put) => fields["LacksKeys"] != true,
+        (None, Function::AddMember | Function::RemoveMember) => fields["MembersChange"] == true,
+        (flag, _) => flag == Some(true),
+    };
+    let service = Service {
+        requests: Some(FUNCTIONS.into_iter().filter(has).collect()),
+        runs_on_linux: version != VERSION_WITH_OWN_KERNEL,
+        ..serde_json::from_slice(json).map_err(|error| error.to_string())?
+    };
+    let election_timeout = Duration::from_nanos(fields["ElectionTimeout"].as_u64().unwrap_or(0));
+    complete(service, election_timeout).map_err(|problem| problem.message)
 }
 
 impl GoService {
@@ -83,11 +90,11 @@ impl GoService {
     /// Runs the init functions of a service on an empty disk.
     fn read(command: &str) -> Result<Arc<Self>, String> {
         let mut uses_in_init = Vec::new();
-        let declaration_in = |event| match event {
-            ServiceEvent::Declaration(json) => Some(parse_declaration(&json)),
+        let declaration_in = |event: &ServiceEvent| match event {
+            ServiceEvent::Declaration(json) => Some(parse_declaration(json)),
             ServiceEvent::Unsupported(what) => Some(Err(format!("it {what}"))),
             ServiceEvent::UseInInit(words) => {
-                uses_in_init.push(words);
+                uses_in_init.push(words.clone());
                 None
             }
             _ => None,
@@ -95,7 +102,7 @@ impl GoService {
         let declared = standalone::run(&EitherProtocol::launcher(command.to_owned()), None, declaration_in)
             .map_err(|crash| format!("while its init functions ran, {}", crash.report))?
             .ok_or("one of its init functions never returns")??;
-        Ok(Arc::new(Self { command: command.to_owned(), declared: Arc::new(declared), uses_in_init }))
+        Ok(Arc::new(Self { command: command.to_owned(), declared, uses_in_init }))
     }
 
     fn warning_about_added_file(&self) -> Option<String> {
@@ -120,19 +127,19 @@ impl BlackBox for GoService {
         &self.command
     }
 
-    fn declare(&self, declaration: &mut Declaration) -> Service {
+    fn declare(&self, declaration: &mut Declaration) -> &'static Service {
         declaration.vocabulary.declarations = DeclarationSyntax::Go;
-        self.declared.service(declaration)
+        declare(self.declared, declaration)
     }
 
     fn boot(&self, boot: Boot) -> Box<dyn Process> {
         let command = boot.program.clone();
-        if self.declared.has_own_kernel {
-            return Box::new(Supervisor::new(boot, &self.declared, ProtocolTwo::launcher(command)));
+        if !self.declared.runs_on_linux {
+            return Box::new(Supervisor::new(boot, self.declared, ProtocolTwo::launcher(command)));
         }
         let launcher: Launcher =
             Box::new(move |_| Ok(Box::new(GoChild { pipe: Pipe::spawn(&command, false)? })));
-        Box::new(Supervisor::new(boot, &self.declared, launcher))
+        Box::new(Supervisor::new(boot, self.declared, launcher))
     }
 
     fn check(&self, history: &[Call]) -> Option<Objection> {
@@ -140,11 +147,11 @@ impl BlackBox for GoService {
     }
 
     fn render(&self, bytes: &[u8]) -> String {
-        if self.declared.has_own_kernel { protocol_two::render(bytes) } else { wavetank_linux::render(bytes) }
+        if self.declared.runs_on_linux { wavetank_linux::render(bytes) } else { protocol_two::render(bytes) }
     }
 
     fn warning(&self) -> Option<String> {
-        let is_outdated = self.declared.has_own_kernel.then(|| OUTDATED.to_owned());
+        let is_outdated = (!self.declared.runs_on_linux).then(|| OUTDATED.to_owned());
         let warnings = Vec::from_iter(self.warning_about_added_file().into_iter().chain(is_outdated));
         (!warnings.is_empty()).then(|| warnings.join(". Also, "))
     }

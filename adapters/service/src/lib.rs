@@ -16,6 +16,7 @@ mod messages;
 mod system;
 mod linux;
 mod running;
+mod log;
 mod standalone;
 mod process;
 mod go;
@@ -23,6 +24,7 @@ mod binary;
 
 #[doc(hidden)] // Internal.
 pub use {
-    binary::{BinaryService, Problem, ServiceFile},
+    binary::{BinaryService, FileHash, ServiceFile},
+    declaration::Problem,
     go::GoService,
 };

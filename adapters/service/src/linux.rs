@@ -4,10 +4,11 @@ use std::ops::Range;
 
 use wavetank_linux::{Kernel, Message, Settings};
 use wavetank_process::{
-    Boot, Context, Label, Output, fs::simulated, raft_core::NodeId, service::Remains, service_branches,
+    Boot, Context, Label, Output, Service, fs::simulated, raft_core::NodeId, service::Remains,
+    service_branches,
 };
 
-use crate::{declaration::Declared, messages::ServiceInput, start::MAX_MEMORY, system::System};
+use crate::{messages::ServiceInput, start::MAX_MEMORY, system::System};
 
 /// One in `DUPLICATE_ODDS` datagrams is duplicated. The network does not duplicate the
 /// messages of a service, because for TCP that would only use up events.
@@ -101,7 +102,7 @@ impl Linux {
 }
 
 impl System for Linux {
-    fn boot(boot: &Boot, _: &Declared, seed: u64) -> Self {
+    fn boot(boot: &Boot, _: &Service, seed: u64) -> Self {
         let server = boot.id.number();
         Self::new(Settings {
             server,
@@ -139,6 +140,10 @@ impl System for Linux {
 
     fn digest(&self) -> u64 {
         self.kernel.digest()
+    }
+
+    fn is_syncing(&self) -> bool {
+        self.syncing.iter().any(|call| call.ticket.is_some())
     }
 
     fn waits_for_sync(&self, sync: u64) -> bool {

@@ -4,14 +4,14 @@ use std::{collections::BTreeMap, iter};
 
 use wavetank_process::{
     Outcome, RequestId,
-    preemption::Preempted,
+    preemption::{Hold, Preempted},
     raft_core::NodeId,
     service::{Arguments, Ending, Objection},
 };
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::{
-    parts::{push_part, take_part},
+    parts::{lossy, push_part, take_part},
     start::Start,
 };
 
@@ -34,7 +34,7 @@ pub(crate) enum ServiceInput<'i> {
     },
     Change(Change, NodeId),
     /// Preempts the next thread at this place, or at one of this class.
-    Hold(&'i str),
+    Hold(&'i Hold),
     /// Resumes all preempted threads.
     Resume,
     /// Sends SIGTERM.
@@ -65,15 +65,14 @@ pub(crate) enum ServiceEvent {
         places: Vec<String>,
         preempted: Vec<Preempted>,
     },
-    Log(Source, String),
+    /// The messages of one write. A message may have several lines, and one that is indented continues the last.
+    Log(Source, Vec<String>),
     /// Lines of JSON from the Antithesis SDK.
     Assertions(String),
     /// The simulation has refused this, and the service has continued.
     Gap(String),
     /// The service cannot continue. The text begins with a verb, such as "uses".
     Unsupported(String),
-    /// The process is about to end without a crash.
-    Exit(Exit),
 
     /// Outside a run: what a Go service has registered, as JSON.
     Declaration(Vec<u8>),
@@ -95,14 +94,6 @@ pub(crate) enum Source {
     Request,
     /// The status could not be read.
     Status,
-}
-
-pub(crate) struct Exit {
-    pub(crate) code: i64,
-    /// The last log line that matches an expected exit, or an empty string.
-    pub(crate) announcement: String,
-    /// Whether that line is recent enough to excuse the exit.
-    pub(crate) is_expected: bool,
 }
 
 /// One reading of a server's status.
@@ -133,12 +124,11 @@ impl State {
     }
 }
 
-/// A service may print any bytes.
-pub(crate) fn lossy(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
-}
-
 impl ServiceEvent {
+    pub(crate) fn log(source: Source, message: String) -> Self {
+        Self::Log(source, vec![message])
+    }
+
     /// The user's check has returned this error, which is empty if it accepts the history.
     pub(crate) fn verdict(error: String) -> Self {
         Self::Verdict((!error.is_empty()).then_some(Objection::Violated(error)))

@@ -18,3 +18,8 @@ pub(crate) fn take_part<'b>(bytes: &mut &'b [u8]) -> Option<&'b [u8]> {
     *bytes = rest;
     Some(part)
 }
+
+/// A service may print any bytes.
+pub(crate) fn lossy(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}

@@ -3,13 +3,13 @@
 
 mod calls;
 
-use std::{collections::BTreeMap, fmt::Display, mem, panic::panic_any, sync::Arc};
+use std::{collections::BTreeMap, fmt::Display, mem, panic::panic_any, time::Duration};
 
 use wavetank_process::{
     Boot, Context, Control, CrashInfo, Input, Label, LastError, LocalTime, Observation, Output, Process,
-    Unsupported,
+    Service, Unsupported,
     logging::{self, Level, Line},
-    preemption::{Preemption, PreemptionOrder},
+    preemption::{Hold, Preemption, PreemptionOrder},
     raft_core::{LogIndex, MemberChange, NodeId},
     service::{Instruction, Logged, Notice, PendingNotice, Remains, Status},
     service_branches,
@@ -19,9 +19,9 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use crate::{
     assertions,
     counters::interned,
-    declaration::Declared,
-    messages::{Change, Exit, Sample, ServiceEvent, ServiceInput, Source, State},
-    running::{Ended, Launcher, QUOTED_CHARACTERS, Running},
+    log::{Log, time_to_exit},
+    messages::{Change, Sample, ServiceEvent, ServiceInput, Source, State},
+    running::{End, Ended, Exit, Launcher, QUOTED_CHARACTERS, Running},
     start::{Details, Start},
     system::System,
 };
@@ -37,7 +37,7 @@ const MANY_EXITS: u64 = 10;
 /// See the [module documentation](self).
 pub(crate) struct Supervisor<S> {
     boot: Boot,
-    declared: Arc<Declared>,
+    declared: &'static Service,
     launcher: Launcher<S>,
     /// `None` while the service waits for its restart after an expected exit.
     child: Option<Box<dyn Running<S>>>,
@@ -49,8 +49,10 @@ pub(crate) struct Supervisor<S> {
     status: Option<Sample>,
     /// The last thing that the child has printed during the present input.
     last_log: String,
-    /// `Some` once the child has announced its exit.
-    exit: Option<Exit>,
+    log: Log,
+    /// The time up to which the uptime in the log has been counted.
+    now: u64,
+    holds_thread: bool,
     expected_exits: u64,
     last_error: Option<LastError>,
     preemption: Preemption,
@@ -70,22 +72,24 @@ fn quoted(text: &str) -> Option<String> {
 }
 
 impl<S: System> Supervisor<S> {
-    pub(crate) fn new(boot: Boot, declared: &Arc<Declared>, launcher: Launcher<S>) -> Self {
+    pub(crate) fn new(boot: Boot, declared: &'static Service, launcher: Launcher<S>) -> Self {
         Self {
             boot,
-            declared: Arc::clone(declared),
+            declared,
             launcher,
             system: None,
             child: None,
             timer: None,
             status: None,
             last_log: String::new(),
-            exit: None,
+            log: Log::default(),
+            now: 0,
+            holds_thread: false,
             expected_exits: 0,
             last_error: None,
             preemption: Preemption::default(),
             members: Vec::new(),
-            calls: Calls::new(declared),
+            calls: Calls::default(),
             instructions: Vec::new(),
             is_terminating: false,
             notices: Vec::new(),
@@ -112,13 +116,15 @@ impl<S: System> Supervisor<S> {
             id: self.boot.id,
             founders: self.boot.voters.len(),
             snapshots: &snapshots,
-            delay: seed % (self.declared.election_timeout() / DELAY_DIVISOR),
+            delay: seed % (self.declared.election_timeout / DELAY_DIVISOR),
             only_declares: false,
             details: Details { members: &members, history: None },
         };
+        self.log = Log::new(&self.declared.expected_exits);
+        self.holds_thread = false;
         match (self.launcher)(&start) {
             Ok(child) => self.child = Some(child),
-            Err(crash) => return self.end(*crash, context),
+            Err(end) => return self.end(*end, context),
         }
         self.deliver(ServiceInput::Start(&start), context);
     }
@@ -129,7 +135,7 @@ impl<S: System> Supervisor<S> {
         self.last_log.clear();
         match self.serve(&mut *child, input, context) {
             Ok(()) => self.child = Some(child),
-            Err(crash) => self.end(*crash, context),
+            Err(end) => self.end(*end, context),
         }
     }
 
@@ -177,10 +183,15 @@ impl<S: System> Supervisor<S> {
                 self.status = Some(status);
             }
             ServiceEvent::Holds { places, preempted } => {
+                self.holds_thread |= !preempted.is_empty();
                 self.preemption.new_places.extend(places);
                 self.preemption.preempted.extend(preempted);
             }
-            ServiceEvent::Log(source, text) => self.log(source, text, context),
+            ServiceEvent::Log(source, messages) => {
+                let is_delayed = self.is_delayed();
+                messages.iter().for_each(|message| self.log.add(source, message, is_delayed));
+                self.log(source, messages.concat(), context);
+            }
             ServiceEvent::Assertions(lines) => {
                 for notice in lines.lines().flat_map(assertions::notices) {
                     self.notices.push(context.notice(notice));
@@ -191,19 +202,22 @@ impl<S: System> Supervisor<S> {
                 self.notices.push(context.notice(Notice::Counted(counter)));
             }
             ServiceEvent::Unsupported(what) => panic_any(Unsupported(what)),
-            ServiceEvent::Exit(exit) => self.note_exit(exit, context),
             ServiceEvent::Declaration(_) | ServiceEvent::UseInInit(_) | ServiceEvent::Verdict(_) => (),
         }
     }
 
-    fn note_exit(&mut self, exit: Exit, context: &mut Context<'_>) {
-        let is_excused_failure = exit.is_expected && exit.code != 0 && !self.is_terminating;
-        let has_other_line = !self.last_log.is_empty() && !self.last_log.contains(exit.announcement.trim());
-        if is_excused_failure && has_other_line {
-            context.emit(Output::Reached { branch: service_branches::EXIT_AFTER_OTHER_LINE });
+    /// Whether the simulator keeps one of the child's threads waiting.
+    fn is_delayed(&self) -> bool {
+        self.holds_thread || self.system.as_ref().is_some_and(S::is_syncing)
+    }
+
+    fn count_uptime(&mut self, now: u64) {
+        // A timer is late only if the server was paused.
+        let awake_until = self.timer.map_or(now, |timer| timer.min(now));
+        if !self.is_delayed() {
+            self.log.uptime += Duration::from_nanos(awake_until.saturating_sub(self.now));
         }
-        self.last_error = quoted(&exit.announcement).map(LastError::Exit);
-        self.exit = Some(exit);
+        self.now = now;
     }
 
     fn count_logged_branches(&self, text: &str, context: &mut Context<'_>) {
@@ -251,46 +265,58 @@ impl<S: System> Supervisor<S> {
     }
 
     /// The child has ended. Unless that is expected, so does the run.
-    fn end(&mut self, mut crash: CrashInfo, context: &mut Context<'_>) {
-        self.system().send(context);
-        let exit = self.exit.take();
-        self.interrupt_calls(context);
-        if self.is_terminating
-            && let Some(Exit { code, .. }) = exit
-        {
-            self.timer = None;
-            let reason = format!("it exits with the code {code} after SIGTERM");
-            return context.emit(Output::Halt { reason });
-        }
-        if let Some(Exit { is_expected: true, .. }) = exit {
-            self.trace("wavetank", "the process exits as expected, and will be restarted", context);
-            context.emit(Output::Reached { branch: service_branches::EXPECTED_EXIT });
-            self.expected_exits += 1;
-            if self.expected_exits == MANY_EXITS {
-                context.emit(Output::Reached { branch: service_branches::KEEPS_EXITING });
+    fn end(&mut self, mut end: End, context: &mut Context<'_>) {
+        self.log.explain(&mut end);
+        let exit = end.exit.filter(|_| !end.is_of_client);
+        let is_excused = exit.is_some_and(|exit| self.log.excuses(exit)) && !self.is_terminating;
+        if let Some(Exit { code, .. }) = exit {
+            let announcement = self.log.announcement();
+            let is_last =
+                self.last_log.is_empty() || announcement.is_none_or(|it| self.last_log.contains(it));
+            if is_excused && code != 0 && !is_last {
+                context.emit(Output::Reached { branch: service_branches::EXIT_AFTER_OTHER_LINE });
             }
-            self.system().end_process();
-            self.timer = Some(context.now().0 + self.declared.election_timeout());
-            return;
+            self.last_error = announcement.map(|line| LastError::Exit(line.to_owned()));
         }
+        self.system().send(context);
+        self.interrupt_calls(context);
+
+        match exit {
+            Some(Exit { code, .. }) if self.is_terminating => {
+                self.timer = None;
+                context.emit(Output::Halt { reason: format!("it exits with the code {code} after SIGTERM") });
+            }
+            _ if is_excused => self.await_restart(context),
+            _ => self.fail(end.crash, exit),
+        }
+    }
+
+    fn await_restart(&mut self, context: &mut Context<'_>) {
+        self.trace("wavetank", "the process exits as expected, and will be restarted", context);
+        context.emit(Output::Reached { branch: service_branches::EXPECTED_EXIT });
+        self.expected_exits += 1;
+        if self.expected_exits == MANY_EXITS {
+            context.emit(Output::Reached { branch: service_branches::KEEPS_EXITING });
+        }
+        self.system().end_process();
+        self.timer = Some(context.now().0 + self.declared.election_timeout);
+    }
+
+    fn fail(&self, mut crash: CrashInfo, exit: Option<Exit>) -> ! {
         let mut report = format!("{}: {}", self.boot.program, crash.report);
-        let last_line = quoted(&self.last_log);
-        if let Some(line) = last_line.as_ref().filter(|line| !report.contains(*line)) {
-            report += &format!("\n  last log line: {line}");
-        }
-        if exit.is_some() {
+        if let Some(exit) = exit {
             // If `main` returns, there is no stack, and only the last log line tells one cause from another.
-            if let Some(line) = last_line.filter(|_| crash.place.is_none()) {
+            if let Some(line) = quoted(&self.last_log).filter(|_| crash.place.is_none()) {
                 crash.whole_error = line;
             }
-            if let Some(LastError::Exit(line)) = self.last_error.take() {
-                report += &format!(
-                    "\n  this line matches ExpectedExits, but came too long before the exit: {line}"
-                );
-                report += "\n  the limit is 100 ms for a fatal error, a minute for the exit code 0, and otherwise 10 s";
+            let field = self.declared.spell("`ExpectedExits`");
+            if let Some(line) = self.log.announcement() {
+                report +=
+                    &format!("\n  this line matches {field}, but came too long before the exit: {line}");
+                report += &format!("\n  such an exit may take at most {:?}", time_to_exit(exit));
             }
             report +=
-                "\n  if the service exits on purpose here, add a part of its last line to ExpectedExits";
+                &format!("\n  if the service exits on purpose here, add a part of its last line to {field}");
         }
         panic_any(CrashInfo { report, has_exited: exit.is_some(), ..crash })
     }
@@ -320,16 +346,22 @@ impl<S: System> Supervisor<S> {
 
 impl<S: System> Process for Supervisor<S> {
     fn handle(&mut self, input: Input, context: &mut Context<'_>) {
+        self.count_uptime(context.now().0);
         for order in mem::take(&mut self.preemption.orders) {
             match order {
-                PreemptionOrder::HoldAt(place) => self.deliver(ServiceInput::Hold(&place), context),
-                PreemptionOrder::Resume => self.deliver(ServiceInput::Resume, context),
+                PreemptionOrder::HoldAt(place) => {
+                    self.deliver(ServiceInput::Hold(&Hold::decode(&place)), context)
+                }
+                PreemptionOrder::Resume => {
+                    self.holds_thread = false;
+                    self.deliver(ServiceInput::Resume, context);
+                }
             }
         }
         match input {
             Input::Start => {
                 let seed = self.choose_seed(context);
-                self.system = Some(S::boot(&self.boot, &self.declared, seed));
+                self.system = Some(S::boot(&self.boot, self.declared, seed));
                 self.start(seed, context);
             }
             Input::Message { from, bytes } => {
@@ -416,7 +448,7 @@ impl<S: System> Process for Supervisor<S> {
     }
 
     fn syncs_in_background(&self) -> bool {
-        !self.declared.has_own_kernel
+        self.declared.runs_on_linux
     }
 
     fn waits_for_sync(&self, nth: u64) -> bool {

@@ -11,11 +11,42 @@ use crate::{
 /// The most characters of a log line that the report of a crash quotes.
 pub(crate) const QUOTED_CHARACTERS: usize = 2_000;
 
-/// The end of a process.
-pub(crate) type Ended = Box<CrashInfo>;
+/// What the end of a process has shown. [Its log](crate::log) may explain more.
+#[derive(Default)]
+pub(crate) struct End {
+    pub(crate) crash: CrashInfo,
+    /// `None` after a crash.
+    pub(crate) exit: Option<Exit>,
+    /// Whether a runtime may have printed a panic before it ended the process in this way.
+    pub(crate) may_be_panic: bool,
+    pub(crate) is_of_client: bool,
+    /// The last lines of the report.
+    pub(crate) notes: Vec<String>,
+}
+
+pub(crate) type Ended = Box<End>;
+
+#[derive(Clone, Copy)]
+pub(crate) struct Exit {
+    pub(crate) code: i64,
+    pub(crate) manner: Manner,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Manner {
+    Plain,
+    /// From within a function such as Go's `log.Fatal`.
+    FatalError,
+    /// An executable from an earlier release has decided itself whether the exit is expected.
+    Judged(bool),
+}
+
+pub(crate) fn crashed(crash: CrashInfo) -> Ended {
+    Box::new(End { crash, ..End::default() })
+}
 
 pub(crate) fn ended(cause: CrashCause, report: String) -> Ended {
-    Box::new(CrashInfo { report, cause, ..CrashInfo::default() })
+    crashed(CrashInfo { report, cause, ..CrashInfo::default() })
 }
 
 /// Starts a service. Its first input is [`ServiceInput::Start`].

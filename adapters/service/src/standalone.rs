@@ -4,13 +4,14 @@ use std::rc::Rc;
 
 use wavetank_linux::Settings;
 use wavetank_process::{
-    Choose, Context, CrashCause, Label, LocalTime, SnapshotOptions,
+    Choose, Context, CrashCause, CrashInfo, Label, LocalTime, SnapshotOptions,
     fs::simulated,
     service::{Call, Objection},
 };
 
 use crate::{
     linux::Linux,
+    log::Log,
     messages::{ServiceEvent, ServiceInput},
     running::{Ended, Launcher},
     start::{Details, MAX_MEMORY, Start},
@@ -33,9 +34,10 @@ impl Choose for NoChoices {
 pub(crate) fn run<Answer>(
     launcher: &Launcher,
     history: Option<&[Call]>,
-    mut answer_in: impl FnMut(ServiceEvent) -> Option<Answer>,
-) -> Result<Option<Answer>, Ended> {
-    simulated::enter(&Rc::default(), || {
+    mut answer_in: impl FnMut(&ServiceEvent) -> Option<Answer>,
+) -> Result<Option<Answer>, Box<CrashInfo>> {
+    let mut log = Log::default();
+    let answered = simulated::enter(&Rc::default(), || {
         let snapshots = SnapshotOptions::default();
         let start = Start::outside_run(&snapshots, Details { history, ..Details::default() });
         let linux = &mut Linux::new(Settings {
@@ -46,28 +48,35 @@ pub(crate) fn run<Answer>(
         });
         let mut service = launcher(&start)?;
         let mut now = start.now;
-        let mut timers = 0;
+        let mut timers = 0..MAX_TIMERS;
         service.give(ServiceInput::Start(&start), now, linux)?;
         loop {
             let event =
                 service.next(linux, &mut Context::new(LocalTime(now), &mut Vec::new(), &mut NoChoices))?;
-            let idle = if let ServiceEvent::Idle { timer } = event { Some(timer) } else { None };
-            if let Some(answer) = answer_in(event) {
+            if let Some(answer) = answer_in(&event) {
                 return Ok(Some(answer));
             }
-            let Some(timer) = idle else { continue };
-            let Some(timer) = timer.filter(|_| timers < MAX_TIMERS) else { return Ok(None) };
-            timers += 1;
-            now = timer;
-            service.give(ServiceInput::Wake, now, linux)?;
+            match event {
+                ServiceEvent::Idle { timer: Some(timer) } if timers.next().is_some() => {
+                    now = timer;
+                    service.give(ServiceInput::Wake, now, linux)?;
+                }
+                ServiceEvent::Idle { .. } => return Ok(None),
+                ServiceEvent::Log(source, messages) => log.add(source, &messages.concat(), false),
+                _ => (),
+            }
         }
+    });
+    answered.map_err(|mut end: Ended| {
+        log.explain(&mut end);
+        Box::new(end.crash)
     })
 }
 
 /// Gives a history to the user's check, in a new process.
 pub(crate) fn check(launcher: &Launcher, history: &[Call]) -> Option<Objection> {
-    let verdict_in = |event| match event {
-        ServiceEvent::Verdict(objection) => Some(objection),
+    let verdict_in = |event: &ServiceEvent| match event {
+        ServiceEvent::Verdict(objection) => Some(objection.clone()),
         ServiceEvent::Unsupported(what) => Some(Some(Objection::Broken(format!("it {what}")))),
         _ => None,
     };

@@ -1,12 +1,12 @@
 //! The operating system of a server, as its supervisor sees it.
 
-use wavetank_process::{Boot, Context, raft_core::NodeId, service::Remains};
+use wavetank_process::{Boot, Context, Service, raft_core::NodeId, service::Remains};
 
-use crate::{declaration::Declared, messages::ServiceInput};
+use crate::messages::ServiceInput;
 
 /// Has a server's files and sockets. It outlives a service that exits as expected.
 pub(crate) trait System: 'static {
-    fn boot(boot: &Boot, declared: &Declared, seed: u64) -> Self;
+    fn boot(boot: &Boot, declared: &Service, seed: u64) -> Self;
 
     /// Handles a message from another server. Returns `true` if the service must be woken immediately.
     fn receive(&mut self, from: NodeId, message: &[u8], has_child: bool, now: u64) -> bool;
@@ -24,6 +24,11 @@ pub(crate) trait System: 'static {
 
     /// A digest of what was written to files. Messages and replies are in the run's hash anyway.
     fn digest(&self) -> u64;
+
+    /// Whether a thread waits for a sync while the others continue.
+    fn is_syncing(&self) -> bool {
+        false
+    }
 
     /// Whether the whole process waits for the sync with this number.
     fn waits_for_sync(&self, _sync: u64) -> bool {

@@ -6,12 +6,11 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
+use crate::{ClientId, RequestId};
+
 /// The names of the calls that prepare a cluster, and that end a run.
 pub const SETUP: &str = "Setup";
 pub const FINAL: &str = "Final";
-
-/// The target of a log line with a recorded value begins with this, and then names the call.
-pub const RECORD: &str = "record";
 
 /// No command or reply of the key-value store begins with this byte.
 const OWN: u8 = 0xff;
@@ -87,6 +86,26 @@ pub struct Arguments {
     pub value: String,
     pub client: u64,
     pub sequence: u64,
+}
+
+impl Arguments {
+    pub fn request(&self) -> RequestId {
+        RequestId { client: ClientId(self.client), sequence: self.sequence }
+    }
+
+    /// Names the call in traces.
+    pub fn caller(&self) -> String {
+        if self.name == SETUP {
+            "operator".to_owned()
+        } else {
+            format!("c{} #{}", self.client, self.sequence)
+        }
+    }
+
+    /// The target of the log lines that show its recorded values.
+    pub fn record_target(&self) -> String {
+        format!("record {}", self.caller())
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -79,20 +79,19 @@ impl BlackBox for Hidden {
         "black-box"
     }
 
-    fn declare(&self, declaration: &mut Declaration) -> Service {
+    fn declare(&self, declaration: &mut Declaration) -> &'static Service {
+        use wavetank_process::service::Function::{Append, Delete, Get, Put, Status};
         declaration.setup.cluster_sizes = [FOUNDERS].into();
-        Service {
+        Box::leak(Box::new(Service {
             election_timeout: ELECTION_TIMEOUT.0,
-            has_status: true,
-            has_delete: true,
-            has_append: true,
-            takes_signals: self.bugs.contains(&Bug::PanicsAtShutdown),
-            has_lost_disks: self.bugs.contains(&Bug::ClaimsLostDisks),
+            requests: Some(vec![Get, Put, Delete, Append, Status]),
+            runs_on_linux: self.bugs.contains(&Bug::PanicsAtShutdown),
+            lost_disks: self.bugs.contains(&Bug::ClaimsLostDisks),
             retries: true,
-            reports_snapshots: true,
-            reports_restores: true,
+            snapshot_logs: vec!["took a snapshot".to_owned()],
+            restore_logs: vec!["restored a snapshot".to_owned()],
             ..Service::default()
-        }
+        }))
     }
 
     fn boot(&self, mut boot: Boot) -> Box<dyn Process> {

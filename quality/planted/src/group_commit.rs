@@ -49,11 +49,15 @@ impl BlackBox for GroupCommit {
         "group-commit"
     }
 
-    fn declare(&self, declaration: &mut Declaration) -> Service {
+    fn declare(&self, declaration: &mut Declaration) -> &'static Service {
         declaration.setup.cluster_sizes = [1].into();
         declaration.members_change = false;
-        let has_failing_syncs = *self == Self::WithFailingSyncs;
-        Service { election_timeout: ELECTION_TIMEOUT.0, has_failing_syncs, ..Service::default() }
+        let failing_syncs = *self == Self::WithFailingSyncs;
+        Box::leak(Box::new(Service {
+            election_timeout: ELECTION_TIMEOUT.0,
+            failing_syncs,
+            ..Service::default()
+        }))
     }
 
     fn boot(&self, boot: Boot) -> Box<dyn Process> {

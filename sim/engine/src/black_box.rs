@@ -13,7 +13,7 @@ use std::sync::Arc;
 use wavetank_process::{
     BlackBox, Boot, Declaration, Description, MessageKind, Process, Promise, Service,
     raft_core::Term,
-    service::{Call, Objection},
+    service::{Call, Function, Objection},
 };
 
 use crate::{
@@ -34,7 +34,7 @@ pub fn implementation(black_box: Arc<dyn BlackBox>) -> Arc<dyn Implementation> {
 
 struct ServiceImplementation {
     black_box: Arc<dyn BlackBox>,
-    service: Service,
+    service: &'static Service,
     declaration: Declaration,
 }
 
@@ -64,7 +64,7 @@ impl Implementation for ServiceImplementation {
     }
 
     fn hears_of_failed_syncs(&self) -> bool {
-        self.service.has_failing_syncs
+        self.service.failing_syncs
     }
 
     fn declaration(&self) -> &Declaration {
@@ -74,17 +74,16 @@ impl Implementation for ServiceImplementation {
     fn offers(&self, capability: Capability) -> bool {
         match capability {
             Capability::Restarts | Capability::LateMessages => true,
-            Capability::VisibleLeader => self.service.has_status,
+            Capability::VisibleLeader => self.service.has(Function::Status),
             Capability::MembershipChanges => self.declaration.members_change,
-            Capability::FailedSyncs => self.service.has_failing_syncs,
+            Capability::FailedSyncs => self.service.failing_syncs,
             Capability::Preemption => self.declaration.is_preemptible,
-            Capability::PlaceClasses => self.service.chooses_places,
-            Capability::Signals | Capability::Shutdowns => self.service.takes_signals,
-            Capability::FullDisks => self.service.has_full_disks,
+            Capability::PlaceClasses | Capability::Signals | Capability::Shutdowns => {
+                self.service.runs_on_linux
+            }
+            Capability::FullDisks => self.service.full_disks,
             Capability::Corruption => {
-                self.service.has_flipped_bits
-                    || self.service.has_truncated_files
-                    || self.service.has_lost_disks
+                self.service.flipped_bits || self.service.truncated_files || self.service.lost_disks
             }
             _ => false,
         }

@@ -40,10 +40,11 @@ mod exchange;
 mod state_lines;
 mod campaigns;
 mod timeline;
-mod view;
+mod service_state;
 mod world;
 mod refusals;
 mod server;
+mod view;
 mod membership;
 mod messages;
 mod clients;
@@ -91,15 +92,15 @@ use per_server::PerServer;
 pub use per_server::position;
 use queue::Scheduled;
 use raft_view::RaftView;
-use server::SimulatedServer;
 pub use server::Status;
 pub use server::Unrecognised;
+use server::{Activity, SimulatedServer};
 pub(crate) use state::State;
 pub(crate) use steering::Among;
 pub use subject::Subject;
 #[doc(hidden)] // Internal.
 pub use timeline::Moment;
-use view::{Activity, View};
+use view::View;
 use world::World;
 
 #[doc(hidden)]
@@ -113,6 +114,7 @@ pub struct Cluster {
     clients: Vec<clients::Port>,
     /// What was done to the cluster, if its view keeps a timeline.
     timeline: Vec<Moment>,
+    view: Rc<dyn View>,
     world: World,
 }
 
@@ -301,10 +303,10 @@ impl Cluster {
         let declaration = programs[0].declaration();
         let (view, options, checks): (Rc<dyn View>, _, _) = match declaration.service {
             Some(service) => {
-                let view = BlackBoxView::new(service, &options, &checks);
+                let view = BlackBoxView::new(service, &checks);
                 (Rc::new(view), black_box::adapted(options, service), Vec::new())
             }
-            None => (Rc::new(RaftView::new(declaration)), options, checks),
+            None => (Rc::new(RaftView), options, checks),
         };
         let founding = Arc::new(options.founding_members());
         let implementations = programs.iter().cycle();
@@ -319,7 +321,8 @@ impl Cluster {
             choices.note_choices();
         }
         let checks = CheckSet::new(checks);
-        let mut world = World::new(options, observed, founding, recorder, (view, checks), choices, keep);
+        let mut world =
+            World::new(options, observed, founding, recorder, (declaration, checks), choices, keep);
         let election_timeout = world.options.tick * world.options.raft.election_timeout_ticks;
         world.note(None, || {
             let vocabulary = programs[0].declaration().vocabulary.clone();
@@ -343,7 +346,7 @@ impl Cluster {
                 server.install(&mut world, &files);
             }
         }
-        Self { simulated, clients: Vec::new(), timeline: Vec::new(), world }
+        Self { simulated, clients: Vec::new(), timeline: Vec::new(), view, world }
     }
 
     /// Returns the options that the cluster was created with.
@@ -441,7 +444,7 @@ impl Cluster {
         let mut trace = self.world.trace.as_mut().map(std::mem::take).unwrap_or_default();
         if let Some(Event { what: What::Opened { backdrop }, .. }) = trace.first_mut() {
             // With manual scheduling, something may fail to happen only because no step has allowed it.
-            Arc::make_mut(backdrop).end = self.world.view.end(self).filter(|_| !self.world.is_manual);
+            Arc::make_mut(backdrop).end = self.view.end(self).filter(|_| !self.world.is_manual);
         }
         trace
     }
@@ -481,7 +484,7 @@ impl Cluster {
 
     /// Returns how often each check ran and how often it was exercised.
     pub fn check_counters(&self) -> BTreeMap<String, CheckCounters> {
-        self.world.view.check_counters(&self.world)
+        self.view.check_counters(&self.world)
     }
 
     /// Returns how often each [rule](crate::invariants) was broken by an implementation that is
@@ -584,7 +587,7 @@ impl Cluster {
     /// Returns the position of the leader with the highest term. Another server may still act as
     /// leader of an earlier term if it has not noticed that it was deposed.
     pub fn leader(&self) -> Option<usize> {
-        self.world.view.leader(&self.world).map(position)
+        self.view.leader(&self.world).map(position)
     }
 
     /// What the servers of a run that does not end send each other, as the end of a sentence.

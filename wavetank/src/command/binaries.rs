@@ -9,7 +9,7 @@ use std::{
 use linearizability::printable::printable;
 use ron::extensions::Extensions;
 use wavetank_process::BlackBox as _;
-use wavetank_service::{BinaryService, Problem, ServiceFile};
+use wavetank_service::{BinaryService, FileHash, Problem, ServiceFile};
 use wavetank_sim::cluster::implementation::UPGRADED_TO;
 
 use super::{duration::parse_duration, file_kind::FileKind, mistake::Mistake, programs};
@@ -33,14 +33,16 @@ fn has_extension(name: &str) -> bool {
     Path::new(name).extension().is_some_and(|extension| extension.eq_ignore_ascii_case("ron"))
 }
 
-/// The probable kind of a RON file.
-pub(super) fn kind_of(name: &str) -> Option<FileKind> {
-    let path = Some(Path::new(name)).filter(|path| has_extension(name) && path.is_file())?;
-    FileKind::guess(&io::read(path, MAX_BYTES).ok()?)
-}
-
-pub(super) fn is_service_file(name: &str) -> bool {
-    kind_of(name) == Some(FileKind::Service)
+/// Whether an argument is a service file. If it is certain to name an implementation, so is any RON file of
+/// unknown kind, even a missing one, so that its errors are shown.
+pub(super) fn is_service_file(name: &str, is_implementation: bool) -> bool {
+    let path = Path::new(name);
+    // A command line may end with such a file too.
+    if !has_extension(name) || !path.is_file() {
+        return is_implementation && has_extension(name) && programs::is_missing_path(name);
+    }
+    let kind = io::read(path, MAX_BYTES).ok().and_then(|text| FileKind::guess(&text));
+    kind.map_or(is_implementation && !programs::is_executable(path), |kind| kind == FileKind::Service)
 }
 
 fn read(path: &str) -> Result<BinaryService, Mistake> {
@@ -82,11 +84,7 @@ fn known(name: &str) -> Option<Arc<BinaryService>> {
 /// # Errors
 /// Returns an error if the file is invalid, or its client cannot start.
 pub(super) fn named(name: &str) -> Result<Option<Arc<BinaryService>>, Mistake> {
-    // A command line may end with such a file too.
-    if !has_extension(name) || !(Path::new(name).is_file() || programs::is_missing_path(name)) {
-        return Ok(None);
-    }
-    if known(name).is_none() {
+    if known(name).is_none() && is_service_file(name, true) {
         let service = Arc::new(read(name)?);
         KNOWN.lock().unwrap_or_else(PoisonError::into_inner).push(service);
     }
@@ -102,11 +100,7 @@ fn versions(programs: &[String]) -> impl Iterator<Item = (Arc<BinaryService>, &s
 /// Adds the hashes of the executables, libraries and other mounted files to a scenario or a saved run.
 pub(super) fn with_hashes(mut text: String, programs: &[String]) -> String {
     for (service, comment) in versions(programs) {
-        for path in service.used_files().iter().filter(|path| !path.contains(char::is_control)) {
-            if let Some(hash) = service.hash_of(path) {
-                text += &format!("{comment}{hash:016x} {path}\n");
-            }
-        }
+        text.extend(service.used_files().iter().map(|file| format!("{comment}{}\n", file.encode())));
     }
     text
 }
@@ -114,12 +108,11 @@ pub(super) fn with_hashes(mut text: String, programs: &[String]) -> String {
 /// Names each file whose hash in the text of a scenario or a saved run is out of date.
 pub(super) fn note_changed_files(file: &str, text: &str, programs: &[String]) {
     for (service, comment) in versions(programs) {
-        for (saved, path) in
-            text.lines().filter_map(|line| line.trim().strip_prefix(comment)?.split_once(' '))
-        {
+        for saved in text.lines().filter_map(|line| FileHash::decode(line.trim().strip_prefix(comment)?)) {
+            let path = &saved.path;
             let change = match service.hash_of(path) {
                 None => "is missing now",
-                Some(hash) if u64::from_str_radix(saved, 16) == Ok(hash) => continue,
+                Some(now) if now == saved => continue,
                 Some(_) => "differs now",
             };
             let note = format!("note: {file} was saved with {path}, which {change}, so the run may differ");

@@ -12,9 +12,7 @@ use clap::{
 };
 use wavetank_sim::{cluster::implementation, random::swarm::FaultModel};
 
-use super::{
-    binaries, file_kind::FileKind, files::OutputFileParser, implementations, programs, shell::quoted,
-};
+use super::{binaries, files::OutputFileParser, implementations, programs, shell::quoted};
 
 /// Parses the name of an implementation, or the command line of one in [another
 /// process](crate::implementation::piped).
@@ -37,7 +35,7 @@ impl TypedValueParser for ImplementationParser {
 
     fn parse_ref(&self, command: &Command, argument: Option<&Arg>, value: &OsStr) -> Result<String, Error> {
         match value.to_str() {
-            Some(file) if is_meant_as_service(file) => {
+            Some(file) if binaries::is_service_file(file, true) => {
                 Ok(if implementation::is_piped(file) { file.to_owned() } else { format!("./{file}") })
             }
             Some(file) if file.ends_with(".ron") && Path::new(file).is_file() => {
@@ -60,12 +58,11 @@ impl TypedValueParser for ImplementationParser {
     }
 }
 
-/// Whether an argument is meant as a service file. A non-executable RON file of unknown kind counts
-/// too, so that its errors are shown.
-fn is_meant_as_service(file: &str) -> bool {
-    let is_text =
-        file.ends_with(".ron") && Path::new(file).is_file() && !programs::is_executable(Path::new(file));
-    binaries::kind_of(file).map_or(is_text, |kind| kind == FileKind::Service)
+/// Whether two arguments are in one folder. The shell may have made both from a pattern such as `report/*`, and
+/// then nobody chose to start the second.
+fn are_neighbours(first: &Path, second: &Path) -> bool {
+    let folder = |path: &Path| Path::new(".").join(path).parent().map(Path::to_owned);
+    folder(first) == folder(second)
 }
 
 /// The implementations that a build has only with the feature of their name.
@@ -105,12 +102,11 @@ impl Named {
         self.name.as_deref().or(self.implementation.as_deref())
     }
 
-    /// Returns the last argument if it is a service file beside this file. The shell may have made both from
-    /// a pattern such as `report/*`, and then nobody chose to start it.
+    /// Returns the last argument if it is a service file [beside](are_neighbours) this file.
     pub(super) fn service_beside(&self, file: &str) -> Option<&str> {
-        let folder = |name: &str| Path::new(".").join(name).parent().map(Path::to_owned);
-        let is_beside = |name: &&str| Path::new(file).is_file() && folder(name) == folder(file);
-        self.name.as_deref().filter(|name| is_meant_as_service(name)).filter(is_beside)
+        let is_beside =
+            |name: &&str| Path::new(file).is_file() && are_neighbours(file.as_ref(), name.as_ref());
+        self.name.as_deref().filter(|name| binaries::is_service_file(name, true)).filter(is_beside)
     }
 
     pub(super) fn or_usual(&self) -> String {
@@ -134,15 +130,16 @@ pub(super) fn files_and_implementation<'a>(
 
 /// Whether an argument that follows the file `before` names an implementation, and no scenario.
 fn is_implementation(path: &Path, before: &Path) -> bool {
-    let Some(word) = path.to_str().filter(|word| !word.ends_with(".ron") || binaries::is_service_file(word))
+    let Some(word) =
+        path.to_str().filter(|word| !word.ends_with(".ron") || binaries::is_service_file(word, false))
     else {
         return false;
     };
     if !path.exists() {
         return implementations::known().has(word) || (implementation::is_piped(word) && word.contains(' '));
     }
-    // The shell may have made it from a pattern such as `report/*`, and then nobody chose to start it.
-    let is_neighbour = path.parent() == before.parent() && path.parent() != Some(Path::new("."));
+    // A pattern such as `*` does not produce `./NAME`.
+    let is_neighbour = are_neighbours(before, path) && path.parent() != Some(Path::new("."));
     let is_program =
         programs::is_executable(path) || programs::interpreter_of(word).is_some() || word.ends_with(".ron");
     is_program && !is_neighbour && programs::admit(before, word).is_ok()

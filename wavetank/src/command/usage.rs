@@ -161,7 +161,7 @@ fn subcommand_for(word: &str) -> Option<&'static str> {
         |endings: &[&str]| path.extension().is_some_and(|own| endings.iter().any(|ending| own == *ending));
     if input::seed(word).is_some() {
         Some("replay")
-    } else if binaries::is_service_file(word) {
+    } else if binaries::is_service_file(word, false) {
         Some("explore")
     } else if has_ending(&["ron"]) || path.is_dir() && word.contains('/') {
         Some("run")

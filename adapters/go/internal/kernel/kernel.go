@@ -31,8 +31,6 @@ type Settings struct {
 type Kernel struct {
 	pipe
 	Settings Settings
-	// ExpectedExits are the words by which one of the last log lines shows that an exit is not a failure.
-	ExpectedExits []string
 	// SyncsStopProcess makes a sync hold up all goroutines, so that no input arrives during it.
 	SyncsStopProcess bool
 	// IsPreemptionOver is true once the simulator has said that it will hold no more goroutines.
@@ -40,11 +38,8 @@ type Kernel struct {
 	// BeforeFileOperation may hold a goroutine that is about to change a file or a folder.
 	BeforeFileOperation func(operation string)
 
-	now          uint64 // the nanoseconds since the run began, on this server's clock
-	lastMessage  string
-	announcement announcement
-	// uptime leaves out syncs, and the time for which a pause has kept a timer from firing.
-	uptime time.Duration
+	now         uint64 // the nanoseconds since the run began, on this server's clock
+	lastMessage string
 
 	scratch     []byte // for the data of a record
 	descriptors []*descriptor
@@ -120,13 +115,6 @@ func (k *Kernel) Next() Record {
 		k.Tell(idle, 0, 0, nil)
 	}
 	input := k.receiveAfterNews()
-	passed := time.Duration(input.First) - k.Now()
-	if wait >= 0 {
-		passed = min(passed, wait)
-	}
-	if !k.IsSyncing() {
-		k.uptime += passed
-	}
 	k.begin(input)
 	k.wake()
 	if input.Kind == synced {

@@ -14,7 +14,7 @@ import (
 )
 
 // Version identifies the kinds and their contents.
-const Version = 4
+const Version = 5
 
 // A Kind is the first byte of a record.
 type Kind byte

@@ -3,14 +3,12 @@ package preempt
 // This file chooses places for the simulator, which would learn of a rare place only after it was passed.
 //
 // A service has a thousand places, and most of them are in its transport. So the simulator names a class
-// of places and a seed, as in "?storage 17". The goroutine is always held at its first arrival, so a
+// of places and a seed. The goroutine is always held at its first arrival, so a
 // scenario that names the chosen place gives the same run.
 
 import (
 	"math/rand/v2"
 	"slices"
-	"strconv"
-	"strings"
 )
 
 const (
@@ -22,6 +20,17 @@ const (
 	// For the class "soon", often visited places such as heartbeats are less likely to be chosen.
 	soonOdds         = 8
 	soonOddsPerVisit = 2
+)
+
+// A Class is a set of places. PlaceClass in the crate wavetank-process describes each.
+type Class uint8
+
+const (
+	Storage Class = 1 + iota
+	Rare
+	Any
+	Soon
+	RareStorage
 )
 
 // A visited is a place that some goroutine has reached.
@@ -69,29 +78,22 @@ func (l *lottery) wins(place *visited) bool {
 	return l.random.IntN(l.odds(place)) == 0
 }
 
-// holdInClass chooses a place, and reports whether the request names a class.
-func (g *Goroutines) holdInClass(request string) bool {
-	class, digits, _ := strings.Cut(request, " ")
-	seed, err := strconv.ParseUint(digits, 10, 64)
-	if err != nil {
-		return false
-	}
+// HoldIn preempts the next goroutine that reaches a place of this class, which the seed chooses.
+func (g *Goroutines) HoldIn(class Class, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	frequent := only(g.order, func(place *visited) bool { return place.visits > rareVisits })
 	var candidates []*visited
 	switch class {
-	case "?rare":
+	case Rare:
 		g.lottery = &lottery{oddsIfRare, random, map[string]bool{}}
-	case "?rare-storage":
+	case RareStorage:
 		g.lottery = &lottery{oddsIfRareStorage, random, map[string]bool{}}
-	case "?soon":
+	case Soon:
 		g.lottery = &lottery{oddsByVisits, random, map[string]bool{}}
-	case "?storage":
+	case Storage:
 		candidates = only(frequent, func(place *visited) bool { return place.isStorage })
-	case "?any":
+	case Any:
 		candidates = inOnePackage(frequent, random)
-	default:
-		return false
 	}
 	if len(candidates) > 0 {
 		// Pick the less visited of two places, since the busiest belong to timers and heartbeats.
@@ -101,7 +103,6 @@ func (g *Goroutines) holdInClass(request string) bool {
 		}
 		g.wanted[place.name] = true
 	}
-	return true
 }
 
 // inOnePackage gives a package with many places no more holds than one with a few.

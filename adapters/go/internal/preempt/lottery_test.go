@@ -8,11 +8,11 @@ import (
 const draws = 1000
 
 // chosen counts how often each folder gets the hold of a class.
-func chosen(class string, places ...*visited) map[string]int {
+func chosen(class Class, places ...*visited) map[string]int {
 	counts := map[string]int{}
 	for seed := range draws {
 		g := &Goroutines{order: places, wanted: map[string]bool{}}
-		g.HoldAt(fmt.Sprint(class, " ", seed))
+		g.HoldIn(class, uint64(seed))
 		for _, place := range places {
 			if g.wanted[place.name] || g.lottery.wins(place) {
 				counts[place.folder]++
@@ -30,19 +30,19 @@ func TestClasses(t *testing.T) {
 	for i := range 99 {
 		places = append(places, &visited{name: fmt.Sprint("send", i), folder: "transport", visits: 50})
 	}
-	if counts := chosen("?storage", places...); counts["store"] != draws {
-		t.Errorf("?storage chose %v", counts)
+	if counts := chosen(Storage, places...); counts["store"] != draws {
+		t.Errorf("Storage chose %v", counts)
 	}
-	if counts := chosen("?any", places...); counts["store"] < draws/3 || counts["transport"] < draws/3 {
-		t.Errorf("?any does not treat packages equally: %v", counts)
+	if counts := chosen(Any, places...); counts["store"] < draws/3 || counts["transport"] < draws/3 {
+		t.Errorf("Any does not treat packages equally: %v", counts)
 	}
-	if counts := chosen("?soon", places...); counts["snapshots"] < 4*counts["store"] || counts["store"] == 0 {
-		t.Errorf("?soon does not prefer the rare place: %v", counts)
+	if counts := chosen(Soon, places...); counts["snapshots"] < 4*counts["store"] || counts["store"] == 0 {
+		t.Errorf("Soon does not prefer the rare place: %v", counts)
 	}
-	if counts := chosen("?rare-storage", places[1], &visited{name: "dial", folder: "transport"}); len(counts) != 1 {
-		t.Errorf("?rare-storage chose %v", counts)
+	if counts := chosen(RareStorage, places[1], &visited{name: "dial", folder: "transport"}); len(counts) != 1 {
+		t.Errorf("RareStorage chose %v", counts)
 	}
-	if counts := chosen("?rare", places...); len(counts) != 1 || counts["snapshots"] == 0 {
-		t.Errorf("?rare chose %v", counts)
+	if counts := chosen(Rare, places...); len(counts) != 1 || counts["snapshots"] == 0 {
+		t.Errorf("Rare chose %v", counts)
 	}
 }

@@ -77,12 +77,8 @@ func WatchService() *Goroutines {
 // StopWatching ends the tracking in the caller's bubble. Goroutines that are held can still be resumed.
 func StopWatching() { bubble.OnLockOrSend(nil) }
 
-// HoldAt preempts the next goroutine that reaches the given place, or a place of the given class.
-func (g *Goroutines) HoldAt(place string) {
-	if !g.holdInClass(place) {
-		g.wanted[place] = true
-	}
-}
+// HoldAt preempts the next goroutine that reaches the given place.
+func (g *Goroutines) HoldAt(place string) { g.wanted[place] = true }
 
 // Resume resumes all preempted goroutines and cancels pending preemptions.
 func (g *Goroutines) Resume() {

@@ -1,12 +1,13 @@
 //! Holds a thread before a system call, while the others continue.
 //!
 //! A *place* is named after two functions and the kind of the call, as in `commit/append:sync`. The
-//! simulator requests either a specific place, or a class of places and a seed, as in
-//! `?storage 17`. The classes are the same as for Go services. A thread is held at its first
+//! simulator requests either a specific place, or a class of places and a seed.
+//! The classes are the same as for Go services. A thread is held at its first
 //! arrival, so a scenario that names the chosen place gives the same run.
 
 use linux_raw_sys::general::*;
 use litemap::LiteMap;
+use wavetank_process::preemption::{Hold, PlaceClass};
 
 use super::{Guest, call::Call, futexes, random::Random, threads::Wait};
 use crate::protocol::Report;
@@ -64,18 +65,18 @@ fn odds_if_rare(place: &Place) -> Option<usize> {
 }
 
 impl Holds {
-    pub(super) fn want(&mut self, request: String) {
-        let parsed = request.split_once(' ').and_then(|(class, seed)| Some((class, seed.parse().ok()?)));
-        let (class, seed) = parsed.unwrap_or_default();
-        let random = Random::new(seed);
+    pub(super) fn want(&mut self, hold: Hold) {
+        let (class, random) = match hold {
+            Hold::At(place) => return self.wanted.push(place),
+            Hold::In(class, seed) => (class, Random::new(seed)),
+        };
         let odds: Odds = match class {
-            "?rare" => odds_if_rare,
-            "?rare-storage" => |place| odds_if_rare(place).filter(|_| place.is_storage),
+            PlaceClass::Rare => odds_if_rare,
+            PlaceClass::RareStorage => |place| odds_if_rare(place).filter(|_| place.is_storage),
             // Frequently visited places, such as heartbeats, are less likely to be chosen.
-            "?soon" => |place| Some(SOON_ODDS + place.visits / SOON_ODDS),
-            "?storage" => return self.want_frequent(true, random),
-            "?any" => return self.want_frequent(false, random),
-            _ => return self.wanted.push(request),
+            PlaceClass::Soon => |place| Some(SOON_ODDS + place.visits / SOON_ODDS),
+            PlaceClass::Storage => return self.want_frequent(true, random),
+            PlaceClass::Any => return self.want_frequent(false, random),
         };
         self.places.iter_mut().for_each(|(_, place)| place.is_drawn = false);
         self.lottery = Some((odds, random));

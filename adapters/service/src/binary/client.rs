@@ -4,12 +4,13 @@ use std::{collections::VecDeque, mem};
 
 use serde_json::{Value, json};
 use wavetank_process::{
+    Service,
     raft_core::NodeId,
-    service::{Arguments, Call, Ending, Objection},
+    service::{Arguments, Call, Ending, Function, Objection},
 };
 
 use crate::{
-    declaration::{Declared, RESERVED_NAMES},
+    declaration::RESERVED_NAMES,
     messages::{Change, Sample, ServiceEvent, Source, State},
 };
 
@@ -80,9 +81,9 @@ fn past_call(call: &Call) -> Value {
 }
 
 impl Client {
-    pub(super) fn new(declared: &Declared) -> Self {
-        let next_sample = if declared.has_status { 0 } else { u64::MAX };
-        Self { election_timeout: declared.election_timeout(), next_sample, ..Self::default() }
+    pub(super) fn new(declared: &Service) -> Self {
+        let next_sample = if declared.has(Function::Status) { 0 } else { u64::MAX };
+        Self { election_timeout: declared.election_timeout, next_sample, ..Self::default() }
     }
 
     fn send(&mut self, mut line: Value, purpose: Purpose, now: u64, timeout: Option<u64>) {
@@ -200,14 +201,14 @@ impl Client {
     fn failure(&mut self, id: usize, error: &str) -> Option<ServiceEvent> {
         Some(match self.requests[id].purpose {
             Purpose::Call(number, _) => ServiceEvent::Finished(number, Ending::Unknown(error.to_owned())),
-            Purpose::Change(_, member) => ServiceEvent::Log(
+            Purpose::Change(_, member) => ServiceEvent::log(
                 Source::Request,
                 format!("the membership change of {member} failed: {error}"),
             ),
             Purpose::Status if mem::replace(&mut self.last_error_of_status, error.to_owned()) == error => {
                 return None;
             }
-            Purpose::Status => ServiceEvent::Log(Source::Status, format!("a status is discarded: {error}")),
+            Purpose::Status => ServiceEvent::log(Source::Status, format!("a status is discarded: {error}")),
             Purpose::Check => ServiceEvent::Verdict(Some(Objection::Broken(error.to_owned()))),
         })
     }

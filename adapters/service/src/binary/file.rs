@@ -1,59 +1,78 @@
 //! The service file as a user writes it. `docs/binaries.md` describes each field.
 
-use std::{fmt, marker::PhantomData};
+use std::{collections::BTreeSet, fmt, marker::PhantomData, sync::LazyLock, time::Duration};
 
 use serde::{
     Deserialize, Deserializer,
     de::{self, MapAccess, Visitor},
 };
+use wavetank_process::{Service, named_fields, service::snake_case};
 
 use super::template::List;
-use crate::declaration::Declared;
+use crate::declaration::{self, FUNCTIONS, Problem, ensure};
 
 /// The most entries of one map.
 const MAX_ENTRIES: usize = 1_000;
 
-/// The content of a service file.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default, deny_unknown_fields, rename = "Service")]
-pub struct ServiceFile {
-    pub(super) mounts: Map<String>,
-    pub(super) command: Vec<String>,
-    pub(super) env: Map<String>,
-    pub(super) folders: Vec<String>,
-    pub(super) files: Map<String>,
-    pub(super) setup: Vec<Vec<String>>,
-    pub(super) first: Role,
-    pub(super) added: Role,
-    pub(super) lists: Map<List>,
-    pub(super) client: Vec<String>,
-    pub(super) client_env: Map<String>,
-    requests: Option<Vec<Request>>,
-    operations: Vec<String>,
-    long_operations: Vec<String>,
-    maintenance: Vec<String>,
-    /// As it is written, such as `1s`.
-    pub election_timeout: Option<String>,
-    // Hints tell users to set these fields by their names in Go.
-    #[serde(alias = "RecoveryFactor")]
-    recovery_factor: Option<u64>,
-    cluster_sizes: Option<Vec<i64>>,
-    #[serde(alias = "ExpectedExits")]
-    expected_exits: Vec<String>,
-    #[serde(alias = "SnapshotLogs")]
-    snapshot_logs: Vec<String>,
-    #[serde(alias = "RestoreLogs")]
-    restore_logs: Vec<String>,
-    stale_reads: bool,
-    early_writes: bool,
-    retries: bool,
-    repeated_changes: bool,
-    strict_disks: bool,
-    failing_syncs: bool,
-    flipped_bits: bool,
-    truncated_files: bool,
-    lost_disks: bool,
-    full_disks: bool,
+named_fields! {
+    /// The content of a service file.
+    #[derive(Debug, Default)]
+    pub struct ServiceFile {
+        pub(super) mounts: Map<String>,
+        pub(super) command: Vec<String>,
+        pub(super) env: Map<String>,
+        pub(super) folders: Vec<String>,
+        pub(super) files: Map<String>,
+        pub(super) setup: Vec<Vec<String>>,
+        pub(super) first: Role,
+        pub(super) added: Role,
+        pub(super) lists: Map<List>,
+        pub(super) client: Vec<String>,
+        pub(super) client_env: Map<String>,
+        /// As it is written, such as `1s`.
+        pub election_timeout: Option<String>,
+    }
+    derived {
+        /// The remaining fields of the file, which a Go service has too.
+        service: Service,
+    }
+}
+
+static FIELDS: LazyLock<Vec<&str>> = LazyLock::new(|| [ServiceFile::FIELDS, Service::FIELDS].concat());
+
+#[derive(Deserialize)]
+#[serde(field_identifier)]
+enum Field {
+    Named(String),
+}
+
+impl<'d> Deserialize<'d> for ServiceFile {
+    fn deserialize<D: Deserializer<'d>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_struct("Service", &FIELDS, Self::default())
+    }
+}
+
+impl<'d> Visitor<'d> for ServiceFile {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("struct Service")
+    }
+
+    fn visit_map<A: MapAccess<'d>>(mut self, mut map: A) -> Result<Self, A::Error> {
+        let mut seen = BTreeSet::new();
+        while let Some(Field::Named(written)) = map.next_key()? {
+            // Go's spelling is accepted too.
+            let name = FIELDS.iter().find(|name| **name == snake_case(&written));
+            let name = *name.ok_or_else(|| de::Error::unknown_field(&written, &FIELDS))?;
+            if !seen.insert(name) {
+                return Err(de::Error::duplicate_field(name));
+            }
+            self.read(name, &mut map)?;
+            self.service.read(name, &mut map)?;
+        }
+        Ok(self)
+    }
 }
 
 /// What differs for some servers.
@@ -63,44 +82,6 @@ pub(super) struct Role {
     pub(super) command: Option<Vec<String>>,
     pub(super) setup: Option<Vec<Vec<String>>>,
     pub(super) files: Option<Map<String>>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum Request {
-    Get,
-    Put,
-    Delete,
-    Append,
-    Status,
-    AddMember,
-    RemoveMember,
-    Setup,
-    Final,
-    Check,
-}
-
-/// The client would take an operation with one of these names for a [`Request`].
-const RESERVED: [&str; 10] =
-    ["get", "put", "delete", "append", "status", "add_member", "remove_member", "setup", "final", "check"];
-
-/// What is wrong with a service file.
-#[derive(Debug)]
-pub struct Problem {
-    /// The name of a field, or the content of a string, at which to show the message.
-    pub near: String,
-    /// It says what to do, too.
-    pub message: String,
-}
-
-impl Problem {
-    pub(super) fn new(near: &str, message: &str) -> Self {
-        Self { near: near.to_owned(), message: message.to_owned() }
-    }
-}
-
-pub(super) fn ensure(holds: bool, near: &str, message: &str) -> Result<(), Problem> {
-    if holds { Ok(()) } else { Err(Problem::new(near, message)) }
 }
 
 /// A map that refuses a repeated key, instead of dropping its first value.
@@ -144,79 +125,24 @@ impl<'d, Value: Deserialize<'d>> Visitor<'d> for MapVisitor<Value> {
 }
 
 impl ServiceFile {
-    fn has(&self, request: Request) -> bool {
-        self.requests.as_deref().unwrap_or(&[Request::Get, Request::Put]).contains(&request)
-    }
-
-    fn check_declarations(&self) -> Result<(), Problem> {
-        use Request::{AddMember, Append, Delete, Get, Put, RemoveMember};
-        let has_workload = self.has(Get) == self.has(Put) && (self.has(Get) || !self.operations.is_empty());
-        ensure(has_workload, "requests", "list both get and put, or else neither and some `operations`")?;
-        ensure(
-            self.has(Get) || !(self.has(Delete) || self.has(Append)),
-            "requests",
-            "delete and append need get and put",
-        )?;
-        ensure(
-            self.has(AddMember) == self.has(RemoveMember),
-            "requests",
-            "list both add_member and remove_member, or neither",
-        )?;
-        for name in self.operations.iter().chain(&self.long_operations).chain(&self.maintenance) {
-            ensure(
-                !RESERVED.contains(&name.as_str()),
-                name,
-                "this is a built-in request: move it to `requests`, or rename it",
-            )?;
+    pub(super) fn declared(&self, election_timeout: Duration) -> Result<&'static Service, Problem> {
+        let service = Service { runs_on_linux: true, uses_snake_case: true, ..self.service.clone() };
+        let service = declaration::complete(service, election_timeout)?;
+        // The client could not tell such an operation from the request.
+        for name in FUNCTIONS.map(|function| snake_case(&format!("{function:?}"))) {
+            let message = "this is a built-in request: move it to `requests`, or rename it";
+            ensure(service.operation(&name).is_none(), &name, message)?;
         }
         let parts_of_lines = [
-            ("expected_exits", &self.expected_exits),
-            ("snapshot_logs", &self.snapshot_logs),
-            ("restore_logs", &self.restore_logs),
+            ("expected_exits", &service.expected_exits),
+            ("snapshot_logs", &service.snapshot_logs),
+            ("restore_logs", &service.restore_logs),
         ];
         for (field, parts) in parts_of_lines {
-            ensure(
-                parts.iter().all(|part| !part.trim().is_empty()),
-                field,
-                "a blank string would match every line",
-            )?;
+            let has_blank = parts.iter().any(|part| part.trim().is_empty());
+            ensure(!has_blank, field, "a blank string would match every line")?;
         }
-        ensure(self.recovery_factor != Some(0), "recovery_factor", "expected at least 1")
-    }
-
-    /// The election timeout is in nanoseconds.
-    pub(super) fn declared(&self, election_timeout: i64) -> Result<Declared, Problem> {
-        self.check_declarations()?;
-        let declared = Declared {
-            election_timeout,
-            expected_exits: self.expected_exits.clone(),
-            recovery_factor: self.recovery_factor,
-            cluster_sizes: self.cluster_sizes.clone(),
-            has_delete: self.has(Request::Delete),
-            has_append: self.has(Request::Append),
-            has_status: self.has(Request::Status),
-            members_change: self.has(Request::AddMember),
-            stale_reads: self.stale_reads,
-            early_writes: self.early_writes,
-            retries: self.retries,
-            strict_disks: self.strict_disks,
-            failing_syncs: self.failing_syncs,
-            snapshot_logs: self.snapshot_logs.clone(),
-            restore_logs: self.restore_logs.clone(),
-            operations: self.operations.clone(),
-            long_operations: self.long_operations.clone(),
-            maintenance: self.maintenance.clone(),
-            lacks_keys: !self.has(Request::Get),
-            has_setup: self.has(Request::Setup),
-            has_final: self.has(Request::Final),
-            has_check: self.has(Request::Check),
-            repeated_changes: self.repeated_changes,
-            flipped_bits: self.flipped_bits,
-            truncated_files: self.truncated_files,
-            lost_disks: self.lost_disks,
-            full_disks: self.full_disks,
-            ..Declared::default()
-        };
-        declared.completed().map_err(|(near, message)| Problem::new(near, &message))
+        ensure(service.recovery_factor != Some(0), "recovery_factor", "expected at least 1")?;
+        Ok(service)
     }
 }

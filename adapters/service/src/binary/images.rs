@@ -65,7 +65,34 @@ pub(super) fn has_changed(path: &str) -> bool {
     known(path).version != version(path)
 }
 
-pub(super) fn hash(path: &str) -> io::Result<u64> {
+/// Identifies the content of a file that runs depend on.
+#[derive(Debug, PartialEq, Eq)]
+pub struct FileHash {
+    /// In the simulation.
+    pub path: String,
+    pub(super) hash: u64,
+}
+
+impl FileHash {
+    /// Returns the form in which scenarios and saved runs store it.
+    pub fn encode(&self) -> String {
+        format!("{:016x} {}", self.hash, self.path)
+    }
+
+    /// Reverses [`encode`](Self::encode).
+    pub fn decode(stored: &str) -> Option<Self> {
+        let (hash, path) = stored.split_once(' ')?;
+        Some(Self { path: path.to_owned(), hash: u64::from_str_radix(hash, 16).ok()? })
+    }
+}
+
+pub(super) fn hash(path: &str) -> Option<u64> {
+    static HASHES: Mutex<LiteMap<String, Option<u64>>> = Mutex::new(LiteMap::new());
+    let mut hashes = HASHES.lock().unwrap_or_else(PoisonError::into_inner);
+    *hashes.entry(path.to_owned()).or_insert_with(|| compute_hash(path).ok())
+}
+
+fn compute_hash(path: &str) -> io::Result<u64> {
     let mut file = open_regular(path)?;
     let mut hasher = Xxh3Default::new();
     let mut chunk = vec![0; 1 << 16];

@@ -7,12 +7,12 @@ use std::sync::PoisonError;
 use wavetank_linux::{Attempt, EPOCH, Kernel, MapChange, Memory, Outcome, Side, Stop};
 use wavetank_loader::protocol::{Answer, Bytes, Call, Inbox, Launch, Order, Report, ThreadId};
 use wavetank_pipe::Subprocess;
-use wavetank_process::CrashCause;
+use wavetank_process::{CrashCause, CrashInfo};
 
 use super::{images, recipe::Recipe};
 use crate::{
     linux::Linux,
-    running::{Ended, ended},
+    running::{Ended, crashed, ended},
 };
 
 /// A loader needs little memory, and to clear huge pages would take most of the time of its start.
@@ -53,9 +53,9 @@ struct GuestMemory<'m> {
 }
 
 /// The loader reports every end of its guest. So any other end of its process is not the guest's fault.
-fn without_blame(crash: Ended) -> Ended {
+fn without_blame(crash: Box<CrashInfo>) -> Ended {
     if crash.has_hung || crash.cause == CrashCause::Host {
-        return crash;
+        return crashed(*crash);
     }
     ended(CrashCause::Unsupported, format!("wavetank's loader has failed: {}", crash.report))
 }

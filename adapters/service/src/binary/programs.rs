@@ -5,32 +5,24 @@
 use std::{collections::VecDeque, io, mem, sync::Arc};
 
 use wavetank_linux::{Kernel, Side, Stop};
-use wavetank_loader::protocol::{self as loader, Ending, Function, Launch};
+use wavetank_loader::protocol::{self as loader, Ending, Launch};
 use wavetank_process::{Context, CrashInfo, preemption::Preempted, service_branches};
 
 use super::{
     client::Client,
     disk,
-    log::{Lines, Log},
+    output::{Lines, TERMINATED, describe, without_colours},
     program::{Program, unsupported},
     recipe::{Plan, Recipe},
     template::Values,
 };
 use crate::{
     linux::Linux,
-    messages::{Exit, ServiceEvent, ServiceInput, Source, lossy},
-    running::{Ended, QUOTED_CHARACTERS, Running},
+    messages::{ServiceEvent, ServiceInput, Source},
+    parts::lossy,
+    running::{End, Ended, QUOTED_CHARACTERS, Running, crashed},
     start::Start,
 };
-
-/// For how many nanoseconds a log line excuses an exit with the code 0, and any other exit.
-const BEFORE_SUCCESS: u64 = 60_000_000_000;
-const BEFORE_FAILURE: u64 = 10_000_000_000;
-
-const SIGTERM: u8 = 15;
-
-/// A shell reports the death by a signal as an exit with this code plus the signal's number.
-const SIGNAL_EXIT: u8 = 128;
 
 pub(super) struct Programs {
     recipe: Arc<Recipe>,
@@ -42,17 +34,15 @@ pub(super) struct Programs {
     /// The server or a set-up command, with its name for reports.
     server: Option<Program>,
     name: String,
-    server_log: Log,
+    server_log: Lines,
     client: Client,
     /// The client starts with its first request.
     client_launch: Option<Launch>,
     client_program: Option<Program>,
     client_output: Lines,
-    client_log: Log,
+    client_log: Lines,
 
     now: u64,
-    /// It leaves out syncs, holds, and the time for which a pause has kept a timer from firing.
-    uptime: u64,
     running: Option<Side>,
     events: VecDeque<ServiceEvent>,
     /// It comes after the events.
@@ -63,7 +53,7 @@ pub(super) struct Programs {
 }
 
 fn failure(error: &str, report: String) -> Ended {
-    Box::new(CrashInfo { report, error: error.to_owned(), ..CrashInfo::default() })
+    crashed(CrashInfo { report, error: error.to_owned(), ..CrashInfo::default() })
 }
 
 fn unprepared(stop: Stop) -> Ended {
@@ -89,7 +79,7 @@ impl Programs {
             kept_entries: start.snapshots.keep_entries_behind_snapshot,
             lists: &[],
         };
-        let mut client = Client::new(&recipe.declared);
+        let mut client = Client::new(recipe.declared);
         if let Some(history) = start.details.history {
             client.check(history);
         }
@@ -104,14 +94,14 @@ impl Programs {
             needs_marker: true,
             server: None,
             name: String::new(),
-            server_log: Log::default(),
+            server_log: Lines::default(),
             client,
             client_launch: Some(recipe.client(values, start.seed).expect(CHECKED)),
             client_program: None,
             client_output: Lines::default(),
-            client_log: Log::default(),
+            client_log: Lines::default(),
             now: start.now,
-            uptime: 0,
+
             running: None,
             events: VecDeque::new(),
             ended: None,
@@ -149,7 +139,7 @@ impl Programs {
             program.inform(&loader::Order::EndHolds);
         }
         self.server = Some(program);
-        self.server_log = Log::default();
+
         Ok(())
     }
 
@@ -215,9 +205,11 @@ impl Programs {
             Side::Server => (&mut self.server_log, Source::Server),
             Side::Client => (&mut self.client_log, Source::Client),
         };
-        let lines = log.add(bytes, self.uptime);
+        let lines = without_colours(&log.complete(bytes));
         if !lines.is_empty() {
-            self.events.push_back(ServiceEvent::Log(source, lines));
+            // A write may be a whole buffer of the C library, so each line counts as a message.
+            let messages = lines.split_inclusive('\n').map(str::to_owned).collect();
+            self.events.push_back(ServiceEvent::Log(source, messages));
         }
     }
 
@@ -225,11 +217,11 @@ impl Programs {
     fn serve(&mut self, side: Side, linux: &mut Linux) -> Result<(), Ended> {
         let program = if side == Side::Server { &mut self.server } else { &mut self.client_program };
         let served = program.as_mut().expect("it runs").serve(linux, &self.recipe);
-        let report = served.map_err(|crash| match side {
-            Side::Server => crash,
-            Side::Client => {
-                Box::new(CrashInfo { report: format!("in its client, {}", crash.report), ..*crash })
+        let report = served.map_err(|mut end| {
+            if side == Side::Client {
+                end.crash.report.insert_str(0, "in its client, ");
             }
+            end
         })?;
         self.print(side, &linux.kernel.take_printed());
         let assertions = linux.kernel.take_assertions();
@@ -250,7 +242,7 @@ impl Programs {
             }
             Some(loader::Report::Traced(line)) => {
                 let source = if side == Side::Client { Source::Client } else { Source::Loader };
-                self.events.push_back(ServiceEvent::Log(source, line));
+                self.events.push_back(ServiceEvent::log(source, line));
             }
             Some(loader::Report::Place(place)) => {
                 self.events.push_back(ServiceEvent::Holds { places: vec![place], preempted: Vec::new() });
@@ -262,55 +254,24 @@ impl Programs {
             Some(loader::Report::Ended(ending, stack)) => {
                 self.running = None;
                 self.print(side, b"\n");
-                return self.end(side, &ending, &stack, &mut linux.kernel);
+                match (side, &ending) {
+                    (Side::Client, _) => return Err(describe("its client", &ending, &stack)),
+                    (_, Ending::Exited(0)) if !self.is_set_up() => linux.kernel.end_process(),
+                    _ => return Err(describe(&self.name, &ending, &stack)),
+                }
+                self.start_next_command(&mut linux.kernel)?;
             }
             _ => (),
         }
         Ok(())
-    }
-
-    /// Returns an error, unless a set-up command has succeeded.
-    fn end(
-        &mut self,
-        side: Side,
-        ending: &Ending,
-        stack: &[Function],
-        kernel: &mut Kernel,
-    ) -> Result<(), Ended> {
-        if side == Side::Client {
-            return Err(self.client_log.crash("its client", ending, stack));
-        }
-        let crash = self.server_log.crash(&self.name, ending, stack);
-        let code = match *ending {
-            Ending::Exited(0) if !self.is_set_up() => {
-                kernel.end_process();
-                return self.start_next_command(kernel);
-            }
-            Ending::Exited(code) if crash.place.is_none() => code,
-            Ending::Killed(SIGTERM, _) => SIGNAL_EXIT + SIGTERM,
-            _ => return Err(crash),
-        };
-        let limit = if code == 0 { BEFORE_SUCCESS } else { BEFORE_FAILURE };
-        let announcement = self.server_log.announcement(&self.recipe.declared.expected_exits);
-        let is_expected = announcement.is_some_and(|(_, uptime)| self.uptime - uptime < limit);
-        let announcement = announcement.map(|(line, _)| line.clone()).unwrap_or_default();
-        self.events.push_back(ServiceEvent::Exit(Exit { code: code.into(), announcement, is_expected }));
-        Err(crash)
-    }
-
-    fn advance_clock(&mut self, now: u64) {
-        if let Some(server) = self.server.as_ref().filter(|server| !server.is_midway) {
-            self.uptime += server.timer.unwrap_or(now).min(now).saturating_sub(self.now);
-        }
-        self.now = now;
-        self.client.give_up(now, &mut self.events);
     }
 }
 
 impl Running for Programs {
     fn give(&mut self, input: ServiceInput<'_>, now: u64, linux: &mut Linux) -> Result<(), Ended> {
         linux.kernel.set_time(now);
-        self.advance_clock(now);
+        self.now = now;
+        self.client.give_up(now, &mut self.events);
         self.is_terminating |= matches!(input, ServiceInput::Terminate);
         match (input, self.server.as_mut().filter(|_| self.plan.commands.is_empty())) {
             (ServiceInput::Start(_), _) => linux.kernel.renew_client(),
@@ -322,16 +283,13 @@ impl Running for Programs {
             (ServiceInput::Synced { ticket, result }, Some(server)) => {
                 server.order(&loader::Order::Completed(ticket as loader::ThreadId, result));
             }
-            (ServiceInput::Hold(place), Some(server)) => {
-                server.inform(&loader::Order::Hold(place.to_owned()));
+            (ServiceInput::Hold(hold), Some(server)) => {
+                server.inform(&loader::Order::Hold(hold.clone()));
             }
             (ServiceInput::Resume, Some(server)) => server.order(&loader::Order::Resume),
             (ServiceInput::Terminate, Some(server)) => server.order(&loader::Order::Terminate),
             (ServiceInput::Terminate, None) => {
-                let code = (SIGNAL_EXIT + SIGTERM).into();
-                let exit = Exit { code, announcement: String::new(), is_expected: false };
-                self.events.push_back(ServiceEvent::Exit(exit));
-                self.ended = Some(Ended::default());
+                self.ended = Some(Box::new(End { exit: Some(TERMINATED), ..End::default() }));
             }
             (ServiceInput::Wake, _) | (_, None) => (),
         }
@@ -343,17 +301,17 @@ impl Running for Programs {
             if let Some(event) = self.events.pop_front() {
                 return Ok(event);
             }
-            if let Some(mut crash) = self.ended.take() {
+            if let Some(mut end) = self.ended.take() {
                 linux.kernel.renew_client();
                 // The simulator drops the notices of an input that ends the run.
-                if let Some(line) = service_branches::line_about_gaps(&self.gaps) {
-                    crash.report.extend(["\n  ", &line]);
-                }
-                return Err(crash);
+                end.notes.extend(service_branches::line_about_gaps(&self.gaps));
+                return Err(end);
             }
             let before = linux.mark();
             let progress = match self.running {
-                Some(side) => self.serve(side, linux),
+                Some(side) => self
+                    .serve(side, linux)
+                    .map_err(|end| Box::new(End { is_of_client: side == Side::Client, ..*end })),
                 None => self.take_turn(&mut linux.kernel),
             };
             self.ended = progress.err();

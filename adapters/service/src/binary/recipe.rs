@@ -4,7 +4,7 @@ use std::{
     collections::BTreeSet,
     env, fs, io,
     path::Path,
-    sync::{Arc, Mutex},
+    sync::Mutex,
 };
 
 use wavetank_linux::ASSERTIONS;
@@ -12,13 +12,17 @@ use wavetank_loader::{
     mounts::{Mounts, normalised},
     protocol::Launch,
 };
+use wavetank_process::Service;
 
 use super::{
-    file::{Problem, Role, ServiceFile, ensure},
+    file::{Role, ServiceFile},
     images,
     template::{BUILT_IN, Values},
 };
-use crate::{declaration::Declared, start::MAX_MEMORY};
+use crate::{
+    declaration::{Problem, ensure},
+    start::MAX_MEMORY,
+};
 
 /// Timers fire at most this many times in an election timeout.
 const TIMERS_PER_TIMEOUT: u64 = 100;
@@ -32,7 +36,7 @@ pub(super) type ReadText<'r> = &'r dyn Fn(&Path) -> io::Result<String>;
 #[derive(Debug)]
 pub(super) struct Recipe {
     file: ServiceFile,
-    pub(super) declared: Arc<Declared>,
+    pub(super) declared: &'static Service,
     /// The absolute path of the file's folder.
     folder: String,
     pub(super) mounts: Mounts,
@@ -77,7 +81,7 @@ fn find_client(folder: &Path, name: &str) -> Result<String, Problem> {
 impl Recipe {
     pub(super) fn new(
         mut file: ServiceFile,
-        declared: Arc<Declared>,
+        declared: &'static Service,
         folder: &Path,
         read: ReadText<'_>,
     ) -> Result<Self, Problem> {
@@ -197,7 +201,7 @@ impl Recipe {
     }
 
     pub(super) fn slack(&self) -> u64 {
-        self.declared.election_timeout() / TIMERS_PER_TIMEOUT
+        self.declared.election_timeout / TIMERS_PER_TIMEOUT
     }
 
     pub(super) fn client(&self, values: Values<'_>, seed: u64) -> Result<Launch, Problem> {

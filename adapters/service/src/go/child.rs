@@ -11,8 +11,8 @@ use super::{
 };
 use crate::{
     linux::Linux,
-    messages::{ServiceEvent, ServiceInput, Source, lossy},
-    parts::take_number,
+    messages::{ServiceEvent, ServiceInput, Source},
+    parts::{lossy, take_number},
     running::{Ended, Running},
 };
 
@@ -116,7 +116,7 @@ fn call(linux: &mut Linux, record: &Record<Report>, pipe: &mut Pipe) -> Result<O
         return Ok(None);
     }
     pipe.count_effect();
-    Ok(Some(ServiceEvent::Log(Source::Server, lossy(&printed))))
+    Ok(Some(ServiceEvent::log(Source::Server, lossy(&printed))))
 }
 
 impl GoChild {

@@ -7,9 +7,9 @@ use std::mem;
 use wavetank_pipe::Subprocess;
 use wavetank_process::{CrashCause, CrashInfo};
 
-use super::record::{NoRecord, Order, Record, Report, push_record};
+use super::record::{NoRecord, Order, Record, Report, manner, push_record};
 use crate::{
-    running::{Ended, ended},
+    running::{End, Ended, Exit, Manner, ended},
     start::MAX_MEMORY,
 };
 
@@ -41,6 +41,8 @@ pub(super) struct Pipe {
     bytes: usize,
     /// Whether it looks for the places at which its goroutines can be preempted.
     is_preemptible: bool,
+    /// Set once the process has said that it exits.
+    exit: Option<Exit>,
 }
 
 impl Pipe {
@@ -60,6 +62,7 @@ impl Pipe {
             records: 0,
             bytes: 0,
             is_preemptible: true,
+            exit: None,
         })
     }
 
@@ -93,7 +96,7 @@ impl Pipe {
         self.queue(result.kind, [result.first, result.second], &result.data);
         let written = self.subprocess.write(&self.queued);
         self.queued.clear();
-        written.map_err(explain_memory)
+        written.map_err(|crash| end_of(*crash, self.exit))
     }
 
     /// Waits for the next record.
@@ -106,12 +109,13 @@ impl Pipe {
                     // Most calls leave nothing behind. Those that do are counted when they are served.
                     self.records += u64::from(!matches!(record.kind, Report::Call | Report::Memory));
                     self.count_bytes(record.data.len())?;
+                    self.exit = exit_in(&record).or(self.exit);
                     return Ok(record);
                 }
                 Err(NoRecord::Incomplete) => {
                     self.received.drain(..self.taken);
                     self.taken = 0;
-                    self.subprocess.read(&mut self.received).map_err(explain_memory)?;
+                    self.subprocess.read(&mut self.received).map_err(|crash| end_of(*crash, self.exit))?;
                 }
                 Err(NoRecord::Invalid) => {
                     return Err(ended(
@@ -141,17 +145,28 @@ impl Pipe {
              waits\n  one input may lead to {MAX_RECORDS} such operations with {} MiB in all. This limit is fixed",
             MAX_BYTES >> 20
         );
-        Err(Box::new(CrashInfo { has_hung: true, ..*ended(CrashCause::EndlessOutput, report) }))
+        let mut end = ended(CrashCause::EndlessOutput, report);
+        end.crash.has_hung = true;
+        Err(end)
     }
+}
+
+fn exit_in(record: &Record<Report>) -> Option<Exit> {
+    let manner = match record.second {
+        manner::PLAIN => Manner::Plain,
+        manner::FATAL_ERROR => Manner::FatalError,
+        verdict => Manner::Judged(verdict != 0),
+    };
+    (record.kind == Report::Exit).then_some(Exit { code: record.first.cast_signed(), manner })
 }
 
 /// Names the limit if Go's runtime has run out of memory. Any allocation may be the one that fails, so only
 /// the report keeps its place.
-fn explain_memory(crash: Ended) -> Ended {
+fn end_of(crash: CrashInfo, exit: Option<Exit>) -> Ended {
     let is_of_runtime = crash.error.starts_with("fatal error: ");
     let lacks_memory = ["out of memory", "cannot allocate memory"].iter().any(|it| crash.error.contains(it));
     if !(is_of_runtime && lacks_memory) {
-        return crash;
+        return Box::new(End { crash, exit, ..End::default() });
     }
     let report = format!(
         "{}\n  a process may use {} MiB, including garbage, which is only collected between inputs. Set \

@@ -3,10 +3,10 @@
 //! A record has a byte for its kind, two numbers of 64 bits, and a [part](push_part) with data. All numbers
 //! are little-endian. The Go side is `adapters/go/internal/kernel/records.go`.
 
-use crate::parts::{push_part, take_number, take_part};
+use crate::parts::{lossy, push_part, take_number, take_part};
 
-/// Identifies the kinds and their contents.
-pub(super) const VERSION: u64 = 4;
+/// A version identifies the kinds and their contents. These are served.
+pub(super) const VERSIONS: [u64; 3] = [VERSION_WITH_OWN_KERNEL, 4, 5];
 
 /// In this version, the process sends frames and file operations instead of system calls.
 pub(super) const VERSION_WITH_OWN_KERNEL: u64 = 2;
@@ -22,6 +22,12 @@ pub(super) mod source {
 pub(super) mod outcome {
     pub(crate) const SUCCEEDED: u64 = 0;
     pub(crate) const REFUSED: u64 = 1;
+}
+
+/// How a process [exits](Report::Exit). Before version 5, it judged its exit itself: 1 meant expected, and 0 not.
+pub(super) mod manner {
+    pub(crate) const PLAIN: u64 = 2;
+    pub(crate) const FATAL_ERROR: u64 = 3;
 }
 
 /// The flags of [`Report::Status`].
@@ -48,7 +54,8 @@ pub(super) enum Order {
     AddMember,
     /// The second number is the server.
     RemoveMember,
-    /// The data is the place at which to preempt the next goroutine.
+    /// The data is the place at which to preempt the next goroutine. Since version 5, the lowest byte of the second
+    /// number may name a class of places instead, counted from 1. Its other bytes are the seed.
     Hold,
     /// Resumes all goroutines.
     Resume,
@@ -115,8 +122,7 @@ reports! {
     Warning,
     /// The data says what the service uses that is not simulated.
     Unsupported,
-    /// The process is about to exit. The second number is 1 if the user's file expects that. The data is
-    /// the last log line that matches `ExpectedExits`, even if it is too old to count.
+    /// The process is about to exit. The numbers are its code and its [`manner`].
     Exit,
     /// The answer to a read. Only version 2 has this and the next three. The numbers are the client and the
     /// sequence number.
@@ -229,7 +235,7 @@ impl Record<Report> {
     }
 
     pub(super) fn text(&self) -> String {
-        String::from_utf8_lossy(&self.data).into_owned()
+        lossy(&self.data)
     }
 }
 

@@ -3,14 +3,14 @@
 use serde::Deserialize;
 use serde_json::{Value, json};
 use wavetank_process::{
-    preemption::Preempted,
+    preemption::{Hold, Preempted},
     raft_core::NodeId,
     service::{Arguments, Ending},
 };
 
 use super::record::{Order, Record, Report, outcome, source, status};
 use crate::{
-    messages::{Change, Exit, Sample, ServiceEvent, ServiceInput, Source, State},
+    messages::{Change, Sample, ServiceEvent, ServiceInput, Source, State},
     start::{MAX_MEMORY, Start},
 };
 
@@ -58,7 +58,11 @@ pub(super) fn record_of(input: ServiceInput<'_>, now: u64) -> Record<Order> {
         }
         ServiceInput::Change(Change::Add, id) => Record::new(Order::AddMember, now, id.number(), []),
         ServiceInput::Change(Change::Remove, id) => Record::new(Order::RemoveMember, now, id.number(), []),
-        ServiceInput::Hold(place) => Record::new(Order::Hold, now, 0, place),
+        ServiceInput::Hold(Hold::At(place)) => Record::new(Order::Hold, now, 0, &**place),
+        // Version 4 reads only the data.
+        ServiceInput::Hold(hold @ &Hold::In(class, seed)) => {
+            Record::new(Order::Hold, now, seed << u8::BITS | (class as u64 + 1), hold.encode())
+        }
         ServiceInput::Resume => Record::new(Order::Resume, now, 0, []),
         ServiceInput::Terminate => Record::new(Order::Terminate, now, 0, []),
     }
@@ -96,14 +100,9 @@ pub(super) fn event_of(record: Record<Report>) -> Option<ServiceEvent> {
                 source::REQUEST => Source::Request,
                 _ => Source::Status,
             };
-            ServiceEvent::Log(source, record.text())
+            ServiceEvent::log(source, record.text())
         }
         Report::Unsupported => ServiceEvent::Unsupported(record.text()),
-        Report::Exit => ServiceEvent::Exit(Exit {
-            code: first.cast_signed(),
-            announcement: record.text(),
-            is_expected: second != 0,
-        }),
         Report::Declaration => ServiceEvent::Declaration(record.data),
         Report::Warning => ServiceEvent::UseInInit(record.text()),
         Report::Verdict => ServiceEvent::verdict(record.text()),

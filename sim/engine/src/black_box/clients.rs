@@ -15,7 +15,7 @@ use litemap::LiteMap;
 use wavetank_process::{
     ClientId, Service,
     raft_core::NodeId,
-    service::{FINAL, OperationKind, OwnRequest, decode_own},
+    service::{FINAL, Function, OperationKind, OwnRequest, decode_own},
     service_branches::{
         APPEND_SUCCEEDED, DELETE_SUCCEEDED, OPERATION_SUCCEEDED, PUT_SUCCEEDED, VALUE_READ, WRITES_SUCCEEDED,
     },
@@ -48,7 +48,7 @@ const PROBE: &str = "probe";
 
 /// See the [module documentation](self).
 pub(crate) struct Clients {
-    declared: Service,
+    declared: &'static Service,
     history: Box<dyn Recorder>,
     /// The number of invocations and answers so far.
     events: u64,
@@ -119,7 +119,7 @@ fn shown(value: Option<&str>) -> String {
 }
 
 impl Clients {
-    pub(crate) fn new(declared: Service) -> Self {
+    pub(crate) fn new(declared: &'static Service) -> Self {
         Self {
             declared,
             history: recorder(KvWorkload::default()),
@@ -165,10 +165,10 @@ impl Clients {
             return Command::Put { key: self.new_key(), value };
         }
         let percent = turn.choose(labels::CLIENT_OPERATION, 100);
-        if percent < DELETE_PERCENT && self.declared.has_delete {
+        if percent < DELETE_PERCENT && self.declared.has(Function::Delete) {
             Command::Delete { key }
         } else if 100 - APPEND_PERCENT <= percent
-            && self.declared.has_append
+            && self.declared.has(Function::Append)
             && self.declared.is_linearizable()
         {
             Command::Append { key, value }
@@ -202,13 +202,13 @@ impl Clients {
     }
 
     fn lacks_final(&self, prober: ClientId) -> bool {
-        self.declared.has_final && self.seen.get(&prober).is_none_or(|seen| !seen.has_finished)
+        self.declared.has(Function::Final) && self.seen.get(&prober).is_none_or(|seen| !seen.has_finished)
     }
 
     /// Whether a prober should call `Final`. If the service has no keys, a prober has nothing else
     /// to do once it is served, so it repeats the call.
     fn wants_final(&self, prober: ClientId) -> bool {
-        let repeats = self.declared.has_final && self.declared.lacks_keys;
+        let repeats = self.declared.has(Function::Final) && !self.declared.has(Function::Get);
         self.is_served(prober) && (repeats || self.lacks_final(prober))
     }
 
@@ -226,7 +226,7 @@ impl Clients {
 
     /// Whether a prober has read one of its own writes. Without keys, any request counts.
     fn is_served(&self, prober: ClientId) -> bool {
-        if self.declared.lacks_keys {
+        if !self.declared.has(Function::Get) {
             return self.seen.get(&prober).is_some_and(|seen| seen.has_called);
         }
         self.last_read(prober, &probe_key(prober)).flatten().is_some()
@@ -285,7 +285,7 @@ impl Recorder for Clients {
         {
             return own;
         }
-        if self.declared.lacks_keys {
+        if !self.declared.has(Function::Get) {
             return self.mix.of_kind(OperationKind::Request, turn).expect("such a service has a request");
         }
         kv::encode(&if is_prober {
@@ -445,7 +445,7 @@ impl Recorder for Clients {
     }
 
     fn has_served(&self) -> bool {
-        if self.declared.lacks_keys {
+        if !self.declared.has(Function::Get) {
             return self.successes.contains_key(OPERATION_SUCCEEDED);
         }
         self.successes.contains_key(PUT_SUCCEEDED) && self.successes.contains_key(VALUE_READ)
@@ -462,8 +462,11 @@ impl Recorder for Clients {
     }
 
     fn unsettled(&self, probers: &[(ClientId, NodeId)]) -> Option<Unsettled> {
-        let task =
-            if self.declared.lacks_keys { "complete an operation" } else { "write a key and read it back" };
+        let task = if !self.declared.has(Function::Get) {
+            "complete an operation"
+        } else {
+            "write a key and read it back"
+        };
         let unserved = |server: NodeId| {
             let words = format!("a client that connects to {server} cannot {task}");
             Some(Unsettled { kind: Unsettled::MEMBER_DOES_NOT_SERVE, servers: vec![server], words })

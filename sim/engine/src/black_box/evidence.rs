@@ -3,14 +3,18 @@
 //! A declaration only says what could be checked. A property counts as checked if the runs have had the events
 //! that could disprove it. Whatever the user has described, but no run has seen working, gets a warning.
 
-use wavetank_process::{Service, branches, service::OperationKind, service_branches as seen};
+use wavetank_process::{
+    Service, branches,
+    service::{Function, OperationKind},
+    service_branches as seen,
+};
 
 use crate::{
     checking::{invariants, names},
     cluster::implementation::{Counts, Evidence},
 };
 
-pub(super) fn of(service: Service, members_change: bool, counts: Counts<'_>) -> Evidence {
+pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts<'_>) -> Evidence {
     let evidence = Evidence {
         has_other_runs: counts.passed < counts.runs,
         explained_checks: vec![names::STATE_MACHINE_SAFETY.to_owned(), names::HISTORY.to_owned()],
@@ -23,7 +27,7 @@ pub(super) fn of(service: Service, members_change: bool, counts: Counts<'_>) -> 
         return audit.evidence;
     }
     audit.recovery();
-    if service.lacks_keys {
+    if !service.has(Function::Get) {
         audit.evidence.explained_checks.push(names::LINEARIZABILITY.to_owned());
     } else {
         audit.keys();
@@ -40,7 +44,7 @@ pub(super) fn of(service: Service, members_change: bool, counts: Counts<'_>) -> 
 }
 
 struct Audit<'a> {
-    service: Service,
+    service: &'static Service,
     counts: Counts<'a>,
     evidence: Evidence,
 }
@@ -68,37 +72,39 @@ impl Audit<'_> {
     /// Lists the `claim` as checked, or else its `topic` with the first requirement that is not met.
     fn property(&mut self, claim: &str, topic: &str, requirements: &[Requirement]) {
         match requirements.iter().chain([&self.has_passed()]).find(|(is_met, _)| !is_met) {
-            None => self.evidence.checked.push(claim.to_owned()),
-            Some((_, reason)) => self.evidence.unchecked.push(format!("{topic} ({reason})")),
+            None => self.evidence.checked.push(self.service.spell(claim)),
+            Some((_, reason)) => {
+                self.evidence.unchecked.push(self.service.spell(&format!("{topic} ({reason})")))
+            }
         }
     }
 
     /// Warns if something that is described was never counted.
     fn expect(&mut self, is_described: bool, counter: &str, warning: &str) {
         if is_described && !self.has(counter) {
-            self.evidence.warnings.push(warning.to_owned());
+            self.evidence.warnings.push(self.service.spell(warning));
         }
     }
 
     fn recovery(&mut self) {
         let claim = match self.count(seen::EXPECTED_EXIT) {
             0 => "no crash".to_owned(),
-            1 => "no crash, apart from 1 exit that ExpectedExits excused".to_owned(),
-            exits => format!("no crash, apart from {exits} exits that ExpectedExits excused"),
+            1 => "no crash, apart from 1 exit that `ExpectedExits` excused".to_owned(),
+            exits => format!("no crash, apart from {exits} exits that `ExpectedExits` excused"),
         };
         self.property(&claim, "crashes", &[]);
         for (counter, warning) in [
             (
                 seen::EXIT_AFTER_OTHER_LINE,
-                "ExpectedExits excused an exit whose last log line does not match, and may be another error",
+                "`ExpectedExits` excused an exit whose last log line does not match, and may be another error",
             ),
             (
                 seen::KEEPS_EXITING,
-                "ExpectedExits excused ten exits of one server in a row, which may be a crash loop",
+                "`ExpectedExits` excused ten exits of one server in a row, which may be a crash loop",
             ),
         ] {
             if self.has(counter) {
-                self.evidence.warnings.push(warning.to_owned());
+                self.evidence.warnings.push(self.service.spell(warning));
             }
         }
         // Without a status, a follower that refuses everything looks like one that has recovered.
@@ -111,24 +117,25 @@ impl Audit<'_> {
     }
 
     fn own_operations(&mut self) {
-        let Service { operations, has_setup, has_check, .. } = self.service;
-        self.expect(has_setup, seen::SET_UP, "Setup never succeeded");
+        let operations = &self.service.own_operations;
+        let has_check = self.service.has(Function::Check);
+        self.expect(self.service.has(Function::Setup), seen::SET_UP, "`Setup` never succeeded");
         for operation in operations {
-            self.expect(
-                true,
-                operation.counter,
-                &format!("the operation {} never succeeded", operation.name),
-            );
+            if !self.has(operation.counter) {
+                self.evidence.warnings.push(format!("the operation {} never succeeded", operation.name));
+            }
         }
         if has_check || operations.iter().any(|operation| operation.kind != OperationKind::Maintenance) {
             let claim =
-                format!("Check accepts the history ({} recorded values)", self.count(seen::VALUE_RECORDED));
-            let requirements =
-                [(has_check, "no Check"), (self.has(seen::HISTORY_ACCEPTED), "Check accepted no history")];
+                format!("`Check` accepts the history ({} recorded values)", self.count(seen::VALUE_RECORDED));
+            let requirements = [
+                (has_check, "no `Check`"),
+                (self.has(seen::HISTORY_ACCEPTED), "`Check` accepted no history"),
+            ];
             self.property(&claim, "the results of your operations", &requirements);
         }
-        let needs_values = has_check && self.service.lacks_keys;
-        self.expect(needs_values, seen::VALUE_RECORDED, "no operation recorded a value for Check");
+        let needs_values = has_check && !self.service.has(Function::Get);
+        self.expect(needs_values, seen::VALUE_RECORDED, "no operation recorded a value for `Check`");
     }
 
     fn assertions(&mut self) {
@@ -143,16 +150,17 @@ impl Audit<'_> {
         }
         for name in self.counts.branches.keys().filter_map(|key| key.strip_prefix(seen::ASSERTION_WANTED)) {
             let warning = format!("the assertion {name:?} should hold sometimes, but never did");
-            self.expect(true, &format!("{}{name}", seen::ASSERTION_HELD), &warning);
+            let has_held = self.has(&format!("{}{name}", seen::ASSERTION_HELD));
+            self.evidence.warnings.extend((!has_held).then_some(warning));
         }
     }
 
     fn damage(&mut self) {
         for (is_declared, counter, topic) in [
-            (self.service.has_flipped_bits, seen::BIT_FLIPPED, "flipped bits"),
-            (self.service.has_truncated_files, seen::FILE_TRUNCATED, "truncated files"),
-            (self.service.has_lost_disks, seen::DISK_LOST, "lost disks"),
-            (self.service.has_full_disks, seen::NO_SPACE, "writes to full disks"),
+            (self.service.flipped_bits, seen::BIT_FLIPPED, "flipped bits"),
+            (self.service.truncated_files, seen::FILE_TRUNCATED, "truncated files"),
+            (self.service.lost_disks, seen::DISK_LOST, "lost disks"),
+            (self.service.full_disks, seen::NO_SPACE, "writes to full disks"),
         ] {
             if is_declared {
                 let claim = format!("{topic} ({})", self.count(counter));
@@ -166,68 +174,69 @@ impl Audit<'_> {
     }
 
     fn keys(&mut self) {
-        let Service { stale_reads, early_writes, has_delete, has_append, .. } = self.service;
-        let reads = (self.has(seen::VALUE_READ), "Get never returned a value");
-        let writes = (self.has(seen::PUT_SUCCEEDED), "Put never succeeded");
+        let Service { stale_reads, early_writes, .. } = *self.service;
+        let reads = (self.has(seen::VALUE_READ), "`Get` never returned a value");
+        let writes = (self.has(seen::PUT_SUCCEEDED), "`Put` never succeeded");
         let claim = if early_writes { "reads are linearizable" } else { "the history is linearizable" };
-        self.property(claim, "linearizability", &[(!stale_reads, "StaleReads"), writes, reads]);
+        self.property(claim, "linearizability", &[(!stale_reads, "`StaleReads`"), writes, reads]);
         if stale_reads {
             self.property("reads return written values, and agree in the end", "reads", &[writes, reads]);
         }
         self.property(
             "no acknowledged write is lost",
             "lost writes",
-            &[(!early_writes, "EarlyWrites"), writes, reads],
+            &[(!early_writes, "`EarlyWrites`"), writes, reads],
         );
 
         self.expect(true, seen::PUT_SUCCEEDED, writes.1);
         self.expect(true, seen::VALUE_READ, reads.1);
-        self.expect(has_delete, seen::DELETE_SUCCEEDED, "Delete never succeeded");
+        self.expect(self.service.has(Function::Delete), seen::DELETE_SUCCEEDED, "`Delete` never succeeded");
         let why = if self.service.is_linearizable() {
-            "Append never succeeded"
+            "`Append` never succeeded"
         } else {
-            "Append is not used with StaleReads or EarlyWrites"
+            "`Append` is not used with `StaleReads` or `EarlyWrites`"
         };
-        self.expect(has_append, seen::APPEND_SUCCEEDED, why);
+        self.expect(self.service.has(Function::Append), seen::APPEND_SUCCEEDED, why);
     }
 
     fn status(&mut self) {
         let is_reported = self.has(seen::STATUS_REPORTED);
         let has_state = self.has(seen::STATE_REPORTED);
         let requirements = [
-            (self.service.has_status, "no Status"),
-            (!has_state || self.has(seen::STATE_CHANGED), "the State never changed"),
+            (self.service.has(Function::Status), "no `Status`"),
+            (!has_state || self.has(seen::STATE_CHANGED), "the `State` never changed"),
             (
                 self.was_exercised(names::STATE_MACHINE_SAFETY),
-                "no two servers reported a State for one index",
+                "no two servers reported a `State` for one index",
             ),
         ];
-        self.property("the states in Status are equal at equal indexes", "equal states", &requirements);
+        self.property("the states in `Status` are equal at equal indexes", "equal states", &requirements);
 
-        self.expect(self.service.has_status, seen::STATUS_REPORTED, "Status never succeeded");
+        self.expect(self.service.has(Function::Status), seen::STATUS_REPORTED, "`Status` never succeeded");
         self.expect(
             is_reported,
             seen::APPLIED_GREW,
-            "Applied in Status never grew, so a member that lags is not noticed",
+            "`Applied` in `Status` never grew, so a member that lags is not noticed",
         );
         self.expect(
             has_state,
             seen::STATE_CHANGED,
-            "State in Status never changed, so a wrong state is not noticed",
+            "`State` in `Status` never changed, so a wrong state is not noticed",
         );
         self.expect(
             is_reported,
             seen::BECOMES_LEADER,
-            "IsLeader in Status was never true, so no fault was aimed at a leader",
+            "`IsLeader` in `Status` was never true, so no fault was aimed at a leader",
         );
     }
 
     fn snapshots(&mut self) {
-        let Service { reports_snapshots, reports_restores, .. } = self.service;
+        let reports_snapshots = !self.service.snapshot_logs.is_empty();
+        let reports_restores = !self.service.restore_logs.is_empty();
         let requirements = [
             (
                 reports_restores,
-                "wavetank cannot tell if one was taken and restored: set SnapshotLogs and RestoreLogs",
+                "wavetank cannot tell if one was taken and restored: set `SnapshotLogs` and `RestoreLogs`",
             ),
             (!reports_snapshots || self.has(seen::SNAPSHOT_TAKEN), "none was taken"),
             (self.has(seen::SNAPSHOT_RESTORED), "none was restored"),
@@ -240,24 +249,24 @@ impl Audit<'_> {
         self.expect(
             reports_snapshots,
             seen::SNAPSHOT_TAKEN,
-            "no snapshot was taken: no log line matched SnapshotLogs. Pass SnapshotEntries on in Args",
+            "no snapshot was taken: no log line matched `SnapshotLogs`. Pass `SnapshotEntries` on to the server",
         );
         self.expect(
             reports_restores,
             seen::SNAPSHOT_RESTORED,
-            "no snapshot was restored: no log line matched RestoreLogs",
+            "no snapshot was restored: no log line matched `RestoreLogs`",
         );
     }
 
     fn members(&mut self, members_change: bool) {
         let requirements = [
-            (members_change, "no AddMember"),
+            (members_change, "no `AddMember`"),
             (self.has(branches::VOTER_ADDED), "no member was added"),
-            (self.has(seen::APPLIED_GREW), "only a Status shows that a new member catches up"),
+            (self.has(seen::APPLIED_GREW), "only a `Status` shows that a new member catches up"),
         ];
         self.property("a new member catches up", "new members", &requirements);
-        self.expect(members_change, branches::VOTER_ADDED, "AddMember never succeeded");
-        self.expect(members_change, branches::MEMBER_REMOVED, "RemoveMember never succeeded");
+        self.expect(members_change, branches::VOTER_ADDED, "`AddMember` never succeeded");
+        self.expect(members_change, branches::MEMBER_REMOVED, "`RemoveMember` never succeeded");
     }
 
     fn own_checks(&mut self) {

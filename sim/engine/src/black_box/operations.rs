@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use wavetank_process::{
     Service,
-    service::{FINAL, Operation, OperationKind, OwnRequest},
+    service::{FINAL, Function, Operation, OperationKind, OwnRequest},
 };
 
 use crate::environment::{choices::labels, client::Turn};
@@ -18,19 +18,19 @@ const REQUEST_PERCENT: u64 = 20;
 const LEFT_OUT_ODDS: u64 = 3;
 
 pub(super) struct Mix {
-    service: Service,
+    service: &'static Service,
     /// The operations of this run, once they are chosen.
     used: Option<Vec<&'static Operation>>,
 }
 
 impl Mix {
-    pub(super) fn new(service: Service) -> Self {
+    pub(super) fn new(service: &'static Service) -> Self {
         Self { service, used: None }
     }
 
     /// Returns `None` if the client is to read or write a key.
     pub(super) fn next(&mut self, turn: &mut Turn<'_>) -> Option<Bytes> {
-        if self.service.operations.is_empty() {
+        if self.service.own_operations.is_empty() {
             return None;
         }
         let kind = match turn.choose(labels::CLIENT_VALUE, 100) {
@@ -48,7 +48,7 @@ impl Mix {
                 operation.kind == OperationKind::Request
                     || turn.choose(labels::CLIENT_VALUE, LEFT_OUT_ODDS) < LEFT_OUT_ODDS - 1
             };
-            self.service.operations.iter().filter(is_used).collect()
+            self.service.own_operations.iter().filter(is_used).collect()
         });
         let alike = Vec::from_iter(used.iter().filter(|operation| operation.kind == kind));
         let name = alike.get(turn.choose(labels::CLIENT_VALUE, alike.len().max(1) as u64) as usize)?.name;
@@ -57,10 +57,10 @@ impl Mix {
 
     /// Returns an error unless the service has this operation.
     pub(super) fn validate(&self, OwnRequest { name, .. }: OwnRequest<'_>) -> Result<(), String> {
-        if self.service.operation(name).is_some() || name == FINAL && self.service.has_final {
+        if self.service.operation(name).is_some() || name == FINAL && self.service.has(Function::Final) {
             return Ok(());
         }
-        let known = Vec::from_iter(self.service.operations.iter().map(|operation| operation.name));
+        let known = Vec::from_iter(self.service.own_operations.iter().map(|operation| operation.name));
         let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
         Err(format!("the service has no operation `{name}`. It has {known}"))
     }

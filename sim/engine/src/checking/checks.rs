@@ -305,6 +305,10 @@ pub struct About {
     /// The client whose latest request is involved.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client: Option<ClientId>,
+    /// The calls that the check of a service has named.
+    #[doc(hidden)] // Internal.
+    #[serde(skip)]
+    pub calls: Box<[RequestId]>,
     /// A description of each server's state at the time of the violation. Servers in the same state
     /// share a line.
     #[serde(skip_serializing_if = "Vec::is_empty")]

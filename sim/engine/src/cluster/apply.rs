@@ -46,16 +46,16 @@ impl Cluster {
             Action::GiveUp(client) => return self.time_out_client(client),
             Action::Claim(demand) => {
                 self.record(|| Action::Claim(demand));
-                Rc::clone(&self.world.view).check_demand(demand, self);
+                Rc::clone(&self.view).check_demand(demand, self);
                 return Ok(Effect::Done);
             }
             _ => (),
         }
         if let Action::Start(server) = action {
             self.server(server)?;
-            possible(self.world.view.may_run(server), Impossible::NoMember)?;
+            possible(self.view.may_run(server, &self.world), Impossible::NoMember)?;
         }
-        let moment = self.world.view.moment(&|| action.clone(), self);
+        let moment = self.view.moment(&|| action.clone(), self);
         let effect = self.change(&action)?;
         self.timeline.extend(moment);
         if action.is_recorded() {
@@ -97,8 +97,9 @@ impl Cluster {
         match *action {
             Action::Abandon(server) => self.abandon(server)?,
             Action::Damage { server, ref damage } => {
+                let view = Rc::clone(&self.view);
                 let (server, world) = self.server(server)?;
-                Rc::clone(&world.view).damage(damage, server, world)?;
+                view.damage(damage, server, world)?;
             }
             Action::KeepFault { server, fault } => self.keep_fault(server, fault)?,
             Action::Mistake { server, ref mistake } => self.make_mistake(server, mistake)?,
@@ -169,9 +170,9 @@ impl Cluster {
             return Ok(Effect::Refused(format!("{retired} was removed, and ids are never reused")));
         }
         if let Action::Order { control, .. } = &action
-            && let Err(reason) = self.world.view.admit(control, &self.simulated[id])
+            && let Err(reason) = self.view.admit(control, &self.simulated[id], &mut self.world)
         {
-            return Ok(Effect::Refused(reason.to_owned()));
+            return Ok(Effect::Refused(self.spell(reason)));
         }
         let (server, world) = self.server(id)?;
         match action {

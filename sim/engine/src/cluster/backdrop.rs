@@ -27,6 +27,8 @@ pub struct Backdrop {
     pub vocabulary: Vocabulary,
     /// The command in each entry that a leader has appended, if its implementation can describe it.
     pub commands: BTreeMap<EntryId, Bytes>,
+    /// The calls of a service, each by the target of the log lines that show its recorded values.
+    pub calls: BTreeMap<String, wavetank_process::RequestId>,
     /// Names the time limit that the cluster has missed, and how to raise it. It is not part of the violation,
     /// because a recording has the same violation without waiting.
     pub time_limit: Option<String>,

@@ -31,7 +31,7 @@ impl Cluster {
     /// Adds a client.
     pub(super) fn add_client(&mut self, options: ClientOptions) {
         let place = self.clients.len();
-        let servers = self.world.view.contacts(&self.world);
+        let servers = self.view.contacts(&self.world);
         let client = Client::new(ClientId(place as u64 + 1), servers, options);
         self.clients.push(Port { client, wake: None, was_refused_late: false });
         self.reschedule_client(place);
@@ -98,7 +98,7 @@ impl Cluster {
             false => Action::Retry { client, to },
         };
         self.record(action);
-        self.timeline.extend(self.world.view.moment(&action, self));
+        self.timeline.extend(self.view.moment(&action, self));
         if is_new {
             let World { answers, now, observed, .. } = &mut self.world;
             answers.note_asked(*now, id, &bytes, observed);
@@ -117,7 +117,7 @@ impl Cluster {
         }
         port.wake = None;
         // A server that joined after the client was created may have become the leader.
-        port.client.learn_of(|| self.world.view.members(&self.world));
+        port.client.learn_of(|| self.view.members(&self.world));
         let mut open = self.open_operation(place);
         while let Some(request) = self.clients[place].client.poll(
             self.world.now,

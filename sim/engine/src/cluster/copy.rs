@@ -60,7 +60,7 @@ impl Cluster {
     }
 
     fn copy(&self, copied: Copied) -> Result<Self, Uncopied> {
-        let Self { simulated, clients, timeline, world } = self;
+        let Self { simulated, clients, timeline, view, world } = self;
         let simulated = simulated.iter().map(|server| match copied {
             Copied::Process(changing) if changing != Some(server.id()) => Ok(server.share()),
             _ => server.fork().ok_or(Uncopied::Process(server.id())),
@@ -70,6 +70,7 @@ impl Cluster {
             simulated,
             clients: clients.clone(),
             timeline: timeline.clone(),
+            view: view.clone(),
             world: world.copy(copied)?,
         })
     }
@@ -111,7 +112,7 @@ impl World {
             recording: self.recording.clone(),
             branches: self.branches.clone(),
             places: self.places.clone(),
-            view: self.view.fork(),
+            service: self.service.clone(),
             outputs: Vec::new(),
             arrivals: Default::default(),
             ..*self

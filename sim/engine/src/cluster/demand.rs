@@ -7,7 +7,7 @@ use wavetank_process::{
     raft_core::{NodeId, Term},
 };
 
-use super::{Cluster, Status, campaigns::Campaigns, clients::Port, position, stuck::CLIENT_NOT_SERVED};
+use super::{Cluster, Status, clients::Port, position, stuck::CLIENT_NOT_SERVED};
 use crate::{
     checking::{
         checks::{self, About, ObservedServer, Violation},
@@ -23,12 +23,12 @@ type Describe<'a, T> = &'a dyn Fn(fmt::Arguments<'_>) -> T;
 impl Cluster {
     /// Describes why the cluster does not meet a requirement yet, or returns `None` if it does.
     pub fn missing(&self, demand: Demand) -> Option<String> {
-        self.world.view.missing(demand, self)
+        self.view.missing(demand, self)
     }
 
     /// Whether the cluster meets a demand.
     pub(crate) fn meets(&self, demand: Demand) -> bool {
-        self.world.view.meets(demand, self)
+        self.view.meets(demand, self)
     }
 
     /// Returns what a Raft still lacks to meet a demand. Only `describe` allocates a string for that.
@@ -103,7 +103,7 @@ impl Cluster {
     }
 
     /// Reports a violation of liveness unless a demand is met.
-    pub(super) fn report_unmet(&mut self, demand: Demand, campaigns: &Campaigns) {
+    pub(super) fn report_unmet(&mut self, demand: Demand) {
         if let Some(missing) = self.missing(demand) {
             let rule = matches!(demand, Demand::Replies(_)).then_some("request-answered");
             if let Some((rule, leader)) = rule.zip(checks::leader(&self.world.observed))
@@ -124,7 +124,7 @@ impl Cluster {
                 rule: rule.map(str::to_owned),
                 clause: Some(clause(demand).into()),
                 kind: Some(kind.into()),
-                detail: self.stuck_detail(kind, campaigns).map(Box::from),
+                detail: self.stuck_detail(kind).map(Box::from),
                 symptom: (kind == CLIENT_NOT_SERVED).then(|| self.outage().into()),
                 ..self.concerned_by(demand)
             };
@@ -164,7 +164,7 @@ impl Cluster {
         about = about.servers(leader.map(|leader| leader.id));
         let terms = servers.iter().filter_map(|server| self.servers()[position(*server)].observation);
         about = about.terms(terms.map(|now| now.term));
-        about.state = self.world.view.describe(names::EXPECTATION, &about, &self.world);
+        about.state = self.world.describe(names::EXPECTATION, &about);
         Violation { about, ..Violation::new(names::EXPECTATION, self.events(), message) }
     }
 

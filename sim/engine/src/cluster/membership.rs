@@ -5,7 +5,10 @@ use wavetank_process::{
     raft_core::{ConfChange, MemberChange, NodeId},
 };
 
-use super::{Cluster, Status, server::SimulatedServer, view::Activity};
+use super::{
+    Cluster, Status,
+    server::{Activity, SimulatedServer},
+};
 use crate::{
     checking::members::{Members, listed},
     cluster::action::{Impossible, possible},

@@ -3,48 +3,25 @@
 //! `server/observe.rs` reads that state after each event, and `demand.rs` decides from it whether the cluster
 //! has recovered.
 
-use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
+use std::collections::BTreeMap;
 
-use wavetank_process::{
-    Declaration,
-    raft_core::{NodeId, Term},
-};
+use wavetank_process::raft_core::NodeId;
 
 use super::{
     Cluster,
     action::Demand,
     backdrop::{End, HealthyServer},
-    server::{RaftProgress, SimulatedServer},
-    state_lines,
-    view::{Activity, View},
+    view::View,
     world::World,
 };
 use crate::{
-    checking::{
-        checks::{self, About, CheckCounters, ObservedServer},
-        names,
-    },
+    checking::checks::{self, CheckCounters, ObservedServer},
     environment::client,
 };
 
-#[derive(Clone)]
-pub(super) struct RaftView {
-    /// Whether the implementation counts its log from 0, so that reports add its own indexes.
-    first_index_is_zero: bool,
-    progress: RefCell<RaftProgress>,
-}
-
-impl RaftView {
-    pub(super) fn new(declaration: &Declaration) -> Self {
-        Self { first_index_is_zero: declaration.vocabulary.first_index_is_zero, progress: RefCell::default() }
-    }
-}
+pub(super) struct RaftView;
 
 impl View for RaftView {
-    fn fork(&self) -> Rc<dyn View> {
-        Rc::new(self.clone())
-    }
-
     /// Until the members have changed, an operator also lists the spares.
     fn contacts(&self, world: &World) -> Vec<NodeId> {
         if *world.latest_members() != *world.founding {
@@ -62,15 +39,6 @@ impl View for RaftView {
         checks::leader(&world.observed).map(|leader| leader.id)
     }
 
-    fn observe(&self, activity: Activity<'_>, server: &mut SimulatedServer, world: &mut World) {
-        match activity {
-            Activity::FinishedInput => server.observe(world, &mut self.progress.borrow_mut()),
-            Activity::AnsweredClient => server.expect_restored(world),
-            // The state and the disk of the server show everything else.
-            _ => (),
-        }
-    }
-
     fn check_counters(&self, world: &World) -> BTreeMap<String, CheckCounters> {
         world.checks.counters()
     }
@@ -84,28 +52,7 @@ impl View for RaftView {
     }
 
     fn check_demand(&self, demand: Demand, cluster: &mut Cluster) {
-        cluster.report_unmet(demand, &self.progress.borrow().campaigns);
-    }
-
-    /// Describes the servers that the violation names, and the leader. If it names none, or says that
-    /// something has not happened, the other servers follow. If a quorum is missing, the other voters follow.
-    fn describe(&self, check: &str, about: &About, world: &World) -> Vec<String> {
-        let leader = checks::leader(&world.observed).map(|leader| leader.id);
-        let is_concerned =
-            |server: &&ObservedServer| about.servers.contains(&server.id) || Some(server.id) == leader;
-        let (mut shown, others): (Vec<_>, Vec<_>) = world.observed.iter().partition(is_concerned);
-        if about.servers.is_empty() || names::is_about_inaction(check) {
-            let is_spare = |server: &ObservedServer| {
-                let is_untouched = server.observation.is_some_and(|now| now.term == Term(0));
-                is_untouched && !world.latest_members().contains(server.id)
-            };
-            shown.extend(others.into_iter().filter(|server| !is_spare(server)));
-        } else if names::counted_reply(check).is_some() {
-            let counts = |id| shown.iter().any(|server| server.members().votes(id));
-            let uncounted = others.into_iter().filter(|server| counts(server.id)).collect::<Vec<_>>();
-            shown.extend(uncounted);
-        }
-        state_lines::of(&shown, &world.founding, self.first_index_is_zero)
+        cluster.report_unmet(demand);
     }
 
     fn end(&self, cluster: &Cluster) -> Option<End> {

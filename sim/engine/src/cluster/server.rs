@@ -6,6 +6,7 @@ mod logs;
 mod log_limit;
 mod preemption;
 mod observe;
+mod black_box;
 mod syncs;
 mod remains;
 mod inputs;
@@ -28,21 +29,23 @@ use litemap::LiteMap;
 use wavetank_process::{
     Boot, Declaration, Input, LastingFault, LocalTime, Output, Process,
     disk::{FileName, RequestId},
-    fs::simulated::{self, disk::Files},
+    fs::{
+        disk::Operation,
+        simulated::{self, disk::Files},
+    },
     raft_core::NodeId,
-    service::{Instruction, PendingNotice, Remains},
+    service::{Instruction, Notice, PendingNotice, Remains},
 };
 
+pub(super) use black_box::without_numbers;
 use logs::TracedLogs;
 use mistakes::BeforeMistake;
-pub(super) use observe::{RaftProgress, halves};
 use preemption::Preemptions;
 pub use state::Unrecognised;
 use syncs::Syncs;
 
 use super::{
     ClusterOptions, panics,
-    view::Activity,
     world::{World, excuses},
 };
 use crate::{
@@ -124,8 +127,6 @@ pub(super) struct SimulatedServer {
     pub(super) exits_when_retired: bool,
     /// Whether the process has got SIGTERM.
     pub(super) is_terminating: bool,
-    /// Whether the server's disk was damaged, so that the server is no longer required to work.
-    pub(super) is_damaged: bool,
     /// The last file that the process has renamed before it has synced that file.
     pub(super) renamed_unsynced: Option<u64>,
     /// The notices that wait for a file operation.
@@ -189,6 +190,27 @@ impl Drop for SimulatedServer {
     }
 }
 
+/// Something that a server has done, or that was done to it.
+#[derive(Clone, Copy)]
+pub(super) enum Activity<'a> {
+    /// The server was created, and has not started yet.
+    Created,
+    /// The process has carried out everything that an input caused.
+    FinishedInput,
+    /// The process is about to get one of these inputs.
+    GetsStartOrRequest,
+    AnsweredClient,
+    BeganFileOperation(&'a Operation),
+    Notified(&'a Notice),
+    /// The process has reached this coverage point.
+    Reached(&'static str),
+    /// The server is permanently lost.
+    Abandoned,
+    SwitchedOff {
+        has_lost_power: bool,
+    },
+}
+
 impl SimulatedServer {
     pub(super) fn new(
         id: NodeId,
@@ -235,7 +257,7 @@ impl SimulatedServer {
             is_retired: false,
             exits_when_retired: false,
             is_terminating: false,
-            is_damaged: false,
+
             renamed_unsynced: None,
             notices: Vec::new(),
             files: Rc::default(),
@@ -288,13 +310,19 @@ impl SimulatedServer {
         self.status = status;
     }
 
-    /// Passes an activity of this server to the view.
+    /// Passes an activity of this server to the fingerprint, the trace and the checks.
     pub(super) fn show(&mut self, activity: Activity<'_>, world: &mut World) {
-        Rc::clone(&world.view).observe(activity, self, world);
+        match (world.declared_service, activity) {
+            (Some(service), _) => black_box::observe(service, activity, self, world),
+            (None, Activity::FinishedInput) => self.observe(world),
+            (None, Activity::AnsweredClient) => self.expect_restored(world),
+            // The state and the disk of a Raft show everything else.
+            (None, _) => (),
+        }
     }
 
-    fn may_exit(&self) -> bool {
-        self.is_retired && self.exits_when_retired || self.is_terminating || self.is_damaged
+    fn may_exit(&self, world: &World) -> bool {
+        self.is_retired && self.exits_when_retired || self.is_terminating || world.is_damaged(self.id)
     }
 
     pub(super) fn instruct(&mut self, instruction: Instruction) {

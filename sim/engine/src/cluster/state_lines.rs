@@ -15,6 +15,17 @@ use crate::checking::{
 /// A log is shown by its last terms, at most this many.
 const SHOWN_TERMS: usize = 3;
 
+/// The last status that each server of a service has reported.
+pub(super) fn statuses(servers: &[ObservedServer]) -> Vec<String> {
+    let line = |server: &ObservedServer| match server.observation {
+        Some(now) if now.role == Role::Leader => format!("{}: leader, applied {}", server.id, now.applied),
+        Some(now) => format!("{}: applied {}", server.id, now.applied),
+        None if server.hears => format!("{}: has reported no status", server.id),
+        None => format!("{}: not running", server.id),
+    };
+    servers.iter().map(line).collect()
+}
+
 /// The states of these servers. Those in the same state share a line. Members are shown unless they are
 /// the `founding` voters. An implementation whose `first_index_is_zero` also sees its own indexes.
 pub(super) fn of(servers: &[&ObservedServer], founding: &Members, first_index_is_zero: bool) -> Vec<String> {

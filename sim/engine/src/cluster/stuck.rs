@@ -10,7 +10,7 @@
 
 use wavetank_process::Observation;
 
-use super::{Cluster, action::Demand, campaigns::Campaigns};
+use super::{Cluster, action::Demand};
 use crate::{
     checking::checks::{self, ObservedServer},
     environment::time::Time,
@@ -39,14 +39,14 @@ impl Cluster {
     }
 
     /// Returns the [`detail`](crate::checks::About::detail) for a cluster that is stuck in this way.
-    pub(super) fn stuck_detail(&self, kind: &str, campaigns: &Campaigns) -> Option<&'static str> {
+    pub(super) fn stuck_detail(&self, kind: &str) -> Option<&'static str> {
         // A lone voter needs no message to be elected or to commit, so it runs different code.
         if self.ids().any(|id| self.latest_members().is_only_voter(id)) {
             return Some("lone-voter");
         }
         let recent = self.options().longest_election_timeout() * RECENT_TIMEOUTS;
         let since = Time(self.now().0.saturating_sub(recent.as_nanos()));
-        (kind == NO_LEADER).then(|| campaigns.furthest_stage(since, self.servers()))
+        (kind == NO_LEADER).then(|| self.world.campaigns.furthest_stage(since, self.servers()))
     }
 
     /// Returns the [`symptom`](crate::checks::About::symptom) of a cluster that does not serve a client.

@@ -3,11 +3,11 @@
 //! A Raft shows its terms, logs and members, and a black box shows at most a status. The rest of the engine
 //! does not know which of the two it runs. `raft_view.rs` and `black_box.rs` implement the interface.
 //!
-//! A view is called with the [`World`] that holds it, so it keeps its own state in cells.
+//! A view never changes. What the servers have shown is kept in the [`World`].
 
-use std::{any::Any, collections::BTreeMap, rc::Rc};
+use std::collections::BTreeMap;
 
-use wavetank_process::{Control, fs::disk::Operation, raft_core::NodeId, service::Notice};
+use wavetank_process::{Control, raft_core::NodeId};
 
 use super::{
     Cluster, Moment,
@@ -16,37 +16,10 @@ use super::{
     server::SimulatedServer,
     world::World,
 };
-use crate::{
-    checking::checks::{About, CheckCounters},
-    environment::disk::FileDamage,
-};
-
-/// Something that a server has done, or that was done to it.
-#[derive(Clone, Copy)]
-pub(super) enum Activity<'a> {
-    /// The server was created, and has not started yet.
-    Created,
-    /// The process has carried out everything that an input caused.
-    FinishedInput,
-    /// The process is about to get one of these inputs.
-    GetsStartOrRequest,
-    AnsweredClient,
-    BeganFileOperation(&'a Operation),
-    Notified(&'a Notice),
-    /// The process has reached this coverage point.
-    Reached(&'static str),
-    /// The server is permanently lost.
-    Abandoned,
-    SwitchedOff {
-        has_lost_power: bool,
-    },
-}
+use crate::{checking::checks::CheckCounters, environment::disk::FileDamage};
 
 /// See the [module documentation](self).
-pub(super) trait View: Any {
-    /// Returns a view with the same state, for a copy of the cluster.
-    fn fork(&self) -> Rc<dyn View>;
-
+pub(super) trait View {
     // Who the members are.
 
     /// Returns the servers that a new client is configured with.
@@ -60,12 +33,12 @@ pub(super) trait View: Any {
     /// Returns the leader that was elected last.
     fn leader(&self, world: &World) -> Option<NodeId>;
 
-    fn may_run(&self, _server: NodeId) -> bool {
+    fn may_run(&self, _server: NodeId, _: &World) -> bool {
         true
     }
 
     /// Records an operator's request, or returns why it does not reach the server.
-    fn admit(&self, _request: &Control, _to: &SimulatedServer) -> Result<(), &'static str> {
+    fn admit(&self, _request: &Control, _to: &SimulatedServer, _: &mut World) -> Result<(), &'static str> {
         Ok(())
     }
 
@@ -75,9 +48,6 @@ pub(super) trait View: Any {
     }
 
     // What was observed.
-
-    /// Passes what a server shows to the fingerprint, the trace and the checks.
-    fn observe(&self, activity: Activity<'_>, server: &mut SimulatedServer, world: &mut World);
 
     fn check_counters(&self, world: &World) -> BTreeMap<String, CheckCounters>;
 
@@ -97,9 +67,6 @@ pub(super) trait View: Any {
     fn check_demand(&self, demand: Demand, cluster: &mut Cluster);
 
     // How to describe it.
-
-    /// Returns lines on the state of the servers that explain a violation.
-    fn describe(&self, check: &str, about: &About, world: &World) -> Vec<String>;
 
     /// Returns the final state from which a report finds out where progress has stopped.
     fn end(&self, _cluster: &Cluster) -> Option<End> {

@@ -6,31 +6,38 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    rc::Rc,
     sync::Arc,
 };
 
 use litemap::LiteMap;
 
-use wavetank_process::{Description, OperatorMistake, Output, disk::RequestId, raft_core::NodeId};
+use wavetank_process::{
+    Declaration, Description, OperatorMistake, Output, Service,
+    disk::RequestId,
+    raft_core::{LogIndex, NodeId, Term},
+    service::Function,
+    service_branches,
+};
 
 use super::{
     ClusterOptions, Keep, Packet, Parcel, Tally,
     answers::Answers,
     backdrop::Backdrop,
+    campaigns::Campaigns,
     contents::Contents,
     entry::{Entry, FIRST_ADDED},
     exchange::Arrivals,
     implementation::Implementation,
     per_server::PerServer,
     queue::{Queue, Scheduled},
-    view::View,
+    service_state::{History, Roster, ServiceState, Setup, Statuses},
+    state_lines,
 };
 
 use crate::limits::debugger;
 use crate::{
     checking::{
-        checks::{About, CheckSet, ObservedServer, Violation},
+        checks::{self, About, CheckSet, ObservedServer, Violation},
         invariants,
         members::Members,
         names,
@@ -67,7 +74,14 @@ pub(super) struct World {
     pub(super) observed: PerServer<ObservedServer>,
     /// The members when the cluster began.
     pub(super) founding: Arc<Members>,
-    pub(super) view: Rc<dyn View>,
+    /// `None` for a Raft.
+    pub(super) declared_service: Option<&'static Service>,
+    pub(super) service: ServiceState,
+    /// Whether a Raft counts its log from 0, so that reports add its own indexes.
+    pub(super) first_index_is_zero: bool,
+    pub(super) campaigns: Campaigns,
+    /// The log index up to which membership changes have been counted.
+    pub(super) changes_counted: LogIndex,
     pub(super) checks: CheckSet,
     pub(super) answers: Answers,
     pub(super) refusals: Refusals,
@@ -130,10 +144,18 @@ impl World {
         observed: PerServer<ObservedServer>,
         founding: Arc<Members>,
         recorder: Box<dyn Recorder>,
-        (view, checks): (Rc<dyn View>, CheckSet),
+        (declaration, checks): (&Declaration, CheckSet),
         choices: Choices,
         keep: Keep,
     ) -> Self {
+        let has_setup = declaration.service.is_some_and(|service| service.has(Function::Setup));
+        let has_repeated_changes = declaration.service.is_some_and(|service| service.repeated_changes);
+        let service = ServiceState {
+            roster: Roster::new(options.servers(), Arc::clone(&founding), has_repeated_changes),
+            statuses: Statuses::default(),
+            history: History::default(),
+            setup: if has_setup { Setup::Wanted { turn: 0, failures: 0 } } else { Setup::Done },
+        };
         Self {
             now: Time::ZERO,
             queue: Queue::default(),
@@ -143,7 +165,11 @@ impl World {
             messages: keep.messages.then(Vec::new),
             recorder: recorder.into(),
             founding,
-            view,
+            declared_service: declaration.service,
+            service,
+            first_index_is_zero: declaration.vocabulary.first_index_is_zero,
+            campaigns: Campaigns::default(),
+            changes_counted: LogIndex(0),
             checks,
             answers: Answers::of(observed.len()),
             refusals: Refusals::default(),
@@ -230,20 +256,49 @@ impl World {
         }
     }
 
+    /// Counts something that is too frequent for the trace.
+    pub(super) fn count(&mut self, name: &'static str) {
+        *self.branches.entry(name).or_default() += 1;
+    }
+
     /// Counts a coverage point, and adds it to the trace.
     pub(super) fn reach(&mut self, server: NodeId, branch: &'static str) {
-        *self.branches.entry(branch).or_default() += 1;
+        self.count(branch);
         self.note(None, || What::Reached { server, branch });
     }
 
     /// Records a violation. Only the first one counts.
     pub(super) fn violate(&mut self, check: &str, message: String, mut about: About) {
         if self.violation.is_none() && !excuses(&self.mistakes, check) {
-            about.state = self.view.describe(check, &about, self);
+            about.state = self.describe(check, &about);
             self.note(None, || What::Violation { check: check.to_owned(), message: message.clone() });
             self.violation =
                 Some(Violation { check: check.to_owned(), event: self.shown_events, message, about });
         }
+    }
+
+    /// Describes the servers that the violation names, and the leader. If it names none, or says that
+    /// something has not happened, the other servers follow. If a quorum is missing, the other voters follow.
+    pub(super) fn describe(&self, check: &str, about: &About) -> Vec<String> {
+        if let Some(service) = self.declared_service {
+            return self.describe_service(check, service);
+        }
+        let leader = checks::leader(&self.observed).map(|leader| leader.id);
+        let is_concerned =
+            |server: &&ObservedServer| about.servers.contains(&server.id) || Some(server.id) == leader;
+        let (mut shown, others): (Vec<_>, Vec<_>) = self.observed.iter().partition(is_concerned);
+        if about.servers.is_empty() || names::is_about_inaction(check) {
+            let is_spare = |server: &ObservedServer| {
+                let is_untouched = server.observation.is_some_and(|now| now.term == Term(0));
+                is_untouched && !self.latest_members().contains(server.id)
+            };
+            shown.extend(others.into_iter().filter(|server| !is_spare(server)));
+        } else if names::counted_reply(check).is_some() {
+            let counts = |id| shown.iter().any(|server| server.members().votes(id));
+            let uncounted = others.into_iter().filter(|server| counts(server.id)).collect::<Vec<_>>();
+            shown.extend(uncounted);
+        }
+        state_lines::of(&shown, &self.founding, self.first_index_is_zero)
     }
 
     /// Checks the answers that clients have got since the last call. An answer that is not
@@ -260,6 +315,34 @@ impl World {
     pub(super) fn latest_members(&self) -> &Members {
         let latest = self.observed.iter().map(|server| server.configurations.latest());
         latest.max_by_key(|(known_to, _)| *known_to).map_or(&*self.founding, |(_, members)| members)
+    }
+}
+
+/// Services.
+impl World {
+    pub(super) fn is_damaged(&self, server: NodeId) -> bool {
+        self.service.roster.damaged.contains(&server)
+    }
+
+    pub(super) fn service_members(&self) -> Vec<NodeId> {
+        let mut members = self.service.roster.members();
+        // A damaged server that runs may lead, so clients still need it.
+        members.retain(|id| !self.is_damaged(*id) || self.observed[*id].hears);
+        members
+    }
+
+    fn describe_service(&self, check: &str, service: &Service) -> Vec<String> {
+        // Without a status there is nothing to list. Only the steps in the report show which
+        // servers are running.
+        let mut lines =
+            state_lines::statuses(if service.has(Function::Status) { &self.observed } else { &[] });
+        // List the features that were not simulated. If a process has ended, its own message
+        // already lists them.
+        if ![names::PANIC, names::UNSUPPORTED].contains(&check) {
+            let gaps = self.branches.keys().filter_map(|name| name.strip_prefix(service_branches::REFUSED));
+            lines.extend(service_branches::line_about_gaps(&Vec::from_iter(gaps.map(str::to_owned))));
+        }
+        lines
     }
 }
 

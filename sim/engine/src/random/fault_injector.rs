@@ -370,9 +370,7 @@ impl FaultInjector {
                 return self.episodes.push(episode);
             }
             let fault = match self.tactics.strike(kind, victim, cluster, &mut self.choices) {
-                Strike::Usual => {
-                    self.strike(kind, victim, cluster).map(|fault| self.tactics.adapt(kind, fault))
-                }
+                Strike::Usual => self.strike(kind, victim, cluster),
                 Strike::Special(fault) => Some(fault),
                 Strike::Waits => None,
             };
@@ -492,26 +490,17 @@ impl FaultInjector {
         }
     }
 
-    /// Counts immediate effects. `ends_role` is true if a leader or a candidate crashed.
+    /// Counts the immediate effects of a crash.
     fn count_effect(&mut self, kind: FaultKind, effect: &Effect, ends_role: bool) {
-        match effect {
-            Effect::Crashed(report) => {
-                let effective = match kind {
-                    FaultKind::PowerLoss => 0 < report.bytes_lost,
-                    // A follower without open disk requests loses nothing.
-                    FaultKind::Crash => ends_role || 0 < report.requests_abandoned,
-                    FaultKind::Stop => true,
-                    _ => false,
-                };
-                self.counter(kind).effective += u64::from(effective);
-                let torn = self.counters.entry("torn_sector").or_default();
-                torn.fired += report.sectors_torn;
-                torn.effective += report.sectors_mixed;
-                let (name, struck) = ("large_block", report.sectors_together);
-                self.counters.entry(name).or_default().add(FaultCounters::of_effects(struck));
-            }
-            Effect::Done | Effect::Resumed { .. } | Effect::Refused(_) => (),
-        }
+        let Effect::Crashed(report) = effect else { return };
+        self.counter(kind).effective += u64::from(is_effective_crash(kind, effect, ends_role));
+        let torn = self.counters.entry("torn_sector").or_default();
+        torn.fired += report.sectors_torn;
+        torn.effective += report.sectors_mixed;
+        self.counters
+            .entry("large_block")
+            .or_default()
+            .add(FaultCounters::of_effects(report.sectors_together));
     }
 
     /// Chooses how long a fault lasts: at most `most` times the longest election timeout.
@@ -577,6 +566,17 @@ impl FaultInjector {
             }
         }
         cluster.apply(action)
+    }
+}
+
+/// `ends_role` is true if a leader or a candidate crashed.
+fn is_effective_crash(kind: FaultKind, effect: &Effect, ends_role: bool) -> bool {
+    let Effect::Crashed(report) = effect else { return false };
+    match kind {
+        FaultKind::PowerLoss => 0 < report.bytes_lost,
+        // A follower without open disk requests loses nothing.
+        FaultKind::Crash => ends_role || 0 < report.requests_abandoned,
+        _ => kind == FaultKind::Stop,
     }
 }
 

@@ -16,7 +16,7 @@ use wavetank_engine::{
     },
     script::Step,
 };
-use wavetank_process::{MessageKind, raft_core::NodeId, service::RECORD, service_branches};
+use wavetank_process::{MessageKind, RequestId, logging::Line, raft_core::NodeId, service_branches};
 
 /// A report shows at most this many events of each kind, and prefers the most recent.
 const CRASHES: usize = 5;
@@ -73,14 +73,19 @@ fn last(count: usize, trace: &[Event], mut is_wanted: impl FnMut(&What) -> bool)
     (0..trace.len()).rev().filter(|position| is_wanted(&trace[*position].what)).take(count).collect()
 }
 
+/// Returns the call whose recorded value a line shows.
+fn recording_call(line: &Line, trace: &[Event]) -> Option<RequestId> {
+    Event::backdrop(trace)?.calls.get(&line.target).copied()
+}
+
 /// Returns the records of the calls that a violation names, and a few of the last calls before the recovery.
 fn records(violation: &Violation, trace: &[Event]) -> Vec<usize> {
-    let mut by_call = BTreeMap::<&str, Vec<usize>>::new();
+    let mut by_call = BTreeMap::<RequestId, Vec<usize>>::new();
     for (position, event) in trace.iter().enumerate() {
         if let What::Logged { line, .. } = &event.what
-            && let Some(call) = line.target.strip_prefix(RECORD)
+            && let Some(call) = recording_call(line, trace)
         {
-            by_call.entry(call.trim()).or_default().push(position);
+            by_call.entry(call).or_default().push(position);
         }
     }
     let recovery = recovery(trace);
@@ -90,7 +95,7 @@ fn records(violation: &Violation, trace: &[Event]) -> Vec<usize> {
     );
     shown.sort_unstable();
     shown.drain(..shown.len().saturating_sub(RECORDS));
-    for (_, positions) in by_call.iter().filter(|(call, _)| violation.message.contains(&format!("{call} "))) {
+    for positions in violation.about.calls.iter().filter_map(|call| by_call.get(call)) {
         shown.extend(positions.iter().take(RECORDS));
         shown.extend(positions.last());
     }

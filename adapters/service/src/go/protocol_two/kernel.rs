@@ -2,15 +2,15 @@
 
 use litemap::LiteMap;
 use wavetank_process::{
-    Boot, Choose, Context, Label, Output,
+    Boot, Choose, Context, Label, Output, Service,
     logging::{self, Level},
     raft_core::NodeId,
+    service::Function,
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{files::OpenFiles, link::Link};
 use crate::{
-    declaration::Declared,
     go::{
         pipe::Pipe,
         record::{Order, Record, Report},
@@ -82,10 +82,10 @@ impl OwnKernel {
 }
 
 impl System for OwnKernel {
-    fn boot(boot: &Boot, declared: &Declared, _: u64) -> Self {
+    fn boot(boot: &Boot, declared: &Service, _: u64) -> Self {
         let mut system = Self { incarnation: boot.incarnation, ..Self::default() };
         // The spare may have joined.
-        let servers = boot.voters.len() as u64 + u64::from(declared.members_change);
+        let servers = boot.voters.len() as u64 + u64::from(declared.has(Function::AddMember));
         for peer in (1..=servers).filter_map(NodeId::new) {
             // This tells the peer that the connections of an earlier process are gone.
             if peer != boot.id && 0 < boot.incarnation {

@@ -87,7 +87,11 @@ fn play_with(recorder: &dyn Recorder, command: &Command, steps: &[Step]) -> Opti
 fn recorders() -> Vec<Box<dyn Recorder>> {
     let mut recorders = vec![recorder(KvWorkload::default())];
     for (stale_reads, early_writes) in [(false, false), (true, false), (false, true), (true, true)] {
-        recorders.push(Box::new(Clients::new(Service { stale_reads, early_writes, ..Service::default() })));
+        recorders.push(Box::new(Clients::new(Box::leak(Box::new(Service {
+            stale_reads,
+            early_writes,
+            ..Service::default()
+        })))));
     }
     recorders
 }

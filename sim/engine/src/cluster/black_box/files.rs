@@ -1,25 +1,17 @@
 //! Names the files and file operations of a service, so that faults and scenarios can aim at them.
 
-use wavetank_process::{fs::disk::Operation, raft_core::NodeId, service_branches};
+use wavetank_process::{raft_core::NodeId, service_branches};
 
-use super::count;
 use crate::{
     cluster::{
         Cluster,
         action::Impossible,
         event::{DAMAGED, What},
-        server::SimulatedServer,
+        server::{SimulatedServer, without_numbers},
         world::World,
     },
     environment::disk::{FileDamage, SectorDisk, StoredFile},
 };
-
-pub(super) fn record(operation: &Operation, server: &mut SimulatedServer) {
-    let (kind, path, _) = server.disk.describe_operation(operation);
-    server.file_operations.push(format!("{kind} {}", without_numbers(&path)));
-    let renamed = server.disk.renamed_file(operation).filter(|file| server.disk.was_never_synced(*file));
-    server.renamed_unsynced = renamed.or(server.renamed_unsynced);
-}
 
 /// Returns the file that is most like this path. Generated names change when a run is shrunk.
 fn closest(path: &str, disk: &SectorDisk) -> Result<StoredFile, Impossible> {
@@ -54,7 +46,7 @@ pub(super) fn damage(
             (service_branches::DISK_LOST, "gets an empty disk".to_owned(), String::new())
         }
     };
-    count(counter, world);
+    world.count(counter);
     world.note(None, || What::File { server: server.id(), operation: DAMAGED, file, words });
     Ok(())
 }
@@ -102,33 +94,5 @@ impl Cluster {
         let server = self.simulated.of(server)?;
         let last = server.file_operations.len().checked_sub(1)?;
         (server.waits_for_file_operation() || server.start_of_sync(last) == Some(self.now())).then_some(last)
-    }
-}
-
-/// Replaces each decimal or hexadecimal number in a path with `*`, so that all snapshots have one name.
-fn without_numbers(path: &str) -> String {
-    let is_separator = |letter: char| !letter.is_ascii_alphanumeric();
-    let mut name = String::new();
-    for part in path.split_inclusive(is_separator) {
-        let word = part.trim_end_matches(is_separator);
-        let stem = match word.find(|letter: char| letter.is_ascii_digit()) {
-            Some(_) if word.chars().all(|letter| letter.is_ascii_hexdigit()) => "",
-            Some(first_digit) => &word[..first_digit],
-            None => {
-                name += part;
-                continue;
-            }
-        };
-        name.extend([stem, "*", &part[word.len()..]]);
-    }
-    name
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn numbers_in_a_path_are_replaced_and_words_are_kept() {
-        let name = super::without_numbers("n1.etcd/db/00a2-face7.snap.tmp384");
-        assert_eq!(name, "n*.etcd/db/*-*.snap.tmp*");
     }
 }

@@ -1,13 +1,15 @@
 //! Decides whether a service has recovered, from its clients' answers and its statuses.
 
 use wavetank_process::{
-    LastError,
+    LastError, Service,
     raft_core::{LogIndex, MemberChange, NodeId},
+    service::{Arguments, Call, FINAL, Function, Objection},
+    service_branches,
 };
 
 use crate::{
     checking::{checks::About, members::listed, names},
-    cluster::{Cluster, action::Demand},
+    cluster::{Cluster, action::Demand, implementation::Implementation, panics::Panic, world::World},
     environment::client::Unsettled,
 };
 
@@ -19,18 +21,19 @@ const INVARIANT: &str =
 
 /// Returns what a service still lacks to meet a demand.
 pub(super) fn unsettled(cluster: &Cluster, demand: Demand) -> Option<Unsettled> {
-    let lacks = |kind, words| Some(Unsettled { kind, servers: Vec::new(), words });
+    let lacks =
+        |kind, words: &str| Some(Unsettled { kind, servers: Vec::new(), words: cluster.spell(words) });
     match demand {
         Demand::Settlement => match cluster.roster().unconfirmed()? {
             MemberChange::Remove(id) => {
-                lacks(CHANGE_UNFINISHED, format!("RemoveMember keeps failing for {id}"))
+                lacks(CHANGE_UNFINISHED, &format!("`RemoveMember` keeps failing for {id}"))
             }
-            _ => lacks(CHANGE_UNFINISHED, "AddMember keeps failing".to_owned()),
+            _ => lacks(CHANGE_UNFINISHED, "`AddMember` keeps failing"),
         },
-        // `BlackBoxView` holds the history, and checks this demand itself.
+        // There is nothing to wait for: see `check_history`.
         Demand::History => None,
         Demand::Service if !cluster.is_set_up() => {
-            lacks(Unsettled::CLIENT_NOT_SERVED, "Setup keeps failing".to_owned())
+            lacks(Unsettled::CLIENT_NOT_SERVED, "`Setup` keeps failing")
         }
         Demand::Service => {
             let clients = cluster.clients.iter().map(|port| &port.client);
@@ -131,4 +134,41 @@ fn root_error(cluster: &Cluster, blamed: &[NodeId]) -> Option<String> {
 
 fn last_error(cluster: &Cluster, server: NodeId) -> Option<LastError> {
     cluster.simulated[server].shown(|process| process.last_error().cloned())
+}
+
+/// Passes the history to the user's check.
+pub(super) fn check_history(program: &dyn Implementation, service: &Service, world: &mut World) {
+    let history = &mut world.service.history;
+    // A shrunk recording may lack the recovery, without which a correct service seems to have lost data.
+    let is_final = |call: &Call| call.arguments.name == FINAL && call.end.is_some() && !call.is_refused;
+    if service.has(Function::Final) && !history.calls.iter().any(is_final) {
+        return;
+    }
+    let objection = program.check_history(&history.calls);
+    if matches!(objection, None | Some(Objection::Violated(_))) {
+        history.verdicts.evaluations += 1;
+        history.verdicts.non_trivial += u64::from(!history.calls.is_empty());
+    }
+    match objection {
+        None => world.count(service_branches::HISTORY_ACCEPTED),
+        Some(Objection::Violated(error)) => {
+            // Keep only the text before the first colon. The guide tells users to put details
+            // that differ between runs after it.
+            let reason = error.split([':', '\n']).next().map(Box::from);
+            // The user's error is free text, so its calls are recognised by their names.
+            let all = history.calls.iter().map(|call| &call.arguments);
+            let calls =
+                all.filter(|call| error.contains(&(call.caller() + " "))).map(Arguments::request).collect();
+            world.violate(names::HISTORY, error, About { reason, calls, ..About::default() });
+        }
+        Some(Objection::Broken(report)) => {
+            let message =
+                service.spell("this is a bug in your function `Check`, not in the service: ") + &report;
+            world.violate(names::BROKEN_CHECK, message, About::default());
+        }
+        Some(Objection::NotRun(report)) => {
+            let problem = Panic::OfHost(service.spell("`Check`: ") + &report);
+            world.violate(problem.check(), problem.told_of("wavetank"), problem.about());
+        }
+    }
 }

@@ -11,7 +11,7 @@ use crate::{
         action::{Action, Applied, Effect, Impossible, possible},
         event::{Loss, UNDONE, What},
         implementation::Capability,
-        view::Activity,
+        server::Activity,
         world::World,
     },
     environment::{

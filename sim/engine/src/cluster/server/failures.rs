@@ -17,8 +17,9 @@ use super::{
     panics::{self, Panic},
 };
 use crate::{
-    cluster::event::{FAILED_READ, FAILED_SYNC, FAILED_WRITE, What},
+    cluster::world::World,
     environment::disk::{DiskFault, DiskOperation},
+    event::{FAILED_READ, FAILED_SYNC, FAILED_WRITE, What},
 };
 
 impl SimulatedServer {
@@ -85,11 +86,16 @@ impl SimulatedServer {
     /// end in any way when it is damaged.
     /// The panic counts as a halt, after everything that the process did before. Any other panic is
     /// returned.
-    pub(super) fn excuse(&mut self, panic: Panic, outputs: &mut Vec<Output>) -> Result<(), Panic> {
-        let has_left = self.may_exit() && matches!(&panic, Panic::Crashed(crash) if crash.has_exited);
+    pub(super) fn excuse(
+        &mut self,
+        panic: Panic,
+        world: &World,
+        outputs: &mut Vec<Output>,
+    ) -> Result<(), Panic> {
+        let has_left = self.may_exit(world) && matches!(&panic, Panic::Crashed(crash) if crash.has_exited);
         let may_end = match &panic {
             Panic::Unsupported(_) | Panic::OfHost(_) => false,
-            _ if self.is_damaged => true,
+            _ if world.is_damaged(self.id) => true,
             // A hang or memory exhaustion is not an acceptable way to stop, except after an
             // operator error, when nothing is guaranteed.
             Panic::Crashed(crash) if panics::exceeded_limit(crash).is_some() => self.before_mistake.is_some(),

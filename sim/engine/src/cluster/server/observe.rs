@@ -17,7 +17,6 @@ use crate::{
         names,
     },
     cluster::{
-        campaigns::Campaigns,
         event::{self, What},
         panics,
         per_server::position,
@@ -31,18 +30,10 @@ use crate::{
 /// fingerprint anyway.
 const DIGEST_EVERY: u64 = 64;
 
-/// What the states of all servers have shown so far.
-#[derive(Clone, Default)]
-pub(in crate::cluster) struct RaftProgress {
-    pub(in crate::cluster) campaigns: Campaigns,
-    /// The log index up to which membership changes have been counted.
-    changes_counted: LogIndex,
-}
-
 impl SimulatedServer {
     /// Looks at the state of the process, and passes it to the fingerprint, the trace and the
     /// checks.
-    pub(in crate::cluster) fn observe(&mut self, world: &mut World, progress: &mut RaftProgress) {
+    pub(in crate::cluster) fn observe(&mut self, world: &mut World) {
         if !self.status.hears() {
             return;
         }
@@ -53,7 +44,7 @@ impl SimulatedServer {
         let has_changed = observed.log_changed || before != Some(now);
         world.contents.difference = None;
         if has_changed {
-            self.note_change(world, progress, before, now);
+            self.note_change(world, before, now);
         }
         self.look_at_log(world, now.last);
         if world.events.is_multiple_of(DIGEST_EVERY) {
@@ -99,20 +90,14 @@ impl SimulatedServer {
     }
 
     /// The state of the process or its log on the disk has changed.
-    fn note_change(
-        &mut self,
-        world: &mut World,
-        progress: &mut RaftProgress,
-        before: Option<Observation>,
-        now: Observation,
-    ) {
+    fn note_change(&mut self, world: &mut World, before: Option<Observation>, now: Observation) {
         world.observed[self.id].claimed_in_force = self.shown(|process| process.configuration_in_force());
         let mut new_members = None;
         let is_restored = |shown: Observation| shown.machine_digest != Observation::NOT_RESTORED;
         let has_applied =
             |before: Observation| before.applied != now.applied || is_restored(before) != is_restored(now);
         if before.is_none_or(has_applied) {
-            new_members = self.look_at_members(world, progress, before.is_none(), &now);
+            new_members = self.look_at_members(world, before.is_none(), &now);
             if world.keeps_trace() && world.contents.has_room() && is_restored(now) {
                 // A process may panic when it shows its state machine.
                 let contents = self.shown(|process| panics::catch(|| process.contents()).ok());
@@ -124,7 +109,9 @@ impl SimulatedServer {
             world.fingerprint.absorb([self.id.number() - 1, a, b, now.commit.0, now.applied.0]);
         }
         if before.is_some_and(|before| (before.term, before.vote) != (now.term, now.vote)) {
-            progress.campaigns.note(&now, &world.observed, world.latest_members(), world.now);
+            let mut campaigns = world.campaigns;
+            campaigns.note(&now, &world.observed, world.latest_members(), world.now);
+            world.campaigns = campaigns;
         }
         let led = before.is_some_and(|before| before.role == Role::Leader && before.term == now.term);
         if now.role == Role::Leader && !led {
@@ -245,13 +232,7 @@ impl SimulatedServer {
     }
 
     /// Updates the members after more entries were applied. Returns them if they have changed.
-    fn look_at_members(
-        &self,
-        world: &mut World,
-        progress: &mut RaftProgress,
-        recovered: bool,
-        now: &Observation,
-    ) -> Option<Arc<Members>> {
+    fn look_at_members(&self, world: &mut World, recovered: bool, now: &Observation) -> Option<Arc<Members>> {
         let applied = now.applied;
         let observed = &mut world.observed[self.id];
         if recovered {
@@ -280,7 +261,7 @@ impl SimulatedServer {
             // unknown until that one is applied.
             (None, _) => (),
         }
-        let counted_to = progress.changes_counted;
+        let counted_to = world.changes_counted;
         // A joint configuration and its end count as one change.
         let changes = observed.configurations.iter().zip(observed.configurations.iter().skip(1));
         let counted = changes.filter(|((_, left), (from, entered))| {
@@ -295,7 +276,7 @@ impl SimulatedServer {
                 *world.branches.entry(branches::MEMBER_UPDATED).or_default() += updates;
             }
         }
-        progress.changes_counted = counted_to.max(applied);
+        world.changes_counted = counted_to.max(applied);
         let now = observed.configurations.at(applied);
         (**now != *before).then(|| Arc::clone(now))
     }

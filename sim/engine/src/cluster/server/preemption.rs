@@ -7,7 +7,7 @@ use std::{
 
 use wavetank_process::{
     Input, LocalTime,
-    preemption::{PlaceClass, Preempted, Preemption, PreemptionOrder},
+    preemption::{Hold, Preempted, Preemption, PreemptionOrder},
 };
 
 use super::SimulatedServer;
@@ -52,7 +52,7 @@ impl SimulatedServer {
         let preemption = self.preemption().ok_or(Impossible::NotPreemptible)?;
         preemption.orders.push(PreemptionOrder::HoldAt(place.to_owned()));
         self.preemptions.held_threads.get_or_insert_default();
-        self.preemptions.request = PlaceClass::is_request(place).then(|| place.to_owned());
+        self.preemptions.request = matches!(Hold::decode(place), Hold::In(..)).then(|| place.to_owned());
         Ok(())
     }
 

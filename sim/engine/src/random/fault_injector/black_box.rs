@@ -15,11 +15,13 @@ use litemap::LiteMap;
 use wavetank_process::{
     Control, Service,
     raft_core::{ConfChange, MemberChange, NodeId},
+    service::Function,
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{
     Budget, Fault, FaultInjector, FaultKind, Operated, Phase, Planned, Proof, QuietPeriod, Strike, Tactics,
+    disks,
     episodes::{Episode, Plan, Stage},
 };
 use crate::{
@@ -67,12 +69,12 @@ const RECOVERED_ANSWERS: u64 = 15;
 
 #[derive(Debug)]
 pub(super) struct BlackBoxTactics {
-    service: Service,
+    service: &'static Service,
     memory: Memory,
 }
 
 impl BlackBoxTactics {
-    pub(super) fn new(service: Service, choices: &mut Choices) -> Self {
+    pub(super) fn new(service: &'static Service, choices: &mut Choices) -> Self {
         let mut memory = Memory::default();
         memory.progress.begins_early = choices.chance(SITE, 1, EARLY_ODDS);
         Self { service, memory }
@@ -88,11 +90,11 @@ impl Tactics for BlackBoxTactics {
         if planned.kind == FaultKind::PowerLoss && choices.chance(SITE, 1, RENAME_ODDS) {
             return Planned { event: 1, phase: Phase::UnsyncedRename, ..planned };
         }
-        if is_crash && !self.service.operations.is_empty() && choices.chance(SITE, 1, 4) {
+        if is_crash && !self.service.own_operations.is_empty() && choices.chance(SITE, 1, 4) {
             return Planned { phase: Phase::Operation, ..planned };
         }
         // Each change waits for the one before it, so they begin early.
-        if planned.kind == FaultKind::Change && self.service.has_repeated_changes {
+        if planned.kind == FaultKind::Change && self.service.repeated_changes {
             return Planned { event: planned.event / 4, phase: Phase::Any, ..planned };
         }
         if planned.kind == FaultKind::Stop && choices.chance(SITE, 1, 2) {
@@ -105,7 +107,11 @@ impl Tactics for BlackBoxTactics {
         }
         match planned.phase {
             Phase::UnsyncedWrite => planned,
-            Phase::FreshLeader if self.service.has_status && planned.kind != FaultKind::LostServer => planned,
+            Phase::FreshLeader
+                if self.service.has(Function::Status) && planned.kind != FaultKind::LostServer =>
+            {
+                planned
+            }
             _ => Planned { phase: Phase::Any, ..planned },
         }
     }
@@ -133,7 +139,7 @@ impl Tactics for BlackBoxTactics {
         let has_minority = LEAST_WITH_MINORITY <= cluster.options().voters;
         let can_hold =
             *cluster.status(position(victim)) == Status::Up && cluster.held_threads(victim).is_none();
-        let has_operations = !self.service.operations.is_empty();
+        let has_operations = !self.service.own_operations.is_empty();
         let can_lag = has_minority && operations::lag_for_snapshot(cluster.options()).is_some();
         let concurrent =
             |plan: Plan| Some(Episode::concurrent(kind, vec![Stage::Then(plan, victim)], cluster));
@@ -219,12 +225,11 @@ impl Tactics for BlackBoxTactics {
             FaultKind::Change => {
                 change_members(choices, victim, cluster).map_or(Strike::Waits, Strike::Special)
             }
+            FaultKind::SlowDisk => disks::slow(server, cluster, choices)
+                .map(with_constant_latency)
+                .map_or(Strike::Waits, Strike::Special),
             _ => Strike::Usual,
         }
-    }
-
-    fn adapt(&self, kind: FaultKind, fault: Fault) -> Fault {
-        if kind == FaultKind::SlowDisk { with_constant_latency(fault) } else { fault }
     }
 
     fn operate(&mut self, cluster: &mut Cluster) -> Operated {
@@ -234,7 +239,8 @@ impl Tactics for BlackBoxTactics {
     fn has_recovered(&self, period: &QuietPeriod, cluster: &Cluster) -> bool {
         let has_caught_up = |id| cluster.shown(id).is_some_and(|shown| period.committed <= shown.applied);
         RECOVERED_ANSWERS <= period.answers(cluster)
-            && (!self.service.has_status || cluster.roster().intact_members().into_iter().all(has_caught_up))
+            && (!self.service.has(Function::Status)
+                || cluster.roster().intact_members().into_iter().all(has_caught_up))
     }
 }
 
@@ -252,7 +258,7 @@ struct Memory {
     repetitions: usize,
     is_upgrading: bool,
     /// The servers that were chosen for damage, even if it has not taken effect yet.
-    damaged: BTreeSet<NodeId>,
+    victims: BTreeSet<NodeId>,
 }
 
 impl Memory {
@@ -260,10 +266,10 @@ impl Memory {
     /// the cluster is still forming.
     fn may_damage(&mut self, server: NodeId, cluster: &Cluster) -> bool {
         let minority = cluster.options().voters.saturating_sub(1) / 2;
-        if (self.damaged.len() as u64) < minority && cluster.is_complete() {
-            self.damaged.insert(server);
+        if (self.victims.len() as u64) < minority && cluster.is_complete() {
+            self.victims.insert(server);
         }
-        self.damaged.contains(&server)
+        self.victims.contains(&server)
     }
 
     fn is_upgrade_due(&self, cluster: &Cluster) -> bool {

@@ -231,15 +231,14 @@ impl Episode {
     }
 
     fn apply(&mut self, action: Action, turn: &mut Turn<'_>) {
+        let ends_role = super::crashes_non_follower(&action, turn.cluster);
         let Ok(effect) = turn.cluster.apply(action.clone()) else { return };
         turn.upgrades += u64::from(matches!(action, Action::ChangeVersion { .. }));
         self.has_taken_effect |= match (self.kind, action, effect) {
-            (FaultKind::PowerLoss, _, Effect::Crashed(report)) => 0 < report.bytes_lost,
-            (FaultKind::Crash, _, Effect::Crashed(report)) => 0 < report.requests_abandoned,
             (FaultKind::Pause, _, Effect::Resumed { waited }) => 0 < waited,
             (FaultKind::Stop, Action::Terminate(_), _)
             | (FaultKind::RottenDisk, Action::Damage { .. }, _) => true,
-            _ => false,
+            (kind, _, effect) => super::is_effective_crash(kind, &effect, ends_role),
         };
     }
 

@@ -86,11 +86,6 @@ pub(super) trait Tactics: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
         Strike::Usual
     }
 
-    /// Adapts a [usual](Strike::Usual) fault.
-    fn adapt(&self, _: FaultKind, fault: Fault) -> Fault {
-        fault
-    }
-
     /// Does what an operator has to do after a membership change.
     fn operate(&mut self, _cluster: &mut Cluster) -> Operated {
         Operated::NeedsConfigurations

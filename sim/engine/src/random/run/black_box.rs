@@ -1,5 +1,7 @@
 //! The recovery phase of a service. It relies on what clients see, since the status is optional.
 
+use wavetank_process::service::Function;
+
 use super::{Run, Stage, recovery::RecoveryPlan};
 use crate::{
     cluster::action::{Action, Demand},
@@ -16,7 +18,7 @@ pub(super) const PLAN: RecoveryPlan = RecoveryPlan {
         Run::check_history,
     ],
     wait: Run::wait_without_second_chance,
-    factor_name: "RecoveryFactor",
+    factor_name: "`RecoveryFactor`",
     // A run's planned length is a poor estimate of how many events a service needs.
     least_events: 1_000_000,
 };
@@ -94,7 +96,7 @@ impl Run {
     /// Requires all members to reach the highest applied index. A follower that only refuses
     /// requests has not shown that it replicates the log.
     fn apply_everywhere(&mut self) -> Option<Stage> {
-        self.cluster.service().filter(|service| service.has_status)?;
+        self.cluster.service().filter(|service| service.has(Function::Status))?;
         _ = self.cluster.apply(Action::StopClients);
         let demand = Demand::Applied(self.cluster.highest_applied());
         Some(Stage::Demand { demand, until: self.service_deadline() })
@@ -102,7 +104,7 @@ impl Run {
 
     /// Lets all members report their state at the last index.
     fn compare_states(&mut self) -> Option<Stage> {
-        self.cluster.service().filter(|service| service.has_status)?;
+        self.cluster.service().filter(|service| service.has(Function::Status))?;
         Some(Stage::Rest { demand: None, until: self.cluster.now() + self.cluster.election_timeout() })
     }
 }

@@ -262,7 +262,7 @@ impl Run {
         {
             let waited = until.since(self.recovery.step_began.min(until));
             let timeouts = waited.0 / self.cluster.election_timeout().0;
-            let setting = self.recovery.factor_name;
+            let setting = self.cluster.spell(self.recovery.factor_name);
             self.cluster.note_time_limit(format!(
                 "time limit: {timeouts} election timeouts ({waited}). To allow more, set {setting}"
             ));

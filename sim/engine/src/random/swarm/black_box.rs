@@ -26,7 +26,7 @@ const SPARES: u64 = 3;
 
 pub(super) fn choose(
     given: &FaultModel,
-    service: Service,
+    service: &'static Service,
     program: &dyn Implementation,
     choices: &mut Choices,
 ) -> RunOptions {
@@ -65,7 +65,7 @@ pub(super) fn choose(
 }
 
 /// Replaces the default amounts of a model with those that suit a service.
-fn model(given: &FaultModel, service: Service, program: &dyn Implementation) -> FaultModel {
+fn model(given: &FaultModel, service: &'static Service, program: &dyn Implementation) -> FaultModel {
     let default = FaultModel::default();
     let unless_set = |amount: fn(&FaultModel) -> &Amount, suitable| {
         if amount(given) == amount(&default) { suitable } else { amount(given).clone() }
@@ -78,14 +78,14 @@ fn model(given: &FaultModel, service: Service, program: &dyn Implementation) -> 
     if sizes.contains(&LEAST_WITH_MINORITY) {
         sizes.extend([LEAST_WITH_MINORITY; 5]);
     }
-    let changes = if service.has_repeated_changes { vec![0, 4, 2, 6] } else { vec![0, 2, 0, 1] };
+    let changes = if service.repeated_changes { vec![0, 4, 2, 6] } else { vec![0, 2, 0, 1] };
     // One of the stops begins the rolling upgrade.
     let stops = if program.version(2).is_some() { Amount::Within(4..=6) } else { Amount::Sometimes(1..=4) };
     FaultModel {
         stops: unless_set(|model| &model.stops, stops),
         rotten_disks: unless_set(|model| &model.rotten_disks, Amount::Within(0..=3)),
         voters: unless_set(|model| &model.voters, Amount::OneOf(sizes)),
-        spares: Amount::exactly(if service.has_repeated_changes { SPARES } else { 1 }),
+        spares: Amount::exactly(if service.repeated_changes { SPARES } else { 1 }),
         changes: unless_set(|model| &model.changes, Amount::OneOf(changes)),
         clients: unless_set(|model| &model.clients, Amount::Within(2..=3)),
         read_percent: unless_set(|model| &model.read_percent, Amount::Within(10..=50)),
@@ -110,14 +110,14 @@ fn model(given: &FaultModel, service: Service, program: &dyn Implementation) -> 
         // A failed sync never reverts data in these runs, since that would contradict the memory
         // maps and file sizes that the process keeps.
         failed_syncs: Amount::Within(
-            0..=u64::from(service.has_failing_syncs && given.failed_syncs != Amount::NONE),
+            0..=u64::from(service.failing_syncs && given.failed_syncs != Amount::NONE),
         ),
         ..given.clone()
     }
 }
 
 /// Removes the settings that do not reach a service, and slows the clients to its election timeout.
-fn adapt(cluster: &mut ClusterOptions, service: Service) {
+fn adapt(cluster: &mut ClusterOptions, service: &'static Service) {
     // These are the only settings that reach a service.
     let SnapshotOptions { snapshot_every_entries, keep_entries_behind_snapshot, .. } = cluster.raft.snapshots;
     let snapshots = SnapshotOptions {

@@ -14,7 +14,7 @@ use wavetank_engine::{
     checking::{checks::Violation, members::listed, names},
     cluster::event::{Event, What},
 };
-use wavetank_process::{raft_core::NodeId, service::RECORD};
+use wavetank_process::raft_core::NodeId;
 
 use super::{Selection, first_fault};
 
@@ -91,7 +91,7 @@ pub(super) fn unusual(violation: &Violation, trace: &[Event]) -> Selection {
     let mut groups = BTreeMap::new();
     for (position, event) in trace.iter().enumerate() {
         let What::Logged { server, line } = &event.what else { continue };
-        if line.target.starts_with(RECORD) {
+        if super::recording_call(line, trace).is_some() {
             continue;
         }
         let group =

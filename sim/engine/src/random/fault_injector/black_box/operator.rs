@@ -140,7 +140,7 @@ fn restart_damaged(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
 }
 
 fn damage_disk(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
-    let service = turn.cluster.service().unwrap_or_default();
+    let service = turn.cluster.service().expect("these plans are for a service");
     let files = turn.cluster.stored_files(server);
     if files.is_empty() {
         return Vec::new();
@@ -152,9 +152,9 @@ fn damage_disk(turn: &mut Turn<'_>, server: NodeId) -> Vec<Stage> {
     let (path, length) = drawn.max_by_key(|(_, length)| length).expect("there is a draw");
     let bit = turn.choices.choose(SITE, 8 * length);
     let kinds = [
-        (service.has_flipped_bits, FileDamage::FlippedBit(path.clone(), bit)),
-        (service.has_truncated_files, FileDamage::TruncatedFile(path.clone(), bit / 8)),
-        (service.has_lost_disks, FileDamage::LostDisk),
+        (service.flipped_bits, FileDamage::FlippedBit(path.clone(), bit)),
+        (service.truncated_files, FileDamage::TruncatedFile(path.clone(), bit / 8)),
+        (service.lost_disks, FileDamage::LostDisk),
     ];
     let declared = Vec::from_iter(kinds.into_iter().filter(|(is_declared, _)| *is_declared));
     let chosen = declared.get(turn.choices.choose(SITE, declared.len().max(1) as u64) as usize);

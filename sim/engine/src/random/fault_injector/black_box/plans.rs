@@ -1,6 +1,9 @@
 //! The [episodes](super::super::episodes) of a service. Each tests one thing that every Raft has to get right.
 
-use wavetank_process::{preemption::PlaceClass, raft_core::NodeId};
+use wavetank_process::{
+    preemption::{Hold, PlaceClass},
+    raft_core::NodeId,
+};
 
 use crate::{
     cluster::{action::Action, implementation::Capability},
@@ -75,7 +78,7 @@ impl Turn<'_> {
     pub(super) fn preempt(&mut self, server: NodeId, class: PlaceClass) -> Stage {
         let known = self.cluster.places();
         let place = if self.cluster.offers(server, Capability::PlaceClasses) || known.is_empty() {
-            class.request(self.choices.choose(SITE, 1 << 32))
+            Hold::In(class, self.choices.choose(SITE, 1 << 32)).encode()
         } else {
             self.choices.pick(SITE, known).clone()
         };

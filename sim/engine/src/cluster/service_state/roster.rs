@@ -3,11 +3,11 @@
 //! The simulator cannot read a service's configuration. It only knows what the operator has asked for, and
 //! what a server has confirmed.
 
-use std::{collections::BTreeSet, mem::discriminant};
+use std::{collections::BTreeSet, mem::discriminant, sync::Arc};
 
 use wavetank_process::raft_core::{MemberChange, NodeId};
 
-use crate::{checking::members::Members, cluster::ClusterOptions};
+use crate::checking::members::Members;
 
 /// A membership change that the operator has asked for.
 #[derive(Clone, Copy, Debug)]
@@ -20,20 +20,21 @@ struct RequestedChange {
 #[derive(Clone)]
 pub(crate) struct Roster {
     servers: u64,
-    founders: Members,
+    founders: Arc<Members>,
     /// Additions come first, so that the operator completes them before a removal.
     changes: Vec<RequestedChange>,
     /// A server that stays down. Clients that kept trying it would use up the time for recovery.
-    pub(super) lost: Option<NodeId>,
-    pub(super) damaged: BTreeSet<NodeId>,
+    pub(in crate::cluster) lost: Option<NodeId>,
+    /// The servers whose disks were damaged, so that they are no longer required to work.
+    pub(in crate::cluster) damaged: BTreeSet<NodeId>,
     has_repeated_changes: bool,
 }
 
 impl Roster {
-    pub(super) fn new(options: &ClusterOptions, has_repeated_changes: bool) -> Self {
+    pub(in crate::cluster) fn new(servers: u64, founders: Arc<Members>, has_repeated_changes: bool) -> Self {
         Self {
-            servers: options.servers(),
-            founders: options.founding_members(),
+            servers,
+            founders,
             changes: Vec::new(),
             lost: None,
             damaged: BTreeSet::new(),
@@ -49,11 +50,14 @@ impl Roster {
         self.changes.iter().any(|requested| requested.change == change && requested.is_confirmed)
     }
 
+    fn has_joined(&self, id: NodeId) -> bool {
+        self.founders.contains(id) || self.is_confirmed(MemberChange::AddVoter(id))
+    }
+
     /// Returns the servers that are certainly members, and are to stay.
     pub(crate) fn members(&self) -> Vec<NodeId> {
-        let has_joined = |id| self.founders.contains(id) || self.is_confirmed(MemberChange::AddVoter(id));
         let servers = (1..=self.servers).filter_map(NodeId::new).filter(|id| Some(*id) != self.lost);
-        servers.filter(|&id| has_joined(id) && !self.is_requested(MemberChange::Remove(id))).collect()
+        servers.filter(|&id| self.has_joined(id) && !self.is_requested(MemberChange::Remove(id))).collect()
     }
 
     /// Returns the members that have to recover.
@@ -62,10 +66,9 @@ impl Roster {
     }
 
     /// Returns the members according to the confirmed changes, and this server.
-    pub(super) fn known_to(&self, server: NodeId) -> Vec<NodeId> {
+    pub(in crate::cluster) fn known_to(&self, server: NodeId) -> Vec<NodeId> {
         let is_member = |&id: &NodeId| {
-            let has_joined = self.founders.contains(id) || self.is_confirmed(MemberChange::AddVoter(id));
-            id == server || has_joined && !self.is_confirmed(MemberChange::Remove(id))
+            id == server || self.has_joined(id) && !self.is_confirmed(MemberChange::Remove(id))
         };
         (1..=self.servers).filter_map(NodeId::new).filter(is_member).collect()
     }
@@ -98,12 +101,12 @@ impl Roster {
         // Without repeated changes, a service derives its peers from the number of founders.
         let is_alike = |requested: &RequestedChange| discriminant(&requested.change) == discriminant(&change);
         let limit =
-            "without RepeatedChanges, a run of a service adds at most one server, and removes at most one";
+            "without `RepeatedChanges`, a run of a service adds at most one server, and removes at most one";
         self.changes.iter().any(is_alike).then_some(limit)
     }
 
     /// Records a request, or returns why it is refused.
-    pub(super) fn request(&mut self, changes: &[MemberChange]) -> Result<(), &'static str> {
+    pub(in crate::cluster) fn request(&mut self, changes: &[MemberChange]) -> Result<(), &'static str> {
         let (change, position) = match *changes {
             [MemberChange::Remove(id)] if self.members() == [id] => {
                 return Err("the only member of a service cannot be removed");
@@ -123,7 +126,7 @@ impl Roster {
     }
 
     /// Records a confirmation. Returns `true` if it is the first one of this change.
-    pub(super) fn confirm(&mut self, change: MemberChange) -> bool {
+    pub(in crate::cluster) fn confirm(&mut self, change: MemberChange) -> bool {
         let requested = self.changes.iter_mut().find(|requested| requested.change == change);
         requested.is_some_and(|requested| !std::mem::replace(&mut requested.is_confirmed, true))
     }

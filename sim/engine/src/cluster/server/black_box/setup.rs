@@ -5,24 +5,10 @@
 
 use wavetank_process::{raft_core::NodeId, service::Instruction};
 
-use crate::cluster::{position, server::SimulatedServer, world::World};
+use crate::cluster::{position, server::SimulatedServer, service_state::Setup, world::World};
 
 /// An election timeout is divided into this many turns. Each turn has at most one setup attempt.
 const TURNS_PER_TIMEOUT: u64 = 4;
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Setup {
-    /// The next attempt is made in `turn` or later. `failures` counts the failed attempts.
-    Wanted {
-        turn: u64,
-        failures: u64,
-    },
-    Running {
-        server: NodeId,
-        failures: u64,
-    },
-    Done,
-}
 
 fn present_turn(server: NodeId, world: &World) -> u64 {
     world.now.0 * TURNS_PER_TIMEOUT / world.observed[server].election_timeout.0

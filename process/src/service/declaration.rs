@@ -1,0 +1,140 @@
+//! What a service declares about itself, in Go or in its service file.
+
+use serde::Deserialize;
+
+use super::{Operation, OperationKind};
+
+/// Defines a struct whose first group of fields can be read by name. Two such structs can share one map in a user's
+/// file. With `#[serde(flatten)]`, errors would lose their positions, and unknown fields would be accepted.
+#[doc(hidden)] // Internal.
+#[macro_export]
+macro_rules! named_fields {
+    (
+        $(#[$about:meta])*
+        pub struct $name:ident { $($(#[$field_about:meta])* $visibility:vis $field:ident: $type:ty,)+ }
+        derived { $($derived:tt)+ }
+    ) => {
+        $(#[$about])*
+        pub struct $name { $($(#[$field_about])* $visibility $field: $type,)+ $($derived)+ }
+
+        impl $name {
+            /// The fields that a user writes.
+            pub const FIELDS: &[&str] = &[$(stringify!($field)),+];
+
+            /// Reads the next value of a map into the field with this name, if there is one.
+            pub fn read<'d, A: serde::de::MapAccess<'d>>(&mut self, name: &str, map: &mut A) -> Result<(), A::Error> {
+                match name {
+                    $(stringify!($field) => self.$field = map.next_value()?,)+
+                    _ => (),
+                }
+                Ok(())
+            }
+        }
+    };
+}
+
+named_fields! {
+    /// A service file has these fields as they are written here, and Go has them in Pascal case.
+    /// `docs/services.md` describes them.
+    #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
+    #[serde(default, rename_all = "PascalCase")]
+    pub struct Service {
+        /// The default is `Get` and `Put`.
+        pub requests: Option<Vec<Function>>,
+        pub operations: Vec<String>,
+        pub long_operations: Vec<String>,
+        pub maintenance: Vec<String>,
+        pub recovery_factor: Option<u64>,
+        pub cluster_sizes: Option<Vec<i64>>,
+        /// This and the next two are parts of log lines.
+        pub expected_exits: Vec<String>,
+        pub snapshot_logs: Vec<String>,
+        pub restore_logs: Vec<String>,
+        /// Whether a read may return an old value.
+        pub stale_reads: bool,
+        /// Whether a write may be answered before it is committed.
+        pub early_writes: bool,
+        /// Whether a request that is sent again takes effect at most once.
+        pub retries: bool,
+        /// Whether a run may have more than one addition and one removal.
+        pub repeated_changes: bool,
+        /// Whether a power loss may destroy nearly everything that the man pages allow.
+        pub strict_disks: bool,
+        pub failing_syncs: bool,
+        /// The damage that a minority may get.
+        pub flipped_bits: bool,
+        pub truncated_files: bool,
+        pub lost_disks: bool,
+        pub full_disks: bool,
+    }
+    derived {
+        /// In nanoseconds. The settings of a run cannot change it.
+        #[serde(skip)]
+        pub election_timeout: u64,
+        /// The operations of all three lists.
+        #[serde(skip)]
+        pub own_operations: Vec<Operation>,
+        /// Whether its processes understand signals and classes of places. Those of protocol 2 do not.
+        #[serde(skip)]
+        pub runs_on_linux: bool,
+        /// Whether the user has written a service file, and not Go.
+        #[serde(skip)]
+        pub uses_snake_case: bool,
+    }
+}
+
+/// A function of a Go service, or a request that the client of a binary answers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Function {
+    Get,
+    Put,
+    Delete,
+    Append,
+    Status,
+    AddMember,
+    RemoveMember,
+    Setup,
+    Final,
+    Check,
+}
+
+/// Converts a name from Go to that in a service file.
+pub fn snake_case(name: &str) -> String {
+    let mut converted = String::new();
+    for letter in name.chars() {
+        if letter.is_ascii_uppercase() && !converted.is_empty() {
+            converted.push('_');
+        }
+        converted.push(letter.to_ascii_lowercase());
+    }
+    converted
+}
+
+impl Service {
+    pub fn has(&self, function: Function) -> bool {
+        self.requests.as_deref().unwrap_or(&[Function::Get, Function::Put]).contains(&function)
+    }
+
+    /// Returns `true` if the history of the clients must be linearizable as it is.
+    pub fn is_linearizable(&self) -> bool {
+        !self.stale_reads && !self.early_writes
+    }
+
+    pub fn operation(&self, name: &str) -> Option<&Operation> {
+        self.own_operations.iter().find(|operation| operation.name == name)
+    }
+
+    /// A [`Function`] counts as a request.
+    pub fn kind_of(&self, name: &str) -> OperationKind {
+        self.operation(name).map_or(OperationKind::Request, |operation| operation.kind)
+    }
+
+    /// Spells the fields in one of our messages as the user does. They are given as in Go, within backticks.
+    pub fn spell(&self, message: &str) -> String {
+        let parts = message.split('`').zip([false, self.uses_snake_case].into_iter().cycle());
+        parts
+            .map(|(part, converts)| if converts { format!("`{}`", snake_case(part)) } else { part.into() })
+            .collect()
+    }
+}

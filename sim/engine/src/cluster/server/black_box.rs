@@ -1,0 +1,135 @@
+//! Passes what the server of a service shows to the fingerprint, the trace and the checks.
+
+mod statuses;
+mod history;
+mod setup;
+
+use wavetank_process::{
+    Service, branches,
+    fs::disk::Operation,
+    raft_core::MemberChange,
+    service::{Instruction, Notice},
+    service_branches,
+};
+
+use super::{Activity, SimulatedServer, observe::halves};
+use crate::{
+    checking::{checks::About, names},
+    cluster::{service_state::Setup, world::World},
+};
+
+pub(super) fn observe(
+    service: &Service,
+    activity: Activity<'_>,
+    server: &mut SimulatedServer,
+    world: &mut World,
+) {
+    match activity {
+        Activity::Created => {
+            // etcd and HashiCorp's Raft rely on this.
+            server.disk.keeps_new_names = true;
+            server.exits_when_retired = true;
+            if let Some(backdrop) = world.backdrop() {
+                backdrop.is_black_box = true;
+                server.disk.undone = Some(Vec::new());
+            }
+        }
+        Activity::FinishedInput => {
+            read_status(server, world);
+            world.service.setup = world.service.setup.offered_to(server, world);
+        }
+        Activity::BeganFileOperation(operation) => record_file_operation(operation, server),
+        Activity::Notified(notice) => take_notice(notice, service, server, world),
+        Activity::GetsStartOrRequest => {
+            server.instruct(Instruction::Members(world.service.roster.known_to(server.id())));
+            if world.service.setup == Setup::Done {
+                server.instruct(Instruction::Serve);
+            }
+        }
+        Activity::Reached(service_branches::NO_SPACE) => {
+            server.disk.count_lack_of_space();
+            // A scenario may fill more than a minority of the disks. The additional servers do
+            // not count as damaged, so they have to recover.
+            if world.service.roster.may_damage(server.id()) {
+                world.service.roster.damaged.insert(server.id());
+            }
+        }
+        Activity::SwitchedOff { has_lost_power } => {
+            world.service.statuses.pasts.switched_off(server.id(), has_lost_power);
+            world.service.setup = world.service.setup.failed_on(server.id(), world);
+        }
+        Activity::Reached(service_branches::SNAPSHOT_RESTORED) => {
+            world.service.statuses.pasts.restored(server.id());
+        }
+        Activity::Abandoned => world.service.roster.lost = Some(server.id()),
+        Activity::AnsweredClient | Activity::Reached(_) => (),
+    }
+}
+
+fn take_notice(notice: &Notice, service: &Service, server: &SimulatedServer, world: &mut World) {
+    let id = server.id();
+    match notice {
+        Notice::Confirmed(change) => {
+            let is_removal = matches!(change, MemberChange::Remove(_));
+            world.reach(id, if is_removal { branches::MEMBER_REMOVED } else { branches::VOTER_ADDED });
+            world.tally.changes += u64::from(world.service.roster.confirm(*change));
+        }
+        Notice::Began(call, arguments) => history::begin((id, *call), arguments, world),
+        Notice::Recorded(call, value) => history::record((id, *call), value, service, world),
+        Notice::Finished(call, ending) => history::finish((id, *call), ending, service, world),
+        Notice::Counted(name) => world.count(name),
+        // Some services assert that their disks work.
+        Notice::FailedAssertion { .. } if world.is_damaged(id) || server.has_seen_disk_error() => {
+            world.count(service_branches::ASSERTION_EXCUSED);
+        }
+        Notice::FailedAssertion { name, details } => {
+            let about = About { reason: Some(name.as_str().into()), ..About::default() };
+            let message = format!("{id} fails the assertion \"{name}\"\n{details}");
+            world.violate(names::ASSERTION, message, about.servers([id]));
+        }
+    }
+}
+
+fn read_status(server: &SimulatedServer, world: &mut World) {
+    let shown = server.shown(|process| Some((process.digest(), process.service_status())));
+    let Some((digest, status)) = shown.filter(|_| server.status().hears()) else { return };
+    world.fingerprint.absorb(halves(digest));
+    if let Some(status) = status {
+        statuses::record(status, server, world);
+    }
+}
+
+fn record_file_operation(operation: &Operation, server: &mut SimulatedServer) {
+    let (kind, path, _) = server.disk.describe_operation(operation);
+    server.file_operations.push(format!("{kind} {}", without_numbers(&path)));
+    let renamed = server.disk.renamed_file(operation).filter(|file| server.disk.was_never_synced(*file));
+    server.renamed_unsynced = renamed.or(server.renamed_unsynced);
+}
+
+/// Replaces each decimal or hexadecimal number in a path with `*`, so that all snapshots have one name.
+pub(in crate::cluster) fn without_numbers(path: &str) -> String {
+    let is_separator = |letter: char| !letter.is_ascii_alphanumeric();
+    let mut name = String::new();
+    for part in path.split_inclusive(is_separator) {
+        let word = part.trim_end_matches(is_separator);
+        let stem = match word.find(|letter: char| letter.is_ascii_digit()) {
+            Some(_) if word.chars().all(|letter| letter.is_ascii_hexdigit()) => "",
+            Some(first_digit) => &word[..first_digit],
+            None => {
+                name += part;
+                continue;
+            }
+        };
+        name.extend([stem, "*", &part[word.len()..]]);
+    }
+    name
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn numbers_in_a_path_are_replaced_and_words_are_kept() {
+        let name = super::without_numbers("n1.etcd/db/00a2-face7.snap.tmp384");
+        assert_eq!(name, "n*.etcd/db/*-*.snap.tmp*");
+    }
+}

@@ -1,0 +1,76 @@
+//! Collects the calls of the user's functions from all servers, for the user's check.
+//!
+//! The history is kept outside the processes, so no crash loses a part of it.
+
+use wavetank_process::{
+    Service,
+    raft_core::NodeId,
+    service::{Arguments, Call, Ending, OperationKind, Recorded, SETUP},
+    service_branches,
+};
+
+use crate::cluster::{panics::Panic, service_state::Setup, world::World};
+
+/// Limits the total size of the values that one run records. Each value is also charged
+/// `BYTES_PER_RECORD`, which approximates its JSON overhead.
+const MAX_MIB: usize = 32;
+const BYTES_PER_RECORD: usize = 32;
+
+/// A long operation counts as working once it has this many records. It may never return successfully, and its
+/// first record may contain only its arguments.
+const WORKING_RECORDS: usize = 2;
+
+pub(super) fn begin(id @ (server, _): (NodeId, u64), arguments: &Arguments, world: &mut World) {
+    let history = &mut world.service.history;
+    history.positions.insert(id, history.calls.len());
+    history.calls.push(Call {
+        arguments: arguments.clone(),
+        server: server.number(),
+        start: world.now.0,
+        error: Some("the call has not returned".to_owned()),
+        ..Call::default()
+    });
+    if let Some(backdrop) = world.backdrop() {
+        backdrop.calls.insert(arguments.record_target(), arguments.request());
+    }
+}
+
+pub(super) fn record(id @ (server, _): (NodeId, u64), value: &str, service: &Service, world: &mut World) {
+    let history = &mut world.service.history;
+    history.bytes += BYTES_PER_RECORD + value.len();
+    if MAX_MIB << 20 < history.bytes {
+        let words = format!("records a value beyond the {MAX_MIB} MiB that a history may have. Record less");
+        let limit = Panic::Unsupported(words);
+        return world.violate(limit.check(), limit.told_of(server), limit.about());
+    }
+    let Some(call) = history.call(id) else { return };
+    call.records.extend(Recorded::new(world.now.0, value.to_owned()));
+    let long = service.operation(&call.arguments.name).filter(|it| it.kind == OperationKind::Long);
+    if let Some(operation) = long.filter(|_| call.records.len() == WORKING_RECORDS) {
+        world.count(operation.counter);
+    }
+    world.count(service_branches::VALUE_RECORDED);
+}
+
+pub(super) fn finish(id @ (server, _): (NodeId, u64), ending: &Ending, service: &Service, world: &mut World) {
+    let Some(call) = world.service.history.call(id) else { return };
+    call.error = None;
+    match ending {
+        Ending::Succeeded(value) => call.arguments.value += value,
+        Ending::Refused => call.is_refused = true,
+        Ending::Unknown(error) => call.error = Some(error.clone()),
+    }
+    call.end = call.error.is_none().then_some(world.now.0);
+
+    let name = &*call.arguments.name;
+    let is_counted = service.kind_of(name) == OperationKind::Long && WORKING_RECORDS <= call.records.len();
+    match (name, ending, service.operation(name)) {
+        (SETUP, Ending::Succeeded(_), _) => {
+            world.reach(server, service_branches::SET_UP);
+            world.service.setup = Setup::Done;
+        }
+        (SETUP, ..) => world.service.setup = world.service.setup.failed_on(server, world),
+        (_, Ending::Succeeded(_), Some(operation)) if !is_counted => world.count(operation.counter),
+        _ => (),
+    }
+}

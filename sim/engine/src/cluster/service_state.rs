@@ -1,0 +1,92 @@
+//! What the simulator has learned about a service. `server/black_box.rs` updates it, and `black_box.rs` reads it.
+
+mod roster;
+mod past;
+
+use std::collections::BTreeSet;
+
+use litemap::LiteMap;
+use wavetank_process::{
+    raft_core::{LogIndex, NodeId},
+    service::Call,
+};
+
+use crate::checking::checks::CheckCounters;
+pub(super) use past::{Past, Pasts};
+pub(super) use roster::Roster;
+
+/// For a Raft, all of this stays empty.
+#[derive(Clone)]
+pub(super) struct ServiceState {
+    pub(super) roster: Roster,
+    pub(super) statuses: Statuses,
+    pub(super) history: History,
+    pub(super) setup: Setup,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Statuses {
+    /// The server that won each election.
+    pub(super) elected: Vec<NodeId>,
+    /// The servers whose applied index has grown while they were running.
+    pub(super) following: BTreeSet<NodeId>,
+    /// The first state that was reported for each applied index.
+    pub(super) states: LiteMap<LogIndex, ReportedState>,
+    pub(super) pasts: Pasts,
+    pub(super) comparisons: CheckCounters,
+}
+
+#[derive(Clone)]
+pub(super) struct ReportedState {
+    pub(super) digest: u128,
+    pub(super) server: NodeId,
+    /// All servers that have reported it.
+    pub(super) agreeing: BTreeSet<NodeId>,
+    /// What may have made this state wrong. It is empty once another server has reported the same state.
+    pub(super) past: Past,
+}
+
+impl Statuses {
+    /// Returns `true` if all members follow the log, and more than one of them has led.
+    pub(super) fn has_formed(&self, members: &[NodeId]) -> bool {
+        let has_failed_over = self.elected.windows(2).any(|pair| pair[0] != pair[1]);
+        has_failed_over && self.all_follow(members)
+    }
+
+    pub(super) fn all_follow(&self, members: &[NodeId]) -> bool {
+        members.iter().all(|member| self.following.contains(member))
+    }
+}
+
+/// The calls of the user's functions on all servers.
+#[derive(Clone, Default)]
+pub(super) struct History {
+    pub(super) calls: Vec<Call>,
+    /// The index in `calls` of each call by a server's latest process, keyed by the server and the
+    /// process's call number.
+    pub(super) positions: LiteMap<(NodeId, u64), usize>,
+    pub(super) bytes: usize,
+    /// How often the user's check has given a verdict.
+    pub(super) verdicts: CheckCounters,
+}
+
+impl History {
+    pub(super) fn call(&mut self, id: (NodeId, u64)) -> Option<&mut Call> {
+        self.calls.get_mut(*self.positions.get(&id)?)
+    }
+}
+
+/// The progress of the function that prepares a cluster.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Setup {
+    /// The next attempt is made in `turn` or later. `failures` counts the failed attempts.
+    Wanted {
+        turn: u64,
+        failures: u64,
+    },
+    Running {
+        server: NodeId,
+        failures: u64,
+    },
+    Done,
+}
