@@ -21,6 +21,8 @@ const MAX_VECTORS: u64 = 1_024;
 pub enum Stop {
     /// It fails.
     Error(Errno),
+    /// It fails, as on a Linux without this feature.
+    Refused(Errno, String),
     /// It has to wait. The process repeats it after [`News::Retry`](crate::News::Retry).
     Blocked,
     /// It needs this feature, which is not simulated.
@@ -41,6 +43,10 @@ pub type Outcome<T = u64> = Result<T, Stop>;
 /// Fails with this error unless the condition holds.
 pub(crate) fn ensure(holds: bool, errno: Errno) -> Outcome<()> {
     if holds { Ok(()) } else { Err(errno.into()) }
+}
+
+pub(crate) fn refused(errno: Errno, feature: &str) -> Stop {
+    Stop::Refused(errno, feature.to_owned())
 }
 
 pub(crate) fn unsupported<T>(what: &str) -> Outcome<T> {

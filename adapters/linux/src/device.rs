@@ -1,7 +1,7 @@
 //! The standard streams, and the few files that every server has outside its disk.
 
 use linux_raw_sys::general::*;
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::{
     network::{MAX_SERVERS, ip_of},
@@ -91,14 +91,32 @@ impl Device {
     }
 }
 
-/// A seeded source of random bytes.
-#[derive(Debug)]
-pub(crate) struct Random(pub(crate) u64);
+/// Seeded random numbers: the hashes of a counter.
+#[derive(Debug, Default)]
+pub struct Random {
+    seed: u64,
+    count: u64,
+}
 
 impl Random {
-    pub(crate) fn number(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(1);
-        xxh3_64(&self.0.to_le_bytes())
+    /// Counts from 0, and seeds the hash.
+    pub fn new(seed: u64) -> Self {
+        Self { seed, count: 0 }
+    }
+
+    pub(crate) fn counting_from(count: u64) -> Self {
+        Self { seed: 0, count }
+    }
+
+    /// Returns the next number.
+    pub fn number(&mut self) -> u64 {
+        self.count = self.count.wrapping_add(1);
+        xxh3_64_with_seed(&self.count.to_le_bytes(), self.seed)
+    }
+
+    /// Returns the next number, reduced to this bound.
+    pub fn below(&mut self, bound: usize) -> usize {
+        self.number() as usize % bound
     }
 
     pub(crate) fn bytes(&mut self, count: usize) -> Vec<u8> {

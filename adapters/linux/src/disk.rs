@@ -21,7 +21,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::{
     call::{Outcome, Stop, ensure, unsupported},
-    status::Status,
+    status::{DISK, Status},
 };
 pub(crate) use file::File;
 pub(crate) use locks::{Lock, Locks, Owner};
@@ -169,7 +169,7 @@ impl Disk {
             None => self.size(node),
         };
         let links = if node == TOP { 1 } else { self.files.borrow().names().links(node) as u64 };
-        Status { is_on_disk: true, inode: node, links, size, attributes }
+        Status { device: DISK, inode: node, links, size, attributes }
     }
 
     /// Adds a reference to a node, which keeps it alive even after it is unlinked.

@@ -23,7 +23,7 @@ use crate::{
     network::{Message, Network},
     status::SECOND,
 };
-pub use calls::CALLS;
+pub use calls::{CALLS, Scope, Support, support};
 pub use control::PROCESS_ID;
 pub use news::{Forecast, News, Shortcut};
 pub use programs::{Attempt, Quiet, Side};
@@ -73,7 +73,7 @@ pub struct Kernel {
 impl Kernel {
     /// Boots a kernel on this disk, ready for a process.
     pub fn new(settings: Settings, files: Rc<RefCell<Files>>) -> Self {
-        let mut random = Random(settings.seed);
+        let mut random = Random::counting_from(settings.seed);
         let mut kernel = Self {
             settings,
             descriptors: Descriptors::default(),

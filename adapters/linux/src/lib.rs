@@ -26,10 +26,12 @@ pub use device::ASSERTIONS;
 #[doc(hidden)] // Internal.
 pub use {
     call::{Errno, Memory, Outcome, Stop},
+    device::Random,
     disk::MapChange,
     kernel::{
-        Attempt, CALLS, EPOCH, Forecast, Kernel, News, PROCESS_ID, Quiet, Settings, Shortcut, Side, UPTIME,
+        Attempt, CALLS, EPOCH, Forecast, Kernel, News, PROCESS_ID, Quiet, Scope, Settings, Shortcut, Side,
+        Support, UPTIME, support,
     },
     network::{Message, ip_of, refuse, render},
-    status::USER,
+    status::{Status, USER, directory_entry, next_entries},
 };

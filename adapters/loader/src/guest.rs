@@ -5,7 +5,6 @@
 
 mod call;
 mod names;
-mod random;
 mod host;
 mod processor;
 mod traps;
@@ -31,9 +30,10 @@ mod start;
 mod calls;
 mod scheduler;
 
+use wavetank_linux::Random;
+
 use crate::protocol::{Ending, Launch, Order, Report};
 use link::Link;
-use random::Random;
 
 /// The state of a guest, apart from its memory and from what the simulated Linux has.
 struct Guest {

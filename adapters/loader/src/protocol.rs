@@ -67,6 +67,8 @@ pub struct Launch {
 pub enum Answer {
     /// The result, or a negated `errno`.
     Returned(u64),
+    /// The call fails with this `errno`, because this feature is not simulated.
+    Refused(u32, String),
     /// The call waits, for at most this time if its socket has a timeout.
     Blocked(Option<u64>),
     /// The call waits for the disk, and no signal can interrupt it.

@@ -7,7 +7,7 @@ use super::{
     Disk, MAX_FILE_BYTES, PERMISSIONS,
     paths::{Follow, Path},
 };
-use crate::call::{Outcome, ensure};
+use crate::call::{Outcome, ensure, refused};
 
 #[derive(Debug)]
 pub(crate) struct File {
@@ -141,7 +141,7 @@ impl File {
             0 => false,
             FALLOC_FL_ZERO_RANGE => true,
             FALLOC_FL_PUNCH_HOLE if keeps_size => true,
-            _ => return Err(EOPNOTSUPP.into()),
+            _ => return Err(refused(EOPNOTSUPP, &format!("mode {mode:#x} of fallocate"))),
         };
         let end = start + length;
         let size = disk.size(self.node);
@@ -161,15 +161,8 @@ impl File {
         if self.offset == 0 || self.listing.is_empty() {
             self.listing = disk.listing(self.node);
         }
-        let mut bytes = Vec::new();
-        while let Some(entry) = self.listing.get(self.offset as usize) {
-            if room < bytes.len() + entry.len() {
-                ensure(!bytes.is_empty(), EINVAL)?;
-                break;
-            }
-            bytes.extend_from_slice(entry);
-            self.offset += 1;
-        }
-        Ok(bytes)
+        let entries = crate::status::next_entries(&self.listing, self.offset, room)?;
+        self.offset += entries.len() as u64;
+        Ok(entries.concat())
     }
 }

@@ -2,14 +2,10 @@
 
 use std::{collections::BTreeMap, os::unix::ffi::OsStrExt as _};
 
-use linux_raw_sys::general::S_IFMT;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::Disk;
-use crate::call::bytes_of;
-
-/// The bytes of a `struct linux_dirent64` before its name.
-const HEADER_BYTES: usize = 19;
+use crate::status::directory_entry;
 
 impl Disk {
     /// Returns a `struct linux_dirent64` for each entry.
@@ -22,15 +18,10 @@ impl Disk {
         for (name, node) in names.chain([(&b"."[..], folder), (b"..", parent)]) {
             ordered.insert((xxh3_64_with_seed(name, self.seed), name), node);
         }
-        ordered.iter().zip(1..).map(|(((_, name), node), next)| self.entry(name, *node, next)).collect()
-    }
-
-    fn entry(&self, name: &[u8], node: u64, next_offset: u64) -> Vec<u8> {
-        let length = (HEADER_BYTES + name.len() + 1).next_multiple_of(align_of::<u64>());
-        let kind = (self.kind(node) >> S_IFMT.trailing_zeros()) as u8;
-        let mut entry =
-            [&bytes_of(&[node, next_offset])[..], &(length as u16).to_le_bytes(), &[kind], name].concat();
-        entry.resize(length, 0);
-        entry
+        ordered
+            .iter()
+            .zip(1..)
+            .map(|(((_, name), node), next)| directory_entry(name, *node, self.kind(*node), next))
+            .collect()
     }
 }

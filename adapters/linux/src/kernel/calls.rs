@@ -1,4 +1,4 @@
-//! The table of system calls.
+//! The table of system calls. The one in the README is generated from it.
 
 use std::mem;
 
@@ -15,19 +15,59 @@ use super::{
     transfer::Layout::{Buffer, Vectors},
 };
 use crate::{
-    call::{Call, Outcome, Stop, unsupported},
+    call::{Call, Errno, Outcome, Stop, refused, unsupported},
+    events::Event,
     status::USER,
 };
 
-/// Makes [`dispatch`] and [`CALLS`] from one list, so that the test against Linux cannot miss a call.
+use Scope::{All, Binaries, Loader};
+use Support::{Full, Partial, Refused, Unsupported};
+
+/// Who gets an answer to a call, and from where. If a call has several rows, a binary uses the first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// The loader of a binary answers it, or turns it into another call.
+    Loader,
+    /// The kernel answers it for a binary. Go's runtime does without.
+    Binaries,
+    /// The kernel answers it for Go services too.
+    All,
+}
+
+/// How far a call is simulated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Support {
+    /// Apart from the differences that concern all calls.
+    Full,
+    /// The row with this name in the README's differences says what is missing.
+    Partial(&'static str),
+    /// It fails with this error. Some real systems lack it too, so its callers have a fallback.
+    Refused(Errno),
+    /// It ends the run, as does any call that the table lacks.
+    Unsupported,
+}
+
+/// Returns how far a call is supported in exactly this scope.
+pub fn support(number: u32, scope: Scope) -> Option<Support> {
+    CALLS.iter().find(|call| (call.1, call.2) == (number, scope)).map(|call| call.3)
+}
+
+/// Makes [`dispatch`] and [`CALLS`] from one list, so that neither the README nor a test can miss a call.
 macro_rules! calls {
-    (|$kernel:ident, $call:ident| $($($name:ident)|+ => $answer:expr,)+) => {
-        /// The name and the number of each call that the kernel knows.
-        pub const CALLS: &[(&str, u32)] = &[$($(#[cfg(target_arch = "x86_64")] (stringify!($name), general::$name),)+)+];
+    (|$kernel:ident, $call:ident| $($scope:ident $($name:ident)|+: $support:expr $(=> $answer:expr)?,)+) => {
+        /// The constant and the number of each call, and how it is answered.
+        pub const CALLS: &[(&str, u32, Scope, Support)] =
+            &[$($(#[cfg(target_arch = "x86_64")] (stringify!($name), general::$name, $scope, $support),)+)+];
 
         pub(super) fn dispatch($kernel: &mut Kernel, number: u64, $call: &mut Call<'_>) -> Outcome {
-            match u32::try_from(number) {
-                $(#[cfg(target_arch = "x86_64")] Ok($(general::$name)|+) => $answer,)+
+            let number = u32::try_from(number).or(Err(Stop::Unknown))?;
+            let applies = |scope| scope == All || scope == Binaries && $kernel.programs.are_running();
+            match number {
+                $(#[cfg(target_arch = "x86_64")] $(general::$name)|+ if applies($scope) => { $(return $answer)? })+
+                _ => (),
+            }
+            match CALLS.iter().find(|call| (call.1, call.2) == (number, All)) {
+                Some((name, .., Refused(errno))) => Err(refused(*errno, name.trim_start_matches("__NR_"))),
                 _ => Err(Stop::Unknown),
             }
         }
@@ -35,105 +75,153 @@ macro_rules! calls {
 }
 
 calls! { |kernel, call|
-    __NR_read => kernel.read(call, Buffer, None),
-    __NR_readv => kernel.read(call, Vectors, None),
-    __NR_pread64 => kernel.read(call, Buffer, Some(call.offset(3)?)),
-    __NR_preadv => kernel.read(call, Vectors, Some(call.offset(3)?)),
-    __NR_write => kernel.write(call, Buffer, None),
-    __NR_writev => kernel.write(call, Vectors, None),
-    __NR_pwrite64 => kernel.write(call, Buffer, Some(call.offset(3)?)),
-    __NR_pwritev => kernel.write(call, Vectors, Some(call.offset(3)?)),
+    // These are older forms of other calls.
+    Loader __NR_open | __NR_creat | __NR_stat | __NR_lstat | __NR_access | __NR_readlink | __NR_mkdir | __NR_rmdir
+        | __NR_unlink | __NR_rename | __NR_link | __NR_symlink | __NR_chmod | __NR_chown | __NR_lchown
+        | __NR_readahead | __NR_pipe | __NR_accept | __NR_eventfd | __NR_epoll_create | __NR_nanosleep
+        | __NR_tkill: Full,
+    Loader __NR_ppoll | __NR_pselect6 | __NR_epoll_pwait | __NR_epoll_pwait2 | __NR_sched_yield | __NR_exit
+        | __NR_exit_group | __NR_set_tid_address | __NR_wait4 | __NR_waitid | __NR_getcpu | __NR_getresuid
+        | __NR_getresgid | __NR_getpgrp | __NR_getpgid | __NR_getsid: Full,
+    Loader __NR_clock_getres | __NR_time | __NR_times | __NR_clock_nanosleep | __NR_alarm | __NR_setitimer
+        | __NR_getitimer: Partial("Time"),
+    Loader __NR_clone | __NR_clone3 | __NR_set_robust_list | __NR_futex | __NR_prctl
+        | __NR_arch_prctl: Partial("Threads"),
+    Loader __NR_rt_sigaction | __NR_rt_sigprocmask | __NR_rt_sigpending | __NR_rt_sigreturn | __NR_sigaltstack
+        | __NR_pause | __NR_rt_sigsuspend | __NR_rt_sigtimedwait | __NR_tgkill: Partial("Signals"),
+    Loader __NR_brk | __NR_mprotect: Partial("Memory"),
+    Loader __NR_getpriority | __NR_setpriority | __NR_ioprio_get | __NR_ioprio_set | __NR_sched_getparam
+        | __NR_sched_setaffinity | __NR_sched_getscheduler | __NR_sched_get_priority_min
+        | __NR_sched_get_priority_max: Partial("Hints"),
+    Loader __NR_vfork | __NR_execveat: Unsupported,
+    Loader __NR_sched_setscheduler | __NR_sched_setparam | __NR_setsid: Refused(EPERM),
+    Loader __NR_statx | __NR_close_range | __NR_preadv2 | __NR_pwritev2 | __NR_memfd_create | __NR_name_to_handle_at
+        | __NR_io_uring_setup | __NR_io_setup | __NR_inotify_init | __NR_inotify_init1 | __NR_fanotify_init
+        | __NR_rseq | __NR_membarrier | __NR_futex_waitv | __NR_timer_create | __NR_sched_getattr
+        | __NR_sched_setattr | __NR_mincore | __NR_mlock2 | __NR_mseal | __NR_pkey_alloc | __NR_userfaultfd
+        | __NR_process_vm_readv | __NR_get_mempolicy | __NR_set_mempolicy | __NR_mbind | __NR_perf_event_open
+        | __NR_bpf | __NR_seccomp | __NR_capget | __NR_adjtimex | __NR_clock_adjtime: Refused(ENOSYS),
+    Loader __NR_getxattr | __NR_lgetxattr | __NR_fgetxattr | __NR_setxattr | __NR_lsetxattr | __NR_fsetxattr
+        | __NR_listxattr | __NR_llistxattr | __NR_flistxattr | __NR_removexattr | __NR_lremovexattr
+        | __NR_fremovexattr: Refused(EOPNOTSUPP),
 
-    __NR_close => kernel.close(call.int(0)),
-    __NR_dup => kernel.duplicate(call.int(0), 0, false),
-    __NR_dup2 => kernel.dup2(call.int(0), call.int(1)),
-    __NR_dup3 => kernel.duplicate_to(call.int(0), call.int(1), call.flags(2)),
-    __NR_pipe2 => kernel.pipe(call, call.flags(1)),
-    __NR_fcntl => kernel.fcntl(call),
-    __NR_flock => kernel.flock(call.int(0), call.flags(1)),
-    __NR_ioctl => kernel.descriptors.usable(call.int(0)).and(Err(ENOTTY.into())),
+    Binaries __NR_poll: Full => kernel.poll(call),
+    Binaries __NR_select: Full => kernel.select(call),
+    Binaries __NR_epoll_create1: Full => kernel.add_event(Event::Poller(Vec::new()), call.flags(0)),
+    Binaries __NR_epoll_ctl: Full => kernel.epoll_ctl(call),
+    Binaries __NR_epoll_wait: Partial("Events") => kernel.epoll_wait(call),
+    Binaries __NR_eventfd2: Full => kernel.eventfd(call.flags(0), call.flags(1)),
+    Binaries __NR_timerfd_create: Full => kernel.timerfd_create(call),
+    Binaries __NR_timerfd_settime: Full => kernel.timerfd_settime(call),
+    Binaries __NR_timerfd_gettime: Full => kernel.timerfd_gettime(call, call.args[1]),
+    Binaries __NR_ioctl: Partial("Fallbacks") => kernel.ioctl(call),
+    Binaries __NR_sendfile: Partial("Fallbacks") => kernel.sendfile(call),
+    Binaries __NR_sendmmsg: Partial("Buffers") => kernel.transfer_first_message(call, Kernel::sendmsg),
+    Binaries __NR_recvmmsg: Partial("Buffers") => kernel.transfer_first_message(call, Kernel::recvmsg),
 
-    __NR_openat => kernel.openat(call),
-    __NR_mkdirat => kernel.mkdirat(call),
-    __NR_unlinkat => kernel.unlinkat(call),
-    __NR_renameat => kernel.renameat(call, 0),
-    __NR_renameat2 => kernel.renameat(call, call.flags(4)),
-    __NR_linkat => kernel.linkat(call),
-    __NR_symlinkat => kernel.symlinkat(call),
-    __NR_readlinkat => kernel.readlinkat(call),
-    __NR_faccessat => kernel.faccessat(call, 0),
-    __NR_faccessat2 => kernel.faccessat(call, call.flags(3)),
-    __NR_utimensat => kernel.utimensat(call),
-    __NR_truncate => kernel.truncate(call),
-    __NR_getcwd => kernel.getcwd(call),
-    __NR_chdir => kernel.target(AT_FDCWD, call.text(0)?, 0).and_then(|it| kernel.chdir(it)),
-    __NR_fchdir => kernel.target_of_descriptor(call.int(0)).and_then(|it| kernel.chdir(it)),
-    __NR_fstat => kernel.target_of_descriptor(call.int(0)).and_then(|it| kernel.stat(it, call, 1)),
-    __NR_newfstatat => {
+    All __NR_read: Full => kernel.read(call, Buffer, None),
+    All __NR_readv: Full => kernel.read(call, Vectors, None),
+    All __NR_pread64: Full => kernel.read(call, Buffer, Some(call.offset(3)?)),
+    All __NR_preadv: Full => kernel.read(call, Vectors, Some(call.offset(3)?)),
+    All __NR_write: Full => kernel.write(call, Buffer, None),
+    All __NR_writev: Full => kernel.write(call, Vectors, None),
+    All __NR_pwrite64: Full => kernel.write(call, Buffer, Some(call.offset(3)?)),
+    All __NR_pwritev: Full => kernel.write(call, Vectors, Some(call.offset(3)?)),
+
+    All __NR_close: Full => kernel.close(call.int(0)),
+    All __NR_dup: Full => kernel.duplicate(call.int(0), 0, false),
+    All __NR_dup2: Full => kernel.dup2(call.int(0), call.int(1)),
+    All __NR_dup3: Full => kernel.duplicate_to(call.int(0), call.int(1), call.flags(2)),
+    All __NR_pipe2: Full => kernel.pipe(call, call.flags(1)),
+    All __NR_fcntl: Partial("Unsupported") => kernel.fcntl(call),
+    All __NR_flock: Partial("Locks") => kernel.flock(call.int(0), call.flags(1)),
+    All __NR_ioctl: Partial("Fallbacks") => kernel.descriptors.usable(call.int(0)).and(Err(ENOTTY.into())),
+
+    All __NR_openat: Partial("Fallbacks") => kernel.openat(call),
+    All __NR_mkdirat: Full => kernel.mkdirat(call),
+    All __NR_unlinkat: Full => kernel.unlinkat(call),
+    All __NR_renameat: Full => kernel.renameat(call, 0),
+    All __NR_renameat2: Full => kernel.renameat(call, call.flags(4)),
+    All __NR_linkat: Full => kernel.linkat(call),
+    All __NR_symlinkat: Full => kernel.symlinkat(call),
+    All __NR_readlinkat: Full => kernel.readlinkat(call),
+    All __NR_faccessat: Partial("Permissions") => kernel.faccessat(call, 0),
+    All __NR_faccessat2: Partial("Permissions") => kernel.faccessat(call, call.flags(3)),
+    All __NR_utimensat: Full => kernel.utimensat(call),
+    All __NR_truncate: Full => kernel.truncate(call),
+    All __NR_getcwd: Full => kernel.getcwd(call),
+    All __NR_chdir: Full => kernel.target(AT_FDCWD, call.text(0)?, 0).and_then(|it| kernel.chdir(it)),
+    All __NR_fchdir: Full => kernel.target_of_descriptor(call.int(0)).and_then(|it| kernel.chdir(it)),
+    All __NR_fstat: Partial("Storage") =>
+        kernel.target_of_descriptor(call.int(0)).and_then(|it| kernel.stat(it, call, 1)),
+    All __NR_newfstatat: Partial("Storage") => {
         kernel.target_at(call, call.flags(3) & !AT_NO_AUTOMOUNT).and_then(|it| kernel.stat(it, call, 2))
     },
-    __NR_statfs => kernel.target(AT_FDCWD, call.text(0)?, 0).and_then(|_| statfs(call)),
-    __NR_fstatfs => kernel.target_of_descriptor(call.int(0)).and_then(|_| statfs(call)),
-    __NR_fchmod => kernel.target_of_usable(call.int(0)).and_then(|it| kernel.chmod(it, call.flags(1))),
-    __NR_fchmodat => kernel.target_at(call, 0).and_then(|it| kernel.chmod(it, call.flags(2))),
-    __NR_fchmodat2 => kernel.target_at(call, call.flags(3)).and_then(|it| kernel.chmod(it, call.flags(2))),
-    __NR_fchown => kernel.target_of_usable(call.int(0)).and_then(|it| kernel.chown(it)),
-    __NR_fchownat => kernel.target_at(call, call.flags(4)).and_then(|it| kernel.chown(it)),
-    __NR_umask => Ok(mem::replace(&mut kernel.disk.umask, call.flags(0) & 0o777).into()),
+    All __NR_statfs: Partial("Storage") => kernel.target(AT_FDCWD, call.text(0)?, 0).and_then(|_| statfs(call)),
+    All __NR_fstatfs: Partial("Storage") => kernel.target_of_descriptor(call.int(0)).and_then(|_| statfs(call)),
+    All __NR_fchmod: Partial("Permissions") =>
+        kernel.target_of_usable(call.int(0)).and_then(|it| kernel.chmod(it, call.flags(1))),
+    All __NR_fchmodat: Partial("Permissions") =>
+        kernel.target_at(call, 0).and_then(|it| kernel.chmod(it, call.flags(2))),
+    All __NR_fchmodat2: Partial("Permissions") =>
+        kernel.target_at(call, call.flags(3)).and_then(|it| kernel.chmod(it, call.flags(2))),
+    All __NR_fchown: Partial("Permissions") => kernel.target_of_usable(call.int(0)).and_then(|it| kernel.chown(it)),
+    All __NR_fchownat: Partial("Permissions") =>
+        kernel.target_at(call, call.flags(4)).and_then(|it| kernel.chown(it)),
+    All __NR_umask: Full => Ok(mem::replace(&mut kernel.disk.umask, call.flags(0) & 0o777).into()),
 
-    __NR_lseek => kernel.lseek(call.int(0), call.args[1].cast_signed(), call.flags(2)),
-    __NR_getdents64 => kernel.getdents(call),
-    __NR_ftruncate => kernel.ftruncate(call.int(0), call.offset(1)?),
-    __NR_fallocate => kernel.fallocate(call),
-    __NR_fadvise64 => kernel.fadvise(call),
-    __NR_fsync => kernel.fsync(call.int(0), false),
-    __NR_fdatasync => kernel.fsync(call.int(0), true),
-    __NR_sync_file_range => kernel.sync_file_range(call),
-    __NR_syncfs => kernel.syncfs(call.int(0)),
+    All __NR_lseek: Partial("Storage") => kernel.lseek(call.int(0), call.args[1].cast_signed(), call.flags(2)),
+    All __NR_getdents64: Partial("Listings") => kernel.getdents(call),
+    All __NR_ftruncate: Full => kernel.ftruncate(call.int(0), call.offset(1)?),
+    All __NR_fallocate: Partial("Fallbacks") => kernel.fallocate(call),
+    All __NR_fadvise64: Full => kernel.fadvise(call),
+    All __NR_fsync: Full => kernel.fsync(call.int(0), false),
+    All __NR_fdatasync: Full => kernel.fsync(call.int(0), true),
+    All __NR_sync_file_range: Full => kernel.sync_file_range(call),
+    All __NR_syncfs: Full => kernel.syncfs(call.int(0)),
     // This call has no way to report an error.
-    __NR_sync => kernel.disk.sync_all().or(Ok(0)),
+    All __NR_sync: Full => kernel.disk.sync_all().or(Ok(0)),
 
-    __NR_mmap => kernel.mmap(call),
-    __NR_mremap => kernel.mremap(call),
-    __NR_munmap => kernel.munmap(call),
-    __NR_msync => kernel.msync(call),
+    All __NR_mmap: Partial("Maps") => kernel.mmap(call),
+    All __NR_mremap: Partial("Maps") => kernel.mremap(call),
+    All __NR_munmap: Partial("Maps") => kernel.munmap(call),
+    All __NR_msync: Partial("Maps") => kernel.msync(call),
     // Nothing is ever paged out.
-    __NR_madvise | __NR_mlock | __NR_munlock | __NR_mlockall | __NR_munlockall => Ok(0),
+    All __NR_madvise | __NR_mlock | __NR_munlock | __NR_mlockall | __NR_munlockall: Partial("Maps") => Ok(0),
 
-    __NR_socket => kernel.socket(call),
-    __NR_socketpair => kernel.socketpair(call),
-    __NR_bind => kernel.bind(call),
-    __NR_listen => kernel.listen(call),
-    __NR_accept4 => kernel.accept(call, call.flags(3)),
-    __NR_connect => kernel.connect(call),
-    __NR_shutdown => kernel.socket_of(call).and_then(|id| kernel.network.shut_down(id, call.flags(1))),
-    __NR_getsockname => kernel.getsockname(call, false),
-    __NR_getpeername => kernel.getsockname(call, true),
-    __NR_getsockopt => kernel.getsockopt(call),
-    __NR_setsockopt => kernel.setsockopt(call),
-    __NR_sendto => kernel.sendto(call),
-    __NR_sendmsg => kernel.sendmsg(call),
-    __NR_recvfrom => kernel.recvfrom(call),
-    __NR_recvmsg => kernel.recvmsg(call),
+    All __NR_socket: Partial("Fallbacks") => kernel.socket(call),
+    All __NR_socketpair: Full => kernel.socketpair(call),
+    All __NR_bind: Partial("Ports") => kernel.bind(call),
+    All __NR_listen: Partial("Buffers") => kernel.listen(call),
+    All __NR_accept4: Full => kernel.accept(call, call.flags(3)),
+    All __NR_connect: Partial("Unsupported") => kernel.connect(call),
+    All __NR_shutdown: Full => kernel.socket_of(call).and_then(|id| kernel.network.shut_down(id, call.flags(1))),
+    All __NR_getsockname: Full => kernel.getsockname(call, false),
+    All __NR_getpeername: Full => kernel.getsockname(call, true),
+    All __NR_getsockopt: Partial("Options") => kernel.getsockopt(call),
+    All __NR_setsockopt: Partial("Options") => kernel.setsockopt(call),
+    All __NR_sendto: Partial("Unsupported") => kernel.sendto(call),
+    All __NR_sendmsg: Partial("Unsupported") => kernel.sendmsg(call),
+    All __NR_recvfrom: Partial("Unsupported") => kernel.recvfrom(call),
+    All __NR_recvmsg: Partial("Unsupported") => kernel.recvmsg(call),
 
-    __NR_getpid | __NR_gettid => Ok(PROCESS_ID),
-    __NR_getppid => Ok(1),
-    __NR_getuid | __NR_geteuid | __NR_getgid | __NR_getegid => Ok(USER.into()),
-    __NR_getgroups => Ok(0),
-    __NR_kill => process::kill(call.args[0], call.int(1)),
-    __NR_uname => kernel.uname(call),
-    __NR_getrlimit => kernel.limit(call, call.flags(0), 0, call.args[1]),
-    __NR_setrlimit => kernel.limit(call, call.flags(0), call.args[1], 0),
-    __NR_prlimit64 => kernel.prlimit(call),
-    __NR_getrusage => process::getrusage(call),
-    __NR_sched_getaffinity => process::sched_getaffinity(call),
-    __NR_sysinfo => kernel.sysinfo(call),
-    __NR_clock_gettime => kernel.clock_gettime(call),
-    __NR_gettimeofday => kernel.gettimeofday(call),
-    __NR_getrandom => kernel.getrandom(call),
-    __NR_fork | __NR_execve => unsupported("another program"),
+    All __NR_getpid | __NR_gettid: Full => Ok(PROCESS_ID),
+    All __NR_getppid: Full => Ok(1),
+    All __NR_getuid | __NR_geteuid | __NR_getgid | __NR_getegid: Full => Ok(USER.into()),
+    All __NR_getgroups: Full => Ok(0),
+    All __NR_kill: Partial("Signals") => process::kill(call.args[0], call.int(1)),
+    All __NR_uname: Full => kernel.uname(call),
+    All __NR_getrlimit: Full => kernel.limit(call, call.flags(0), 0, call.args[1]),
+    All __NR_setrlimit: Partial("Computer") => kernel.limit(call, call.flags(0), call.args[1], 0),
+    All __NR_prlimit64: Partial("Computer") => kernel.prlimit(call),
+    All __NR_getrusage: Partial("Computer") => process::getrusage(call),
+    All __NR_sched_getaffinity: Full => process::sched_getaffinity(call),
+    All __NR_sysinfo: Partial("Computer") => kernel.sysinfo(call),
+    All __NR_clock_gettime: Full => kernel.clock_gettime(call),
+    All __NR_gettimeofday: Full => kernel.gettimeofday(call),
+    All __NR_getrandom: Full => kernel.getrandom(call),
+    All __NR_fork | __NR_execve: Unsupported => unsupported("another program"),
 
-    // Some file systems and old kernels lack these, so their callers have a fallback.
-    __NR_splice | __NR_sendfile | __NR_copy_file_range => Err(EINVAL.into()),
-    __NR_statx | __NR_openat2 | __NR_pidfd_open => Err(ENOSYS.into()),
+    All __NR_splice | __NR_sendfile | __NR_copy_file_range: Refused(EINVAL),
+    All __NR_statx | __NR_openat2 | __NR_pidfd_open: Refused(ENOSYS),
 }

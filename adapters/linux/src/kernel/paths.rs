@@ -5,7 +5,7 @@ use wavetank_fs::disk::{PAGE, Rename, TOP};
 
 use super::Kernel;
 use crate::{
-    call::{Call, Outcome, ensure},
+    call::{Call, Outcome, ensure, refused},
     descriptors::Object,
     device::{Device, EXECUTABLE, LINK_TO_EXECUTABLE},
     disk::{File, Follow, MAX_FILE_BYTES, PERMISSIONS, Path},
@@ -125,7 +125,9 @@ impl Kernel {
             flags => flags & OPEN_FLAGS | O_LARGEFILE,
         };
         ensure(flags & O_CREAT == 0 || flags & O_DIRECTORY == 0, EINVAL)?;
-        ensure(flags & __O_TMPFILE == 0, EOPNOTSUPP)?;
+        if flags & __O_TMPFILE != 0 {
+            return Err(refused(EOPNOTSUPP, "O_TMPFILE"));
+        }
         let text = call.text(1)?;
         let number = self.descriptors.free(0)?;
         let object = if let Some(device) = Device::at(&text) {

@@ -16,7 +16,7 @@ use std::mem;
 
 use linux_raw_sys::{errno::*, general::*};
 
-use super::{Kernel, calls, process::Limits};
+use super::{Kernel, process::Limits};
 use crate::{
     call::{Call, Id, Memory, Outcome, Stop, ensure},
     descriptors::{Descriptor, Object},
@@ -76,7 +76,7 @@ impl Programs {
         Self {
             side: Side::Server,
             table: Vec::new(),
-            random: Random(!seed),
+            random: Random::counting_from(!seed),
             limits: Limits::default(),
             umask: 0,
             last_private_id: Some(FIRST_ID_OF_CLIENT),
@@ -178,38 +178,12 @@ impl Kernel {
         outcome
     }
 
-    #[cfg(not(target_arch = "x86_64"))]
-    fn dispatch_for_program(&mut self, number: u32, call: &mut Call<'_>) -> Outcome {
-        calls::dispatch(self, number.into(), call)
+    pub(super) fn eventfd(&mut self, count: u32, flags: u32) -> Outcome {
+        let counter = Event::Counter { count: count.into(), is_semaphore: flags & EFD_SEMAPHORE != 0 };
+        self.add_event(counter, flags & !EFD_SEMAPHORE)
     }
 
-    #[cfg(target_arch = "x86_64")]
-    #[expect(non_upper_case_globals, reason = "these are Linux's names")]
-    fn dispatch_for_program(&mut self, number: u32, call: &mut Call<'_>) -> Outcome {
-        match number {
-            __NR_poll => self.poll(call),
-            __NR_select => self.select(call),
-            __NR_epoll_create1 => self.add_event(Event::Poller(Vec::new()), call.flags(0)),
-            __NR_epoll_ctl => self.epoll_ctl(call),
-            __NR_epoll_wait => self.epoll_wait(call),
-            __NR_eventfd2 => {
-                let is_semaphore = call.flags(1) & EFD_SEMAPHORE != 0;
-                let counter = Event::Counter { count: call.flags(0).into(), is_semaphore };
-                self.add_event(counter, call.flags(1) & !EFD_SEMAPHORE)
-            }
-            __NR_timerfd_create => self.timerfd_create(call),
-            __NR_timerfd_settime => self.timerfd_settime(call),
-            __NR_timerfd_gettime => self.timerfd_gettime(call, call.args[1]),
-            __NR_ioctl => self.ioctl(call),
-            __NR_sendfile => self.sendfile(call),
-            __NR_sendmmsg => self.transfer_first_message(call, Self::sendmsg),
-            __NR_recvmmsg => self.transfer_first_message(call, Self::recvmsg),
-            _ if self.concerns_netlink(number, call) => self.netlink(number, call),
-            _ => calls::dispatch(self, number.into(), call),
-        }
-    }
-
-    fn add_event(&mut self, event: Event, flags: u32) -> Outcome {
+    pub(super) fn add_event(&mut self, event: Event, flags: u32) -> Outcome {
         ensure(flags & !(O_CLOEXEC | O_NONBLOCK) == 0, EINVAL)?;
         let number = self.descriptors.free(0)?;
         let id = self.network.next_private_id();

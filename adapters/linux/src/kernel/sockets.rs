@@ -8,7 +8,7 @@ use linux_raw_sys::{
 
 use super::Kernel;
 use crate::{
-    call::{Call, Id, Outcome, Stop, ensure, unsupported},
+    call::{Call, Id, Outcome, Stop, ensure, refused, unsupported},
     descriptors::Object,
     disk::Follow,
     network::{Address, family_of},
@@ -33,7 +33,8 @@ fn kind_of_socket(call: &Call<'_>) -> Outcome<(bool, bool)> {
     let usual_protocol = match (family, kind) {
         // These fail without ending the run, because Go probes for IPv6 and libraries query netlink
         // for the local addresses.
-        (AF_INET6 | AF_NETLINK, _) => return Err(EAFNOSUPPORT.into()),
+        (AF_INET6, _) => return Err(refused(EAFNOSUPPORT, "IPv6")),
+        (AF_NETLINK, _) => return Err(refused(EAFNOSUPPORT, "netlink beyond interfaces")),
         (AF_UNIX, SOCK_STREAM | SOCK_DGRAM) => AF_UNIX,
         (AF_INET, SOCK_STREAM) => IPPROTO_TCP as u32,
         (AF_INET, SOCK_DGRAM) => IPPROTO_UDP as u32,

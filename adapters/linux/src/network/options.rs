@@ -3,7 +3,7 @@
 use linux_raw_sys::{errno::*, general::timeval, net::*};
 
 use crate::{
-    call::{Outcome, ensure, int_of, unsupported, words_of},
+    call::{Outcome, ensure, int_of, refused, unsupported, words_of},
     status::SECOND,
 };
 
@@ -93,7 +93,9 @@ impl Options {
             Some(value) => Ok(value.to_vec()),
             None if name == LINGER => Ok(vec![0; size_of::<linger>()]),
             None if TIMEOUTS.contains(&name) => Ok(vec![0; size_of::<timeval>()]),
-            None => Ok(default_of(name).ok_or(ENOPROTOOPT)?.to_le_bytes().into()),
+            None => default_of(name).map(|value| value.to_le_bytes().into()).ok_or_else(|| {
+                refused(ENOPROTOOPT, &format!("socket option {} of level {}", name.1, name.0))
+            }),
         }
     }
 

@@ -1,6 +1,7 @@
-//! The table of the system calls that the loader answers or prepares. It forwards all others unchanged.
+//! Answers or prepares system calls. [`wavetank_linux::CALLS`] says how far each is supported.
 
 use linux_raw_sys::{errno::*, general::*};
+use wavetank_linux::{Scope, Support};
 
 use super::{
     Guest,
@@ -10,25 +11,6 @@ use super::{
     threads::Wait,
 };
 use crate::protocol::{Ending, Report};
-
-/// These calls are missing on old or minimal kernels, or in containers, so a program should have a
-/// fallback.
-#[rustfmt::skip]
-const OPTIONAL: &[u32] = &[
-    __NR_statx, __NR_close_range, __NR_preadv2, __NR_pwritev2, __NR_memfd_create, __NR_name_to_handle_at,
-    __NR_io_uring_setup, __NR_io_setup, __NR_inotify_init, __NR_inotify_init1, __NR_fanotify_init,
-    __NR_rseq, __NR_membarrier, __NR_futex_waitv, __NR_timer_create, __NR_sched_getattr, __NR_sched_setattr,
-    __NR_mincore, __NR_mlock2, __NR_mseal, __NR_pkey_alloc, __NR_userfaultfd, __NR_process_vm_readv,
-    __NR_get_mempolicy, __NR_set_mempolicy, __NR_mbind, __NR_perf_event_open, __NR_bpf, __NR_seccomp, __NR_capget,
-    __NR_adjtimex, __NR_clock_adjtime,
-];
-
-#[rustfmt::skip]
-const EXTENDED_ATTRIBUTES: &[u32] = &[
-    __NR_getxattr, __NR_lgetxattr, __NR_fgetxattr, __NR_setxattr, __NR_lsetxattr, __NR_fsetxattr,
-    __NR_listxattr, __NR_llistxattr, __NR_flistxattr, __NR_removexattr, __NR_lremovexattr,
-    __NR_fremovexattr,
-];
 
 const ANY_HANDLER: Wait = Wait::Signal { set: 0, details_at: 0 };
 
@@ -119,12 +101,10 @@ impl Guest {
             __NR_getcwd => self.getcwd(call),
             _ if !call.paths().is_empty() => self.call_on_path(call),
 
-            __NR_sched_setscheduler | __NR_sched_setparam | __NR_setsid => {
-                self.refuse(&names::of_call(call.number), EPERM)
-            }
-            number if OPTIONAL.contains(&number) => self.refuse(&names::of_call(number), ENOSYS),
-            number if EXTENDED_ATTRIBUTES.contains(&number) => self.refuse("extended attributes", EOPNOTSUPP),
-            _ => self.describe(call),
+            number => match wavetank_linux::support(number, Scope::Loader) {
+                Some(Support::Refused(errno)) => self.refuse(&names::of_call(number), errno),
+                _ => self.describe(call),
+            },
         }
     }
 }

@@ -7,7 +7,7 @@ use linux_raw_sys::{errno::*, general::*, net::*};
 
 use super::{
     Guest,
-    call::{Call, MICROSECOND, Outcome, Stop, outcome_of},
+    call::{Call, MICROSECOND, Outcome, outcome_of},
     forecasts::Forecast,
     host, names, signals,
     threads::Wait,
@@ -75,25 +75,6 @@ impl Regions {
     }
 }
 
-/// Returns the name of the feature that is not simulated, if such a feature caused this error.
-fn gap_behind(call: Call, errno: u32) -> Option<String> {
-    /// The commands for terminals fail on a real server too.
-    const TERMINAL: std::ops::Range<u32> = 0x5400..0x5500;
-    let name = || names::of_call(call.number);
-    Some(match (call.number, errno) {
-        (__NR_socket, EAFNOSUPPORT) if call.flags(0) == AF_INET6 => "IPv6".to_owned(),
-        (__NR_socket | __NR_sendto | __NR_sendmsg, EAFNOSUPPORT) => "netlink beyond interfaces".to_owned(),
-        (__NR_ioctl, ENOTTY) if !TERMINAL.contains(&call.flags(1)) => format!("ioctl {:#x}", call.flags(1)),
-        (__NR_getsockopt | __NR_setsockopt, ENOPROTOOPT) => {
-            format!("socket option {} of level {}", call.int(2), call.int(1))
-        }
-        (__NR_openat, EOPNOTSUPP) => "O_TMPFILE".to_owned(),
-        (__NR_splice | __NR_sendfile | __NR_copy_file_range, EINVAL) | (__NR_fallocate, EOPNOTSUPP) => name(),
-        (_, ENOSYS) => name(),
-        _ => return None,
-    })
-}
-
 fn raises_sigpipe(call: Call) -> bool {
     match call.number {
         __NR_sendto | __NR_sendmmsg => call.flags(3) & MSG_NOSIGNAL == 0,
@@ -132,6 +113,7 @@ impl Guest {
                 self.returned(call, result)
             }
             Answer::Blocked(of_socket) => self.wait(Wait::Kernel(call), timeout.or(of_socket)),
+            Answer::Refused(errno, feature) => self.refuse(&feature, errno),
             Answer::Syncing => self.wait(Wait::Sync, None),
             Answer::Unsupported(what) => self.unsupported(&what),
             Answer::Unknown => self.unsupported(&format!("the system call {}", names::of_call(call.number))),
@@ -144,11 +126,10 @@ impl Guest {
 
     fn returned(&mut self, call: Call, result: u64) -> Outcome {
         let outcome = outcome_of(result);
-        let Err(Stop::Error(errno)) = outcome else { return outcome };
-        if errno == EPIPE && raises_sigpipe(call) {
+        if outcome == Err(EPIPE.into()) && raises_sigpipe(call) {
             self.thread().pending |= signals::bit(SIGPIPE);
         }
-        gap_behind(call, errno).map_or(outcome, |what| self.refuse(&what, errno))
+        outcome
     }
 
     /// Fails a call as a Linux without some feature would.

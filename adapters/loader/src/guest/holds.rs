@@ -7,9 +7,10 @@
 
 use linux_raw_sys::general::*;
 use litemap::LiteMap;
+use wavetank_linux::Random;
 use wavetank_process::preemption::{Hold, PlaceClass};
 
-use super::{Guest, call::Call, futexes, random::Random, threads::Wait};
+use super::{Guest, call::Call, futexes, threads::Wait};
 use crate::protocol::Report;
 
 /// A place is rare until it has been reached more often than this.

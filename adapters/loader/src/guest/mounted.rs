@@ -14,18 +14,15 @@ use std::{
 
 use linux_raw_sys::{errno::*, general::*};
 use litemap::LiteMap;
-use wavetank_linux::EPOCH;
+use wavetank_linux::{EPOCH, directory_entry, next_entries};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
     Guest,
-    call::{Call, Outcome, PAGE, SECOND, Stop, USER, ensure},
+    call::{Call, Outcome, PAGE, SECOND, Stop, ensure},
     host,
 };
 use crate::{mounts::normalised, protocol::Report};
-
-/// The `st_dev` of these files. The simulated Linux uses lower device numbers.
-const DEVICE: u64 = 2;
 
 pub(super) type Descriptors = LiteMap<i32, Rc<Mounted>>;
 
@@ -64,18 +61,13 @@ fn inode_of(path: &str) -> u64 {
 impl Status {
     /// Stores a `struct stat`.
     pub(super) fn write(self, address: u64) -> Outcome {
-        const SECTOR: u64 = 512;
-        let identity = [DEVICE, self.inode, 1, u64::from(self.mode) | USER << u32::BITS, USER, 0];
-        let sizes = [self.size, PAGE, self.size.div_ceil(SECTOR)];
-        let times = [[self.modified, 0]; 3];
-        let unused = [0; 3];
-        host::write_words(address, &[&identity[..], &sizes, times.as_flattened(), &unused].concat())
+        let status = wavetank_linux::Status::mounted(self.inode, self.mode, self.size, self.modified);
+        host::write_words(address, &status.words())
     }
 }
 
 /// Lists a folder in the order of its names.
 fn listing(path: &str, on_host: &str) -> io::Result<Vec<Vec<u8>>> {
-    const HEADER_BYTES: usize = 19;
     let mut names = BTreeSet::new();
     names.insert((".".to_owned(), true));
     names.insert(("..".to_owned(), true));
@@ -87,13 +79,13 @@ fn listing(path: &str, on_host: &str) -> io::Result<Vec<Vec<u8>>> {
     }
     let mut entries = Vec::new();
     for ((name, is_folder), next_offset) in names.iter().zip(1..) {
-        let length = (HEADER_BYTES + name.len() + 1).next_multiple_of(align_of::<u64>());
-        let numbers = [inode_of(&format!("{path}/{name}")), next_offset];
-        let kind = if *is_folder { DT_DIR } else { DT_REG } as u8;
-        let mut entry =
-            [host::bytes_of(&numbers), &(length as u16).to_le_bytes(), &[kind], name.as_bytes()].concat();
-        entry.resize(length, 0);
-        entries.push(entry);
+        let mode = if *is_folder { S_IFDIR } else { S_IFREG };
+        entries.push(directory_entry(
+            name.as_bytes(),
+            inode_of(&format!("{path}/{name}")),
+            mode,
+            next_offset,
+        ));
     }
     Ok(entries)
 }
@@ -121,15 +113,9 @@ impl Mounted {
 
     fn list(&self, address: u64, room: usize) -> Outcome {
         let Content::Folder(entries) = &self.content else { return Err(ENOTDIR.into()) };
-        let mut bytes = Vec::new();
-        for entry in entries.iter().skip(self.offset.get() as usize) {
-            if room < bytes.len() + entry.len() {
-                ensure(!bytes.is_empty(), EINVAL)?;
-                break;
-            }
-            bytes.extend_from_slice(entry);
-            self.offset.set(self.offset.get() + 1);
-        }
+        let entries = next_entries(entries, self.offset.get(), room)?;
+        self.offset.update(|offset| offset + entries.len() as u64);
+        let bytes = entries.concat();
         host::write(address, &bytes).and(Ok(bytes.len() as u64))
     }
 }

@@ -6,14 +6,13 @@
 use std::mem;
 
 use linux_raw_sys::{errno::*, general::*};
-use wavetank_linux::{EPOCH, UPTIME};
+use wavetank_linux::{EPOCH, Random, UPTIME};
 
 use super::{
     Guest,
     call::{Call, MICROSECOND, MILLISECOND, SECOND},
     host,
     processor::{R8, R9, R10, RAX, RDI, RDX, RSI},
-    random::Random,
     spins,
     threads::{Thread, Wait},
     traps::{TICK, TICK_MILLISECONDS, Trap},

@@ -132,6 +132,7 @@ impl Waiting {
         match outcome {
             Ok(result) => Answer::Returned(result),
             Err(Stop::Error(errno)) => Answer::Returned(u64::from(errno).wrapping_neg()),
+            Err(Stop::Refused(errno, feature)) => Answer::Refused(errno, feature),
             Err(Stop::Blocked) => Answer::Blocked(self.attempt.timeout),
             Err(Stop::Unsupported(what)) => Answer::Unsupported(what),
             Err(Stop::Unknown) => Answer::Unknown,

@@ -241,8 +241,8 @@ impl Programs {
                 }
             }
             Some(loader::Report::Traced(line)) => {
-                let source = if side == Side::Client { Source::Client } else { Source::Loader };
-                self.events.push_back(ServiceEvent::log(source, line));
+                let line = if side == Side::Client { format!("client {line}") } else { line };
+                self.events.push_back(ServiceEvent::log(Source::Loader, line));
             }
             Some(loader::Report::Place(place)) => {
                 self.events.push_back(ServiceEvent::Holds { places: vec![place], preempted: Vec::new() });

@@ -1,11 +1,6 @@
 //! Checks a service file against the host, and works out what to run for each start of a server.
 
-use std::{
-    collections::BTreeSet,
-    env, fs, io,
-    path::Path,
-    sync::Mutex,
-};
+use std::{collections::BTreeSet, env, fs, io, path::Path, sync::Mutex};
 
 use wavetank_linux::ASSERTIONS;
 use wavetank_loader::{

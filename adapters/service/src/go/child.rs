@@ -40,7 +40,10 @@ fn late_failure(stop: Stop) -> ServiceEvent {
 fn answer_for(outcome: Outcome) -> Record<Order> {
     match outcome {
         Ok(result) => Record::new(Order::Returned, result, 0, []),
-        Err(Stop::Error(errno)) => Record::new(Order::Returned, u64::from(errno).wrapping_neg(), 0, []),
+        // Go's library probes for the refused features in every service, so a list of them would explain nothing.
+        Err(Stop::Error(errno) | Stop::Refused(errno, _)) => {
+            Record::new(Order::Returned, u64::from(errno).wrapping_neg(), 0, [])
+        }
         Err(Stop::Blocked) => Record::new(Order::Blocked, 0, 0, []),
         Err(Stop::Unsupported(what)) => Record::new(Order::UnsupportedFeature, 0, 0, what),
         Err(Stop::Unknown) => Record::new(Order::UnknownCall, 0, 0, []),

@@ -9,7 +9,7 @@ use linux_raw_sys::{
 };
 
 use crate::{
-    call::{Buffers, Call, Outcome, ensure},
+    call::{Buffers, Call, Outcome, ensure, refused},
     descriptors::Object,
     events::Event,
     kernel::{Kernel, PROCESS_ID},
@@ -91,7 +91,7 @@ fn dump(request: &[u8], server: u64) -> Outcome<Vec<u8>> {
     let (answer, describe): (u16, fn(&Interface) -> Vec<u8>) = match u16::from_le_bytes(*kind) {
         RTM_GETLINK if is_dump => (RTM_NEWLINK, Interface::link),
         RTM_GETADDR if is_dump => (RTM_NEWADDR, Interface::address),
-        _ => return Err(EAFNOSUPPORT.into()),
+        _ => return Err(refused(EAFNOSUPPORT, "netlink beyond interfaces")),
     };
     let loopback = describe(&Interface { index: 1, name: b"lo\0", ip: Ipv4Addr::LOCALHOST });
     let ethernet = describe(&Interface { index: 2, name: b"eth0\0", ip: ip_of(server) });
@@ -165,7 +165,7 @@ impl Kernel {
                 let length_at = call.args[1] + offset_of!(msghdr, msg_namelen) as u64;
                 (call.vectors(vectors, count)?, [name, length_at], call.flags(2))
             }
-            _ => return Err(ENOPROTOOPT.into()),
+            _ => return Err(refused(ENOPROTOOPT, "options of netlink")),
         };
         if matches!(number, __NR_write | __NR_sendto | __NR_sendmsg) {
             ensure(unread.is_empty(), EBUSY)?;

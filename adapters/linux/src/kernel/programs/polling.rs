@@ -124,7 +124,7 @@ impl Kernel {
         }
     }
 
-    pub(super) fn poll(&mut self, call: &mut Call<'_>) -> Outcome {
+    pub(crate) fn poll(&mut self, call: &mut Call<'_>) -> Outcome {
         const ENTRY_BYTES: usize = size_of::<pollfd>();
         let length = call.flags(1) as usize;
         ensure(length <= MAX_DESCRIPTORS, EINVAL)?;
@@ -146,7 +146,7 @@ impl Kernel {
         Ok(count)
     }
 
-    pub(super) fn select(&mut self, call: &mut Call<'_>) -> Outcome {
+    pub(crate) fn select(&mut self, call: &mut Call<'_>) -> Outcome {
         const BITS: usize = u64::BITS as usize;
         let end = usize::try_from(call.int(0)).or(Err(EINVAL))?.min(MAX_DESCRIPTORS);
         let addresses = [call.args[1], call.args[2], call.args[3]];
@@ -183,7 +183,7 @@ impl Kernel {
         start == goal || interests.iter().any(|interest| self.leads_to(interest.id, goal))
     }
 
-    pub(super) fn epoll_ctl(&mut self, call: &mut Call<'_>) -> Outcome {
+    pub(crate) fn epoll_ctl(&mut self, call: &mut Call<'_>) -> Outcome {
         let poller = self.descriptors.usable(call.int(0))?.id;
         let descriptor = call.int(2);
         let Open { id, ref object, .. } = *self.descriptors.usable(descriptor)?;
@@ -210,7 +210,7 @@ impl Kernel {
         Ok(0)
     }
 
-    pub(super) fn epoll_wait(&mut self, call: &mut Call<'_>) -> Outcome {
+    pub(crate) fn epoll_wait(&mut self, call: &mut Call<'_>) -> Outcome {
         ensure(0 < call.int(2), EINVAL)?;
         let room = call.int(2) as usize * EVENT_BYTES;
         let mut interests = std::mem::take(self.interests(call.int(0))?);

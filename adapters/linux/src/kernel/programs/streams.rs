@@ -6,15 +6,18 @@ use linux_raw_sys::{errno::*, general::*, net::*};
 
 use super::Attempt;
 use crate::{
-    call::{Call, Memory, Outcome, Stop, ensure},
+    call::{Call, Memory, Outcome, Stop, ensure, refused},
     descriptors::Object,
-    kernel::{Kernel, transfer::Layout},
+    kernel::{Kernel, calls::dispatch, transfer::Layout},
 };
 
 const FIONREAD: u32 = 0x541b;
 const FIONBIO: u32 = 0x5421;
 const FIONCLEX: u32 = 0x5450;
 const FIOCLEX: u32 = 0x5451;
+
+/// The commands for terminals fail on a real server too.
+const TERMINAL: std::ops::Range<u32> = 0x5400..0x5500;
 
 /// The maximum number of bytes that one `sendfile` transfers.
 const MAX_SENT: u64 = 1 << 20;
@@ -49,7 +52,11 @@ impl Kernel {
         let flags = *given_flags as u32;
         // `MSG_MORE` only allows a delay.
         *given_flags &= !u64::from(MSG_WAITALL | MSG_MORE);
-        let outcome = self.dispatch_for_program(number, call);
+        let outcome = if self.concerns_netlink(number, call) {
+            self.netlink(number, call)
+        } else {
+            dispatch(self, number.into(), call)
+        };
         if !(is_read || is_write || number == __NR_connect) {
             return outcome;
         }
@@ -83,7 +90,7 @@ impl Kernel {
 
     /// Answers `sendmmsg` or `recvmmsg` by transferring only the first message, which both calls
     /// are allowed to do.
-    pub(super) fn transfer_first_message(
+    pub(crate) fn transfer_first_message(
         &mut self,
         call: &mut Call<'_>,
         transfer: fn(&mut Self, &mut Call<'_>) -> Outcome,
@@ -97,7 +104,7 @@ impl Kernel {
         Ok(1)
     }
 
-    pub(super) fn ioctl(&mut self, call: &mut Call<'_>) -> Outcome {
+    pub(crate) fn ioctl(&mut self, call: &mut Call<'_>) -> Outcome {
         let open = self.descriptors.usable(call.int(0))?;
         match call.flags(1) {
             FIONBIO if call.read_int(call.args[2])? == 0 => open.flags &= !O_NONBLOCK,
@@ -116,16 +123,19 @@ impl Kernel {
                 };
                 call.write(call.args[2], &(unread as u32).to_le_bytes())?;
             }
-            _ => return Err(ENOTTY.into()),
+            command if TERMINAL.contains(&command) => return Err(ENOTTY.into()),
+            command => return Err(refused(ENOTTY, &format!("ioctl {command:#x}"))),
         }
         Ok(0)
     }
 
-    pub(super) fn sendfile(&mut self, call: &mut Call<'_>) -> Outcome {
+    pub(crate) fn sendfile(&mut self, call: &mut Call<'_>) -> Outcome {
         let [target, _, offset_at, wanted, ..] = call.args;
         let source = self.descriptors.usable(call.int(1))?;
         ensure(source.may_read(), EBADF)?;
-        let Object::File(file) = &mut source.object else { return Err(EINVAL.into()) };
+        let Object::File(file) = &mut source.object else {
+            return Err(refused(EINVAL, "sendfile without a file"));
+        };
         let [offset] = match offset_at {
             0 => [file.position(&self.disk, 0, SEEK_CUR)?],
             _ => call.read_words(offset_at)?,

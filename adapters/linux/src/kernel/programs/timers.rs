@@ -28,7 +28,7 @@ impl Kernel {
         }
     }
 
-    pub(super) fn timerfd_create(&mut self, call: &Call<'_>) -> Outcome {
+    pub(crate) fn timerfd_create(&mut self, call: &Call<'_>) -> Outcome {
         let origin = match call.flags(0) {
             CLOCK_REALTIME => EPOCH,
             CLOCK_MONOTONIC | CLOCK_BOOTTIME => UPTIME,
@@ -37,7 +37,7 @@ impl Kernel {
         self.add_event(Event::Timer(Timer { origin, ..Timer::default() }), call.flags(1))
     }
 
-    pub(super) fn timerfd_gettime(&mut self, call: &mut Call<'_>, address: u64) -> Outcome {
+    pub(crate) fn timerfd_gettime(&mut self, call: &mut Call<'_>, address: u64) -> Outcome {
         let now = self.time_of_process();
         let timer = self.timer(call.int(0))?;
         timer.advance(now);
@@ -48,7 +48,7 @@ impl Kernel {
         )
     }
 
-    pub(super) fn timerfd_settime(&mut self, call: &mut Call<'_>) -> Outcome {
+    pub(crate) fn timerfd_settime(&mut self, call: &mut Call<'_>) -> Outcome {
         let [period_seconds, period_rest, seconds, rest] = call.read_words(call.args[2])?;
         let period = nanoseconds(period_seconds, period_rest)?;
         let value = nanoseconds(seconds, rest)?;
