@@ -356,6 +356,9 @@ pub struct CrashInfo {
     pub has_exited: bool,
     /// What has caused the crash.
     pub cause: CrashCause,
+    /// How earlier releases described this crash, if that may differ.
+    #[doc(hidden)] // Internal.
+    pub former: Option<Box<Self>>,
 }
 
 /// What has caused a [crash](CrashInfo).

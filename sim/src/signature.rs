@@ -11,7 +11,7 @@ mod error_words;
 
 use serde::{Deserialize, Serialize};
 use wavetank_engine::checking::{
-    checks::{Panicked, Violation},
+    checks::{About, Panicked, Violation},
     names,
 };
 
@@ -87,11 +87,20 @@ pub struct StableSignature {
     /// log line in JSON.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// The signature that earlier releases gave the same violation.
+    #[serde(skip)]
+    former: Option<Box<Self>>,
 }
 
 impl StableSignature {
     /// Returns the stable signature of a violation.
-    pub fn of(Violation { check, message, about, .. }: &Violation) -> Self {
+    pub fn of(violation: &Violation) -> Self {
+        let present = Self::from_parts(violation, &violation.about);
+        let former = violation.about.former.as_ref().map(|former| Self::from_parts(violation, former));
+        Self { former: former.filter(|former| *former != present).map(Box::new), ..present }
+    }
+
+    fn from_parts(Violation { check, message, .. }: &Violation, about: &About) -> Self {
         let own_words = match (&about.panic, &about.clause) {
             (Some(panic), _) => Some(&*panic.error),
             (None, Some(invariant)) if about.is_self_reported => Some(&**invariant),
@@ -106,6 +115,7 @@ impl StableSignature {
         let no_symptom = (check == names::LINEARIZABILITY).then_some("");
         let error = whole_error.or(about.error.as_deref()).or(own_words);
         Self {
+            former: None,
             check: check.clone(),
             rule: about.rule.clone(),
             kind: about.kind.as_deref().map(str::to_owned),
@@ -120,6 +130,10 @@ impl StableSignature {
 
     /// Returns `true` if an entry with this signature applies to a violation with the signature `seen`.
     pub fn covers(&self, seen: &Self) -> bool {
+        self.covers_present(seen) || seen.former.as_ref().is_some_and(|former| self.covers_present(former))
+    }
+
+    fn covers_present(&self, seen: &Self) -> bool {
         // In files of version 1, exceeding the memory limit is a crash at the allocation that happened to fail.
         if seen.kind.as_deref() == Some(OUT_OF_MEMORY) && self.is_old_crash_without_memory() {
             return true;
@@ -135,7 +149,7 @@ impl StableSignature {
     /// Returns this signature without the fields that narrow it.
     #[must_use]
     pub fn broadened(&self) -> Self {
-        Self { caller: None, symptom: None, error: None, ..self.clone() }
+        Self { caller: None, symptom: None, error: None, former: None, ..self.clone() }
     }
 
     fn is_old_crash_without_memory(&self) -> bool {
@@ -148,7 +162,8 @@ impl StableSignature {
     /// Returns `true` if this signature lacks a field that would narrow it to `seen`. Files of
     /// version 1 have such entries.
     pub fn omits_fields_of(&self, seen: &Self) -> bool {
-        self.narrowing_fields(seen).any(|(own, seen)| own.is_none() && seen.is_some())
+        let is_outdated = self.covers(seen) && !self.covers_present(seen);
+        is_outdated || self.narrowing_fields(seen).any(|(own, seen)| own.is_none() && seen.is_some())
     }
 
     fn narrowing_fields<'s>(
@@ -162,7 +177,7 @@ impl StableSignature {
 
 impl std::fmt::Display for StableSignature {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { check, rule, kind, at, message, caller, symptom, error } = self;
+        let Self { check, rule, kind, at, message, caller, symptom, error, former: _ } = self;
         f.write_str(check)?;
         rule.iter()
             .chain(kind)

@@ -1,30 +1,25 @@
 //! What is known about an executable or a library: how to load it, and which function is where.
 
-mod reader;
 mod elf;
 mod instructions;
 mod unwinding;
+mod names;
+
+use linux_raw_sys::general::PROT_EXEC;
+use object::{
+    Bytes, LittleEndian as LE,
+    elf::{SHF_EXECINSTR, SHT_DYNSYM, SHT_SYMTAB, STT_FUNC},
+    read::elf::{SectionHeader as _, Sym as _},
+};
 
 use crate::{
     mounts::is_system_library,
-    protocol::{Frame, Function, Layout, Rule},
+    protocol::{Frame, Layout, Rule},
 };
-use elf::Section;
-use reader::{Reader, text_at};
-use unwinding::Span;
-
-/// The names of the system's libraries that only pass a program's calls on.
-const RUNTIME_LIBRARIES: [&str; 5] = ["libc.", "libpthread", "libstdc++", "libgcc", "ld-"];
-
-/// Name prefixes that identify such runtime functions in a static executable, for C, Rust and Go.
-const RUNTIME_FUNCTIONS: [&[&str]; 3] = [
-    &["__", "_IO_", "_ZNSt", "_ZSt", "pthread_", "syscall", "raise", "gsignal", "abort"],
-    &["std::", "core::", "alloc::", "mio::", "tokio::"],
-    &["runtime.", "internal/", "os.", "net.", "io.", "bufio.", "fmt.", "log.", "golang.org/x/sys/"],
-];
+use unwinding::{Span, Tables};
 
 /// An executable, prepared for loading.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Image {
     pub layout: Layout,
     /// The file name, if this is a system library. The names of other files may differ between hosts.
@@ -33,38 +28,8 @@ pub struct Image {
     /// `symbols` into `names`.
     functions: Vec<Span>,
     symbols: Vec<Span>,
-    unwinding: Vec<u8>,
+    unwinding: Tables,
     names: Vec<u8>,
-}
-
-fn function_symbols(table: &[u8]) -> Vec<Span> {
-    const TYPE: u64 = 0xf;
-    const STT_FUNC: u64 = 2;
-    let mut table = Reader(table);
-    let mut symbols = Vec::new();
-    while let Some([entry, kind, _, _, start, length]) = table.fields([4, 1, 1, 2, 8, 8]) {
-        if kind & TYPE == STT_FUNC && 0 < length {
-            symbols.push(Span { start, length, entry });
-        }
-    }
-    symbols
-}
-
-/// Returns the namespaces and the name of a function in C++, up to its first template argument.
-fn path_in_cpp(mangled: &str) -> Option<String> {
-    let encoded = mangled.strip_prefix("_Z")?;
-    let most = if encoded.starts_with('N') { usize::MAX } else { 1 };
-    // These letters stand for a nested name, a constant method and a static function.
-    let mut rest = encoded.trim_start_matches(['N', 'K', 'L']);
-    let mut names = Vec::new();
-    while let Some(digits @ 1..) =
-        rest.find(|letter: char| !letter.is_ascii_digit()).filter(|_| names.len() < most)
-    {
-        let (name, after) = rest[digits..].split_at_checked(rest[..digits].parse().ok()?)?;
-        names.push(name);
-        rest = after;
-    }
-    (!names.is_empty()).then(|| names.join("::"))
 }
 
 /// Returns how many of the spans begin at this address or earlier.
@@ -80,41 +45,51 @@ impl Image {
     /// Reads the content of the file at this path of the host. An error completes a sentence about the file.
     pub fn read(path: &str, file: &[u8]) -> Result<Self, &'static str> {
         let (layout, sections) = elf::read(file)?;
-        let named = |name: &str| sections.iter().find(|section| section.name == name.as_bytes());
-        let content = |name: &str| named(name).map_or(&[][..], |section| section.bytes);
-        let [symbols, names] = match content(".symtab") {
-            [] => [content(".dynsym"), content(".dynstr")],
-            table => [table, content(".strtab")],
-        };
-        let frames = named(".eh_frame");
-        let file_name = path.rsplit('/').next().unwrap_or(path);
-        let mut image = Self {
-            layout,
-            library: is_system_library(path).then(|| file_name.to_owned()),
-            functions: frames
-                .map_or_else(Vec::new, |frames| unwinding::functions(frames.bytes, frames.address)),
-            symbols: function_symbols(symbols),
-            unwinding: content(".eh_frame").to_vec(),
-            names: names.to_vec(),
-        };
-        image.functions.sort_unstable();
+        let library = path.rsplit('/').next().filter(|_| is_system_library(path)).map(str::to_owned);
+        let mut image = Self { layout, library, ..Self::default() };
+
+        if let Some((_, frames)) = sections.section_by_name(LE, b".eh_frame") {
+            let bases = gimli::BaseAddresses::default().set_eh_frame(frames.sh_addr(LE));
+            image.unwinding = Tables { bytes: frames.data(LE, file).unwrap_or_default().to_vec(), bases };
+            image.functions = image.unwinding.functions();
+            image.functions.sort_unstable();
+        }
+
+        let table_of = |kind| sections.symbols(LE, file, kind).ok().filter(|table| !table.is_empty());
+        let table = table_of(SHT_SYMTAB).or_else(|| table_of(SHT_DYNSYM)).unwrap_or_default();
+        let names = sections.section(table.string_section()).and_then(|names| names.data(LE, file));
+        image.names = names.unwrap_or_default().to_vec();
+        for symbol in table.iter().filter(|symbol| symbol.st_type() == STT_FUNC && 0 < symbol.st_size(LE)) {
+            let entry = symbol.st_name(LE) as usize;
+            image.symbols.push(Span { start: symbol.st_value(LE), length: symbol.st_size(LE), entry });
+        }
         image.symbols.sort_unstable();
-        sections.iter().filter(|section| section.is_code).for_each(|section| image.find_sites(section));
+
+        for code in sections.iter().filter(|section| section.sh_flags(LE).contains(SHF_EXECINSTR)) {
+            image.find_sites(file, code.sh_addr(LE), code.sh_offset(LE), code.sh_size(LE));
+        }
+        for segment in image.layout.segments.clone() {
+            if sections.is_empty() && segment.protection & PROT_EXEC != 0 {
+                image.find_sites(file, segment.address, segment.offset, segment.length_in_file);
+            }
+        }
         Ok(image)
     }
 
     /// Finds the instructions that must trap. Decoding restarts at each known function, since data
     /// between functions would mislead the decoder.
-    fn find_sites(&mut self, section: &Section<'_>) {
-        let end = section.address + section.bytes.len() as u64;
-        let mut start = section.address;
+    fn find_sites(&mut self, file: &[u8], address: u64, offset: u64, length: u64) {
+        let bytes = file.get(offset as usize..).and_then(|rest| rest.get(..length as usize));
+        let Some(bytes) = bytes.filter(|_| address < elf::MAX_ADDRESS) else { return };
+        let end = address + length;
+        let mut start = address;
         while start < end {
             let next_in =
                 |spans: &[Span]| spans.get(count_up_to(spans, start)).map_or(end, |span| span.start);
             let next = next_in(&self.functions).min(next_in(&self.symbols)).min(end);
-            let skipped = start - section.address;
-            let code = &section.bytes[skipped as usize..][..(next - start) as usize];
-            instructions::find_sites(code, section.offset + skipped, &mut self.layout.sites);
+            let skipped = start - address;
+            let code = &bytes[skipped as usize..][..(next - start) as usize];
+            instructions::find_sites(code, offset + skipped, &mut self.layout.sites);
             start = next;
         }
     }
@@ -125,29 +100,19 @@ impl Image {
         let segment = segments.find(|segment| offset.wrapping_sub(segment.offset) < segment.length_in_file);
         let address = segment.map_or(offset, |segment| segment.address + (offset - segment.offset));
         let function = span_at(&self.functions, address);
-        let name = match span_at(&self.symbols, address) {
-            Some(symbol) => {
-                let mangled = String::from_utf8_lossy(text_at(&self.names, symbol.entry));
-                let name = format!("{:#}", rustc_demangle::demangle(&mangled));
-                path_in_cpp(&name).unwrap_or(name)
-            }
-            None => {
-                let start = function.map_or(address, |function| function.start);
-                self.library
-                    .as_ref()
-                    .map_or_else(|| format!("{start:#x}"), |library| format!("{start:#x} in {library}"))
-            }
+        let start = function.map_or(address, |function| function.start);
+        let symbol =
+            span_at(&self.symbols, address).and_then(|it| Bytes(&self.names).read_string_at(it.entry).ok());
+        let symbol = match (symbol, &self.library) {
+            (Some(symbol), _) => String::from_utf8_lossy(symbol).into_owned(),
+            (None, Some(library)) => format!("{start:#x} in {library}"),
+            (None, None) => format!("{start:#x}"),
         };
-        let path = name.trim_start_matches(['<', '&']).trim_start_matches("mut ");
-        let is_of_runtime =
-            RUNTIME_FUNCTIONS.iter().copied().flatten().any(|prefix| path.starts_with(prefix));
-        let library = self.library.as_deref().unwrap_or_default();
-        let is_in_runtime_library = RUNTIME_LIBRARIES.iter().any(|name| library.starts_with(name));
         let rule = match function {
-            Some(function) => unwinding::rule(&self.unwinding, function, address),
+            Some(function) => self.unwinding.rule(function, address),
             None => Some(Rule::FRAME_POINTER),
         };
-        Frame { function: Function { name, is_own: !is_in_runtime_library && !is_of_runtime }, rule }
+        Frame { function: names::function(&symbol, self.library.as_deref().unwrap_or_default()), rule }
     }
 }
 
@@ -156,13 +121,6 @@ mod tests {
     use xxhash_rust::xxh3::xxh3_64;
 
     use super::*;
-
-    #[test]
-    fn a_name_in_cpp_loses_its_parameters() {
-        assert_eq!(path_in_cpp("_ZNK7rocksdb6DBImpl3GetERKNS_5SliceE").unwrap(), "rocksdb::DBImpl::Get");
-        assert_eq!(path_in_cpp("_ZL5apply5Entry").unwrap(), "apply");
-        assert_eq!(path_in_cpp("_Z99short"), None);
-    }
 
     #[test]
     fn a_damaged_file_gives_an_image_or_an_error() {

@@ -167,27 +167,41 @@ pub struct Frame {
     pub rule: Option<Rule>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Function {
     pub name: String,
     /// `false` if it belongs to the standard library or the runtime of a language.
     pub is_own: bool,
+    /// Its name in scenarios and known failures of earlier releases, if those counted it as the program's own.
+    pub former_name: Option<String>,
 }
 
 /// How to find the stack pointer of a function's caller. The return address lies just below that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rule {
-    /// Whether `distance` counts from the frame pointer, and not from the stack pointer.
-    pub uses_frame_pointer: bool,
-    pub distance: u64,
-    /// How far below the caller's stack pointer its frame pointer was saved.
-    pub saved_frame_pointer: Option<u64>,
+    pub caller: Address,
+    /// Whether the caller's stack pointer is stored at that address.
+    pub is_indirect: bool,
+    /// Here, [`Address::Stack`] counts from the caller's stack pointer.
+    pub saved_frame_pointer: Option<Address>,
+}
+
+/// A register and an offset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Address {
+    Stack(i64),
+    FramePointer(i64),
 }
 
 impl Rule {
+    pub const RETURN_ADDRESS: i64 = -8;
+
     /// For code without unwinding tables, such as Go code and JIT-compiled code.
-    pub const FRAME_POINTER: Self =
-        Self { uses_frame_pointer: true, distance: 16, saved_frame_pointer: Some(16) };
+    pub const FRAME_POINTER: Self = Self {
+        caller: Address::FramePointer(16),
+        is_indirect: false,
+        saved_frame_pointer: Some(Address::FramePointer(0)),
+    };
 }
 
 const LENGTH_BYTES: usize = size_of::<u32>();
@@ -238,5 +252,18 @@ impl Order {
 impl Report {
     pub fn append_to(&self, bytes: &mut Vec<u8>) {
         push(self, bytes);
+    }
+}
+
+impl Function {
+    pub fn of_runtime(name: String) -> Self {
+        Self { name, ..Self::default() }
+    }
+
+    /// Returns the two innermost of the program's own functions, by their names and by their former names.
+    pub fn innermost<'f>(stack: impl Iterator<Item = &'f Self> + Clone) -> [Vec<&'f str>; 2] {
+        let own = stack.clone().filter(|function| function.is_own).map(|function| &*function.name);
+        let former = stack.filter_map(|function| function.former_name.as_deref());
+        [own.take(2).collect(), former.take(2).collect()]
     }
 }

@@ -13,7 +13,7 @@ use super::{
     processor::{self, ESCAPE, General, HALT, RBP, RIP, RSP},
     traps,
 };
-use crate::protocol::{Frame, Function, Layout, Order, Report, Rule};
+use crate::protocol::{Address, Frame, Function, Layout, Order, Report, Rule};
 
 const MAX_FRAMES: usize = 32;
 
@@ -104,7 +104,7 @@ impl Guest {
                 frame
             }
             None => {
-                let function = Function { name: "(code without a file)".to_owned(), is_own: false };
+                let function = Function::of_runtime("(code without a file)".to_owned());
                 Frame { function, rule: Some(Rule::FRAME_POINTER) }
             }
         });
@@ -125,15 +125,16 @@ impl Guest {
             if let Some((signal, general)) = self.signals.interrupted(place.wrapping_add(1), stack) {
                 // All crashes go through the same signal handler, so its frames must not be
                 // reported as the crash site.
-                frames.iter_mut().for_each(|frame| Rc::make_mut(frame).function.is_own = false);
-                let function =
-                    Function { name: format!("(after {})", names::of_signal(signal)), is_own: false };
+                for frame in &mut frames {
+                    Rc::make_mut(frame).function = Function::of_runtime(frame.function.name.clone());
+                }
+                let function = Function::of_runtime(format!("(after {})", names::of_signal(signal)));
                 frames.push(Rc::new(Frame { function, rule: None }));
                 next = Some(start_at(general));
                 continue;
             }
             let frame = self.frame_at(place);
-            wanted -= usize::from(frame.function.is_own);
+            wanted -= usize::from(frame.function.is_own && frame.function.former_name.is_some());
             next = frame.rule.and_then(|rule| caller(rule, stack, frame_pointer));
             frames.push(frame);
         }
@@ -143,10 +144,14 @@ impl Guest {
 
 /// Returns the instruction address, the stack pointer and the frame pointer of a function's caller.
 fn caller(rule: Rule, stack: u64, frame_pointer: u64) -> Option<[u64; 3]> {
-    let base = if rule.uses_frame_pointer { frame_pointer } else { stack };
-    let stack = base.checked_add(rule.distance)?;
-    let below = |distance: u64| host::read_word(stack.checked_sub(distance)?).ok();
+    let resolve = |address, stack: u64| match address {
+        Address::Stack(offset) => stack.wrapping_add_signed(offset),
+        Address::FramePointer(offset) => frame_pointer.wrapping_add_signed(offset),
+    };
+    let stack = resolve(rule.caller, stack);
+    let stack = if rule.is_indirect { host::read_word(stack).ok()? } else { stack };
+    let read = |address| host::read_word(resolve(address, stack)).ok();
     // Subtract 1, because the return address of a call that never returns may lie in the next function.
-    let place = below(size_of::<u64>() as u64)?.checked_sub(1)?;
-    Some([place, stack, rule.saved_frame_pointer.map_or(Some(frame_pointer), below)?])
+    let place = read(Address::Stack(Rule::RETURN_ADDRESS))?.checked_sub(1)?;
+    Some([place, stack, rule.saved_frame_pointer.map_or(Some(frame_pointer), read)?])
 }

@@ -11,7 +11,7 @@ use wavetank_linux::Random;
 use wavetank_process::preemption::{Hold, PlaceClass};
 
 use super::{Guest, call::Call, futexes, threads::Wait};
-use crate::protocol::Report;
+use crate::protocol::{Function, Report};
 
 /// A place is rare until it has been reached more often than this.
 const RARE_VISITS: usize = 3;
@@ -115,17 +115,22 @@ impl Guest {
             return false;
         };
         self.thread().changes_files |= changes_files;
-        let mut name = String::new();
-        for frame in self.stack(NAMED_FUNCTIONS).iter().rev().filter(|frame| frame.function.is_own) {
-            name.extend([&frame.function.name, "/"]);
-        }
+        let stack = self.stack(NAMED_FUNCTIONS);
+        let [functions, former] =
+            Function::innermost(stack.iter().map(|frame| &frame.function)).map(|mut names| {
+                names.reverse();
+                names.join("/")
+            });
         // Skip calls with none of the program's own functions on the stack. Holding the language
         // runtime would usually stop the whole process, which a pause already tests.
-        if name.pop().is_none() {
+        if functions.is_empty() {
             return false;
         }
-        let functions = ..name.len();
-        name.extend([":", kind]);
+        let mut name = format!("{functions}:{kind}");
+        let is_former = |wanted: &&String| **wanted == format!("{former}:{kind}");
+        if let Some(wanted) = self.holds.wanted.iter().find(is_former) {
+            name.clone_from(wanted);
+        }
         if !self.holds.places.contains_key(&name) {
             self.holds.places.insert(name.clone(), Place::default());
             self.link.send(&Report::Place(name.clone()));
@@ -133,8 +138,7 @@ impl Guest {
         let changes_files = self.thread().changes_files;
         let is_held = self.holds.visit(&name, changes_files);
         if is_held {
-            let description = format!("the {kind} in {}", &name[functions]);
-            self.link.send(&Report::Held(name, description));
+            self.link.send(&Report::Held(name, format!("the {kind} in {functions}")));
         }
         is_held
     }

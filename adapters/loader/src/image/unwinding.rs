@@ -1,117 +1,74 @@
 //! Reads the section `.eh_frame`, which says where each function is, and how to find its caller.
-//!
-//! This follows section 6.4 of DWARF 5, as far as compilers use it on x86-64: addresses are relative and have
-//! 32 bits, and only the stack pointer and the frame pointer lead to a caller.
 
-use super::reader::Reader;
-use crate::protocol::Rule;
+use gimli::{
+    BaseAddresses, CfaRule, CieOrFde, DW_OP_breg0, DW_OP_deref, EhFrame, LittleEndian, Reader as _, Register,
+    RegisterRule, UnwindContext, UnwindExpression, UnwindSection as _, X86_64,
+};
 
-/// DWARF's numbers of registers.
-const FRAME_POINTER: u64 = 6;
-const STACK_POINTER: u64 = 7;
-const RETURN_ADDRESS: u64 = 16;
-
-/// Saved registers are counted in units of this many bytes.
-const SLOT: u64 = 8;
-
-/// The width of a length, a link and an address.
-const WIDTH: u64 = 4;
+use crate::protocol::{Address, Rule};
 
 /// The addresses of a function, and an offset in some table that describes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Span {
     pub(super) start: u64,
     pub(super) length: u64,
-    pub(super) entry: u64,
+    pub(super) entry: usize,
 }
 
-fn entry_at(section: &[u8], offset: u64) -> Option<Reader<'_>> {
-    let mut rest = Reader(section.get(offset as usize..)?);
-    let length = rest.number(WIDTH)?;
-    rest.bytes(length).map(Reader)
+#[derive(Debug, Default)]
+pub(super) struct Tables {
+    pub(super) bytes: Vec<u8>,
+    pub(super) bases: BaseAddresses,
 }
 
-/// Lists the functions of a section that is loaded at this address.
-pub(super) fn functions(section: &[u8], address: u64) -> Vec<Span> {
-    let mut functions = Vec::new();
-    let mut offset = 0;
-    while let Some(mut entry) = entry_at(section, offset) {
-        let next = offset + WIDTH + entry.0.len() as u64;
-        // An entry without a link holds what several functions have in common.
-        if let Some([(1..), distance, length]) = entry.fields([WIDTH; 3]) {
-            let start =
-                address.wrapping_add(offset + 2 * WIDTH).wrapping_add_signed((distance as i32).into());
-            functions.push(Span { start, length, entry: offset });
-        }
-        offset = next;
+/// The loader follows only these two registers from one frame to the next.
+fn relative_to(register: Register, offset: i64) -> Option<Address> {
+    match register {
+        X86_64::RSP => Some(Address::Stack(offset)),
+        X86_64::RBP => Some(Address::FramePointer(offset)),
+        _ => None,
     }
-    functions
 }
 
-/// Returns the rule at an address in a function, or `None` if no caller can be found.
-pub(super) fn rule(section: &[u8], function: Span, address: u64) -> Option<Rule> {
-    let mut own = entry_at(section, function.entry)?;
-    let [link, ..] = own.fields([WIDTH; 3])?;
-    let mut common = entry_at(section, (function.entry + WIDTH).checked_sub(link)?)?;
-    let [_link, _version] = common.fields([WIDTH, 1])?;
-    let is_augmented = common.text()?.starts_with(b"z");
-    let [_code_unit, _data_unit, _return_register] =
-        [common.variable()?, common.variable()?, common.variable()?];
-    if is_augmented {
-        common.block()?;
-        own.block()?;
-    }
-    interpret(Reader(&[common.0, own.0].concat()), address - function.start)
-}
-
-fn is_frame_pointer(register: u64) -> Option<bool> {
-    matches!(register, FRAME_POINTER | STACK_POINTER).then_some(register == FRAME_POINTER)
-}
-
-/// Follows the instructions that apply up to this offset in their function.
-fn interpret(mut program: Reader<'_>, goal: u64) -> Option<Rule> {
-    const NOP: u64 = 0x00;
-    const ADVANCE_1: u64 = 0x02;
-    const ADVANCE_4: u64 = 0x04;
-    const UNDEFINED: u64 = 0x07;
-    const REGISTER: u64 = 0x09;
-    const REMEMBER: u64 = 0x0a;
-    const RECALL: u64 = 0x0b;
-    const DEFINE: u64 = 0x0c;
-    const DEFINE_REGISTER: u64 = 0x0d;
-    const DEFINE_DISTANCE: u64 = 0x0e;
-    const ARGUMENTS_SIZE: u64 = 0x2e;
-    // These three have an operand in their low bits.
-    const ADVANCE: u64 = 0x40;
-    const SAVE: u64 = 0x80;
-    const RESTORE: u64 = 0xc0;
-
-    let mut rule = Rule { uses_frame_pointer: false, distance: SLOT, saved_frame_pointer: None };
-    let mut remembered = Vec::new();
-    let mut offset = 0;
-    while let Some(opcode) = program.number(1).filter(|_| offset <= goal) {
-        let operand = opcode % ADVANCE;
-        match opcode {
-            ADVANCE..SAVE => offset += operand,
-            ADVANCE_1..=ADVANCE_4 => offset += program.number(1 << (opcode - ADVANCE_1))?,
-            SAVE..RESTORE if operand == FRAME_POINTER => {
-                rule.saved_frame_pointer = program.variable()?.checked_mul(SLOT);
+impl Tables {
+    pub(super) fn functions(&self) -> Vec<Span> {
+        let section = EhFrame::new(&self.bytes, LittleEndian);
+        let mut entries = section.entries(&self.bases);
+        let mut functions = Vec::new();
+        while let Ok(Some(entry)) = entries.next() {
+            if let CieOrFde::Fde(partial) = entry
+                && let Ok(own) = partial.parse(EhFrame::cie_from_offset)
+            {
+                functions.push(Span { start: own.initial_address(), length: own.len(), entry: own.offset() });
             }
-            RESTORE.. if operand == FRAME_POINTER => rule.saved_frame_pointer = None,
-            SAVE..RESTORE | ARGUMENTS_SIZE => _ = program.variable()?,
-            RESTORE.. | NOP => (),
-            UNDEFINED => _ = program.variable().filter(|register| *register != RETURN_ADDRESS)?,
-            REGISTER => _ = [program.variable()?, program.variable()?],
-            REMEMBER => remembered.push(rule),
-            RECALL => rule = remembered.pop()?,
-            DEFINE => {
-                rule.uses_frame_pointer = is_frame_pointer(program.variable()?)?;
-                rule.distance = program.variable()?;
-            }
-            DEFINE_REGISTER => rule.uses_frame_pointer = is_frame_pointer(program.variable()?)?,
-            DEFINE_DISTANCE => rule.distance = program.variable()?,
-            _ => return None,
         }
+        functions
     }
-    Some(rule)
+
+    /// Returns the rule at an address in a function, or `None` if no caller can be found.
+    pub(super) fn rule(&self, function: Span, address: u64) -> Option<Rule> {
+        let section = EhFrame::new(&self.bytes, LittleEndian);
+        let own =
+            section.fde_from_offset(&self.bases, function.entry.into(), EhFrame::cie_from_offset).ok()?;
+        let context = &mut UnwindContext::new();
+        let row = own.unwind_info_for_address(&section, &self.bases, context, address).ok()?;
+        row.register(X86_64::RA).filter(|rule| *rule == RegisterRule::Offset(Rule::RETURN_ADDRESS))?;
+
+        // A function that realigns its stack has expressions: a register with an offset, and this rest.
+        let address_in = |expression: UnwindExpression<usize>, rest: &[u8]| {
+            let mut bytes = expression.get(&section).ok()?.0;
+            let register = Register(bytes.read_u8().ok()?.checked_sub(DW_OP_breg0.0)?.into());
+            relative_to(register, bytes.read_sleb128().ok()?).filter(|_| *bytes == *rest)
+        };
+        let (caller, is_indirect) = match *row.cfa() {
+            CfaRule::RegisterAndOffset { register, offset } => (relative_to(register, offset)?, false),
+            CfaRule::Expression(expression) => (address_in(expression, &[DW_OP_deref.0])?, true),
+        };
+        let saved_frame_pointer = match row.register(X86_64::RBP) {
+            Some(RegisterRule::Offset(offset)) => Some(Address::Stack(offset)),
+            Some(RegisterRule::Expression(expression)) => address_in(expression, &[]),
+            _ => None,
+        };
+        Some(Rule { caller, is_indirect, saved_frame_pointer })
+    }
 }

@@ -63,12 +63,14 @@ pub(super) fn describe(program: &str, ending: &Ending, stack: &[Function]) -> En
         }
         Ending::Killed(number, name) => {
             let report = format!("{program} was killed by {name}");
-            let mut own =
-                stack.iter().filter(|function| function.is_own).map(|function| function.name.clone());
-            let place = own.next();
-            // An address differs between builds, so it would be of no use in a file of known failures.
-            let caller = own.next().filter(|name| !name.starts_with("0x"));
-            let crash = CrashInfo { report, place, caller, error: name.clone(), ..CrashInfo::default() };
+            let [present, former] = Function::innermost(stack.iter()).map(|own| CrashInfo {
+                place: own.first().map(ToString::to_string),
+                // An address differs between builds, so it would be of no use in a file of known failures.
+                caller: own.get(1).filter(|name| !name.starts_with("0x")).map(ToString::to_string),
+                error: name.clone(),
+                ..CrashInfo::default()
+            });
+            let crash = CrashInfo { report, former: Some(Box::new(former)), ..present };
             let exit = (*number == SIGTERM).then_some(TERMINATED);
             Box::new(End { crash, exit, may_be_panic: *number == SIGABRT, ..End::default() })
         }

@@ -305,6 +305,10 @@ pub struct About {
     /// The client whose latest request is involved.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client: Option<ClientId>,
+    /// How earlier releases described this violation, so that their files of known failures still match it.
+    #[doc(hidden)] // Internal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub former: Option<Box<Self>>,
     /// The calls that the check of a service has named.
     #[doc(hidden)] // Internal.
     #[serde(skip)]

@@ -88,6 +88,11 @@ impl Panic {
                 ..About::default()
             },
             Self::OfHost(_) => About { kind: Some(HOST.into()), ..About::default() },
+            Self::Crashed(crash) if crash.former.is_some() => {
+                let mut present = crash.clone();
+                let former = present.former.take().map(|former| Box::new(Self::Crashed(former).about()));
+                About { former, ..Self::Crashed(present).about() }
+            }
             Self::Crashed(crash) if crash.place.is_none() => About {
                 kind: Some(exceeded_limit(crash).unwrap_or("exited").into()),
                 detail: (crash.cause == CrashCause::EndlessOutput).then(|| "endless-output".into()),
