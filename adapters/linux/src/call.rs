@@ -94,6 +94,8 @@ pub(crate) struct Call<'m> {
     pub(crate) args: [u64; 6],
     /// How many bytes of its buffers were transferred by earlier attempts.
     pub(crate) skipped: usize,
+    /// Whether an earlier attempt has blocked.
+    pub(crate) is_repeated: bool,
     pub(crate) memory: &'m mut dyn Memory,
 }
 

@@ -51,16 +51,18 @@ pub(crate) struct Interest {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Level {
     pub(crate) events: u32,
-    /// How much is waiting to be read: bytes, pending connections, or the value of a counter.
+    /// How much is waiting to be read: bytes, datagrams or pending connections.
     pub(crate) unread: u64,
+    /// How often a socket has been shut down from either end. Each time wakes all who wait for it.
+    pub(crate) shutdowns: u64,
 }
 
 /// Counts the changes at which Linux would wake an edge-triggered `epoll`.
 #[derive(Debug, Default)]
 pub(crate) struct Edges {
     last: Level,
-    for_readers: u64,
-    for_writers: u64,
+    pub(crate) for_readers: u64,
+    pub(crate) for_writers: u64,
     for_all: u64,
 }
 
@@ -68,7 +70,7 @@ impl Level {
     /// `conditions` pairs each event flag with whether it is set.
     pub(crate) fn new(conditions: &[(u32, bool)], unread: u64) -> Self {
         let applying = conditions.iter().filter(|(_, applies)| *applies);
-        Self { events: applying.fold(0, |all, (event, _)| all | event), unread }
+        Self { events: applying.fold(0, |all, (event, _)| all | event), unread, shutdowns: 0 }
     }
 }
 
@@ -77,7 +79,7 @@ impl Edges {
         let new = level.events & !self.last.events;
         self.for_readers += u64::from(new & READABLE != 0 || self.last.unread < level.unread);
         self.for_writers += u64::from(new & WRITABLE != 0);
-        self.for_all += u64::from(new & (ALWAYS | EPOLLRDHUP) != 0);
+        self.for_all += u64::from(new & (ALWAYS | EPOLLRDHUP) != 0 || self.last.shutdowns < level.shutdowns);
         self.last = level;
     }
 

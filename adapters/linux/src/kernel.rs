@@ -158,7 +158,8 @@ impl Kernel {
     }
 
     fn perform(&mut self, number: u64, args: [u64; 6], memory: &mut dyn Memory) -> Outcome {
-        let outcome = calls::dispatch(self, number, &mut Call { args, skipped: 0, memory });
+        let outcome =
+            calls::dispatch(self, number, &mut Call { args, skipped: 0, is_repeated: false, memory });
         self.network.deliver_loopback();
         self.changed.append(&mut self.network.changed);
         self.has_blocked |= outcome == Err(Stop::Blocked);

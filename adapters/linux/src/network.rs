@@ -209,6 +209,7 @@ impl Network {
     pub(crate) fn shut_down(&mut self, id: Id, how: u32) -> Outcome {
         ensure(how <= SHUT_RDWR, EINVAL)?;
         let socket = &mut self.sockets[&id];
+        socket.shutdowns += 1;
         if socket.is_tcp() && socket.is_listening() {
             if how != SHUT_WR {
                 self.stop_listening(id);

@@ -48,7 +48,10 @@ impl PipeEnd {
         if is_reader {
             Level::new(&[(READABLE, 0 < unread), (EPOLLHUP, !self.is_other_open())], unread)
         } else {
-            Level::new(&[(WRITABLE, self.is_writable()), (EPOLLERR, !self.is_other_open())], 0)
+            Level::new(
+                &[(WRITABLE, unread as usize + ATOMIC_BYTES <= CAPACITY), (EPOLLERR, !self.is_other_open())],
+                0,
+            )
         }
     }
 

@@ -16,7 +16,6 @@ use super::{
 };
 use crate::{
     call::{Call, Errno, Outcome, Stop, refused, unsupported},
-    events::Event,
     status::USER,
 };
 
@@ -107,7 +106,7 @@ calls! { |kernel, call|
 
     Binaries __NR_poll: Full => kernel.poll(call),
     Binaries __NR_select: Full => kernel.select(call),
-    Binaries __NR_epoll_create1: Full => kernel.add_event(Event::Poller(Vec::new()), call.flags(0)),
+    Binaries __NR_epoll_create1: Full => kernel.epoll_create(call.flags(0)),
     Binaries __NR_epoll_ctl: Full => kernel.epoll_ctl(call),
     Binaries __NR_epoll_wait: Partial("Events") => kernel.epoll_wait(call),
     Binaries __NR_eventfd2: Full => kernel.eventfd(call.flags(0), call.flags(1)),
@@ -117,7 +116,7 @@ calls! { |kernel, call|
     Binaries __NR_ioctl: Partial("Fallbacks") => kernel.ioctl(call),
     Binaries __NR_sendfile: Partial("Fallbacks") => kernel.sendfile(call),
     Binaries __NR_sendmmsg: Partial("Buffers") => kernel.transfer_first_message(call, Kernel::sendmsg),
-    Binaries __NR_recvmmsg: Partial("Buffers") => kernel.transfer_first_message(call, Kernel::recvmsg),
+    Binaries __NR_recvmmsg: Partial("Buffers") => kernel.recvmmsg(call),
 
     All __NR_read: Full => kernel.read(call, Buffer, None),
     All __NR_readv: Full => kernel.read(call, Vectors, None),

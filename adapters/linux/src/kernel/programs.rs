@@ -46,6 +46,7 @@ pub struct Attempt {
     args: [u64; 6],
     /// The open file that the first argument referred to when the call began.
     open: Option<Id>,
+    has_begun: bool,
     /// The bytes that earlier attempts have transferred.
     pub transferred: usize,
     /// The send or receive timeout of the call's socket, in nanoseconds.
@@ -150,7 +151,14 @@ impl Kernel {
     /// Prepares a call for its first attempt. For `poll`, `select` and `epoll_wait`, the timeout
     /// argument is only a flag: 0 means that the call must not block.
     pub fn begin_call(&mut self, number: u32, args: [u64; 6]) -> Attempt {
-        Attempt { number, args, open: self.first_open(number, args), transferred: 0, timeout: None }
+        Attempt {
+            number,
+            args,
+            open: self.first_open(number, args),
+            has_begun: false,
+            transferred: 0,
+            timeout: None,
+        }
     }
 
     fn first_open(&mut self, number: u32, args: [u64; 6]) -> Option<Id> {
@@ -164,7 +172,8 @@ impl Kernel {
     /// Like [`call`](Self::call). If the call is blocked, the caller attempts it again after each change.
     pub fn attempt(&mut self, attempt: &mut Attempt, memory: &mut dyn Memory) -> Outcome {
         self.sample_edges();
-        let call = &mut Call { args: attempt.args, skipped: attempt.transferred, memory };
+        let is_repeated = mem::replace(&mut attempt.has_begun, true);
+        let call = &mut Call { args: attempt.args, is_repeated, skipped: attempt.transferred, memory };
         // As on Linux, closing a descriptor does not wake the threads that wait for it.
         if self.first_open(attempt.number, attempt.args) != attempt.open {
             return Err(Stop::Blocked);

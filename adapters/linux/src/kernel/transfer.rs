@@ -64,7 +64,7 @@ impl Kernel {
                 self.changed.push(end.other);
                 end.read(most)
             }
-            Object::Event(event) => event.read(most),
+            Object::Event(event) => event.read(most).inspect(|_| open.edges.for_writers += 1),
             Object::Socket if most == 0 => Ok(Vec::new()),
             Object::Socket => self.network.read(id, most, false).map(|received| received.bytes),
         };
@@ -95,7 +95,9 @@ impl Kernel {
                 self.changed.push(end.other);
                 Ok(count as u64)
             }),
-            Object::Event(event) => event.write(&call.gather(&buffers, wanted)?),
+            Object::Event(event) => {
+                event.write(&call.gather(&buffers, wanted)?).inspect(|_| open.edges.for_readers += 1)
+            }
             Object::Socket => self.try_to_send(call, id, &buffers, &[]),
         };
         self.block(id, written)

@@ -77,6 +77,7 @@ pub(crate) struct Socket {
     pub(super) has_peer_ended: bool,
     pub(super) is_read_shut: bool,
     pub(super) is_write_shut: bool,
+    pub(super) shutdowns: u64,
     /// Whether another `connect` would return the result of an earlier one.
     pub(super) is_connecting: bool,
     /// Whether it is in the backlog of a listener.
@@ -103,6 +104,7 @@ impl Socket {
             has_peer_ended: false,
             is_read_shut: false,
             is_write_shut: false,
+            shutdowns: 0,
             is_connecting: false,
             awaits_accept: false,
             borrows_name: false,
@@ -125,13 +127,18 @@ impl Socket {
         }
     }
 
-    pub(super) fn take_error(&mut self) -> Outcome<()> {
+    pub(crate) fn has_only_error(&self) -> bool {
+        self.error.is_some() && self.unread.is_empty()
+    }
+
+    pub(crate) fn take_error(&mut self) -> Outcome<()> {
         self.error.take().map_or(Ok(()), |error| Err(error.into()))
     }
 
     pub(super) fn shut_both_ways(&mut self) {
         self.is_read_shut = true;
         self.is_write_shut = true;
+        self.shutdowns += 1;
     }
 
     pub(crate) fn peer(&self) -> Outcome<&Address> {
@@ -165,7 +172,7 @@ impl Socket {
             (EPOLLHUP, is_unconnected || self.is_read_shut && self.is_write_shut),
             (EPOLLERR, self.error.is_some()),
         ];
-        Level::new(&conditions, unread as u64)
+        Level { shutdowns: self.shutdowns, ..Level::new(&conditions, unread as u64) }
     }
 
     /// Returns how many bytes the next read can get.

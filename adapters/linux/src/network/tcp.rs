@@ -193,6 +193,7 @@ impl Network {
         socket.unread.extend(arrival.bytes);
         socket.has_peer_ended |= arrival.ends;
         socket.is_read_shut |= arrival.ends;
+        socket.shutdowns += u64::from(arrival.ends);
         self.changed.push(id);
         if !(connection.has_delivered_all() && (is_orphaned || socket.has_peer_ended)) {
             return self.mark_due(id);
@@ -237,6 +238,7 @@ impl Socket {
     /// Makes the socket ready for another `connect`.
     pub(super) fn forget_connection(&mut self) {
         self.state = State::Unconnected;
+        self.shutdowns += 1;
         self.unread.clear();
         self.has_peer_ended = false;
         self.is_read_shut = false;

@@ -160,6 +160,7 @@ impl Network {
         if let Some(peer) = self.partner(id).filter(|_| is_stream) {
             self.sockets[&peer].is_read_shut |= is_write_shut;
             self.sockets[&peer].is_write_shut |= is_read_shut;
+            self.sockets[&peer].shutdowns += 1;
         }
         self.mark_senders(id);
     }

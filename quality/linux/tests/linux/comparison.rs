@@ -7,6 +7,7 @@
 
 mod differences;
 mod raw;
+mod waiter;
 mod host;
 mod status;
 mod masks;
@@ -21,7 +22,7 @@ use proptest::{
     prelude::*,
     test_runner::{Config, RngSeed, TestError, TestRunner},
 };
-use wavetank_linux::CALLS;
+use wavetank_linux::{CALLS, Scope};
 
 use crate::{dice::seeds, model::alone};
 use differences::Row;
@@ -42,9 +43,19 @@ const PAUSES: [Duration; 3] = [Duration::ZERO, Duration::from_millis(2), Duratio
 const IS_ALONE: &str = "LINUX_TEST_IS_ALONE";
 
 #[test]
-fn the_model_agrees_with_linux() {
+fn the_model_agrees_with_linux_for_go_services() {
+    compare_alone(Scope::All);
+}
+
+/// Each of these sequences polls, and lets a second thread wait in the kernel.
+#[test]
+fn the_model_agrees_with_linux_for_binaries() {
+    compare_alone(Scope::Binaries);
+}
+
+fn compare_alone(scope: Scope) {
     if env::var_os(IS_ALONE).is_some() {
-        return compare();
+        return compare(scope);
     }
     // The descriptors, the working folder and the umask must not be shared with other tests.
     let mut command = Command::new(env::current_exe().unwrap());
@@ -55,8 +66,8 @@ fn the_model_agrees_with_linux() {
     assert!(!output.stderr.is_empty(), "the comparison did not run");
 }
 
-fn compare() {
-    let host = RefCell::new(Host::new());
+fn compare(scope: Scope) {
+    let host = RefCell::new(Host::new(scope == Scope::Binaries));
     let seeds = seeds(USUAL_SEQUENCES);
     let failures = seeds.clone().filter_map(|seed| difference(&host, seed)).take(MAX_FAILURES);
     let count = failures.inspect(|failure| eprintln!("{failure}\n")).count();
@@ -64,11 +75,12 @@ fn compare() {
     let host = host.into_inner();
     let sequences = seeds.end - seeds.start;
     let calls = host.tally.values().map(|tally| tally.calls).sum::<u64>();
-    eprintln!("{sequences} sequences with {calls} calls agree");
+    eprintln!("{sequences} sequences with {calls} calls agree, and {} waiting calls were woken", host.woken);
     eprintln!("{} ended early at an intended difference, and {} needed pauses", host.excused, host.repeated);
     if USUAL_SEQUENCES <= sequences {
         assert!(host.excused < sequences / 20, "too many sequences ended early");
-        assert_all_calls_were_compared(&host);
+        assert_all_calls_were_compared(&host, scope);
+        assert!(!host.is_for_binaries || sequences / 4 < host.woken, "too few waiting calls were woken");
     }
 }
 
@@ -103,13 +115,14 @@ fn run(host: &mut Host, seed: u64, steps: &[u64], pause: Duration) -> Result<(),
     Ok(())
 }
 
-fn assert_all_calls_were_compared(host: &Host) {
+fn assert_all_calls_were_compared(host: &Host, scope: Scope) {
     let alone = alone::calls();
     let is_covered = |number: u32| match host.tally.get(&number) {
         Some(tally) => 0 < tally.successes || Row::Fallbacks.excuses(number == __NR_ioctl),
         None if Row::Variants.excuses(number == __NR_fchmodat2 && !host.has_fchmodat2) => true,
         None => alone.iter().any(|(request, _)| request.number == number),
     };
-    let missing = CALLS.iter().filter(|(_, number)| !is_covered(*number)).collect::<Vec<_>>();
+    let missing =
+        CALLS.iter().filter(|(_, number, own, _)| *own == scope && !is_covered(*number)).collect::<Vec<_>>();
     assert!(missing.is_empty(), "these calls never succeeded, so add steps for them: {missing:?}");
 }

@@ -12,3 +12,4 @@ mod request;
 mod process;
 mod model;
 mod comparison;
+mod table;

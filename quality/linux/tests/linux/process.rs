@@ -5,9 +5,9 @@ use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
 
 use linux_raw_sys::{errno::EAGAIN, general::*};
 use wavetank_fs::simulated::disk::Files;
-use wavetank_linux::{Forecast, Kernel, MapChange, News, Outcome, Settings, Shortcut};
+use wavetank_linux::{Attempt, Forecast, Kernel, MapChange, News, Outcome, Settings, Shortcut, Stop};
 
-use crate::request::{Arg, PAGE, Reply, Request, room};
+use crate::request::{Arg, Image, PAGE, Reply, Request, room};
 
 pub(crate) struct Process {
     pub(crate) kernel: Kernel,
@@ -19,6 +19,19 @@ pub(crate) struct Process {
     pub(crate) maps: BTreeMap<u64, Vec<u8>>,
     /// Whether a [`News::Retry`] has come.
     pub(crate) may_retry: bool,
+    /// Whether it enters the kernel as an unchanged binary does, and gets no forecasts.
+    pub(crate) is_binary: bool,
+}
+
+/// A call of a binary that may take several attempts.
+pub(crate) struct Begun {
+    attempt: Attempt,
+    image: Image,
+}
+
+/// A process cannot tell a refusal from another error.
+fn as_returned(outcome: Outcome) -> Outcome {
+    if let Err(Stop::Refused(errno, _)) = outcome { Err(errno.into()) } else { outcome }
 }
 
 struct Promised {
@@ -42,6 +55,7 @@ impl Process {
             forecasts: BTreeMap::new(),
             maps: BTreeMap::new(),
             may_retry: false,
+            is_binary: false,
         }
     }
 
@@ -49,12 +63,44 @@ impl Process {
         self.perform(&request)
     }
 
+    pub(crate) fn become_binary(&mut self) {
+        self.is_binary = true;
+        self.kernel.renew_client();
+    }
+
+    pub(crate) fn begin(&mut self, request: &Request) -> Begun {
+        let (mut registers, image) = request.lay_out(self.base);
+        // The loader replaces a timeout with a flag. These tests pass either no time, or no timeout.
+        if request.number == __NR_select {
+            registers[4] = u64::from(registers[4] == 0);
+        }
+        Begun { attempt: self.kernel.begin_call(request.number, registers), image }
+    }
+
+    pub(crate) fn attempt(&mut self, Begun { attempt, image }: &mut Begun) -> Reply {
+        self.kernel.advance_timer_descriptors();
+        // Like the supervisor, try again as long as a blocked call makes progress.
+        let outcome = loop {
+            let before = attempt.transferred;
+            let outcome = self.kernel.attempt(attempt, image);
+            if outcome != Err(Stop::Blocked) || attempt.transferred == before {
+                break outcome;
+            }
+        };
+        self.take_news();
+        image.reply(as_returned(outcome))
+    }
+
     pub(crate) fn perform(&mut self, request: &Request) -> Reply {
+        if self.is_binary {
+            let mut begun = self.begin(request);
+            return self.attempt(&mut begun);
+        }
         self.take_news();
         let (registers, mut image) = request.lay_out(self.base);
         let promised = self.take_shortcut(request);
         let outcome = self.kernel.call(request.number.into(), registers, &mut image);
-        let reply = image.reply(outcome);
+        let reply = image.reply(as_returned(outcome));
         if let ([buffer], Some(forecast)) = (&reply.buffers[..], self.forecasts.get_mut(&request.int(0))) {
             let length = buffer.len();
             if request.number == __NR_write && take_room(forecast, length) {
@@ -129,7 +175,12 @@ impl Process {
     }
 
     pub(crate) fn take_news(&mut self) {
-        for news in self.kernel.take_news() {
+        let all = if self.is_binary {
+            self.kernel.take_map_changes().into_iter().map(News::Map).collect()
+        } else {
+            self.kernel.take_news()
+        };
+        for news in all {
             match news {
                 News::Descriptor(number, forecast) => _ = self.forecasts.insert(number, forecast),
                 News::Map(MapChange::Resize(address, length)) => {

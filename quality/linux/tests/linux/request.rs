@@ -223,7 +223,7 @@ impl fmt::Debug for Arg {
 
 impl fmt::Debug for Request {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = CALLS.iter().find(|(_, number)| *number == self.number).map_or("?", |(name, _)| name);
+        let name = CALLS.iter().find(|(_, number, ..)| *number == self.number).map_or("?", |(name, ..)| name);
         write!(out, "{}{:?}", name.trim_start_matches("__NR_"), self.args)
     }
 }

@@ -49,18 +49,19 @@ fn interests_of(open: &Open) -> &[Interest] {
 impl Kernel {
     pub(super) fn level(&self, open: &Open) -> Level {
         match &open.object {
-            Object::Device(Device::Log) => Level { events: WRITABLE, unread: 0 },
-            Object::File(_) | Object::Device(_) => Level { events: READABLE | WRITABLE, unread: 0 },
+            Object::Device(Device::Log) => Level { events: WRITABLE, ..Level::default() },
+            Object::File(_) | Object::Device(_) => Level { events: READABLE | WRITABLE, ..Level::default() },
             Object::Pipe(end) => end.level(open.may_read()),
             Object::Socket => self.network.sockets[&open.id].level(self.network.is_writable(open.id)),
             &Object::Event(Event::Counter { count, .. }) => {
-                Level::new(&[(EPOLLIN, 0 < count), (EPOLLOUT, count < u64::MAX - 1)], count)
+                Level::new(&[(EPOLLIN, 0 < count), (EPOLLOUT, count < u64::MAX - 1)], 0)
             }
             Object::Event(Event::Netlink(unread)) => {
                 Level::new(&[(READABLE, !unread.is_empty()), (WRITABLE, true)], 0)
             }
             Object::Event(Event::Timer(timer)) => {
-                Level::new(&[(EPOLLIN, 0 < timer.expirations)], timer.expirations)
+                // Linux does not restart a periodic timer until it is read, so later expirations give no edge.
+                Level::new(&[(EPOLLIN, 0 < timer.expirations)], 0)
             }
             Object::Event(Event::Poller(interests)) => {
                 Level::new(&[(READABLE, interests.iter().any(|interest| self.due_events(interest) != 0))], 0)
@@ -130,6 +131,8 @@ impl Kernel {
         ensure(length <= MAX_DESCRIPTORS, EINVAL)?;
         let mut entries = call.read(call.args[0], length * ENTRY_BYTES)?;
         let mut ready = 0;
+        // Closing a descriptor does not wake the threads that wait for it.
+        let mut closed = 0;
         for entry in entries.as_chunks_mut::<ENTRY_BYTES>().0 {
             let descriptor = int_of(entry);
             let [_, _, _, _, low, high, returned @ ..] = entry;
@@ -140,16 +143,18 @@ impl Kernel {
             };
             *returned = (events as u16).to_le_bytes();
             ready += usize::from(events != 0);
+            closed += usize::from(call.is_repeated && events == POLLNVAL);
         }
-        let count = wait_unless_ready(ready, call.args[2])?;
+        wait_unless_ready(ready - closed, call.args[2])?;
         call.write(call.args[0], &entries)?;
-        Ok(count)
+        Ok(ready as u64)
     }
 
     pub(crate) fn select(&mut self, call: &mut Call<'_>) -> Outcome {
         const BITS: usize = u64::BITS as usize;
         let end = usize::try_from(call.int(0)).or(Err(EINVAL))?.min(MAX_DESCRIPTORS);
         let addresses = [call.args[1], call.args[2], call.args[3]];
+        let if_closed = ensure(call.is_repeated, EBADF).map(|()| 0);
         let mut results = Vec::new();
         let mut ready = 0;
         for (address, wanted) in addresses.into_iter().zip(SELECTED).filter(|(address, _)| *address != 0) {
@@ -157,7 +162,9 @@ impl Kernel {
             let mut result = vec![0; given.len()];
             for descriptor in 0..end {
                 let bit = 1 << (descriptor % BITS);
-                if given[descriptor / BITS] & bit != 0 && self.events_of(descriptor as i32)? & wanted != 0 {
+                if given[descriptor / BITS] & bit != 0
+                    && self.events_of(descriptor as i32).or(if_closed.clone())? & wanted != 0
+                {
                     result[descriptor / BITS] |= bit;
                     ready += 1;
                 }
@@ -169,6 +176,11 @@ impl Kernel {
             call.write_words(address, &result)?;
         }
         Ok(count)
+    }
+
+    pub(crate) fn epoll_create(&mut self, flags: u32) -> Outcome {
+        ensure(flags & !O_CLOEXEC == 0, EINVAL)?;
+        self.add_event(Event::Poller(Vec::new()), flags)
     }
 
     fn interests(&mut self, descriptor: i32) -> Outcome<&mut Vec<Interest>> {
@@ -190,7 +202,7 @@ impl Kernel {
         let is_always_ready = matches!(object, Object::File(_) | Object::Device(_));
         ensure(!is_always_ready || matches!(object, Object::Device(Device::Log)), EPERM)?;
         ensure(id != poller, EINVAL)?;
-        ensure(!self.leads_to(id, poller), ELOOP)?;
+        let is_loop = self.leads_to(id, poller);
         let interests = self.interests(call.int(0))?;
         let position = interests.iter().position(|old| old.id == id && old.descriptor == descriptor);
         if call.flags(1) == EPOLL_CTL_DEL {
@@ -202,6 +214,7 @@ impl Kernel {
         let data = words_of(&given[size_of::<u32>()..])[0];
         let interest = Interest { id, descriptor, events, data, reported: None };
         match call.flags(1) {
+            EPOLL_CTL_ADD if is_loop => return Err(ELOOP.into()),
             EPOLL_CTL_ADD if position.is_some() => return Err(EEXIST.into()),
             EPOLL_CTL_ADD => interests.push(interest),
             EPOLL_CTL_MOD => interests[position.ok_or(ENOENT)?] = interest,

@@ -52,6 +52,11 @@ impl Kernel {
         let flags = *given_flags as u32;
         // `MSG_MORE` only allows a delay.
         *given_flags &= !u64::from(MSG_WAITALL | MSG_MORE);
+        // TCP returns the bytes so far, and keeps its error for the next call.
+        let socket = attempt.open.and_then(|id| self.network.sockets.get(&id));
+        if is_read && 0 < attempt.transferred && socket.is_some_and(|it| it.is_tcp() && it.has_only_error()) {
+            return Ok(attempt.transferred as u64);
+        }
         let outcome = if self.concerns_netlink(number, call) {
             self.netlink(number, call)
         } else {
@@ -104,6 +109,12 @@ impl Kernel {
         Ok(1)
     }
 
+    pub(crate) fn recvmmsg(&mut self, call: &mut Call<'_>) -> Outcome {
+        let id = self.socket_of(call)?;
+        self.network.sockets[&id].take_error()?;
+        self.transfer_first_message(call, Self::recvmsg)
+    }
+
     pub(crate) fn ioctl(&mut self, call: &mut Call<'_>) -> Outcome {
         let open = self.descriptors.usable(call.int(0))?;
         match call.flags(1) {
@@ -114,8 +125,9 @@ impl Kernel {
             }
             FIONREAD => {
                 let unread = match &open.object {
+                    Object::File(file) if self.disk.is_folder(file.node) => return Err(ENOTTY.into()),
                     Object::File(file) => {
-                        self.disk.size(file.node).saturating_sub(file.position(&self.disk, 0, SEEK_CUR)?)
+                        self.disk.size(file.node).wrapping_sub(file.position(&self.disk, 0, SEEK_CUR)?)
                     }
                     Object::Pipe(end) => end.level(true).unread,
                     Object::Socket => self.network.sockets[&open.id].next_read()?,
@@ -131,6 +143,8 @@ impl Kernel {
 
     pub(crate) fn sendfile(&mut self, call: &mut Call<'_>) -> Outcome {
         let [target, _, offset_at, wanted, ..] = call.args;
+        let sink = self.descriptors.usable(call.int(0))?;
+        ensure(sink.flags & O_APPEND == 0 || matches!(sink.object, Object::Pipe(_)), EINVAL)?;
         let source = self.descriptors.usable(call.int(1))?;
         ensure(source.may_read(), EBADF)?;
         let Object::File(file) = &mut source.object else {
@@ -144,8 +158,11 @@ impl Kernel {
         let bytes = file.read(&self.disk, source.flags, Some(offset), wanted.min(MAX_SENT) as usize)?;
         let any_address = 1;
         let args = [target, any_address, bytes.len() as u64, 0, 0, 0];
-        let count =
-            self.write(&mut Call { args, skipped: 0, memory: &mut Source(bytes) }, Layout::Buffer, None)?;
+        let count = self.write(
+            &mut Call { args, skipped: 0, is_repeated: false, memory: &mut Source(bytes) },
+            Layout::Buffer,
+            None,
+        )?;
         match offset_at {
             0 => self.lseek(call.int(1), count.cast_signed(), SEEK_CUR)?,
             _ => call.write_words(offset_at, &[offset + count])?,

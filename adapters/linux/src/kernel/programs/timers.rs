@@ -50,6 +50,7 @@ impl Kernel {
 
     pub(crate) fn timerfd_settime(&mut self, call: &mut Call<'_>) -> Outcome {
         let [period_seconds, period_rest, seconds, rest] = call.read_words(call.args[2])?;
+        ensure(call.flags(1) & !(TFD_TIMER_ABSTIME | TFD_TIMER_CANCEL_ON_SET) == 0, EINVAL)?;
         let period = nanoseconds(period_seconds, period_rest)?;
         let value = nanoseconds(seconds, rest)?;
         if call.args[3] != 0 {

@@ -27,6 +27,9 @@ rows!(
     Ports,
     Options,
     Reconnecting,
+    Blocking,
+    Resends,
+    Events,
     Fallbacks
 );
 

@@ -13,7 +13,7 @@ use std::{
 use linux_raw_sys::{general::*, net::*};
 use tempfile::TempDir;
 
-use super::raw::Linux;
+use super::{raw::Linux, waiter::Waiter};
 use crate::request::{PAGE, inet_address, ints};
 
 const DESCRIPTORS: i32 = 40;
@@ -34,6 +34,8 @@ pub(super) struct Tally {
 
 pub(super) struct Host {
     pub(super) linux: Linux,
+    pub(super) is_for_binaries: bool,
+    pub(super) waiter: Waiter,
     _folder: TempDir,
     /// The folder of the current sequence.
     pub(super) top: String,
@@ -56,10 +58,11 @@ pub(super) struct Host {
     pub(super) tally: BTreeMap<u32, Tally>,
     pub(super) excused: u64,
     pub(super) repeated: u64,
+    pub(super) woken: u64,
 }
 
 impl Host {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(is_for_binaries: bool) -> Self {
         let mut linux = Linux::new();
         let folder = TempDir::new().unwrap();
         let path = folder.path().canonicalize().unwrap().into_os_string().into_string().unwrap();
@@ -75,6 +78,8 @@ impl Host {
         Self {
             top: format!("{path}/top"),
             ports,
+            is_for_binaries,
+            waiter: Waiter::new(&mut linux),
             turn: process::id() << 10,
             memory: File::open("/proc/self/mem").unwrap(),
             epoll: call!(linux, __NR_epoll_create1, 0).value(),
@@ -86,6 +91,7 @@ impl Host {
             tally: BTreeMap::new(),
             excused: 0,
             repeated: 0,
+            woken: 0,
             linux,
             _folder: folder,
             _held: held,

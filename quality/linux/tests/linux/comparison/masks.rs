@@ -16,6 +16,16 @@ pub(super) fn apply(request: &Request, reply: &mut Reply, held_ports: &[u16]) {
             *value %= size_of::<u64>() as u64;
             Row::Computer.masks(processors);
         }
+        (__NR_epoll_wait, [events]) => {
+            Row::Events
+                .limits(&mut events.as_chunks_mut::<{ size_of::<epoll_event>() }>().0[..*value as usize])
+                .sort();
+        }
+        (__NR_timerfd_gettime, [times]) | (__NR_timerfd_settime, [_, times]) => {
+            let left = &mut times[offset_of!(itimerspec, it_value)..];
+            let is_armed = left.iter().any(|byte| *byte != 0);
+            left.fill(Row::Computer.limits(is_armed.into()));
+        }
         (__NR_uname, [names]) => {
             let [_system, host, release, version, _machine, domain] = names.as_chunks_mut::<65>().0 else {
                 unreachable!("a struct utsname has six names");

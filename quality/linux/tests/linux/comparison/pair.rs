@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     dice::Dice,
-    process::Process,
+    process::{Begun, Process},
     request::{Reply, Request, int_at, ints, room},
 };
 
@@ -45,7 +45,12 @@ pub(super) enum Kind {
     Udp,
     UnixStream,
     UnixDatagram,
+    Poller,
+    Counter,
+    Timer,
 }
+
+pub(super) const EVENTS: &[Kind] = &[Kind::Poller, Kind::Counter, Kind::Timer];
 
 pub(super) const ON_DISK: &[Kind] = &[Kind::File, Kind::Folder];
 pub(super) const PIPES: &[Kind] = &[Kind::PipeReader, Kind::PipeWriter];
@@ -61,6 +66,13 @@ pub(super) struct Map {
     pub(super) inode: u64,
 }
 
+/// A call in which a second thread waits for these descriptors.
+struct Waiting {
+    request: Request,
+    descriptors: Vec<i32>,
+    in_model: Begun,
+}
+
 pub(super) struct Pair<'h> {
     pub(super) host: &'h mut Host,
     pub(super) model: Process,
@@ -72,6 +84,7 @@ pub(super) struct Pair<'h> {
     pub(super) log: Vec<(Request, Option<Kind>, Outcome)>,
     /// The inodes on Linux of the sockets that have listened, connected, been accepted or been shut down.
     pub(super) used_sockets: Vec<u64>,
+    waiting: Option<Waiting>,
     seen: Seen,
     pause: Duration,
 }
@@ -81,13 +94,16 @@ impl<'h> Pair<'h> {
         host.begin_sequence();
         let mut model = Process::new(1, seed);
         model.base = host.linux.base();
+        if host.is_for_binaries {
+            model.become_binary();
+        }
         for name in host.top.split('/').skip(1) {
             call!(model, __NR_mkdirat, AT_FDCWD, name, S_IRWXU);
             call!(model, __NR_chdir, name).value();
         }
         while call!(model, __NR_openat, AT_FDCWD, "/dev/null").value() + 1 < host.descriptors.start {}
         let (open, maps, log, used_sockets, seen) = Default::default();
-        Self { host, model, open, maps, protocols: SOCKETS, log, used_sockets, seen, pause }
+        Self { host, model, open, maps, protocols: SOCKETS, log, used_sockets, waiting: None, seen, pause }
     }
 
     pub(super) fn history(&self) -> String {
@@ -114,6 +130,10 @@ impl<'h> Pair<'h> {
 
     /// Performs a call on both, compares the replies, and returns that of Linux.
     pub(super) fn call(&mut self, request: Request) -> Compared<Reply> {
+        self.compare_waiting()?;
+        if Row::Blocking.excuses(self.disturbs_waiting(&request)) {
+            self.stop_waiting();
+        }
         let [mut real, mut model] = self.both(&request);
         if matches!(request.number, __NR_fstat | __NR_newfstatat)
             && real.outcome.is_ok()
@@ -130,9 +150,82 @@ impl<'h> Pair<'h> {
         if real != model && Row::Ports.excuses(self.may_be_time_wait(&request, &real)) {
             return Err(End::Excused);
         }
+        if real != model && Row::Events.excuses(self.misuses_event(&request)) {
+            return if real.outcome.is_err() && model.outcome.is_err() {
+                Ok(real)
+            } else {
+                Err(End::Excused)
+            };
+        }
         same("the last reply", &real, &model)?;
         self.track_descriptors(&request, &real)?;
         Ok(real)
+    }
+
+    /// Begins a call in the second thread, instead of the one in which it waits.
+    pub(super) fn wait(&mut self, request: Request, descriptors: &[i32]) -> Compared {
+        self.compare_waiting()?;
+        self.stop_waiting();
+        self.log.push((request.clone(), None, Err(Stop::Blocked)));
+        self.host.waiter.begin(request.clone());
+        let mut waiting =
+            Waiting { in_model: self.model.begin(&request), request, descriptors: descriptors.to_vec() };
+        if !self.has_returned(&mut waiting)? {
+            self.waiting = Some(waiting);
+        }
+        Ok(())
+    }
+
+    /// The waiting call must return in the model exactly when it returns on Linux.
+    fn has_returned(&mut self, Waiting { request, in_model, .. }: &mut Waiting) -> Compared<bool> {
+        let mut real = self.host.waiter.settle(request);
+        let mut model =
+            Some(self.model.attempt(in_model)).filter(|reply| reply.outcome != Err(Stop::Blocked));
+        if real.is_none() && model.is_some() {
+            self.host.waiter.interrupt(&mut self.host.linux);
+        }
+        real.iter_mut().chain(&mut model).for_each(|reply| masks::apply(request, reply, &self.host.ports));
+        same(&format!("the waiting {request:?}"), &real, &model).map(|()| real.is_some())
+    }
+
+    fn compare_waiting(&mut self) -> Compared {
+        let Some(mut waiting) = self.waiting.take() else { return Ok(()) };
+        if self.has_returned(&mut waiting)? {
+            self.host.woken += 1;
+        } else {
+            self.waiting = Some(waiting);
+        }
+        Ok(())
+    }
+
+    /// Whether a call may close a descriptor for which the second thread waits, or make it non-blocking.
+    fn disturbs_waiting(&self, request: &Request) -> bool {
+        let is_awaited =
+            |nth| self.waiting.as_ref().is_some_and(|it| it.descriptors.contains(&request.int(nth)));
+        match request.number {
+            __NR_close => is_awaited(0),
+            __NR_dup2 | __NR_dup3 => is_awaited(1),
+            __NR_fcntl => request.int(1) == F_SETFL.cast_signed(),
+            number => number == __NR_ioctl,
+        }
+    }
+
+    pub(super) fn stop_waiting(&mut self) {
+        if self.waiting.take().is_some_and(|waiting| self.host.waiter.settle(&waiting.request).is_none()) {
+            self.host.waiter.interrupt(&mut self.host.linux);
+        }
+    }
+
+    /// Whether a call treats an `epoll`, `eventfd` or `timerfd` as a file.
+    fn misuses_event(&self, request: &Request) -> bool {
+        let is_meant = match request.number {
+            __NR_read | __NR_close | __NR_dup | __NR_dup2 | __NR_dup3 => true,
+            __NR_epoll_ctl | __NR_epoll_wait | __NR_timerfd_settime | __NR_timerfd_gettime => true,
+            __NR_write => request.int(2) as usize <= size_of::<u64>(),
+            __NR_fcntl => request.int(1).cast_unsigned() <= F_SETFL,
+            _ => false,
+        };
+        self.is(request.int(0), EVENTS) && !is_meant
     }
 
     /// Whether a closed connection may be the reason why Linux refuses an address.
@@ -146,7 +239,10 @@ impl<'h> Pair<'h> {
 
     /// Returns the replies of Linux and of the model, for the caller to compare.
     pub(super) fn both(&mut self, request: &Request) -> [Reply; 2] {
-        [self.on_linux(request), self.model.perform(request)]
+        let replies = [self.on_linux(request), self.model.perform(request)];
+        // A timer of one nanosecond has expired by now.
+        self.model.kernel.set_time(2 * self.log.len() as u64 + 1);
+        replies
     }
 
     /// Performs Linux's half of a call. The caller performs the model's.
@@ -156,11 +252,16 @@ impl<'h> Pair<'h> {
             #[expect(clippy::disallowed_methods, reason = "this waits for the real Linux")]
             thread::sleep(self.pause);
         }
+        // Even a timer that is due only expires in an interrupt.
+        if request.number == __NR_timerfd_settime {
+            #[expect(clippy::disallowed_methods, reason = "this waits for the real Linux")]
+            thread::sleep(self.pause + Duration::from_micros(20));
+        }
         let tally = self.host.tally.entry(request.number).or_default();
         tally.calls += 1;
         tally.successes += u64::from(reply.outcome.is_ok());
         self.log.push((request.clone(), self.open.get(&request.int(0)).copied(), reply.outcome.clone()));
-        self.model.kernel.set_time(self.log.len() as u64);
+        self.model.kernel.set_time(2 * self.log.len() as u64);
         reply
     }
 
@@ -168,7 +269,10 @@ impl<'h> Pair<'h> {
     fn without_waiting(&mut self, request: &Request) -> Reply {
         let may_wait = match request.number {
             __NR_read | __NR_readv | __NR_write | __NR_writev | __NR_accept4 | __NR_connect => true,
-            __NR_sendto | __NR_recvfrom => request.int(3).cast_unsigned() & MSG_DONTWAIT == 0,
+            __NR_sendfile => true,
+            __NR_sendto | __NR_recvfrom | __NR_sendmmsg | __NR_recvmmsg => {
+                request.int(3).cast_unsigned() & MSG_DONTWAIT == 0
+            }
             __NR_sendmsg | __NR_recvmsg => request.int(2).cast_unsigned() & MSG_DONTWAIT == 0,
             _ => false,
         };
@@ -184,7 +288,7 @@ impl<'h> Pair<'h> {
             // A socket that is shut for reading may report that only for a caller that would wait.
             let is_read = matches!(
                 request.number,
-                __NR_read | __NR_readv | __NR_recvfrom | __NR_recvmsg | __NR_accept4
+                __NR_read | __NR_readv | __NR_recvfrom | __NR_recvmsg | __NR_recvmmsg | __NR_accept4
             );
             if is_read && self.poll(descriptor) & POLLRDHUP != 0 {
                 return self.host.linux.perform(request);
@@ -216,6 +320,9 @@ impl<'h> Pair<'h> {
             __NR_pipe2 => {
                 reply.ends().into_iter().zip(PIPES).try_for_each(|(end, kind)| self.add(end, *kind))?;
             }
+            __NR_epoll_create1 => self.add(new, Kind::Poller)?,
+            __NR_eventfd2 => self.add(new, Kind::Counter)?,
+            __NR_timerfd_create => self.add(new, Kind::Timer)?,
             __NR_socket => self.add_socket(new, request)?,
             __NR_socketpair => reply.ends().into_iter().try_for_each(|end| self.add_socket(end, request))?,
             _ => (),
@@ -237,6 +344,9 @@ impl<'h> Pair<'h> {
     fn add(&mut self, descriptor: i32, kind: Kind) -> Compared {
         assert!(self.host.descriptors.contains(&descriptor), "the sequence has too many descriptors");
         self.open.insert(descriptor, kind);
+        if self.model.is_binary {
+            return Ok(());
+        }
         same(
             "is_pollable",
             &self.host.is_pollable(descriptor),
@@ -258,8 +368,7 @@ impl<'h> Pair<'h> {
         int_at(&reply.buffers[0], offset_of!(pollfd, events)).cast_unsigned() >> u16::BITS
     }
 
-    /// Compares what the news have told the process with what it would find on Linux.
-    pub(super) fn compare_news(&mut self) -> Compared {
+    fn compare_forecasts(&mut self) -> Compared {
         for (descriptor, kind) in self.open.clone().into_iter().filter(|(_, kind)| !ON_DISK.contains(kind)) {
             let events = self.poll(descriptor);
             let is_readable = kind != Kind::PipeWriter && events & (POLLIN | POLLHUP | POLLERR) != 0;
@@ -268,6 +377,20 @@ impl<'h> Pair<'h> {
             let told = (descriptor, forecast.is_readable, forecast.is_writable);
             same("(descriptor, readable, writable)", &(descriptor, is_readable, is_writable), &told)?;
         }
+        Ok(())
+    }
+
+    fn compare_levels(&mut self) -> Compared {
+        self.compare_waiting()?;
+        let wanted = (POLLIN | POLLOUT | POLLRDHUP).cast_signed();
+        let entries = Vec::from_iter(self.open.keys().flat_map(|descriptor| [*descriptor, wanted]));
+        let poll = request!(__NR_poll, ints(&entries), self.open.len(), 0);
+        same("a poll of all descriptors", &self.host.linux.perform(&poll), &self.model.perform(&poll))
+    }
+
+    /// Compares what the process knows of its descriptors and maps with what it would find on Linux.
+    pub(super) fn compare_news(&mut self) -> Compared {
+        if self.model.is_binary { self.compare_levels() } else { self.compare_forecasts() }?;
         for map in &self.maps {
             let (real, model) =
                 (self.host.accessible(map.address, map.length), &self.model.maps[&map.address]);
@@ -283,6 +406,7 @@ impl<'h> Pair<'h> {
 
 impl Drop for Pair<'_> {
     fn drop(&mut self) {
+        self.stop_waiting();
         for map in &self.maps {
             call!(self.host.linux, __NR_munmap, map.address, map.length);
         }

@@ -55,3 +55,13 @@ impl Linux {
         unsafe { ptr::copy_nonoverlapping(bytes.as_ptr(), destination, bytes.len()) }
     }
 }
+
+/// Lets this signal end a waiting call with `EINTR`, and have no other effect.
+pub(super) fn let_interrupt(signal: i32) {
+    extern "C" fn ignore(_: i32) {}
+    // SAFETY: Zeros are a valid `sigaction` without flags, and the handler does nothing.
+    unsafe {
+        let action = libc::sigaction { sa_sigaction: ignore as *const () as usize, ..std::mem::zeroed() };
+        libc::sigaction(signal, &action, ptr::null_mut());
+    }
+}

@@ -12,8 +12,9 @@ mod options;
 mod transfer;
 mod computer;
 mod invalid;
+mod events;
 
-use linux_raw_sys::general::__NR_close;
+use linux_raw_sys::general::{__NR_close, __NR_epoll_create1};
 
 use super::pair::{Compared, Kind, Pair, SOCKETS};
 use crate::dice::Dice;
@@ -117,15 +118,36 @@ const OTHERS: Theme = &[
     (4, invalid::call),
 ];
 
+/// Binaries get this in addition to their other themes.
+const WAITING: Theme = &[(6, events::wait), (4, events::watch), (4, events::poll), (1, events::control)];
+const EVENTS: Theme = &[
+    (2, events::create),
+    (1, descriptors::pipe),
+    (6, events::count),
+    (3, events::set_timer),
+    (1, events::ignore_ticks),
+    (2, transfer::write),
+    (2, transfer::read),
+    (1, transfer::send_file),
+    (1, descriptors::control),
+    (1, descriptors::close),
+];
 const ALL: &[Theme] = &[NAMES, FILES, LOCKS, MAPS, CONNECTIONS, ADDRESSES, OTHERS];
 
 pub(super) fn perform(pair: &mut Pair<'_>, seed: u64, steps: &[u64]) -> Compared {
     let dice = &mut Dice(seed);
-    let themes = match dice.below(4) {
+    let mut themes = match dice.below(4) {
         0 => ALL.to_vec(),
         1 => vec![dice.pick(&[NAMES, CONNECTIONS, ADDRESSES])],
         _ => vec![dice.pick(ALL)],
     };
+    if pair.model.is_binary {
+        themes =
+            dice.pick(&[themes.clone(), themes, vec![CONNECTIONS], vec![EVENTS], vec![EVENTS, CONNECTIONS]]);
+        themes.push(WAITING);
+        let poller = call!(pair, __NR_epoll_create1, 0)?.value();
+        pair.wait(events::epoll_wait(poller, events::FOR_EVER), &[poller])?;
+    }
     pair.protocols = dice.pick(&[
         SOCKETS,
         &[Kind::Tcp],

@@ -1,7 +1,7 @@
 //! No argument and no message makes a kernel panic.
 
 use linux_raw_sys::{general::*, net::*};
-use wavetank_linux::{CALLS, Kernel, refuse, render};
+use wavetank_linux::{CALLS, Kernel, Scope, refuse, render};
 
 use super::wire::{CLIENT, SECOND, SERVER, Wire, address_of};
 use crate::{
@@ -95,7 +95,15 @@ fn arbitrary_arguments_cause_no_panic() {
             let mut request = dice.pick(&valid);
             let is_new = !dice.one_in(4);
             if is_new {
-                request = request!(dice.pick(CALLS).1, 0, 0, 0, 0, 0, 0);
+                request = request!(
+                    dice.pick(&Vec::from_iter(CALLS.iter().filter(|call| call.2 == Scope::All))).1,
+                    0,
+                    0,
+                    0,
+                    0,
+                    0,
+                    0
+                );
             }
             for arg in &mut request.args {
                 if is_new || dice.one_in(3) {

@@ -21,6 +21,8 @@ const MAX_UNIX_DATAGRAMS: usize = 10;
 fn length(pair: &Pair<'_>, dice: &mut Dice, descriptor: i32) -> usize {
     if pair.is(descriptor, ON_DISK) && dice.one_in(2) {
         offset(dice)
+    } else if pair.is(descriptor, &[Kind::Counter]) {
+        Row::Events.limits(size_of::<u64>())
     } else {
         dice.pick(Row::Buffers.limits(&[0, 1, 5, 20, 60]))
     }
@@ -28,7 +30,8 @@ fn length(pair: &Pair<'_>, dice: &mut Dice, descriptor: i32) -> usize {
 
 fn may_be_full(pair: &Pair<'_>, socket: i32) -> bool {
     let sent = pair.log.iter().filter(|(request, kind, outcome)| {
-        let sends = matches!(request.number, __NR_write | __NR_writev | __NR_sendto | __NR_sendmsg);
+        let sends =
+            matches!(request.number, __NR_write | __NR_writev | __NR_sendto | __NR_sendmsg | __NR_sendmmsg);
         sends && *kind == Some(Kind::UnixDatagram) && outcome.is_ok()
     });
     pair.is(socket, &[Kind::UnixDatagram]) && MAX_UNIX_DATAGRAMS <= sent.count()
@@ -47,9 +50,18 @@ fn halves(dice: &mut Dice, bytes: &[u8]) -> Arg {
     vectors(&[first, second])
 }
 
-/// A `struct msghdr`.
+/// A `struct mmsghdr`, which begins with a `struct msghdr`.
 fn header(dice: &mut Dice, name: Arg, name_length: usize, bytes: &[u8]) -> Arg {
-    Arg::Fields(vec![name, name_length.into(), halves(dice, bytes), 2.into(), 0.into(), 0.into(), 0.into()])
+    Arg::Fields(vec![
+        name,
+        name_length.into(),
+        halves(dice, bytes),
+        2.into(),
+        0.into(),
+        0.into(),
+        0.into(),
+        0.into(),
+    ])
 }
 
 fn transfer(
@@ -105,6 +117,15 @@ pub(super) fn send(pair: &mut Pair<'_>, dice: &mut Dice) -> Compared {
     let (name_length, name) = if has_address { (address.len(), address.into()) } else { (0, Arg::from(0)) };
     match dice.below(2) {
         0 => call!(pair, __NR_sendto, socket, bytes, length, flags, name, name_length).map(drop),
+        _ if pair.model.is_binary && dice.one_in(3) => call!(
+            pair,
+            __NR_sendmmsg,
+            socket,
+            header(dice, name, name_length, &bytes),
+            Row::Buffers.limits(1),
+            flags
+        )
+        .map(drop),
         _ => call!(pair, __NR_sendmsg, socket, header(dice, name, name_length, &bytes), flags).map(drop),
     }
 }
@@ -116,10 +137,35 @@ pub(super) fn receive(pair: &mut Pair<'_>, dice: &mut Dice) -> Compared {
     let request = match dice.below(3) {
         0 => request!(__NR_recvfrom, socket, bytes, length, flags, 0, 0),
         1 => request!(__NR_recvfrom, socket, bytes, length, flags, name, ints(&[ADDRESS_BYTES as i32])),
+        _ if pair.model.is_binary && dice.one_in(3) => {
+            request!(
+                __NR_recvmmsg,
+                socket,
+                header(dice, 0.into(), 0, &bytes),
+                Row::Buffers.limits(1),
+                flags,
+                0
+            )
+        }
         _ => {
             let flags = flags | dice.flags(2, &[MSG_CMSG_CLOEXEC]);
             request!(__NR_recvmsg, socket, header(dice, name.into(), ADDRESS_BYTES, &bytes), flags)
         }
     };
     pair.call(request).map(drop)
+}
+
+pub(super) fn send_file(pair: &mut Pair<'_>, dice: &mut Dice) -> Compared {
+    let streams = &[Kind::PipeWriter, Kind::Tcp, Kind::UnixStream];
+    let target = pair.choose(dice, streams);
+    if Row::Fallbacks.excuses(!pair.is(target, streams)) {
+        return Ok(());
+    }
+    let file = call!(pair, __NR_openat, AT_FDCWD, "sent", O_CREAT | O_RDWR, 0o600)?.value();
+    // Linux does not copy these bytes, so they must not change while they are unread.
+    call!(pair, __NR_pwrite64, file, "some content", 12, 0)?;
+    let offset = dice.pick(&[0.into(), Arg::Fields(vec![5.into()])]);
+    call!(pair, __NR_sendfile, target, file, offset, dice.pick(&[3, 20]))?;
+    call!(pair, __NR_lseek, file, 0, SEEK_CUR)?;
+    call!(pair, __NR_close, file).map(drop)
 }
