@@ -5,17 +5,38 @@
 # shellcheck source=.ci/parts/expect.sh
 source .ci/parts/expect.sh
 
+# Runs the tests in wavetank/tests/servers that have one of these words in their names.
+test_servers() {
+    tests_named "$*" cargo test --locked --test servers --
+}
+
+test_hashes() {
+    local version
+    version=$("$GO" env GOVERSION)
+    if grep -q "^$version " quality/services/hashes.txt; then
+        step "the recorded hashes" test_servers "hashes::$1"
+    else
+        not_tested "the hashes of services. None is recorded for $version"
+    fi
+}
+
+vet_services() {
+    step "vet of $*" env --chdir quality/services ../../adapters/go/wavetank-go vet "$@"
+}
+
 # Tests the module for Go with this version of it.
 test_go() {
     need python3 "$etcd_in_go"
     need_go "$1"
     step "the command" build_command
     step "Go $1" .ci/test_go "$CARGO_TARGET_DIR/debug/wavetank"
-    step "the simulated Linux" .ci/test_linux "$CARGO_TARGET_DIR/debug/wavetank" relay calls queue
+    vet_services ./relay ./calls ./queue
+    step "Go services" test_servers go::
 }
 
 part_go() {
     test_go "$usual_go"
+    test_hashes of_small_services
 }
 
 part_services() {
@@ -23,7 +44,8 @@ part_services() {
     need_go
     step "the command" build_command
     local example service wavetank=$CARGO_TARGET_DIR/debug/wavetank
-    step "memberlist and Badger" .ci/test_linux "$wavetank" gossip badger
+    vet_services ./gossip ./badger
+    step "memberlist and Badger" test_servers nightly::memberlist nightly::badger
     for example in hashicorp-service raftexample etcd-server nats; do
         service=./examples/$example/$example
         step "compiling $example" "examples/$example/build"
@@ -31,9 +53,9 @@ part_services() {
         step "the same runs twice" examples/hashicorp-raft/compare_hashes "$wavetank" "$service" "$(amount 50 4)"
     done
     for example in etcd-server nats; do
-        step "the recorded hash of $example" .ci/test_service_hash "$wavetank" "examples/$example/$example"
         step "vet of $example" env --chdir "examples/$example" ../../adapters/go/wavetank-go vet .
     done
+    test_hashes of_large_services
     step "etcd's applier can be preempted" expect 1 'failed to open snapshot backend' \
         "$wavetank" run docs/found/etcd-server/two_snapshots.ron --implementation ./examples/etcd-server/etcd-server
     step "the benchmark of released bugs" benches/services/run --wavetank "$wavetank" --seeds 4 nats-2.10.22
@@ -50,8 +72,7 @@ part_services() {
 
 part_binaries() {
     need python3:/usr/bin/python3 gcc libc6-dev:/usr/lib/x86_64-linux-gnu/libc.a
-    step "the command" build_command
-    step "unchanged binaries" .ci/test_binaries "$CARGO_TARGET_DIR/debug/wavetank"
+    step "unchanged binaries" test_servers binary::
 }
 
 part_binary_examples() {
@@ -60,7 +81,7 @@ part_binary_examples() {
     need_go
     step "the command" build_command
     local example service wavetank=$CARGO_TARGET_DIR/debug/wavetank
-    step "random runs of the store" .ci/test_binaries "$wavetank" searches
+    step "random runs of the store" test_servers nightly::random_runs
     # A new container has no package lists, which the download needs.
     apt-cache show openvswitch-common &> /dev/null || step "updating the package lists" apt-get update -qq
     local -A bug_of=([ovsdb]='does not belong to cluster' [restate]='cluster name mismatch')
@@ -72,6 +93,7 @@ part_binary_examples() {
     step "the report in the README" expect 1 "${bug_of[ovsdb]}.*shrunk to 4 steps" \
         "$wavetank" shrink 52 examples/ovsdb/service.ron --save "$CARGO_TARGET_DIR/ovsdb.ron"
     step "compiling hashicorp-service" "$GO" -C examples/hashicorp-service build -trimpath -o target/server .
+    test_hashes of_a_binary
     for example in ovsdb restate hashicorp-service; do
         service=./examples/$example/service.ron
         step "$example" "$wavetank" explore "$service" --known "examples/$example/known.ron" --seeds "$(amount 200 10)"

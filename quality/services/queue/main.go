@@ -1,7 +1,7 @@
 //go:build wavetank
 
 // Queue is a service without keys. Only n1 has the queue, and the others refuse all requests. Its arguments are
-// words that each add a bug or a declaration. .ci/test_linux has the expected results.
+// words that each add a bug or a declaration. wavetank/tests/servers has the expected results.
 package main
 
 import (

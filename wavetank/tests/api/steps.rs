@@ -477,7 +477,7 @@ fn settling_waits_for_replies_that_follow_several_writes() {
     }
 }
 
-/// `.ci/test_services` plays this step on a service.
+/// `wavetank/tests/servers` plays this step on a service.
 const FILE_OPERATION: &str =
     r#"run_until_disk(server: n1, begins: "sync log", within: "1s"), expect(no_leader)"#;
 
@@ -489,7 +489,7 @@ fn only_a_service_has_file_operations_to_wait_for() {
     assert!(mistake.to_string().contains("this step needs a service"), "{mistake}");
 }
 
-/// `.ci/test_linux` plays these steps on a service.
+/// `wavetank/tests/servers` plays these steps on a service.
 const SIGNAL: &str = "terminate(n1), expect(no_leader)";
 const DAMAGE: &str = "crash(n1), damage(n1, lost_disk), expect(no_leader)";
 

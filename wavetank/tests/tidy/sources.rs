@@ -143,14 +143,14 @@ pub(crate) fn forgotten_tests(files: &[File]) -> Vec<String> {
     files.iter().filter(is_forgotten).map(|file| format!("{UNIT_TESTS} lacks {}", file.path)).collect()
 }
 
-/// This test binary needs external data, so it has a part of CI to itself.
-const KNOWN_HISTORIES: &str = "known_histories";
+/// These test binaries need external data or compilers, so they have parts of CI to themselves.
+const WITH_OWN_PARTS: [&str; 2] = ["known_histories", "servers"];
 
 /// Finds the test binaries that neither `cargo test` nor `cargo test-more` runs.
 pub(crate) fn tests_that_never_run(files: &[File]) -> Vec<String> {
     let config = files.iter().find(|file| file.path == ".cargo/config.toml").expect("it is there");
     let selected = config.text.split("--test ").skip(1).filter_map(|rest| rest.split([' ', '"']).next());
-    let run = Vec::from_iter(selected.chain([KNOWN_HISTORIES]));
+    let run = Vec::from_iter(selected.chain(WITH_OWN_PARTS));
     let mut complaints = Vec::new();
     for manifest in files.iter().filter(|file| file.path.ends_with("Cargo.toml")) {
         let tables = manifest.text.split("\n[").filter_map(|table| table.strip_prefix("[test]]\nname = \""));

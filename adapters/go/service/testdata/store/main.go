@@ -1,7 +1,7 @@
 //go:build wavetank
 
 // Store is a service with one server, which keeps each key in a file. Its arguments are words that
-// each add a behaviour or a declaration. .ci/test_services has the expected results.
+// each add a behaviour or a declaration. wavetank/tests/servers has the expected results.
 package main
 
 import (

@@ -1,0 +1,67 @@
+//! How the end of a binary is reported, and who is blamed.
+
+use super::{single_store, store, unattended};
+use crate::{report::assert_contains, subject::WAIT};
+
+#[test]
+fn a_crash_has_its_stack_and_last_lines() {
+    let report = unattended("segfaults").start();
+    let panic = &report.violates("Panic", &["SIGSEGV", "dangling pointer"]).about()["panic"];
+    assert_eq!(panic["place"], "main::misbehaviour::store_to_unmapped_memory");
+    assert_eq!(panic["caller"], "main::misbehaviour::misbehave");
+    unattended("aborts").start().violates("Panic", &["SIGABRT", "abort_on_purpose"]);
+}
+
+#[test]
+fn an_exit_fails_unless_it_is_declared_or_requested() {
+    unattended("exits")
+        .start()
+        .violates("Panic", &["exited with the code 3", "giving up", "to `expected_exits`"]);
+    for field in ["expected_exits", "ExpectedExits"] {
+        unattended("exits")
+            .with(&format!(r#"{field}: ["giving up"]"#))
+            .start()
+            .passes()
+            .shows(&["n1 exits as expected"]);
+    }
+    unattended("")
+        .edited(r#""init", "primary""#, r#""init""#)
+        .start()
+        .violates("Panic", &["usage: store init"]);
+    store("")
+        .play(&[WAIT, "terminate(n1)", WAIT])
+        .passes()
+        .shows(&["n1 gets SIGTERM", "exits with the code 143"]);
+}
+
+#[test]
+fn gaps_in_the_simulation_are_not_blamed_on_the_server() {
+    unattended("forks").start().violates("Unsupported", &["another process (fork"]);
+    unattended("unknown-call").start().violates("Unsupported", &["the system call chroot"]);
+}
+
+#[test]
+fn a_failure_lists_what_was_refused() {
+    unattended("refused-call").start().passes().shows(&["the call returned -1"]);
+    unattended("needs-refused-call").start().violates("Panic", &["wavetank refused", "io_uring_setup"]);
+    let outage = unattended("refused-call").play(&[WAIT, "recover"]);
+    assert_contains(&outage.violates("Liveness", &[]).about()["state"].to_string(), &["io_uring_setup"]);
+}
+
+#[test]
+fn the_parent_of_a_mount_must_be_listed_to_be_written() {
+    let subject = unattended("creates /app/data");
+    subject.start().violates("Panic", &[r#"add "/app" to `folders`"#]);
+    subject.edited("folders: [", r#"folders: ["/app", "#).start().passes();
+}
+
+#[test]
+fn exceeding_a_limit_fails_each_seed() {
+    let report = single_store("hoards").prefixed("WAVETANK_SERVICE_MIB=300").explore(2);
+    assert_eq!(report.violates("Panic", &["300 MiB", "WAVETANK_SERVICE_MIB"]).summary()["failed"], 2);
+    let report = unattended("spins").prefixed("WAVETANK_ANSWER_SECONDS=1").start();
+    assert_eq!(
+        report.violates("Panic", &["WAVETANK_ANSWER_SECONDS", "count_forever"]).about()["kind"],
+        "hung"
+    );
+}

@@ -1,0 +1,17 @@
+//! Runs real Go services and binaries through the command, and asserts on its JSON.
+//!
+//! ```text
+//! cargo test --test servers go::        # needs Go, or its path in GO
+//! cargo test --test servers binary::    # needs gcc with a static C library, and Python
+//! ```
+//!
+//! The tests in `nightly` take minutes, and some need the examples to be built.
+
+#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+
+mod report;
+mod subject;
+mod go;
+mod binary;
+mod hashes;
+mod nightly;
