@@ -9,7 +9,8 @@ use std::{collections::BTreeMap, mem, num::NonZeroUsize};
 use wavetank_process::{ClientId, Role, disk::FileName, raft_core::NodeId};
 
 use super::{
-    Condition, EndpointName, Instead, Messages, ScenarioCluster, Scene, Server, Step, scene::Traffic,
+    Condition, EndpointName, Instead, Messages, ScenarioCluster, Scene, Server, Step,
+    scene::{PastSteps, Traffic},
 };
 use crate::{
     checking::{checks::Violation, rules},
@@ -96,9 +97,7 @@ pub struct Player {
     most_events: u64,
     /// The number of the current step.
     number: usize,
-    last_crashed: Option<usize>,
-    /// The position of the server that refused the last request for a change, and its reason.
-    refusal: Option<(usize, String)>,
+    past: PastSteps,
     /// Whether a server has refused what the last step asked for.
     was_refused: bool,
     /// Whether the last step was an `elect` whose candidate did not win.
@@ -115,8 +114,6 @@ pub struct Player {
     recovery: Option<u64>,
     /// The seed of the recovery phase, unless a step `choose` gives one.
     timer_seed: u64,
-    /// The traffic of each `run_for` step so far.
-    traffic: Vec<Traffic>,
     /// The numbers of the steps that were skipped, because the cluster had already reached their goal
     /// or never began the file operation that they waited for.
     pub skipped: Vec<usize>,
@@ -162,8 +159,7 @@ impl Player {
             is_brief: false,
             most_events: MAX_EVENTS,
             number: 0,
-            last_crashed: None,
-            refusal: None,
+            past: PastSteps::default(),
             was_refused: false,
             has_lost_election: false,
             injected: Vec::new(),
@@ -172,7 +168,6 @@ impl Player {
             choices: Vec::new(),
             recovery: None,
             timer_seed: 0,
-            traffic: Vec::new(),
             skipped: Vec::new(),
         }
     }
@@ -331,8 +326,7 @@ impl Player {
     }
 
     fn scene(&self) -> Scene<'_> {
-        let Self { cluster, last_crashed, refusal, traffic, .. } = self;
-        Scene { cluster, last_crashed: *last_crashed, refusal: refusal.as_ref(), traffic }
+        Scene { cluster: &self.cluster, past: &self.past }
     }
 
     /// Takes a step, which is an action, several actions, or time that passes.
@@ -382,7 +376,7 @@ impl Player {
                 self.pass(until, |_| false)?;
                 self.cluster.run_to(until);
                 let messages = self.cluster.network().counters().sent - sent;
-                self.traffic.push(Traffic { messages, within: *span });
+                self.past.traffic.push(Traffic { messages, within: *span });
                 Ok(())
             }
             Step::RunUntil { condition, within } => {
@@ -438,12 +432,7 @@ impl Player {
         let timeout = self.cluster.election_timeout();
         let within = if until.is_some() { timeout * TIMEOUTS_AMONG } else { timeout * 3 / 4 };
         let holds = |cluster: &Cluster| {
-            let scene = Scene {
-                cluster,
-                last_crashed: self.last_crashed,
-                refusal: self.refusal.as_ref(),
-                traffic: &self.traffic,
-            };
+            let scene = Scene { cluster, past: &self.past };
             until.is_some_and(|condition| condition.evaluate(&scene).is_ok())
         };
         let ran = self.cluster.run_among(Among { servers, after: None, within }, holds);
@@ -460,7 +449,7 @@ impl Player {
                 self.skipped.push(self.number);
                 Ok(())
             }
-            Err(Failure::Step(_)) if may_be_refused && self.refusal.is_some() => Ok(()),
+            Err(Failure::Step(_)) if may_be_refused && self.past.refusal.is_some() => Ok(()),
             played => played,
         }
     }
@@ -494,7 +483,7 @@ impl Player {
     fn act(&mut self, action: Action) -> Played {
         let ordered = if let Action::Order { server, .. } = action { Some(server) } else { None };
         match action {
-            Action::Order { .. } => self.refusal = None,
+            Action::Order { .. } => self.past.refusal = None,
             Action::BreakDisk { server, fault } => {
                 self.injected.push(Injected {
                     server: position(server),
@@ -509,13 +498,13 @@ impl Player {
                 self.preemptions.push((self.number, server, place.clone()));
             }
             Action::Crash(server) | Action::Stop(server) | Action::LosePower { server, .. } => {
-                self.last_crashed = Some(position(server));
+                self.past.last_crashed = Some(position(server));
             }
             _ => (),
         }
         let effect = self.apply(action).map_err(|impossible| self.scene().cannot(&impossible))?;
         if let (Some(server), Effect::Refused(reason)) = (ordered, effect) {
-            self.refusal = Some((position(server), reason.clone()));
+            self.past.refusal = Some((position(server), reason.clone()));
             self.was_refused = true;
             return Err(Failure::Step(format!("{server} refuses: {reason}")));
         }
@@ -578,12 +567,7 @@ impl Player {
     fn pass(&mut self, until: Time, goal: impl Fn(&Scene<'_>) -> bool) -> Played {
         let most = self.most_events;
         let is_over = |cluster: &Cluster| {
-            let scene = Scene {
-                cluster,
-                last_crashed: self.last_crashed,
-                refusal: self.refusal.as_ref(),
-                traffic: &self.traffic,
-            };
+            let scene = Scene { cluster, past: &self.past };
             most < cluster.events() || goal(&scene)
         };
         self.cluster.run_until(until, is_over);

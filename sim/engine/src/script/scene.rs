@@ -20,11 +20,17 @@ use crate::{
 #[derive(Debug)]
 pub struct Scene<'a> {
     pub(super) cluster: &'a Cluster,
+    pub(super) past: &'a PastSteps,
+}
+
+/// What a condition can know about the steps taken so far.
+#[derive(Debug, Default)]
+pub(super) struct PastSteps {
     pub(super) last_crashed: Option<usize>,
     /// The position of the server that refused the last request for a change, and its reason.
-    pub(super) refusal: Option<&'a (usize, String)>,
+    pub(super) refusal: Option<(usize, String)>,
     /// The traffic of each `run_for` step so far.
-    pub(super) traffic: &'a [Traffic],
+    pub(super) traffic: Vec<Traffic>,
 }
 
 /// How many messages were sent in some time.
@@ -65,7 +71,8 @@ impl<'a> Scene<'a> {
     /// Creates the scene for a cluster on which no step has been taken.
     #[doc(hidden)] // Internal.
     pub fn of(cluster: &'a Cluster) -> Self {
-        Self { cluster, last_crashed: None, refusal: None, traffic: &[] }
+        static NO_STEPS: PastSteps = PastSteps { last_crashed: None, refusal: None, traffic: Vec::new() };
+        Self { cluster, past: &NO_STEPS }
     }
 
     /// The position of a server in the cluster, or why there is no such server.
@@ -80,7 +87,7 @@ impl<'a> Scene<'a> {
                 .ok_or("there is no such server"),
             Server::Leader => self.cluster.leader().ok_or("there is no leader"),
             Server::Follower => servers.iter().position(follows).ok_or("there is no follower"),
-            Server::LastCrashed => self.last_crashed.ok_or("no server has crashed"),
+            Server::LastCrashed => self.past.last_crashed.ok_or("no server has crashed"),
         }
         .map_err(|words| Instead::Unjudged(words.to_owned()))
     }
@@ -181,7 +188,7 @@ impl Scene<'_> {
     }
 
     pub(super) fn has_usual_traffic(&self) -> Evaluation {
-        let [first, .., last] = self.traffic else {
+        let [first, .., last] = &self.past.traffic[..] else {
             return Err(Instead::Unjudged("this needs two `run_for` steps to compare".to_owned()));
         };
         let scaled = |of: &Traffic, by: &Traffic| u128::from(of.messages) * u128::from(by.within.0);
@@ -209,7 +216,8 @@ impl Scene<'_> {
     pub(super) fn has_refused(&self, server: Server, expected: &str) -> Evaluation {
         let id = self.server(server)?.id;
         let position = self.find(server)?;
-        let refusal = self.refusal.filter(|(by, _)| *by == position).map(|(_, reason)| reason.as_str());
+        let refusal =
+            self.past.refusal.as_ref().filter(|(by, _)| *by == position).map(|(_, reason)| reason.as_str());
         equal(refusal, Some(expected), |refusal| match refusal {
             Some(reason) => format!("{id} has refused: {reason}"),
             None => format!("{id} has not refused a request"),
