@@ -274,7 +274,7 @@ impl Cluster {
         for (server, files) in simulated.iter_mut().zip(files) {
             server.install(world, files);
         }
-        let servers = cluster.servers().iter().map(|server| Action::Start(server.id));
+        let servers = cluster.ids().map(Action::Start);
         let clients = cluster.options().clients.iter().cloned().map(Action::AddClient);
         for action in servers.chain(clients).collect::<Vec<_>>() {
             // This fails for the spare of a service, and after a process has panicked at its start.
@@ -590,6 +590,11 @@ impl Cluster {
         self.view.leader(&self.world).map(position)
     }
 
+    /// The server at the position that [`Self::leader`] returns.
+    pub(crate) fn leading_server(&self) -> Option<&ObservedServer> {
+        self.leader().map(|position| &self.servers()[position])
+    }
+
     /// What the servers of a run that does not end send each other, as the end of a sentence.
     pub(crate) fn endless_exchange(&self) -> String {
         self.world.arrivals.exchange().map(|exchange| format!(": {exchange}")).unwrap_or_default()
@@ -637,7 +642,7 @@ impl Cluster {
 
     /// Returns the IDs of all servers.
     #[doc(hidden)] // Internal.
-    pub fn ids(&self) -> impl Iterator<Item = NodeId> + use<> {
+    pub fn ids(&self) -> impl DoubleEndedIterator<Item = NodeId> + use<> {
         (1..=self.simulated.len() as u64).filter_map(NodeId::new)
     }
 }

@@ -213,10 +213,7 @@ impl Cluster {
     /// are down.
     pub fn member_switched_off(&self) -> Option<NodeId> {
         let members = self.world.latest_members();
-        let mut servers = self.servers().iter().zip(&*self.simulated);
-        let off =
-            servers.find(|(seen, server)| members.contains(seen.id) && *server.status() == Status::Down);
-        off.map(|(seen, _)| seen.id)
+        self.ids().find(|id| members.contains(*id) && *self.simulated[*id].status() == Status::Down)
     }
 
     /// Why nothing can be demanded of this server, if so.

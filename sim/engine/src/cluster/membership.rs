@@ -64,8 +64,7 @@ impl Cluster {
 
     /// A permanently lost server among these members.
     pub(crate) fn lost_among(&self, members: &Members) -> Option<NodeId> {
-        let mut lost = self.simulated.iter().zip(self.servers()).filter(|(server, _)| server.is_lost);
-        lost.find(|(_, seen)| members.contains(seen.id)).map(|(_, seen)| seen.id)
+        self.ids().find(|id| self.is_lost(*id) && members.contains(*id))
     }
 
     /// The members that are permanently lost or have halted because of their disks, if the others are

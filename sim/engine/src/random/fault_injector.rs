@@ -310,7 +310,7 @@ impl FaultInjector {
         if self.elections < elections {
             self.elections = elections;
             self.fresh_for = FRESH_EVENTS;
-            let leader = cluster.leader().map(|leader| cluster.servers()[leader].id);
+            let leader = cluster.leading_server().map(|leader| leader.id);
             if self.transferee.take().is_some_and(|transferee| Some(transferee) == leader) {
                 self.counter(FaultKind::Transfer).effective += 1;
             }

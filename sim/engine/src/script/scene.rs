@@ -81,10 +81,9 @@ impl<'a> Scene<'a> {
         let follows =
             |server: &ObservedServer| server.observation.is_some_and(|shown| shown.role == Role::Follower);
         match server {
-            Server::Number(number) => servers
-                .iter()
-                .position(|server| server.id.number() == number)
-                .ok_or("there is no such server"),
+            Server::Number(number) => {
+                self.cluster.ids().position(|id| id.number() == number).ok_or("there is no such server")
+            }
             Server::Leader => self.cluster.leader().ok_or("there is no leader"),
             Server::Follower => servers.iter().position(follows).ok_or("there is no follower"),
             Server::LastCrashed => self.past.last_crashed.ok_or("no server has crashed"),
@@ -122,11 +121,9 @@ impl Scene<'_> {
     }
 
     pub(super) fn nobody_leads(&self) -> Evaluation {
-        match self.cluster.leader() {
+        match self.cluster.leading_server() {
             None => Ok(()),
-            Some(leader) => {
-                Err(Instead::Otherwise(format!("{} is the leader", self.cluster.servers()[leader].id)))
-            }
+            Some(leader) => Err(Instead::Otherwise(format!("{} is the leader", leader.id))),
         }
     }
 

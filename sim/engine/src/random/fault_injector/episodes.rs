@@ -131,7 +131,7 @@ impl Turn<'_> {
     }
 
     pub(super) fn leader(&self) -> Option<NodeId> {
-        self.cluster.leader().map(|leader| self.cluster.servers()[leader].id)
+        self.cluster.leading_server().map(|leader| leader.id)
     }
 
     /// Returns the running servers other than this one, beginning with a random one.

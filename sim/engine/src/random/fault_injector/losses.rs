@@ -9,7 +9,7 @@
 
 use wavetank_process::raft_core::{LogIndex, NodeId};
 
-use super::{FaultInjector, FaultKind, Phase, returns::links};
+use super::{FaultInjector, FaultKind, Phase, returns::isolate};
 use crate::{
     cluster::{Cluster, Status, action::Action, position},
     environment::{
@@ -43,16 +43,12 @@ impl FaultInjector {
         if let Some(Predecessor { elections, until, .. }) = self.predecessor {
             return cluster.tally().elections == elections && cluster.now() < until;
         }
-        let Some(leader) = cluster.leader().map(|leader| &cluster.servers()[leader]) else { return false };
+        let Some(leader) = cluster.leading_server() else { return false };
         let server = leader.id;
         if !leader.members().is_quorum(|id| id != server) {
             return false;
         }
-        let others = cluster.servers().iter().map(|other| other.id).filter(|id| *id != server);
-        for (from, to) in links(server, &others.collect::<Vec<_>>()) {
-            // The link may be cut already.
-            _ = cluster.apply(Action::Cut { from, to });
-        }
+        isolate(server, cluster);
         let until = cluster.now() + cluster.options().longest_election_timeout() * SUCCESSION;
         self.predecessor = Some(Predecessor { server, elections: cluster.tally().elections, until });
         true
@@ -83,10 +79,7 @@ impl FaultInjector {
 
     pub(super) fn has_quorum_without(&self, lost: NodeId, cluster: &Cluster) -> bool {
         // In some implementations, a server does not know its cluster until its first entry arrives.
-        let has_no_entry = |id| {
-            let observation = cluster.servers()[position(id)].observation;
-            observation.is_some_and(|shown| shown.last.index == LogIndex(0))
-        };
+        let has_no_entry = |id| cluster.shown(id).is_some_and(|shown| shown.last.index == LogIndex(0));
         let members = cluster.servers()[position(lost)].members();
         members.is_quorum(|id| id != lost && !has_no_entry(id)) && !self.misses_member(members, cluster)
     }

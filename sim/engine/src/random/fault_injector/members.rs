@@ -86,7 +86,7 @@ impl FaultInjector {
     /// Asks for a change of members, unless a lost member has to be replaced first. Until then, any
     /// other change could leave no quorum.
     pub(super) fn change_members(&mut self, cluster: &Cluster) -> Option<Fault> {
-        let members = cluster.servers()[cluster.leader()?].members();
+        let members = cluster.leading_server()?.members();
         if self.misses_member(members, cluster) { None } else { strike(cluster, &mut self.choices) }
     }
 
@@ -235,7 +235,7 @@ impl FaultInjector {
 /// A leader that has no vote any more. It accepts no command, and prevents the election of another
 /// leader.
 fn removed_leader(cluster: &Cluster) -> Option<NodeId> {
-    let leader = &cluster.servers()[cluster.leader()?];
+    let leader = cluster.leading_server()?;
     (!leader.members().votes(leader.id)).then_some(leader.id)
 }
 
@@ -250,16 +250,12 @@ struct Candidates {
 
 impl Candidates {
     fn of(members: &Members, leader: usize, cluster: &Cluster) -> Self {
-        let ids = |fits: &dyn Fn(&ObservedServer) -> bool| {
-            cluster.servers().iter().filter(|server| fits(server)).map(|server| server.id).collect()
-        };
+        let ids = |fits: &dyn Fn(NodeId) -> bool| cluster.ids().filter(|id| fits(*id)).collect();
         Self {
             leader: cluster.servers()[leader].id,
-            voters: ids(&|server| members.votes(server.id)),
-            learners: ids(&|server| members.contains(server.id) && !members.votes(server.id)),
-            strangers: ids(&|server| {
-                !members.contains(server.id) && !cluster.is_lost(server.id) && !cluster.is_retired(server.id)
-            }),
+            voters: ids(&|id| members.votes(id)),
+            learners: ids(&|id| members.contains(id) && !members.votes(id)),
+            strangers: ids(&|id| !members.contains(id) && !cluster.is_lost(id) && !cluster.is_retired(id)),
         }
     }
 }

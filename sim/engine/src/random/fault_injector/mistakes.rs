@@ -27,7 +27,7 @@ pub(super) fn strike(victim: usize, cluster: &Cluster, choices: &mut Choices) ->
     if noticed.is_empty() {
         return None;
     }
-    let mut others = cluster.servers().iter().map(|other| other.id).filter(|id| *id != server);
+    let mut others = cluster.ids().filter(|id| *id != server);
     let mistake = match choices.pick(site, &noticed) {
         OperatorMistake::EmptyDisk => WrongStart::EmptyDisk,
         OperatorMistake::OldDisk => {

@@ -37,7 +37,7 @@ impl QuietPeriod {
     /// Whether there is a leader, clients get answers, every member that is not permanently lost
     /// has caught up, and no joint configuration is left that ends by itself.
     pub(super) fn has_recovered(&self, cluster: &Cluster) -> bool {
-        let Some(leader) = cluster.leader().map(|leader| &cluster.servers()[leader]) else { return false };
+        let Some(leader) = cluster.leading_server() else { return false };
         let members = leader.members();
         let is_expected = |id| members.contains(id) && !cluster.is_lost(id);
         let mut servers = cluster.servers().iter().filter(|server| is_expected(server.id));

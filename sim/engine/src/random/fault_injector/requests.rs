@@ -38,16 +38,11 @@ pub(super) fn choose(
         return Vec::new();
     }
     let site = Site::of(labels::FAULT_REQUEST, kind as u64);
-    let servers = || cluster.servers().iter().map(|server| server.id);
     let server = cluster.servers()[victim].id;
-    let others = || servers().filter(move |id| *id != server);
+    let others = || cluster.ids().filter(move |id| *id != server);
     // Only followers are asked to campaign. An implementation may skip the pre-vote after such a
     // request. If a pre-vote were already in progress, this would look like a violation.
-    let follows = |id: &NodeId| {
-        let shown =
-            cluster.servers().iter().find(|server| server.id == *id).and_then(|server| server.observation);
-        shown.is_some_and(|shown| shown.role == Role::Follower)
-    };
+    let follows = |id: &NodeId| cluster.shown(*id).is_some_and(|shown| shown.role == Role::Follower);
     let order = |(server, control): (NodeId, Control)| Action::Order { server, control };
     let requests: Vec<(NodeId, Control)> = match kind {
         FaultKind::Crash | FaultKind::PowerLoss | FaultKind::Pause if cluster.leader() == Some(victim) => {

@@ -34,15 +34,22 @@ pub(super) fn links(server: NodeId, others: &[NodeId]) -> impl Iterator<Item = (
     others.iter().flat_map(move |other| [(server, *other), (*other, server)])
 }
 
+pub(super) fn isolate(server: NodeId, cluster: &mut Cluster) {
+    let others = cluster.ids().filter(|id| *id != server);
+    for (from, to) in links(server, &others.collect::<Vec<_>>()) {
+        // Another fault may have cut this link already.
+        _ = cluster.apply(Action::Cut { from, to });
+    }
+}
+
 impl FaultInjector {
     /// Deposes the leader, and holds the messages on their way to it. `None` if there is no leader,
     /// no other voter, or no such message.
     pub(super) fn depose(&mut self, cluster: &Cluster) -> Option<Fault> {
-        let leader = &cluster.servers()[cluster.leader()?];
+        let leader = cluster.leading_server()?;
         let (server, members) = (leader.id, leader.members());
         let site = Site::global(labels::FAULT_HOLD);
-        let others = cluster.servers().iter().map(|other| other.id);
-        let others = others.filter(|id| *id != server && members.votes(*id)).collect::<Vec<_>>();
+        let others = cluster.ids().filter(|id| *id != server && members.votes(*id)).collect::<Vec<_>>();
         let under_way = cluster.network().in_flight().filter(|message| {
             !message.held && message.to == server.into() && message.from.server().is_some()
         });
@@ -67,9 +74,9 @@ impl FaultInjector {
     /// hand over.
     pub(super) fn lead_back(&mut self, cluster: &mut Cluster) {
         let Some(Returning { server, is_back: false }) = self.returning else { return };
-        let Some(leader) = cluster.leader().map(|leader| cluster.servers()[leader].id) else { return };
+        let Some(leader) = cluster.leading_server().map(|leader| leader.id) else { return };
         if leader != server {
-            let others = cluster.servers().iter().map(|other| other.id).filter(|id| *id != server);
+            let others = cluster.ids().filter(|id| *id != server);
             for (from, to) in links(server, &others.collect::<Vec<_>>()) {
                 // Most of these links are whole already.
                 _ = cluster.apply(Action::Mend { from, to });

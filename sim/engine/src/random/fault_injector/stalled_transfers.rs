@@ -8,7 +8,7 @@
 
 use wavetank_process::{Control, raft_core::NodeId};
 
-use super::{FaultCounters, FaultInjector, FaultKind, QuietPeriod, returns::links};
+use super::{FaultCounters, FaultInjector, FaultKind, QuietPeriod, returns::isolate};
 use crate::{
     cluster::{
         Cluster,
@@ -53,7 +53,7 @@ impl FaultInjector {
     /// Notes that the leader has accepted a transfer to `target`, and may stall that transfer.
     pub(super) fn note_transfer(&mut self, target: NodeId, cluster: &mut Cluster) {
         self.transferee = Some(target);
-        let Some(leader) = cluster.leader().map(|leader| &cluster.servers()[leader]) else { return };
+        let Some(leader) = cluster.leading_server() else { return };
         let applies = cluster.is_preemptible()
             && 0 < self.budget.partitions
             && !self.counters.contains_key(STALLED_TRANSFER)
@@ -76,7 +76,7 @@ impl FaultInjector {
     /// Continues a stalled transfer after an event. Returns whether other faults have to wait.
     pub(super) fn stall_transfer(&mut self, cluster: &mut Cluster) -> bool {
         let Some(mut stalled) = self.stalled_transfer.take().filter(|_| !self.is_over) else { return false };
-        let leader = cluster.leader().map(|leader| cluster.servers()[leader].id);
+        let leader = cluster.leading_server().map(|leader| leader.id);
         let leads = leader == Some(stalled.server);
         let timeouts = if matches!(stalled.stage, Stage::Stalling) { STALL_TIMEOUTS } else { STAGE_TIMEOUTS };
         let limit = cluster.options().longest_election_timeout() * timeouts;
@@ -121,13 +121,5 @@ impl FaultInjector {
         }
         self.stalled_transfer = Some(stalled);
         true
-    }
-}
-
-fn isolate(server: NodeId, cluster: &mut Cluster) {
-    let others = cluster.servers().iter().map(|other| other.id).filter(|id| *id != server);
-    for (from, to) in links(server, &others.collect::<Vec<_>>()) {
-        // Another fault may have cut this link already.
-        _ = cluster.apply(Action::Cut { from, to });
     }
 }

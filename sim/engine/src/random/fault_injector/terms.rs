@@ -105,15 +105,13 @@ pub(super) struct Terms {
 
 impl Terms {
     pub(super) fn plan(budget: &Budget, cluster: &Cluster, choices: &mut Choices) -> Self {
-        let snapshots = &cluster.options().raft.snapshots;
-        let has_snapshots = snapshots.snapshot_every_entries.or(snapshots.snapshot_every_bytes).is_some();
         let possible = [
             (Happening::Drop, true),
             (Happening::Hold, !cluster.network().is_ordered()),
             (Happening::Read, true),
             (Happening::Change, 0 < budget.changes),
             (Happening::Transfer, 0 < budget.transfers),
-            (Happening::Snapshot, has_snapshots && cluster.takes_requests()),
+            (Happening::Snapshot, cluster.takes_snapshots() && cluster.takes_requests()),
             (Happening::Crash, 0 < budget.crashes),
             (Happening::PowerLoss, 0 < budget.power_losses),
             (Happening::Stall, 0 < budget.slow_disks),

@@ -16,6 +16,7 @@ use crate::{
     cluster::{
         Cluster,
         action::{Action, Demand, Effect},
+        position,
     },
     environment::{
         client::ClientOptions,
@@ -88,7 +89,7 @@ impl KeptFault {
     /// The actions that begin the fault on a server, or end it for a while.
     fn turn(&self, server: NodeId, cluster: &Cluster) -> Vec<Action> {
         let is_on = self.turns.is_multiple_of(2);
-        let others = || cluster.servers().iter().map(|other| other.id).filter(move |other| *other != server);
+        let others = || cluster.ids().filter(move |other| *other != server);
         let inwards = others().map(|other| (other, server));
         let outwards = others().map(|other| (server, other));
         let cut = |(from, to)| if is_on { Action::Cut { from, to } } else { Action::Mend { from, to } };
@@ -122,7 +123,7 @@ impl Run {
     pub(super) fn begin_lasting_fault(&mut self) -> Option<Stage> {
         let (fault, leader) = self.options.tank.lasting_fault.zip(self.cluster.leader())?;
         self.recovery.asked_again = false;
-        let mut servers = self.cluster.servers().iter().map(|server| server.id).collect::<Vec<_>>();
+        let mut servers = self.cluster.ids().collect::<Vec<_>>();
         let leader = servers.remove(leader);
         let leads_on = match fault {
             LastingFault::HangingDisk => self.options.tank.raft.tuning.apply_before_durable,
@@ -184,11 +185,10 @@ impl Run {
             lasting.before = lasting.shown(cluster);
         }
         for server in &lasting.servers {
-            let place = cluster.servers().iter().position(|other| other.id == *server);
             // The state machine has been busy, as it was told in the last turn.
             let was_busy = lasting.fault == LastingFault::BusyStateMachine
                 && 0 < lasting.turns
-                && place.is_some_and(|place| !cluster.will_be_busy(place));
+                && !cluster.will_be_busy(position(*server));
             lasting.effects += u64::from(was_busy);
             for action in lasting.turn(*server, cluster) {
                 // Links may be cut already, and a server may have halted.
@@ -221,7 +221,7 @@ impl Run {
         // If a removal was accepted before, new clients show whether it has ended.
         let over = (!self.recovery.asked_again).then_some(Stage::Over);
         let servers = &self.lasting.as_ref()?.servers;
-        let leader = &self.cluster.servers()[self.cluster.leader()?];
+        let leader = self.cluster.leading_server()?;
         let faulty = servers.iter().find(|server| leader.members().contains(**server)).copied();
         let (leader, faulty) = (leader.id, faulty.filter(|_| !servers.contains(&leader.id)));
         let Some(server) = faulty.filter(|_| self.injector.members_change()) else {

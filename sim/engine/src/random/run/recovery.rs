@@ -156,12 +156,11 @@ impl Run {
         if self.cluster.violation().is_some() {
             return;
         }
-        let servers = self.cluster.servers().iter().map(|server| server.id);
         // Disks may still reorder requests. This is no fault, because real disks do it all the
         // time. The file systems stay the same too.
         let DiskOptions { reorder, strict, file_system, .. } = self.options.tank.disk;
         let options = DiskOptions { reorder, strict, file_system, ..DiskOptions::default() };
-        let disks = servers.map(|server| Action::SetDisk { server, options: options.clone() });
+        let disks = self.cluster.ids().map(|server| Action::SetDisk { server, options: options.clone() });
         let network = [Action::SetNetwork(NetworkOptions::default())];
         for action in disks.chain(network).collect::<Vec<_>>() {
             self.cluster.apply(action).expect("options can be set");
@@ -323,7 +322,7 @@ impl Run {
             return Some(Stage::Over);
         }
         // Raft does not promise that a leader with a lasting fault stays.
-        let leader = self.cluster.leader().map(|leader| self.cluster.servers()[leader].id);
+        let leader = self.cluster.leading_server().map(|leader| leader.id);
         if leader.is_some_and(|leader| self.cluster.is_faulty(leader)) {
             return None;
         }
@@ -335,7 +334,7 @@ impl Run {
     /// [answers every request](wavetank_process::Semantics::answers_every_request) has had such clients
     /// at every server already.
     fn ask_leader_once(&mut self) -> Option<Stage> {
-        let leader = &self.cluster.servers()[self.cluster.leader()?];
+        let leader = self.cluster.leading_server()?;
         let now = leader.observation?;
         // A new leader may drop requests until it has committed an entry of its term.
         let is_established = now.last.term == now.term && now.applied == now.last.index;
@@ -365,8 +364,7 @@ impl Run {
     /// Asks for a change of members without effect, if this run has changes of members. Such a
     /// change must not block the next one.
     fn change_nothing(&mut self) -> Option<Stage> {
-        let leader = self.cluster.leader().filter(|_| self.injector.members_change())?;
-        let leader = self.cluster.servers()[leader].id;
+        let leader = self.cluster.leading_server().filter(|_| self.injector.members_change())?.id;
         // The leader may refuse the change.
         _ = self.ask_for_change(leader, Transition::Automatic, MemberChange::AddVoter(leader));
         Some(Stage::Demand { demand: Demand::Agreement, until: self.after(self.limit) })
@@ -379,12 +377,11 @@ impl Run {
         if !self.injector.members_change() {
             return None;
         }
-        let servers = self.cluster.servers();
-        let leader = &servers[self.cluster.leader()?];
+        let leader = self.cluster.leading_server()?;
         let (leader, members) = (leader.id, leader.members());
         let is_there =
             |id: &NodeId| *id != leader && !self.cluster.is_lost(*id) && !self.cluster.is_retired(*id);
-        let others = || servers.iter().map(|server| server.id).filter(is_there);
+        let others = || self.cluster.ids().filter(is_there);
         let stranger = others().find(|id| !members.contains(*id));
         let server = stranger.or_else(|| others().next_back())?;
         let (belongs, change) = match stranger {
@@ -428,7 +425,7 @@ impl Run {
     /// restarted members must not wait for the vote of a removed server.
     fn lose_power(&mut self) -> Option<Stage> {
         self.recovery.removed?;
-        let leader = &self.cluster.servers()[self.cluster.leader()?];
+        let leader = self.cluster.leading_server()?;
         let members = leader.members();
         let all = self.members(members);
         let mut back = all.clone();
@@ -461,8 +458,7 @@ impl Run {
 
     /// The servers among these members that are not permanently lost.
     fn members(&self, members: &Members) -> BTreeSet<NodeId> {
-        let servers = self.cluster.servers().iter().map(|server| server.id);
-        inserted(servers.filter(|id| members.contains(*id) && !self.cluster.is_lost(*id)))
+        inserted(self.cluster.ids().filter(|id| members.contains(*id) && !self.cluster.is_lost(*id)))
     }
 
     /// Tells the leader to hand over to another voter, if this run has transfers. `None` if there
@@ -470,10 +466,8 @@ impl Run {
     fn hand_over(&mut self) -> Option<Stage> {
         // While there is no leader, removed servers would disturb every election.
         self.switch_off_removed();
-        let leader =
-            &self.cluster.servers()[self.cluster.leader().filter(|_| 0 < self.options.faults.transfers)?];
-        let mut servers = self.cluster.servers().iter().map(|server| server.id);
-        let to = servers.rfind(|id| *id != leader.id && leader.members().votes(*id))?;
+        let leader = self.cluster.leading_server().filter(|_| 0 < self.options.faults.transfers)?;
+        let to = self.cluster.ids().rfind(|id| *id != leader.id && leader.members().votes(*id))?;
         let order = Action::Order { server: leader.id, control: Control::Transfer(to) };
         let effect = self.cluster.apply(order).ok()?;
         let stage = Stage::Demand { demand: Demand::Leadership(to), until: self.after(1) };
@@ -486,7 +480,7 @@ impl Run {
         if let Some(stage) = self.begin_lasting_fault() {
             return Some(stage);
         }
-        let Some(leader) = self.cluster.leader().map(|leader| &self.cluster.servers()[leader]) else {
+        let Some(leader) = self.cluster.leading_server() else {
             return Some(Stage::Over);
         };
         let server = leader.id;
@@ -503,8 +497,7 @@ impl Run {
     fn switch_off_removed(&mut self) {
         let Some(leader) = self.cluster.leader() else { return };
         let members = self.cluster.servers()[leader].members();
-        let removed =
-            self.cluster.servers().iter().map(|server| server.id).filter(|id| !members.contains(*id));
+        let removed = self.cluster.ids().filter(|id| !members.contains(*id));
         for server in removed.collect::<Vec<_>>() {
             // The server may be off already.
             _ = self.cluster.apply(Action::Crash(server));
@@ -542,9 +535,7 @@ impl Run {
             && servers.all(|server| server.semantics.answers_every_request);
         let members =
             if answer_always { self.members(self.cluster.latest_members()) } else { BTreeSet::new() };
-        let is_up = |id: &NodeId| {
-            self.cluster.servers().iter().any(|server| server.id == *id && server.observation.is_some())
-        };
+        let is_up = |id: &NodeId| self.cluster.shown(*id).is_some();
         let others =
             members.into_iter().filter(is_up).map(|only| ClientOptions { only: Some(only), ..alone.clone() });
         let clients = iter::once(client).chain(others).map(Action::AddClient);
