@@ -196,9 +196,9 @@ pub fn conclude_early(player: Player, limit: u64, most_steps: usize) -> Conclude
     };
     let options = scripted(Vec::new(), cluster.options().clone());
     let mut run = Run::recovering(cluster, options, limit, seed);
-    while run.recovery.begun_steps() <= most_steps && run.step() {}
+    while run.recovery.begun_steps <= most_steps && run.step() {}
     let events = run.cluster.events();
-    let steps = run.recovery.begun_steps();
+    let steps = run.recovery.begun_steps;
     let violation = match run.report().verdict {
         Verdict::Fail(violation) => Some(violation),
         Verdict::Pass | Verdict::Inconclusive(_) => None,
@@ -410,7 +410,7 @@ impl Run {
                     self.begin_recovery();
                 }
             }
-            Stage::Demand { demand, until } => (self.recovery.wait)(self, demand, until),
+            Stage::Demand { demand, until } => (self.recovery.plan.wait)(self, demand, until),
             Stage::Rest { until, .. } if self.is_due(until) => _ = self.cluster.step(),
             Stage::Rest { demand, .. } => {
                 demand.into_iter().for_each(|demand| self.check_demand(demand));
@@ -438,7 +438,7 @@ impl Run {
             .faults
             .events
             .saturating_mul(EVENT_LIMIT)
-            .max(self.recovery.least_events)
+            .max(self.recovery.plan.least_events)
             .saturating_mul(self.factor)
     }
 

@@ -3,7 +3,7 @@
 //! In some runs, one server stays down and the others must recover without it. This exposes bugs in
 //! which two servers reject each other's logs, which a third server could otherwise mask.
 
-use std::{collections::BTreeSet, iter, slice};
+use std::{collections::BTreeSet, iter};
 
 use wavetank_process::{
     Control, RaftOptions,
@@ -28,6 +28,7 @@ use crate::{
 pub(super) type RecoveryStep = fn(&mut Run) -> Option<Stage>;
 
 /// How a run checks that its cluster recovers.
+#[derive(Clone, Copy, Debug)]
 pub(super) struct RecoveryPlan {
     pub(super) steps: &'static [RecoveryStep],
     pub(super) wait: Wait,
@@ -104,13 +105,9 @@ const SINGLE_REQUESTS: u64 = 3;
 /// How far the recovery phase has come.
 #[derive(Debug)]
 pub(super) struct RecoveryProgress {
-    pub(super) wait: Wait,
-    pub(super) least_events: u64,
-    factor_name: &'static str,
-    /// The number of all steps.
-    steps: usize,
-    /// The steps that have not begun.
-    left: slice::Iter<'static, RecoveryStep>,
+    pub(super) plan: RecoveryPlan,
+    /// How many steps of the plan have begun.
+    pub(super) begun_steps: usize,
     /// The server that the last change of members removes, if it removes one.
     removed: Option<NodeId>,
     /// Whether a change of members has been requested a second time.
@@ -124,23 +121,16 @@ pub(super) struct RecoveryProgress {
 }
 
 impl RecoveryProgress {
-    pub(super) fn before(RecoveryPlan { steps, wait, factor_name, least_events }: RecoveryPlan) -> Self {
+    pub(super) fn before(plan: RecoveryPlan) -> Self {
         Self {
-            wait,
-            factor_name,
-            least_events,
-            steps: steps.len(),
-            left: steps.iter(),
+            plan,
+            begun_steps: 0,
             removed: None,
             asked_again: false,
             elections_at_probe: None,
             last_command: Term(0),
             step_began: Time::ZERO,
         }
-    }
-
-    pub(super) fn begun_steps(&self) -> usize {
-        self.steps - self.left.len()
     }
 }
 
@@ -171,7 +161,8 @@ impl Run {
     /// Begins the next step that applies to this run. After the last one, the run is over.
     pub(super) fn begin_next_step(&mut self) {
         self.recovery.step_began = self.cluster.now();
-        while let Some(begin) = self.recovery.left.next() {
+        while let Some(begin) = self.recovery.plan.steps.get(self.recovery.begun_steps) {
+            self.recovery.begun_steps += 1;
             if let Some(stage) = begin(self) {
                 self.stage = stage;
                 return;
@@ -261,7 +252,7 @@ impl Run {
         {
             let waited = until.since(self.recovery.step_began.min(until));
             let timeouts = waited.0 / self.cluster.election_timeout().0;
-            let setting = self.cluster.spell(self.recovery.factor_name);
+            let setting = self.cluster.spell(self.recovery.plan.factor_name);
             self.cluster.note_time_limit(format!(
                 "time limit: {timeouts} election timeouts ({waited}). To allow more, set {setting}"
             ));
