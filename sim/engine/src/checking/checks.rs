@@ -292,6 +292,21 @@ impl Finding {
     }
 }
 
+/// Among equally serious findings the last one counts. The first may be a violation that is allowed.
+fn most_serious<const N: usize>(findings: [Finding; N]) -> Finding {
+    findings.into_iter().max_by_key(weight).unwrap_or(Finding::Unconcerned)
+}
+
+/// Ranks findings, to report the most serious one.
+fn weight(finding: &Finding) -> u8 {
+    match finding {
+        Finding::Unconcerned => 0,
+        Finding::Trivial => 1,
+        Finding::Holds => 2,
+        Finding::Violated(_) => 3,
+    }
+}
+
 /// The servers, terms and indexes involved in a violation or an event.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

@@ -8,10 +8,7 @@ use std::sync::Arc;
 use wavetank_process::raft_core::NodeId;
 
 use super::{Cluster, per_server::PerServer, queue::Queue, world::World};
-use crate::{
-    checking::checks::ObservedServer,
-    environment::{choices::Choices, shared::Shared},
-};
+use crate::{checking::checks::ObservedServer, environment::choices::Choices};
 
 /// The reason why a cluster cannot be copied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -82,7 +79,7 @@ impl World {
         let is_whole = copied == Copied::All;
         let server = |server: &ObservedServer| match is_whole {
             true => server.fork().ok_or(Uncopied::Auditor(server.id)),
-            false => Ok(server.copied_with(Shared::share)),
+            false => Ok(server.share()),
         };
         // Each entry of a recording brings its own choices.
         let mut choices = Choices::quiet();

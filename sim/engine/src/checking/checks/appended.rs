@@ -3,10 +3,7 @@
 //! This is the behavior described in the Raft paper (§6), and most implementations follow it. If
 //! the change is later removed from the log, the server reverts to the previous configuration.
 
-use std::{
-    hash::{Hash, Hasher},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use wavetank_process::raft_core::{ConfChange, Configuration, LogIndex};
 
@@ -53,12 +50,6 @@ pub(crate) struct Appended {
 struct Said {
     snapshot: Option<AuditSnapshot>,
     changes: Vec<(LogIndex, ConfChange)>,
-}
-
-impl Hash for Appended {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        (&self.in_force, &self.unwritten).hash(state);
-    }
 }
 
 impl Appended {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use wavetank_process::{InForce, Observation, Role, Writes, raft_core::LogIndex};
 
-use super::{BuiltIn, Configurations, Fact, FactKind, Finding, Mentioned, ObservedServer};
+use super::{BuiltIn, Configurations, Fact, FactKind, Finding, Mentioned, ObservedServer, most_serious};
 use crate::checking::{
     members::{Members, Servers},
     names,
@@ -251,21 +251,6 @@ impl BuiltIn for ConfigurationSafety {
         let compared = if is_known { self.compare(server, now.applied) } else { Finding::Unconcerned };
         let in_force = check_members_in_force(server, now);
         most_serious([new_changes, in_force, compared, check_reported_members(server, now)])
-    }
-}
-
-/// Among equally serious findings the last one counts. The first may be a violation that is allowed.
-fn most_serious<const N: usize>(findings: [Finding; N]) -> Finding {
-    findings.into_iter().max_by_key(weight).unwrap_or(Finding::Unconcerned)
-}
-
-/// Ranks findings, to report the most serious one.
-fn weight(finding: &Finding) -> u8 {
-    match finding {
-        Finding::Unconcerned => 0,
-        Finding::Trivial => 1,
-        Finding::Holds => 2,
-        Finding::Violated(_) => 3,
     }
 }
 

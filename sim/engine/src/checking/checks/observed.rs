@@ -148,22 +148,21 @@ impl ObservedServer {
             None => Some(None),
         };
         let (written, durable) = (copy(&self.written)?, copy(&self.durable)?);
-        Some(Self { written, durable, ..self.copied_with(Shared::share) })
+        Some(Self { written, durable, ..self.share() })
     }
 
-    /// A copy with these copies of the auditors.
-    pub(crate) fn copied_with(&self, copy: impl Fn(&SharedAuditor) -> SharedAuditor) -> Self {
+    /// A copy that shares the auditors with the original.
+    pub(crate) fn share(&self) -> Self {
         Self {
             semantics: self.semantics.clone(),
-            commit_quorum: self.commit_quorum,
             enforces: self.enforces.clone(),
             claimed: self.claimed.clone(),
             claimed_in_force: self.claimed_in_force.clone(),
             configurations: self.configurations.clone(),
             appended: self.appended.clone(),
             led: self.led.clone(),
-            written: self.written.as_ref().map(&copy),
-            durable: self.durable.as_ref().map(copy),
+            written: self.written.as_ref().map(Shared::share),
+            durable: self.durable.as_ref().map(Shared::share),
             ..*self
         }
     }

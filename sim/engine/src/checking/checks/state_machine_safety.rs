@@ -7,7 +7,7 @@ use wavetank_process::{
     raft_core::{LogIndex, NodeId, Term},
 };
 
-use super::{About, BuiltIn, Fact, FactKind, Finding, Mentioned, ObservedServer};
+use super::{About, BuiltIn, Fact, FactKind, Finding, Mentioned, ObservedServer, most_serious};
 use crate::checking::{audit::AuditEntry, names};
 
 /// Checks that committed entries are identical on all servers throughout the run, and that servers
@@ -175,12 +175,8 @@ impl BuiltIn for StateMachineSafety {
         let state_machines = self
             .compare_state_machines(server.id, now, opened)
             .about(|about| About { symptom: Some(origin_of_state(fact, server).into()), ..about });
-        match (committed, state_machines) {
-            (violated @ Finding::Violated(_), _) | (_, violated @ Finding::Violated(_)) => violated,
-            (Finding::Holds, _) | (_, Finding::Holds) => Finding::Holds,
-            (Finding::Trivial, _) | (_, Finding::Trivial) => Finding::Trivial,
-            (Finding::Unconcerned, Finding::Unconcerned) => Finding::Unconcerned,
-        }
+        // If both are violated, the entries are reported.
+        most_serious([state_machines, committed])
     }
 }
 
