@@ -45,10 +45,7 @@ pub struct Outcome {
 impl Outcome {
     /// Returns the name of the check that found a violation, if any.
     pub fn check(&self) -> Option<&str> {
-        match &self.verdict {
-            Verdict::Fail(violation) => Some(&violation.check),
-            Verdict::Pass | Verdict::Inconclusive(_) => None,
-        }
+        self.verdict.violation().map(|violation| violation.check.as_str())
     }
 }
 
@@ -249,10 +246,7 @@ impl Summary {
     /// Returns the runs that failed in the same way as the first failure. The shortest run comes
     /// first, since short runs are the easiest to understand.
     pub fn shortest_failures(&self) -> Vec<&Outcome> {
-        let signature = |outcome: &Outcome| match &outcome.verdict {
-            Verdict::Fail(violation) => Some(Signature::of(violation)),
-            Verdict::Pass | Verdict::Inconclusive(_) => None,
-        };
+        let signature = |outcome: &Outcome| outcome.verdict.violation().map(Signature::of);
         let first = self.failed.first().and_then(signature);
         let alike = self.failures_looked_at().filter(|outcome| signature(outcome) == first);
         let mut alike = alike.collect::<Vec<_>>();

@@ -235,10 +235,7 @@ impl<'s> Worker<'s> {
             _ = cluster.act(Action::StopClients);
         }
         let recording = cluster.take_recording();
-        let violation = cluster.violation().cloned().or_else(|| match recover(cluster) {
-            Verdict::Fail(violation) => Some(violation),
-            Verdict::Pass | Verdict::Inconclusive(_) => None,
-        });
+        let violation = cluster.violation().cloned().or_else(|| recover(cluster).violation().cloned());
         let violation = violation.expect("the same steps lead to the same violation");
         Ending::Violation { violation, recording }
     }

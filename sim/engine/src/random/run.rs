@@ -66,6 +66,14 @@ pub enum Verdict {
     Inconclusive(String),
 }
 
+impl Verdict {
+    /// Returns the violation, if the run failed.
+    #[doc(hidden)] // Internal.
+    pub fn violation(&self) -> Option<&Violation> {
+        if let Self::Fail(violation) = self { Some(violation) } else { None }
+    }
+}
+
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -199,10 +207,7 @@ pub fn conclude_early(player: Player, limit: u64, most_steps: usize) -> Conclude
     while run.recovery.begun_steps <= most_steps && run.step() {}
     let events = run.cluster.events();
     let steps = run.recovery.begun_steps;
-    let violation = match run.report().verdict {
-        Verdict::Fail(violation) => Some(violation),
-        Verdict::Pass | Verdict::Inconclusive(_) => None,
-    };
+    let violation = run.report().verdict.violation().cloned();
     Concluded { violation, events, steps }
 }
 

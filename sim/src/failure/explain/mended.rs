@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use serde::Serialize;
-use wavetank_engine::random::run::{Report, Verdict};
+use wavetank_engine::random::run::Report;
 
 use crate::random::explore::{Summary, explore_runs};
 
@@ -31,9 +31,7 @@ pub fn frequency(
     mut progress: impl FnMut(&Summary) -> ControlFlow<()>,
 ) -> Frequency {
     let of_check = |summary: &Summary| {
-        let found = summary.failed.iter().filter(
-            |outcome| matches!(&outcome.verdict, Verdict::Fail(violation) if violation.check == check),
-        );
+        let found = summary.failed.iter().filter(|outcome| outcome.check() == Some(check));
         found.map(|outcome| outcome.seed).take(ENOUGH).collect::<Vec<_>>()
     };
     let summary = explore_runs(run, 0..seeds, |summary| {

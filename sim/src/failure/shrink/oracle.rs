@@ -73,10 +73,8 @@ pub fn violates(script: &Script, subject: Subject<'_>, check: &str) -> bool {
 /// Runs a script, and returns the signature of its violation. Impossible steps are skipped.
 #[doc(hidden)] // Internal.
 pub fn signature_of(script: &Script, subject: Subject<'_>) -> Option<Signature> {
-    match conclude(played(script, subject, Keep::default()), run::RECOVERY_LIMIT).verdict {
-        Verdict::Fail(violation) => Some(Signature::of(&violation)),
-        Verdict::Pass | Verdict::Inconclusive(_) => None,
-    }
+    let report = conclude(played(script, subject, Keep::default()), run::RECOVERY_LIMIT);
+    report.verdict.violation().map(Signature::of)
 }
 
 /// A player at the end of a script that only has to fail. Steps that cannot be taken are skipped.
