@@ -335,10 +335,7 @@ fn silence(violation: &Violation, trace: &[Event]) -> impl Iterator<Item = Strin
     let is_telling = has_lasted && servers.len() == 2;
     let pairs = servers.iter().flat_map(move |from| servers.iter().map(move |to| (*from, *to)));
     pairs.filter(move |(from, to)| is_telling && from != to).filter_map(move |(from, to)| {
-        let messages = end.iter().filter_map(|event| match &event.what {
-            What::Message(message) | What::Lost { message, .. } => Some(message),
-            _ => None,
-        });
+        let messages = end.iter().filter_map(|event| event.what.message());
         let sent = messages.filter(|message| (message.from, message.to) == (from.into(), to.into()));
         let kinds = sent.map(|message| message.message).collect::<BTreeSet<_>>();
         match kinds.first() {

@@ -440,6 +440,15 @@ impl What {
         )
     }
 
+    /// Returns the message that arrived or was lost.
+    #[doc(hidden)] // Internal.
+    pub fn message(&self) -> Option<&Message> {
+        match self {
+            Self::Message(message) | Self::Lost { message, .. } => Some(message),
+            _ => None,
+        }
+    }
+
     /// Returns `true` if this event has its own line in a text trace. Entries received in a message
     /// do not.
     pub fn has_line(&self) -> bool {

@@ -50,12 +50,8 @@ pub(super) fn texts(
 /// The client of a violation, and the event in which it first sent its last request.
 fn asked(violation: &Violation, trace: &[Event]) -> Option<(Endpoint, u64)> {
     let client = Endpoint::from(violation.about.client?);
-    let mut requests = trace.iter().filter_map(|event| match &event.what {
-        What::Message(message) | What::Lost { message, .. } if message.from == client => {
-            Some((message, event.cause?))
-        }
-        _ => None,
-    });
+    let messages = trace.iter().filter_map(|event| event.what.message().zip(event.cause));
+    let mut requests = messages.filter(|(message, _)| message.from == client);
     let (last, _) = requests.clone().next_back()?;
     requests.find(|(request, _)| request.words == last.words).map(|(_, sent)| (client, sent))
 }

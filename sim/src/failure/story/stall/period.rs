@@ -93,31 +93,22 @@ impl<'t> Period<'t> {
 impl<'t> Period<'t> {
     /// The messages on a link that have arrived.
     pub(super) fn arrived(&self, from: NodeId, to: NodeId) -> Vec<&'t Message> {
-        let messages = self.events().iter().filter_map(|event| match &event.what {
-            What::Message(message) => Some(message),
-            _ => None,
-        });
+        let messages = self.events().iter().filter_map(arrival);
         messages.filter(|message| (message.from, message.to) == (from.into(), to.into())).collect()
     }
 
     /// The messages on a link that have arrived, or were lost.
     pub(super) fn sent(&self, from: NodeId, to: NodeId) -> Vec<&'t Message> {
-        let messages = self.events().iter().filter_map(|event| match &event.what {
-            What::Message(message) | What::Lost { message, .. } => Some(message),
-            _ => None,
-        });
+        let messages = self.events().iter().filter_map(|event| event.what.message());
         messages.filter(|message| (message.from, message.to) == (from.into(), to.into())).collect()
     }
 
     /// Whether a server sends any server, healthy or not, a message that may be a request for a vote or a
     /// pre-vote. A message with an unknown name may be one.
     pub(super) fn may_ask_for_votes(&self, server: NodeId) -> bool {
-        self.events().iter().any(|event| match &event.what {
-            What::Message(message) | What::Lost { message, .. } => {
-                let is_to_peer = message.from == server.into() && message.to.server().is_some();
-                is_to_peer && (asks_for_vote(message) || message.known_kind() == MessageKind::Other)
-            }
-            _ => false,
+        self.events().iter().filter_map(|event| event.what.message()).any(|message| {
+            let is_to_peer = message.from == server.into() && message.to.server().is_some();
+            is_to_peer && (asks_for_vote(message) || message.known_kind() == MessageKind::Other)
         })
     }
 
@@ -148,6 +139,10 @@ impl<'t> Period<'t> {
             _ => false,
         })
     }
+}
+
+pub(super) fn arrival(event: &Event) -> Option<&Message> {
+    if let What::Message(message) = &event.what { Some(message) } else { None }
 }
 
 pub(super) fn asks_for_vote(message: &Message) -> bool {

@@ -17,7 +17,7 @@ use wavetank_process::{
 
 use super::{
     Stall, changes_leadership,
-    period::{MAX_TIMEOUTS, Period, states},
+    period::{MAX_TIMEOUTS, Period, arrival, states},
 };
 
 /// A client sends a request again after this many replies only if they are refusals.
@@ -150,10 +150,6 @@ pub(super) fn transfer_fails(period: &Period<'_>) -> Option<Stall> {
         )
     };
     Some(Stall::during(&period, &format!("transfer target {to} {seen}"), rule))
-}
-
-fn arrival(event: &Event) -> Option<&Message> {
-    if let What::Message(message) = &event.what { Some(message) } else { None }
 }
 
 /// The successor, if a server accepts the order for a leadership transfer in this event.
