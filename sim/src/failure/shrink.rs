@@ -148,11 +148,7 @@ pub fn reduce_run(
             oracle.only(&other.signature).attempt(&other.script).failing?;
         Some(OtherFailure { violation, script })
     };
-    Some(Searched {
-        suits_other_rafts: Method::of(&oracle).suits_other_rafts,
-        others: budget.others().iter().filter_map(confirmed).collect(),
-        ..searched
-    })
+    Some(Searched { others: budget.others().iter().filter_map(confirmed).collect(), ..searched })
 }
 
 /// The same cluster, without random faults, and with the recovery phase of a scenario.
@@ -251,7 +247,7 @@ fn another_beginning(
     let own = recovery::own(recording, oracle.check);
     let Some(script) = oracle.script_of(oracle.options, &own) else { return ControlFlow::Break(()) };
     let outline = Outline::of(&script, oracle);
-    let model = Model::of(&script, oracle.means(&script)).with(outline.as_ref());
+    let model = Model::of(&script, oracle.means(&script), outline.as_ref());
     let whole = Shrunk::of(oracle.options, recording.to_vec());
     let progress = Progress::of_recording(&whole);
     let mut variants = recovery::variants(recording, oracle.check).skip(1).peekable();

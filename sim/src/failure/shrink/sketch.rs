@@ -13,7 +13,7 @@
 //! operator request if its *model*, the long script, does. It never destroys durable data. It may
 //! stall a disk, unless the check would mistake that for an unresponsive server.
 
-use std::{collections::BTreeMap, num::NonZeroUsize};
+use std::collections::BTreeMap;
 
 use wavetank_engine::{
     checking::names,
@@ -22,7 +22,7 @@ use wavetank_engine::{
         disk::{Fate, Fates},
         network::InFlight,
     },
-    script::{EndpointName, Kind, Messages, ScenarioCluster, Script, Server, Shrinking, Step},
+    script::{EndpointName, Messages, ScenarioCluster, Script, Server, Shrinking, Step},
 };
 use wavetank_process::raft_core::NodeId;
 
@@ -122,7 +122,7 @@ pub(super) struct Model<'m> {
 }
 
 impl<'m> Model<'m> {
-    pub(super) fn of(script: &'m Script, means: Means) -> Self {
+    pub(super) fn of(script: &'m Script, means: Means, outline: Option<&'m Outline>) -> Self {
         let mut kinds = BTreeMap::<_, Vec<_>>::new();
         for step in script.steps.iter().filter(|step| step.shrinking() == Shrinking::Repeatable) {
             kinds.entry(step.name()).or_default().push(step);
@@ -134,13 +134,8 @@ impl<'m> Model<'m> {
             repeats_messages: script.steps.iter().any(|step| matches!(step, Step::Redeliver(_))),
             loses_server: script.steps.iter().any(|step| matches!(step, Step::Abandon(_))),
             means,
-            outline: None,
+            outline,
         }
-    }
-
-    /// The same model for a run with this outline.
-    pub(super) fn with(self, outline: Option<&'m Outline>) -> Self {
-        Self { outline, ..self }
     }
 
     /// Plays the sketch of this number. The first one is empty: the recovery phase alone finds many bugs.
@@ -402,13 +397,7 @@ impl Sketch<'_> {
         let sent = now.messages();
         let recent = 1 + self.rng.below(sent.len());
         let place = sent.len().checked_sub(1 + self.rng.below(recent))?;
-        let old = &sent[place];
-        let kind = old.payload.kind();
-        let is_alike = |other: &&InFlight<Packet>| {
-            other.from == old.from && other.to == old.to && other.payload.kind() == kind
-        };
-        let nth_last = NonZeroUsize::new(sent[place..].iter().filter(is_alike).count());
-        Some(Step::Redeliver(Messages { kind: Some(Kind(kind.to_owned())), nth_last, ..on_link(old) }))
+        Some(Step::Redeliver(name_among(sent[place..].iter(), &sent[place])))
     }
 
     /// A leader takes writes, and some servers miss them. They may then need a snapshot, or several messages.

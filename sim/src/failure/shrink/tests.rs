@@ -161,7 +161,8 @@ fn sketches_have_the_faults_of_their_model_and_no_others() {
         let script = script(steps);
         let options = options_of(&script);
         let oracle = Oracle::new(&options, &subject, "NoCrash", run::RECOVERY_LIMIT);
-        let model = Model::of(&script, settings::Means { takes_campaign: false, ..oracle.means(&script) });
+        let model =
+            Model::of(&script, settings::Means { takes_campaign: false, ..oracle.means(&script) }, None);
         (0..40).filter_map(|number| model.attempt(number, &oracle).failing).collect::<Vec<_>>()
     };
     let request = r#"put(to: n1, key: "x", value: "1")"#;
@@ -254,7 +255,7 @@ fn no_sketch_fails_on_a_correct_raft() {
         script.steps.extend((check == names::LIVENESS).then_some(Step::Recover));
         let options = options_of(&script);
         let oracle = Oracle::new(&options, &subject, check, run::RECOVERY_LIMIT);
-        let model = Model::of(&script, oracle.means(&script));
+        let model = Model::of(&script, oracle.means(&script), None);
         // A sketch is most likely to be unfair to the checks that depend on time.
         let needs_time = names::is_about_inaction(check) || names::is_about_answers(check);
         let count = if needs_time || check == names::STEP_DOWN { 120 } else { 20 };
@@ -290,7 +291,7 @@ fn no_retelling_fails_on_a_correct_raft() {
         let mut script = exact_script(seed, &oracle);
         script.steps.retain(|step| check == names::LIVENESS || *step != Step::Recover);
         let outline = Outline::of(&script, &oracle);
-        let model = Model::of(&script, oracle.means(&script)).with(outline.as_ref());
+        let model = Model::of(&script, oracle.means(&script), outline.as_ref());
         for number in 1..25 {
             let attempt = model.attempt(number, &oracle);
             let failing =

@@ -296,7 +296,7 @@ impl Walk<'_, '_, '_> {
         self.sketches.batches += 1;
         let is_whole = batch.is_multiple_of(WHOLE_RECOVERY_ONE_IN);
         let oracle = self.best.quick_oracle(if is_whole { usize::MAX } else { self.recovery_steps() });
-        let model = Model::of(&self.here.script, self.means).with(self.outline.as_ref());
+        let model = Model::of(&self.here.script, self.means, self.outline.as_ref());
         let attempt = |number: &u64| model.attempt(*number, &oracle);
         let numbers = (batch * BATCH as u64..).take(BATCH).collect::<Vec<_>>();
         let found =
