@@ -48,7 +48,7 @@ impl Cluster {
     }
 
     /// The position of a client.
-    fn find_client(&self, client: ClientId) -> Result<usize, Impossible> {
+    pub(crate) fn find_client(&self, client: ClientId) -> Result<usize, Impossible> {
         let place = usize::try_from(client.0).ok().and_then(|number| number.checked_sub(1));
         place.filter(|place| *place < self.clients.len()).ok_or(Impossible::NoSuch(client.into()))
     }

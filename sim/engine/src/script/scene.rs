@@ -1,6 +1,6 @@
 //! A view of the cluster at one point in a script, used to evaluate conditions.
 
-use wavetank_process::{Observation, Role, raft_core::NodeId};
+use wavetank_process::{ClientId, Observation, Role, raft_core::NodeId};
 
 use super::{ClientName, RoleName, Server};
 use crate::{
@@ -103,10 +103,9 @@ impl<'a> Scene<'a> {
 
     /// The position of a client.
     pub(super) fn place(&self, ClientName(number): ClientName) -> Result<usize, Instead> {
-        let place = usize::try_from(number).ok().and_then(|number| number.checked_sub(1));
-        place
-            .filter(|place| *place < self.cluster.clients())
-            .ok_or_else(|| Instead::Unjudged(format!("there is no c{number}")))
+        self.cluster
+            .find_client(ClientId(number))
+            .map_err(|_| Instead::Unjudged(format!("there is no c{number}")))
     }
 }
 

@@ -200,11 +200,8 @@ impl Scene<'_> {
         let apart = links.filter(|(from, to)| group_of[position(*from)] != group_of[position(*to)]);
         let whole = apart.filter(|(from, to)| !self.cluster.network().is_cut((*from).into(), (*to).into()));
         let cuts = whole.map(|(from, to)| Action::Cut { from, to }).collect::<Vec<_>>();
-        if cuts.is_empty() {
-            Err(Failure::Step("this partition does not cut any link".to_owned()))
-        } else {
-            Ok(cuts)
-        }
+        possible(!cuts.is_empty(), "this partition does not cut any link")?;
+        Ok(cuts)
     }
 
     /// Those of these messages that a step means, in the same order.
