@@ -65,7 +65,7 @@ pub(super) struct Done {
 pub(super) struct Letter {
     pub(super) from: NodeId,
     pub(super) to: NodeId,
-    pub(super) kind: Kind,
+    pub(super) kind: MessageKind,
     /// The event in which it was sent.
     pub(super) sent: u64,
     /// The event in which it arrived or was lost, if it has.
@@ -80,7 +80,7 @@ impl Letter {
 
     /// Whether it belongs to the sending of a snapshot.
     pub(super) fn is_snapshot(&self) -> bool {
-        self.kind == Kind::Snapshot
+        self.kind == MessageKind::InstallSnapshot
     }
 }
 
@@ -114,28 +114,16 @@ pub(super) struct Log {
     pub(super) changes: BTreeMap<LogIndex, ConfChange>,
 }
 
-/// The kinds of messages between servers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Kind {
-    PreVote,
-    PreVoteReply,
-    Vote,
-    VoteReply,
-    Append,
-    AppendReply,
-    Heartbeat,
-    HeartbeatReply,
-    TimeoutNow,
-    /// A snapshot, or a chunk of one.
-    Snapshot,
-    /// The answer to a chunk. The libraries have no chunks.
-    ChunkReply,
-    Propose,
-    ReadIndex,
-    ReadIndexReply,
-    TransferLeader,
-    /// A kind that only the tested implementation has.
-    Unknown,
+/// The kind that an implementation [describes](wavetank_process::Description::kind) with this name.
+/// The libraries have no chunks, so a chunk counts as its snapshot. Kinds that only the tested
+/// implementation has are all alike.
+pub(super) fn kind_of(name: &str) -> MessageKind {
+    match MessageKind::of(name) {
+        MessageKind::SnapshotChunk => MessageKind::InstallSnapshot,
+        MessageKind::SnapshotChunkReply => MessageKind::SnapshotChunkReply,
+        kind if Names::of(kind).is_some() => kind,
+        _ => MessageKind::Other,
+    }
 }
 
 /// The names of a kind in `raft.proto` of etcd's raft, and in `eraftpb.proto` of TiKV's.
@@ -145,49 +133,27 @@ pub(super) struct Names {
     pub(super) in_raft_rs: &'static str,
 }
 
-impl Kind {
-    /// The kind that an implementation [describes](wavetank_process::Description::kind) with this name.
-    pub(super) fn of(name: &str) -> Self {
-        match MessageKind::of(name) {
-            MessageKind::RequestPreVote => Self::PreVote,
-            MessageKind::RequestPreVoteReply => Self::PreVoteReply,
-            MessageKind::RequestVote => Self::Vote,
-            MessageKind::RequestVoteReply => Self::VoteReply,
-            MessageKind::AppendEntries => Self::Append,
-            MessageKind::AppendEntriesReply => Self::AppendReply,
-            MessageKind::Heartbeat => Self::Heartbeat,
-            MessageKind::HeartbeatReply => Self::HeartbeatReply,
-            MessageKind::TimeoutNow => Self::TimeoutNow,
-            MessageKind::InstallSnapshot | MessageKind::SnapshotChunk => Self::Snapshot,
-            MessageKind::SnapshotChunkReply => Self::ChunkReply,
-            MessageKind::Propose => Self::Propose,
-            MessageKind::ReadIndex => Self::ReadIndex,
-            MessageKind::ReadIndexReply => Self::ReadIndexReply,
-            MessageKind::TransferLeader => Self::TransferLeader,
-            _ => Self::Unknown,
-        }
-    }
-
+impl Names {
     /// `None` for a kind that the libraries do not have.
-    pub(super) fn names(self) -> Option<Names> {
-        let (in_etcd, in_raft_rs) = match self {
-            Self::PreVote => ("MsgPreVote", "MsgRequestPreVote"),
-            Self::PreVoteReply => ("MsgPreVoteResp", "MsgRequestPreVoteResponse"),
-            Self::Vote => ("MsgVote", "MsgRequestVote"),
-            Self::VoteReply => ("MsgVoteResp", "MsgRequestVoteResponse"),
-            Self::Append => ("MsgApp", "MsgAppend"),
-            Self::AppendReply => ("MsgAppResp", "MsgAppendResponse"),
-            Self::Heartbeat => ("MsgHeartbeat", "MsgHeartbeat"),
-            Self::HeartbeatReply => ("MsgHeartbeatResp", "MsgHeartbeatResponse"),
-            Self::TimeoutNow => ("MsgTimeoutNow", "MsgTimeoutNow"),
-            Self::Snapshot => ("MsgSnap", "MsgSnapshot"),
-            Self::Propose => ("MsgProp", "MsgPropose"),
-            Self::ReadIndex => ("MsgReadIndex", "MsgReadIndex"),
-            Self::ReadIndexReply => ("MsgReadIndexResp", "MsgReadIndexResp"),
-            Self::TransferLeader => ("MsgTransferLeader", "MsgTransferLeader"),
-            Self::ChunkReply | Self::Unknown => return None,
+    pub(super) fn of(kind: MessageKind) -> Option<Self> {
+        let (in_etcd, in_raft_rs) = match kind {
+            MessageKind::RequestPreVote => ("MsgPreVote", "MsgRequestPreVote"),
+            MessageKind::RequestPreVoteReply => ("MsgPreVoteResp", "MsgRequestPreVoteResponse"),
+            MessageKind::RequestVote => ("MsgVote", "MsgRequestVote"),
+            MessageKind::RequestVoteReply => ("MsgVoteResp", "MsgRequestVoteResponse"),
+            MessageKind::AppendEntries => ("MsgApp", "MsgAppend"),
+            MessageKind::AppendEntriesReply => ("MsgAppResp", "MsgAppendResponse"),
+            MessageKind::Heartbeat => ("MsgHeartbeat", "MsgHeartbeat"),
+            MessageKind::HeartbeatReply => ("MsgHeartbeatResp", "MsgHeartbeatResponse"),
+            MessageKind::TimeoutNow => ("MsgTimeoutNow", "MsgTimeoutNow"),
+            MessageKind::InstallSnapshot => ("MsgSnap", "MsgSnapshot"),
+            MessageKind::Propose => ("MsgProp", "MsgPropose"),
+            MessageKind::ReadIndex => ("MsgReadIndex", "MsgReadIndex"),
+            MessageKind::ReadIndexReply => ("MsgReadIndexResp", "MsgReadIndexResp"),
+            MessageKind::TransferLeader => ("MsgTransferLeader", "MsgTransferLeader"),
+            _ => return None,
         };
-        Some(Names { in_etcd, in_raft_rs })
+        Some(Self { in_etcd, in_raft_rs })
     }
 }
 

@@ -1,9 +1,10 @@
 //! Condenses a list of acts. A *conversation* is a sequence of consecutive acts that deliver or
 //! drop messages.
 
+use wavetank_process::MessageKind;
 use wavetank_sim::cluster::event::Loss;
 
-use super::act::{Act, Done, Kind, Letter};
+use super::act::{Act, Done, Letter};
 
 /// A conversation of fewer messages is written message by message.
 pub(super) const SHORT: usize = 3;
@@ -40,7 +41,10 @@ pub(super) fn without_idle_heartbeats(acts: Vec<Done>, letters: &[Letter]) -> Ve
             [.., before, Done { act: Act::Beat(_), event: beat, .. }] => {
                 let is_of_round = |number: usize| {
                     *beat <= letters[number].sent
-                        && matches!(letters[number].kind, Kind::Heartbeat | Kind::HeartbeatReply)
+                        && matches!(
+                            letters[number].kind,
+                            MessageKind::Heartbeat | MessageKind::HeartbeatReply
+                        )
                 };
                 let is_heartbeat = |done: &Done| matches!(done.act, Act::Deliver(number) | Act::Lose(number, _) if is_of_round(number));
                 let is_over = !letters.iter().any(|letter| *beat <= letter.sent && letter.waits_after(end));

@@ -11,14 +11,14 @@ mod expectation;
 use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_process::{
-    Control, Role,
+    Control, MessageKind, Role,
     raft_core::{NodeId, Transition},
 };
 use wavetank_sim::{checking::names, cluster::action::Action, script::ScenarioCluster};
 
 use super::{
     Gap, Schedule, Written,
-    act::{Act, Done, Kind, Letter, short_change},
+    act::{Act, Done, Letter, Names, short_change},
     commented, conversation, numbers,
     sentences::new_leaders,
 };
@@ -108,8 +108,13 @@ impl Schedule {
             let Act::Deliver(number) = pair[1].act else { return false };
             let Letter { to, kind, .. } = self.letters[number];
             let commit = |done: &Done| done.shown.get(&to).map(|shown| shown.commit);
-            let is_of_election =
-                matches!(kind, Kind::PreVote | Kind::PreVoteReply | Kind::Vote | Kind::VoteReply);
+            let is_of_election = matches!(
+                kind,
+                MessageKind::RequestPreVote
+                    | MessageKind::RequestPreVoteReply
+                    | MessageKind::RequestVote
+                    | MessageKind::RequestVoteReply
+            );
             let leads = pair[1].shown.get(&to).is_some_and(|shown| shown.role == Role::Leader);
             is_of_election && !leads && commit(&pair[0]) < commit(&pair[1])
         });
@@ -223,7 +228,7 @@ impl<'s> Writer<'s> {
         let losers = lost.iter().map(|letter| letter.to).collect::<BTreeSet<_>>();
         let is_concerned = |letter: &&Letter| receivers.contains(&letter.to) || losers.contains(&letter.to);
         let is_over = !letters.iter().filter(is_concerned).any(|letter| letter.waits_after(end));
-        let is_plain = delivered.iter().all(|letter| letter.kind.names().is_some())
+        let is_plain = delivered.iter().all(|letter| Names::of(letter.kind).is_some())
             && !lost.iter().any(Letter::is_snapshot)
             && conversation::is_in_order(conversation);
         if delivered.len() < conversation::SHORT || !receivers.is_disjoint(&losers) || !is_over || !is_plain {
@@ -344,7 +349,7 @@ impl<'s> Writer<'s> {
             return None;
         }
         self.done_early.extend(like);
-        Some((letter, letter.kind.names()?.in_etcd))
+        Some((letter, Names::of(letter.kind)?.in_etcd))
     }
 
     fn beat(&mut self, leader: NodeId) -> Option<()> {
@@ -365,7 +370,7 @@ impl<'s> Writer<'s> {
             .schedule
             .letters
             .iter()
-            .any(|letter| letter.kind == Kind::Heartbeat && letter.waits_after(event))
+            .any(|letter| letter.kind == MessageKind::Heartbeat && letter.waits_after(event))
         {
             return None;
         }

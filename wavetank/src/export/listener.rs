@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use wavetank_process::{
-    Control, Observation, Role,
+    Control, MessageKind, Observation, Role,
     raft_core::{EntryId, LogIndex, NodeId},
 };
 use wavetank_sim::{
@@ -19,7 +19,7 @@ use wavetank_sim::{
     script::{Server, Step},
 };
 
-use super::act::{Act, Done, Kind, Letter, Log, State};
+use super::act::{Act, Done, Letter, Log, State, kind_of};
 use crate::{
     files::{mistake::Mistake, scenario::Scenario},
     play::player,
@@ -209,7 +209,7 @@ impl Listener {
             let letter = Letter {
                 from,
                 to,
-                kind: Kind::of(message.payload.kind()),
+                kind: kind_of(message.payload.kind()),
                 sent: message.id.event,
                 ended: None,
             };
@@ -225,11 +225,13 @@ impl Listener {
     fn is_part_of_snapshot(&self, letter: &Letter, events: &[Event]) -> bool {
         let is_answer = |event: &Event| {
             event.event == letter.sent
-                && matches!(&event.what, What::Message(message) if Kind::of(message.message) == Kind::ChunkReply)
+                && matches!(&event.what, What::Message(message) if kind_of(message.message) == MessageKind::SnapshotChunkReply)
         };
         match letter.kind {
-            Kind::ChunkReply => true,
-            Kind::Snapshot => self.heard.letters.contains(letter) || events.iter().any(is_answer),
+            MessageKind::SnapshotChunkReply => true,
+            MessageKind::InstallSnapshot => {
+                self.heard.letters.contains(letter) || events.iter().any(is_answer)
+            }
             _ => false,
         }
     }
@@ -343,9 +345,9 @@ impl Listener {
                 .iter()
                 .any(|letter| letter.sent == event.event && letter.from == server && letter.kind == kind)
         };
-        let act = if forwards(Kind::Propose) {
+        let act = if forwards(MessageKind::Propose) {
             Act::Propose(server, command)
-        } else if forwards(Kind::ReadIndex) || (is_read && leads) {
+        } else if forwards(MessageKind::ReadIndex) || (is_read && leads) {
             Act::Read(server)
         } else {
             Act::Ignore(server, command)
@@ -374,7 +376,7 @@ impl Listener {
     /// The command that has reached a server in this event, if another one has forwarded it.
     fn forwarded_command(&self, event: u64, server: NodeId) -> Option<String> {
         let has_arrived = |letter: &&Letter| {
-            letter.kind == Kind::Propose && letter.to == server && letter.ended == Some(event)
+            letter.kind == MessageKind::Propose && letter.to == server && letter.ended == Some(event)
         };
         let letter = self.heard.letters.iter().find(has_arrived)?;
         let from_client = self.heard.acts.iter().find_map(|done| match &done.act {
@@ -387,23 +389,28 @@ impl Listener {
 
     fn hear_message(&mut self, event: &Event, message: &Message, loss: Option<Loss>) {
         let (Some(from), Some(to)) = (message.from.server(), message.to.server()) else { return };
-        let kind = Kind::of(message.message);
+        let kind = kind_of(message.message);
         let sent = event.cause.unwrap_or(event.event);
         // A trace shows that a timer has fired only by the messages that it has caused.
         match kind {
-            Kind::Heartbeat if self.prompted.insert((sent, from)) => self.push(sent, Act::Beat(from), ""),
-            Kind::PreVote | Kind::Vote if self.prompted.insert((sent, from)) => {
+            MessageKind::Heartbeat if self.prompted.insert((sent, from)) => {
+                self.push(sent, Act::Beat(from), "");
+            }
+            MessageKind::RequestPreVote | MessageKind::RequestVote if self.prompted.insert((sent, from)) => {
                 self.campaign(event, sent, from);
             }
             _ => (),
         }
         if loss.is_none() {
             self.prompted.insert((event.event, to));
-            if matches!(kind, Kind::Append | Kind::Heartbeat | Kind::Snapshot) {
+            if matches!(
+                kind,
+                MessageKind::AppendEntries | MessageKind::Heartbeat | MessageKind::InstallSnapshot
+            ) {
                 self.last_contact.insert(to, event.time);
             }
             // The log that a snapshot replaces is not discarded by an act.
-            if kind == Kind::Snapshot {
+            if kind == MessageKind::InstallSnapshot {
                 self.bases.remove(&to);
             }
         }
@@ -412,7 +419,7 @@ impl Listener {
         let words = format!("{}{remark}", message.words);
         let under_way = Letter { from, to, kind, sent, ended: None };
         // The cluster does not keep what is lost when it is sent.
-        if loss == Some(Loss::Cut) && kind != Kind::ChunkReply {
+        if loss == Some(Loss::Cut) && kind != MessageKind::SnapshotChunkReply {
             self.heard.letters.push(under_way);
         }
         match (self.heard.letters.iter().position(|letter| *letter == under_way), loss) {
@@ -422,7 +429,7 @@ impl Listener {
                 self.push(event.event, act, &words);
             }
             // A further part of a snapshot, or a copy that is lost.
-            (None, _) if matches!(kind, Kind::Snapshot | Kind::ChunkReply) => (),
+            (None, _) if matches!(kind, MessageKind::InstallSnapshot | MessageKind::SnapshotChunkReply) => (),
             (None, Some(_)) => (),
             (None, None) => {
                 self.push(

@@ -10,7 +10,7 @@ use wavetank_sim::{checking::names, cluster::action::Action};
 
 use super::{
     Gap, Schedule, Written,
-    act::{Act, Done, Letter, of_members, short_change},
+    act::{Act, Done, Letter, Names, of_members, short_change},
     commented, conversation, numbers,
     sentences::new_leaders,
 };
@@ -187,7 +187,7 @@ impl Schedule {
     /// A call that names the letter of this number, in this event.
     fn call_with_letter(&self, method: &str, number: usize, event: u64) -> Option<String> {
         let letter = self.letters[number];
-        let kind = letter.kind.names()?.in_raft_rs;
+        let kind = Names::of(letter.kind)?.in_raft_rs;
         if letter.is_snapshot() && !self.is_snapshot_sent_alike(number) {
             return None;
         }

@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 
 use wavetank_sim::cluster::implementation;
 
-use super::{act::Kind, *};
+use super::{
+    act::{Names, kind_of},
+    *,
+};
 use crate::files::scenario::parse_script;
 
 fn schedule(name: &str, cluster: &str, script: &str) -> Schedule {
@@ -80,7 +83,7 @@ fn every_kind_of_message_goes_through_all_three_forms() {
     for (kind, in_etcd, in_raft_rs) in KINDS {
         assert!(sentences.contains(&format!(": {kind} ")), "{kind}: {sentences}");
         assert!(in_rust.text.contains(&format!(", {in_raft_rs});")), "{kind}: {}", in_rust.text);
-        assert_eq!(Kind::of(kind).names().map(|of| of.in_etcd), Some(in_etcd));
+        assert_eq!(Names::of(kind_of(kind)).map(|of| of.in_etcd), Some(in_etcd));
         // etcd's test environment has no reads.
         let is_of_read = kind.starts_with("ReadIndex");
         assert_eq!(in_go.contains(&format!(" type={in_etcd}\n")), !is_of_read, "{kind}: {in_go}");
@@ -93,7 +96,7 @@ fn every_kind_of_message_goes_through_all_three_forms() {
         ]
     );
     let sent = schedules.iter().flat_map(|schedule| &schedule.letters).map(|letter| letter.kind);
-    assert_eq!(sent.collect::<BTreeSet<_>>(), KINDS.iter().map(|(kind, ..)| Kind::of(kind)).collect());
+    assert_eq!(sent.collect::<BTreeSet<_>>(), KINDS.iter().map(|(kind, ..)| kind_of(kind)).collect());
 }
 
 #[test]
