@@ -289,6 +289,15 @@ fn for_blocking_without_snapshots(model: FaultModel) -> FaultModel {
     }
 }
 
+/// The result of a test that must pass.
+#[track_caller]
+fn passed<T>(result: Result<T, Failure>) -> T {
+    match result {
+        Ok(passed) => passed,
+        Err(failure) => panic!("{failure}"),
+    }
+}
+
 /// Prints a line that is seen even if the test passes. Test runners capture `println!` and `eprintln!`,
 /// but not direct writes to standard error.
 fn announce(line: &str) {
@@ -491,10 +500,7 @@ impl Harness {
     pub fn run(&self) -> Summary {
         let place = Place::here();
         let kept = place.scenarios();
-        match self.test(place, kept.as_deref()) {
-            Ok(summary) => summary,
-            Err(failure) => panic!("{failure}"),
-        }
+        passed(self.test(place, kept.as_deref()))
     }
 
     /// Like [`run`](Self::run), but returns the failure instead of panicking. This is useful for

@@ -19,7 +19,7 @@ use wavetank_sim::{
     },
 };
 
-use super::{Failure, Harness, Place, Playable, Run, run};
+use super::{Failure, Harness, Place, Playable, Run, passed, run};
 use crate::{files::scenario::Scenario, play};
 
 /// A cluster that is driven step by step from a test. Nothing happens between steps: messages stay
@@ -69,10 +69,7 @@ impl Harness {
     pub fn cluster_of(&self, settings: ScenarioCluster) -> TestCluster {
         let empty = Scenario::of_steps(&settings, "").map_err(|mistake| Failure::Script(Box::new(mistake)));
         let fitted = self.play_named_scenario(&Place::here()).and(empty).and_then(|empty| self.fitted(empty));
-        let cluster = match fitted {
-            Ok(fitted) => fitted.cluster().clone(),
-            Err(failure) => panic!("{failure}"),
-        };
+        let cluster = passed(fitted).cluster().clone();
         let player = Player::new(&cluster, &[], self.subject(), Keep { trace: true, ..Keep::default() });
         let started =
             TestCluster { harness: self.clone(), player, script: Script { steps: Vec::new(), cluster } };
@@ -213,10 +210,7 @@ impl TestCluster {
     /// Plays the steps so far as a scenario, which must pass.
     #[track_caller]
     fn played_again(&self) -> Run {
-        match self.harness.play_script(Playable::from(self.script.clone()), &Place::here(), false) {
-            Ok(run) => run,
-            Err(failure) => panic!("{failure}"),
-        }
+        passed(self.harness.play_script(Playable::from(self.script.clone()), &Place::here(), false))
     }
 
     /// Panics with the report of the steps so far, the last of which has failed.

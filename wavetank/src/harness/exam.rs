@@ -4,7 +4,7 @@ use std::io::{self, Write as _};
 
 use linearizability::printable::printable;
 
-use super::{Directions, Failure, Harness, Place, known};
+use super::{Directions, Failure, Harness, Place, known, passed};
 use crate::exam::{Detail, Ending, ExamLimits, ExamOutcome, Table, UnderTest, catalogue};
 
 impl Harness {
@@ -17,9 +17,7 @@ impl Harness {
     /// if none of the test cases was conclusive.
     #[track_caller]
     pub fn exam(&self) {
-        if let Err(failure) = self.take_exam(&Place::here()) {
-            panic!("{failure}");
-        }
+        passed(self.take_exam(&Place::here()));
     }
 
     fn take_exam(&self, place: &Place) -> Result<(), Failure> {

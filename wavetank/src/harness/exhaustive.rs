@@ -1,10 +1,6 @@
 //! Bounded model checking from a test.
 
-use std::{
-    io::{self, Write as _},
-    ops::ControlFlow,
-    path::Path,
-};
+use std::{ops::ControlFlow, path::Path};
 
 use wavetank_sim::{
     cluster::Keep,
@@ -14,7 +10,7 @@ use wavetank_sim::{
     random::run::{self, Verdict},
 };
 
-use super::{Failure, Harness, PROGRESS_SECONDS, Place, WrittenFile, directions, place};
+use super::{Failure, Harness, PROGRESS_SECONDS, Place, WrittenFile, announce, directions, passed, place};
 use crate::{
     files::scenario::{self, Scenario},
     minimize::{Account, Found, ShrunkFailure},
@@ -40,10 +36,7 @@ impl Harness {
     /// is the failure that [`try_exhaustive`](Self::try_exhaustive) would return.
     #[track_caller]
     pub fn exhaustive(&self, scope: impl AsRef<Path>) -> Searched {
-        match self.search(scope.as_ref(), Place::here()) {
-            Ok(searched) => searched,
-            Err(failure) => panic!("{failure}"),
-        }
+        passed(self.search(scope.as_ref(), Place::here()))
     }
 
     /// Like [`exhaustive`](Self::exhaustive), but returns the failure instead of panicking.
@@ -72,7 +65,7 @@ impl Harness {
                     told = periods;
                     let Searched { states, depth, .. } = searched;
                     // Test runners capture `eprintln!`, but not direct writes.
-                    _ = writeln!(io::stderr(), "{name}: {states} states, up to {depth} steps deep");
+                    announce(&format!("{name}: {states} states, up to {depth} steps deep"));
                 }
                 memory.excess().map_or(ControlFlow::Continue(()), ControlFlow::Break)
             },

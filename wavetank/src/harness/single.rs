@@ -19,7 +19,7 @@ use wavetank_sim::{
 use super::{
     Failure, Harness, Origin, Place, Playable, Run, WrittenFile, announce, announce_warning,
     directions::{self, Directions},
-    place, skipped,
+    passed, place, skipped,
 };
 use crate::{
     files::scenario::{self, Scenario},
@@ -32,15 +32,6 @@ thread_local! {
     /// The rules for which this test has had its warning, each with the name of the implementation. A test
     /// that proptest repeats has a new harness each time.
     static WARNED: RefCell<BTreeSet<(String, &'static str)>> = const { RefCell::new(BTreeSet::new()) };
-}
-
-/// The result of a test that must pass.
-#[track_caller]
-fn passed<T>(result: Result<T, Failure>) -> T {
-    match result {
-        Ok(passed) => passed,
-        Err(failure) => panic!("{failure}"),
-    }
 }
 
 impl Harness {
