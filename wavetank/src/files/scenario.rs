@@ -13,10 +13,10 @@ use std::{
 };
 
 use ron::value::RawValue;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use wavetank_sim::{
     checking::members::Members,
-    script::{ScenarioCluster, Script, Step, language},
+    script::{Messages, ScenarioCluster, Script, Step, language},
 };
 
 pub use given::Given;
@@ -231,6 +231,19 @@ pub(crate) struct Pieces<'s> {
     end: &'s str,
 }
 
+/// The messages that a step selects, if it is about any.
+pub(crate) fn messages(step: &Step) -> Option<&Messages> {
+    match step {
+        Step::Deliver(messages)
+        | Step::Redeliver(messages)
+        | Step::Drop(messages)
+        | Step::Duplicate(messages)
+        | Step::Hold(messages)
+        | Step::Release(messages) => Some(messages),
+        _ => None,
+    }
+}
+
 /// Returns the scenario files in a folder, sorted by name.
 ///
 /// # Errors
@@ -277,6 +290,18 @@ fn implementation_in_comment(source: &str) -> Option<String> {
     (!name.contains(", ")).then(|| name.to_owned())
 }
 
+/// Parses a value of a file, and keeps its place for later mistakes.
+fn parse_part<T: DeserializeOwned>(
+    path: &str,
+    source: &str,
+    raw: &RawValue,
+    title: &str,
+) -> Result<(T, Place), Mistake> {
+    let (place, _) = Place::of(source, raw.get_ron());
+    let part = language().from_str(place.text(source));
+    part.map(|part| (part, place)).map_err(|error| Mistake::syntax(path, source, place, title, &error))
+}
+
 /// Parses a scenario. `path` is the file name shown in error messages.
 ///
 /// # Errors
@@ -289,20 +314,13 @@ pub fn parse(path: &str, source: &str) -> Result<Scenario, Mistake> {
 pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake> {
     let options = language();
     let whole = Place::whole(source);
-    let mistake = |place, error| Mistake::syntax(path, source, place, "cannot parse this scenario", &error);
+    let title = "cannot parse this scenario";
+    let mistake = |place, error| Mistake::syntax(path, source, place, title, &error);
     let file: ScenarioFile<'_> = options.from_str(source).map_err(|error| mistake(whole, error))?;
-    let mut given = Vec::with_capacity(file.given.len());
-    for raw in file.given {
-        let (place, _) = Place::of(source, raw.get_ron());
-        let past = options.from_str(place.text(source)).map_err(|error| mistake(place, error))?;
-        given.push((past, place));
-    }
-    let mut preconditions = Vec::with_capacity(file.preconditions.len());
-    for raw in file.preconditions {
-        let (place, _) = Place::of(source, raw.get_ron());
-        let precondition = options.from_str(place.text(source)).map_err(|error| mistake(place, error))?;
-        preconditions.push((precondition, place));
-    }
+    let given = file.given.into_iter().map(|raw| parse_part(path, source, raw, title));
+    let given = given.collect::<Result<_, _>>()?;
+    let preconditions = file.preconditions.into_iter().map(|raw| parse_part(path, source, raw, title));
+    let preconditions = preconditions.collect::<Result<_, _>>()?;
     let scripted = |raw: &RawValue| {
         let (place, remark) = Place::of(source, raw.get_ron());
         let text = place.text(source);
@@ -317,7 +335,8 @@ pub(crate) fn parse_script(path: &str, source: &str) -> Result<Scenario, Mistake
     });
     let name =
         Path::new(path).file_stem().map_or_else(String::new, |stem| stem.to_string_lossy().into_owned());
-    let may = file.may.map(|raw| May::parse(path, source, raw)).transpose()?;
+    let may_title = "cannot parse the `may` section";
+    let may = file.may.map(|raw| parse_part::<May>(path, source, raw, may_title)).transpose()?;
     let mut cluster = file.cluster;
     // Only old saved runs need this.
     cluster.tuning.trusts_second_sync = false;

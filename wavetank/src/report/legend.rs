@@ -4,8 +4,10 @@ use wavetank_sim::{
     checking::{checks::Violation, invariants},
     cluster::event::Event,
     failure::story::Line,
-    script::{Messages, Step},
+    script::Step,
 };
+
+use crate::files::scenario::messages;
 
 /// A word of scenarios.
 struct Word {
@@ -126,16 +128,4 @@ pub(super) fn in_their_code<'l, 't: 'l>(
 fn has_nth(step: &Step) -> bool {
     matches!(step, Step::Delay { nth: Some(_), .. })
         || messages(step).is_some_and(|messages| messages.nth.is_some())
-}
-
-fn messages(step: &Step) -> Option<&Messages> {
-    match step {
-        Step::Deliver(messages)
-        | Step::Redeliver(messages)
-        | Step::Drop(messages)
-        | Step::Duplicate(messages)
-        | Step::Hold(messages)
-        | Step::Release(messages) => Some(messages),
-        _ => None,
-    }
 }

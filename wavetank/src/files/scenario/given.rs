@@ -89,7 +89,7 @@ pub(crate) fn files(
     for (given, place) in &scenario.given {
         let mistake = |expected: &str| {
             let title = "invalid initial server state";
-            Mistake::new(&scenario.path, &scenario.source, *place, title, expected)
+            scenario.mistake(*place, title, expected)
         };
         let Server::Number(number) = given.server else { return Err(mistake("expected a server number")) };
         let position = number as usize - 1;

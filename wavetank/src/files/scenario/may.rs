@@ -1,6 +1,5 @@
 //! The `may` section of a scope, which lists what can happen after the script ends.
 
-use ron::value::RawValue;
 use serde::Deserialize;
 use wavetank_process::ClientId;
 use wavetank_sim::{
@@ -9,11 +8,10 @@ use wavetank_sim::{
         kv::Command,
     },
     exhaustive::{Possibility, Scope},
-    script::{Step, language},
+    script::Step,
 };
 
 use super::Scenario;
-use crate::files::mistake::{Mistake, Place};
 
 /// What can happen after a script. The numbers say how often each thing can happen in a run.
 /// Messages arrive in every order, or never.
@@ -52,14 +50,6 @@ pub(super) struct May {
 }
 
 impl May {
-    /// Reads the part of a file after `may:`.
-    pub(super) fn parse(path: &str, source: &str, raw: &RawValue) -> Result<(Self, Place), Mistake> {
-        let (place, _) = Place::of(source, raw.get_ron());
-        let may = language().from_str(place.text(source));
-        let title = "cannot parse the `may` section";
-        may.map(|may| (may, place)).map_err(|error| Mistake::syntax(path, source, place, title, &error))
-    }
-
     /// How many clients send a request each.
     pub(super) fn clients(&self) -> u64 {
         u64::from(self.put) + u64::from(self.get)

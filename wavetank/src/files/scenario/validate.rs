@@ -7,7 +7,7 @@ use wavetank_sim::{
     script::{ClientName, EndpointName, MAX_NAMED, ScenarioCluster, Server, Step},
 };
 
-use super::{Scenario, Scripted};
+use super::{Scenario, Scripted, messages};
 use crate::files::mistake::{Mistake, Place, choice};
 
 /// Finds the first mistake in a scenario.
@@ -152,12 +152,7 @@ impl Scenario {
 
     /// Whether a step picks its message in one way.
     fn validate_messages(&self, step: &Step, place: Place) -> Result<(), Mistake> {
-        use Step::{Deliver, Drop, Duplicate, Hold, Redeliver, Release};
-        let (Deliver(which) | Redeliver(which) | Drop(which) | Duplicate(which) | Hold(which)
-        | Release(which)) = step
-        else {
-            return Ok(());
-        };
+        let Some(which) = messages(step) else { return Ok(()) };
         let is_clear = which.nth.is_none() || which.nth_last.is_none();
         self.require(is_clear, place, "ambiguous message", "expected `nth` or `nth_last`, but not both")
     }
