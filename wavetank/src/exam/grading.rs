@@ -90,9 +90,14 @@ pub(crate) struct Answer {
 impl Answer {
     /// The answer to a question that was not played.
     fn unplayed(question: &Question, open: Open, why: &str) -> Self {
+        Self::graded(question, Grade::Open(open, why.to_owned()))
+    }
+
+    /// An answer of which only the grade is known.
+    fn graded(question: &Question, grade: Grade) -> Self {
         Self {
             question: question.clone(),
-            grade: Grade::Open(open, why.to_owned()),
+            grade,
             trace: Vec::new(),
             events: 0,
             hash: Fingerprint::default(),
@@ -369,18 +374,7 @@ impl UnderTest<'_, '_> {
                 Grade::Open(open, mistake.expected().to_owned())
             }
         };
-        Answer {
-            question: question.clone(),
-            grade,
-            trace,
-            events,
-            hash,
-            was_decisive,
-            is_unrepeatable: false,
-            is_listed: false,
-            has_hung: false,
-            warnings,
-        }
+        Answer { trace, events, hash, was_decisive, warnings, ..Answer::graded(question, grade) }
     }
 
     /// The unusual settings of a question's cluster as text, without those that the implementation has not read.
