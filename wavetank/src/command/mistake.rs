@@ -85,25 +85,28 @@ impl Mistake {
         Self::new(format!("cannot install signal handlers: {}", plainly(source)))
     }
 
-    /// What happened and where, on one line, for the JSON output.
-    pub(super) fn in_a_line(&self) -> String {
+    /// The mistake with its place, if it is in a file.
+    fn in_file(&self) -> Option<&saved::Mistake> {
         match self {
             Self::Scenario(mistake)
             | Self::Saved(mistake)
             | Self::Known(mistake)
-            | Self::Service(mistake)
-                if !mistake.source().is_empty() =>
-            {
+            | Self::Service(mistake) => Some(mistake),
+            _ => None,
+        }
+    }
+
+    /// What happened and where, on one line, for the JSON output.
+    pub(super) fn in_a_line(&self) -> String {
+        match self.in_file() {
+            Some(mistake) if !mistake.source().is_empty() => {
                 let place = format!("{}:{}:{}", mistake.path(), mistake.line(), mistake.column());
                 let expected = mistake.expected();
                 let expected = if expected.is_empty() { String::new() } else { format!(": {expected}") };
                 format!("{place}: {}{expected}", mistake.problem())
             }
-            Self::Scenario(mistake)
-            | Self::Saved(mistake)
-            | Self::Known(mistake)
-            | Self::Service(mistake) => mistake.problem().to_owned(),
-            _ => self.to_string().lines().map(str::trim).collect::<Vec<_>>().join(" "),
+            Some(mistake) => mistake.problem().to_owned(),
+            None => self.to_string().lines().map(str::trim).collect::<Vec<_>>().join(" "),
         }
     }
 
@@ -127,15 +130,10 @@ impl Mistake {
     /// Prints the mistake on standard error. If that is closed, there is nowhere to report it.
     pub(super) fn report(&self) {
         let mut stderr = anstream::stderr().lock();
-        let _ = match self {
+        let _ = match self.in_file() {
             // These mistakes have their own heading, and escape control characters themselves.
-            Self::Scenario(mistake)
-            | Self::Saved(mistake)
-            | Self::Known(mistake)
-            | Self::Service(mistake) => {
-                writeln!(stderr, "{}", mistake.render(true))
-            }
-            _ => {
+            Some(mistake) => writeln!(stderr, "{}", mistake.render(true)),
+            None => {
                 let words = self.to_string();
                 let mut lines = words.lines();
                 let first = lines.next().unwrap_or_default();
