@@ -483,8 +483,7 @@ impl Exploration<'_> {
         }
         let known = implementations::known();
         // `merge` adds up results where the implementation may not be at hand.
-        let Ok(programs) = known.find(&[self.implementation.to_owned()]) else { return (Vec::new(), true) };
-        let program = &programs[0];
+        let Some(program) = &self.program() else { return (Vec::new(), true) };
         let options = &|seed| known.options(&**program, seed);
         let tested = Tested { program, recorder: &known.recorder, checks: &known.checks, options };
         let mut summary = self.summary.clone();
@@ -504,11 +503,14 @@ impl Exploration<'_> {
         }
         let known = implementations::known();
         // `merge` adds up results where the implementation may not be at hand.
-        let Ok(programs) = known.find(&[self.implementation.to_owned()]) else {
-            return BlindSpots::default();
-        };
-        let like = known.options(&*programs[0], self.summary.first_seed).tank;
-        BlindSpots::of(known.subject(&programs), &like)
+        let Some(program) = self.program() else { return BlindSpots::default() };
+        let like = known.options(&*program, self.summary.first_seed).tank;
+        BlindSpots::of(known.subject(&[program]), &like)
+    }
+
+    /// The implementation that was explored, if it can be started.
+    fn program(&self) -> Option<Arc<dyn Implementation>> {
+        implementations::known().find(&[self.implementation.to_owned()]).ok()?.pop()
     }
 
     /// Whether the time was up before a run had ended.

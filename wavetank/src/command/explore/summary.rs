@@ -1,10 +1,10 @@
 //! Prints the results of an exploration as a short report or a line of JSON.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use wavetank_sim::{
     checking::checks::CheckCounters,
-    cluster::implementation::{Audit, Evidence, Implementation},
+    cluster::implementation::{Audit, Evidence},
     random::{
         explore::{Outcome, Richness, Summary},
         fault_injector::FaultCounters,
@@ -79,16 +79,12 @@ pub(super) fn print_json(
     });
 }
 
-fn programs(found: &Exploration<'_>) -> Vec<Arc<dyn Implementation>> {
-    implementations::known().find(&[found.implementation.to_owned()]).unwrap_or_default()
-}
-
 fn gaps(found: &Exploration<'_>) -> Gaps {
-    Gaps::of(found, programs(found).first().map(|program| &**program))
+    Gaps::of(found, found.program().as_deref())
 }
 
 fn reads_its_own_disks(found: &Exploration<'_>) -> bool {
-    programs(found).iter().any(|program| matches!(program.audit(), Audit::ByItself))
+    found.program().is_some_and(|program| matches!(program.audit(), Audit::ByItself))
 }
 
 fn virtual_time(summary: &Summary) -> Duration {
@@ -237,7 +233,7 @@ fn print_figures(found: &Exploration<'_>, output: &mut Output) {
 
 /// Lists the rules that the implementation may break, and how often it broke each of them.
 fn print_deviations(found: &Exploration<'_>, output: &mut Output) {
-    for (rule, reason) in programs(found).iter().flat_map(|program| program.declared().semantics.deviations) {
+    for (rule, reason) in found.program().iter().flat_map(|program| program.declared().semantics.deviations) {
         let times = count(found.summary.allowed.get(&rule).copied().unwrap_or(0), "time");
         output.line(format_args!("rule {rule} was broken {times}, which is allowed: {reason}"));
     }
