@@ -23,9 +23,9 @@ use super::{
     duration::parse_duration,
     exit::{Exit, exit_codes},
     file_kind::FileKind,
-    files,
+    files::{self, OutputKind},
     format::Format,
-    input::{parse_count, written_file},
+    input::parse_count,
     manual,
     mistake::Mistake,
     output::Output,
@@ -104,7 +104,7 @@ pub(super) struct Arguments {
     #[arg(long)]
     json: bool,
     /// Write an HTML report of the history (only one history may be given)
-    #[arg(long, value_name = "FILE", value_parser = written_file())]
+    #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Page))]
     html: Option<PathBuf>,
 }
 

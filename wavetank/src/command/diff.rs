@@ -30,9 +30,9 @@ use wavetank_sim::{
 use super::{
     exit::Exit,
     file_kind::FileKind,
-    files,
+    files::{self, OutputKind},
     format::Format,
-    input::{self, implementation_parser, written_file},
+    input::{self, implementation_parser},
     mistake::Mistake,
     output::Output,
     render::{self, Object},
@@ -75,7 +75,7 @@ pub(super) struct Arguments {
     #[arg(long)]
     json: bool,
     /// Write an HTML trace that shows both runs side by side, starting at the first difference
-    #[arg(long, value_name = "FILE", value_parser = written_file())]
+    #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Page))]
     html: Option<PathBuf>,
 }
 

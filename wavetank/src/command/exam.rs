@@ -18,8 +18,9 @@ use super::{
         self,
         for_exam::{self, Ran, Shown},
     },
-    files, implementations,
-    input::{Named, written_file},
+    files::{self, OutputKind},
+    implementations,
+    input::Named,
     interrupt::Interrupt,
     known::KnownOptions,
     mistake::Mistake,
@@ -76,7 +77,7 @@ pub(super) struct Arguments {
     #[arg(long, short, conflicts_with = "json")]
     verbose: bool,
     /// Write an HTML report with the trace of each question, overwriting any existing report
-    #[arg(long, value_name = "FILE", value_parser = written_file())]
+    #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Page))]
     html: Option<PathBuf>,
     #[command(flatten)]
     known: KnownOptions,

@@ -30,7 +30,7 @@ use super::{
     progress::Progress,
     render::{self, Object, count, number},
     run::scenario_files,
-    shrink::{self, Shown},
+    shrink,
     style::{FAILED, OPEN, PASSED},
     target::Target,
 };
@@ -165,7 +165,7 @@ fn search(
         let cutoff = interrupt.cutoff(left);
         let limit = Effort::Usual.limit(&cutoff);
         if let Some(whole) = target.record(&cutoff)?
-            && let Some(shrunk_failure) = shrink::with_progress(&target, &whole, &limit, Shown::Progress)
+            && let Some(shrunk_failure) = shrink::with_progress(&target, &whole, &limit)
         {
             if !arguments.json {
                 let run = path.display().to_string();

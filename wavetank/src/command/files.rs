@@ -6,16 +6,12 @@
 //! extension, or is wavetank output of the same kind.
 
 use std::{
-    ffi::OsStr,
     fs::{self, File},
     io::Read as _,
     path::{Path, PathBuf},
 };
 
-use clap::{
-    Arg, Command, Error,
-    builder::{PathBufValueParser, TypedValueParser},
-};
+use clap::builder::{PathBufValueParser, TypedValueParser};
 
 use super::mistake::Mistake;
 use crate::files::{io, saved};
@@ -31,7 +27,7 @@ const RECOGNISED_BYTES: u64 = 1 << 16;
 
 /// What an option writes.
 #[derive(Clone, Copy, Debug)]
-enum OutputKind {
+pub(super) enum OutputKind {
     Page,
     /// A saved run or a scenario.
     Run,
@@ -39,15 +35,6 @@ enum OutputKind {
 }
 
 impl OutputKind {
-    fn by(option: &Arg) -> Self {
-        match option.get_id().as_str() {
-            "html" => Self::Page,
-            "save" => Self::Run,
-            "history" => Self::History,
-            other => unreachable!("it is not known what --{other} writes"),
-        }
-    }
-
     fn name(self) -> &'static str {
         match self {
             Self::Page => "an HTML report",
@@ -112,17 +99,8 @@ impl OutputKind {
 
 /// Parses the name of a file that the command will write. Whether it may and can be written is found
 /// out before any work is done.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct OutputFileParser;
-
-impl TypedValueParser for OutputFileParser {
-    type Value = PathBuf;
-
-    fn parse_ref(&self, command: &Command, option: Option<&Arg>, value: &OsStr) -> Result<PathBuf, Error> {
-        let written = OutputKind::by(option.expect("only options name files to write"));
-        let parser = PathBufValueParser::new().try_map(move |path| written.try_out(&path).map(|()| path));
-        parser.parse_ref(command, option, value)
-    }
+pub(super) fn written_file(kind: OutputKind) -> impl TypedValueParser<Value = PathBuf> {
+    PathBufValueParser::new().try_map(move |path| kind.try_out(&path).map(|()| path))
 }
 
 /// Whether a file belongs into the default folder, and that does not exist yet.

@@ -12,7 +12,7 @@ use clap::{
 };
 use wavetank_sim::{cluster::implementation, random::swarm::FaultModel};
 
-use super::{binaries, files::OutputFileParser, implementations, programs, shell::quoted};
+use super::{binaries, implementations, programs, shell::quoted};
 
 /// Parses the name of an implementation, or the command line of one in [another
 /// process](crate::implementation::piped).
@@ -143,11 +143,6 @@ fn is_implementation(path: &Path, before: &Path) -> bool {
     let is_program =
         programs::is_executable(path) || programs::interpreter_of(word).is_some() || word.ends_with(".ron");
     is_program && !is_neighbour && programs::admit(before, word).is_ok()
-}
-
-/// Parses the name of a file that the command will write.
-pub(super) fn written_file() -> OutputFileParser {
-    OutputFileParser
 }
 
 /// A seed, in decimal or as `0x1F`; `None` if the text is no number below 2^64.

@@ -20,8 +20,8 @@ use super::{
     determinism::{self, Record},
     duration::parse_limit,
     exit::{Exit, exit_codes},
-    files, implementations,
-    input::written_file,
+    files::{self, OutputKind},
+    implementations,
     interrupt::Interrupt,
     mistake::Mistake,
     output::Output,
@@ -67,13 +67,13 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "TIME", value_parser = parse_limit)]
     until: Option<Duration>,
     /// Write an HTML trace of the run, overwriting any existing HTML file
-    #[arg(long, value_name = "FILE", value_parser = written_file())]
+    #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Page))]
     html: Option<PathBuf>,
     /// Save the run to this file, overwriting any existing .ron file
-    #[arg(long, value_name = "FILE", value_parser = written_file())]
+    #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Run))]
     save: Option<PathBuf>,
     /// Write the client history for `wavetank check`, overwriting any existing .jsonl file
-    #[arg(long, value_name = "FILE", value_parser = written_file())]
+    #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::History))]
     history: Option<PathBuf>,
 }
 
@@ -107,7 +107,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
             if difference.is_none() && (arguments.html.is_some() || !(arguments.json || arguments.trace)) =>
         {
             let limit = Effort::of(arguments.until).limit(&Interrupt::watch()?.cutoff(None));
-            shrink::with_progress(&target, &report, &limit, shrink::Shown::Progress)
+            shrink::with_progress(&target, &report, &limit)
         }
         _ => None,
     };

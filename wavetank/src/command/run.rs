@@ -25,8 +25,9 @@ use wavetank_sim::{
 use super::{
     exit::{Exit, exit_codes},
     file_kind::FileKind,
-    files, implementations,
-    input::{files_and_implementation, implementation_parser, seed, written_file},
+    files::{self, OutputKind},
+    implementations,
+    input::{files_and_implementation, implementation_parser, seed},
     known::KnownOptions,
     lab, memory,
     mistake::Mistake,
@@ -67,7 +68,7 @@ pub(super) struct Arguments {
     #[arg(long)]
     trace: bool,
     /// Write an HTML report of the runs, overwriting any existing HTML file
-    #[arg(long, value_name = "FILE", value_parser = written_file())]
+    #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Page))]
     html: Option<PathBuf>,
     #[command(flatten)]
     known: KnownOptions,

@@ -31,9 +31,9 @@ use super::{
     binaries,
     duration::parse_duration,
     exit::{Exit, exit_codes},
-    files::{self, FOLDER},
+    files::{self, FOLDER, OutputKind},
     implementations,
-    input::{parse_count, written_file},
+    input::parse_count,
     interrupt::Interrupt,
     mistake::Mistake,
     output::Output,
@@ -76,16 +76,16 @@ pub(super) struct Arguments {
     json: bool,
     /// Save the scenario to this file, overwriting any existing .ron file [default:
     /// found/CHECK-SEED.ron]
-    #[arg(long, value_name = "FILE", value_parser = written_file())]
+    #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Run))]
     save: Option<PathBuf>,
     /// Write an HTML trace of the scenario, overwriting any existing HTML file
-    #[arg(long, value_name = "FILE", value_parser = written_file())]
+    #[arg(long, value_name = "FILE", value_parser = files::written_file(OutputKind::Page))]
     html: Option<PathBuf>,
 }
 
 /// What is shown while a run is shrunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Shown {
+enum Shown {
     Progress,
     /// Also the fewest steps so far, from time to time.
     Previews,
@@ -319,13 +319,8 @@ fn is_wrong_from_the_start(target: &Target, whole: &Report) -> bool {
 
 /// Shrinks a failing run within a limit. Returns `None` if the run does not fail when it is played
 /// from its list of actions, if nothing can be left out, or if it is cut off before it has a result.
-pub(super) fn with_progress(
-    target: &Target,
-    whole: &Report,
-    limit: &Limit,
-    shown: Shown,
-) -> Option<ShrunkFailure> {
-    from_script(target, whole, target.scenario().map(Scenario::whole_script).as_ref(), limit, shown)
+pub(super) fn with_progress(target: &Target, whole: &Report, limit: &Limit) -> Option<ShrunkFailure> {
+    from_script(target, whole, target.scenario().map(Scenario::whole_script).as_ref(), limit, Shown::Progress)
 }
 
 /// The same for a run that this script has led to.

@@ -11,7 +11,7 @@ use crate::{
         mistake::Mistake,
         output::Output,
         render::{count, number},
-        shrink::{self, Shown},
+        shrink,
         style::{FAILED, HEADING},
         target::Target,
     },
@@ -290,7 +290,7 @@ fn group(
     let flag = implementations::flag(implementation);
     let steps = whole.recording.len();
     let mut group = Group { steps, ..Group::unshrunk(implementation, check, outcome) };
-    let Some(shrunk_failure) = shrink::with_progress(&target, &whole, limit, Shown::Progress) else {
+    let Some(shrunk_failure) = shrink::with_progress(&target, &whole, limit) else {
         group.ended_early = !effort.is_none() && limit.cutoff.is_due();
         return Ok(group);
     };
