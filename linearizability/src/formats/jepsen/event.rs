@@ -109,9 +109,9 @@ impl<'a> JepsenEvent<'a> {
         }
     }
 
-    /// The name of the key, if the event has one.
-    pub(super) fn key(&self) -> Result<Option<String>, ReadProblem> {
-        self.key_and_value().0.map(name_of_key).transpose()
+    /// The name of the key, or `default` if the event has none.
+    pub(super) fn key_or(&self, default: &str) -> Result<String, ReadProblem> {
+        self.key_and_value().0.map_or_else(|| Ok(default.to_owned()), name_of_key)
     }
 }
 

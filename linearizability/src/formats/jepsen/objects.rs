@@ -44,16 +44,12 @@ fn repeats<I: PartialEq>(
     Err(ReadProblem::expected("the values that the operation was invoked with"))
 }
 
-fn named(event: &JepsenEvent<'_>, name: &str) -> Result<String, ReadProblem> {
-    Ok(event.key()?.unwrap_or_else(|| name.to_owned()))
-}
-
 impl Meaning for LockEvents {
     type Input = mutex::Input<String>;
     type Output = mutex::Output;
 
     fn input(&mut self, event: &JepsenEvent<'_>) -> Result<Self::Input, ReadProblem> {
-        let key = named(event, "lock")?;
+        let key = event.key_or("lock")?;
         match &*event.function {
             "acquire" => Ok(mutex::Input::Acquire(key)),
             "release" => Ok(mutex::Input::Release(key)),
@@ -160,7 +156,7 @@ impl Meaning for QueueEvents {
     const HAS_DRAINS: bool = true;
 
     fn input(&mut self, event: &JepsenEvent<'_>) -> Result<Self::Input, ReadProblem> {
-        let key = named(event, "queue")?;
+        let key = event.key_or("queue")?;
         match &*event.function {
             "enqueue" => Ok(queue::Input::Enqueue(key, element(event.key_and_value().1)?)),
             "dequeue" => Ok(queue::Input::Dequeue(key)),

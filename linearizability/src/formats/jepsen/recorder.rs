@@ -37,12 +37,8 @@ pub(super) trait Meaning {
     ) -> Result<Option<Self::Output>, ReadProblem>;
 
     /// The answer in a `:fail`, if that says more than that the operation had no effect.
-    fn refusal(
-        &mut self,
-        _event: &JepsenEvent<'_>,
-        _input: &Self::Input,
-    ) -> Result<Option<Self::Output>, ReadProblem> {
-        Ok(None)
+    fn refusal(&mut self, _event: &JepsenEvent<'_>, _input: &Self::Input) -> Option<Self::Output> {
+        None
     }
 
     /// Adds what is known only at the end of the file.
@@ -124,7 +120,7 @@ impl<M: Meaning> Recorder<M> {
         let (id, input) = (operation.id, &operation.input);
         let output = match &*event.kind {
             "info" => None,
-            "fail" => match self.meaning.refusal(event, input)? {
+            "fail" => match self.meaning.refusal(event, input) {
                 Some(output) => Some(output),
                 None => {
                     self.history.fail(id)?;

@@ -28,13 +28,9 @@ impl RegisterEvents {
     }
 }
 
-fn key(event: &JepsenEvent<'_>) -> Result<String, ReadProblem> {
-    Ok(event.key()?.unwrap_or_else(|| KEY.to_owned()))
-}
-
 /// The operation that an event invokes.
 fn command(event: &JepsenEvent<'_>) -> Result<Command, ReadProblem> {
-    let key = key(event)?;
+    let key = event.key_or(KEY)?;
     let (_, value) = event.key_and_value();
     let held = |value: &Value<'_>| held(event, value);
     match (&*event.function, pair(value)) {
@@ -87,7 +83,7 @@ impl Meaning for RegisterEvents {
         };
         // After an error, the value may be a message and have no key.
         let is_told = event.kind == "ok" || event.key_and_value().0.is_some();
-        is_function && (!is_told || key(event).as_ref() == Ok(of))
+        is_function && (!is_told || event.key_or(KEY).as_ref() == Ok(of))
     }
 
     fn output(&mut self, event: &JepsenEvent<'_>, input: &Command) -> Result<Option<Reply>, ReadProblem> {
@@ -109,12 +105,12 @@ impl Meaning for RegisterEvents {
         }))
     }
 
-    fn refusal(&mut self, event: &JepsenEvent<'_>, input: &Command) -> Result<Option<Reply>, ReadProblem> {
+    fn refusal(&mut self, event: &JepsenEvent<'_>, input: &Command) -> Option<Reply> {
         // If the event has other values than the request, they describe an error.
         let may_have_compared =
             matches!(input, Command::Cas { .. }) && !event.has_error && command(event).as_ref() == Ok(input);
         self.unexplained_cas += u64::from(may_have_compared);
-        Ok((may_have_compared && self.reading.failed_cas_compared).then_some(Reply::CasFailed))
+        (may_have_compared && self.reading.failed_cas_compared).then_some(Reply::CasFailed)
     }
 
     fn finish(&self, recording: &mut Recording<Command, Reply>) {
