@@ -154,28 +154,16 @@ impl<I, O> Recording<I, O> {
 
     /// The same recording with other inputs and outputs.
     pub(crate) fn map<J, P>(self, input: impl Fn(I) -> J, output: impl Fn(O) -> P) -> Recording<J, P> {
-        let Self {
-            history,
-            initial,
-            contents,
-            unexplained_cas,
-            nil_reads,
-            mixes_quotes,
-            names,
-            disorder_ns,
-            order,
-        } = self;
-        let history = history.map(input, output);
         Recording {
-            history,
-            initial,
-            contents,
-            unexplained_cas,
-            nil_reads,
-            mixes_quotes,
-            names,
-            disorder_ns,
-            order,
+            history: self.history.map(input, output),
+            initial: self.initial,
+            contents: self.contents,
+            unexplained_cas: self.unexplained_cas,
+            nil_reads: self.nil_reads,
+            mixes_quotes: self.mixes_quotes,
+            names: self.names,
+            disorder_ns: self.disorder_ns,
+            order: self.order,
         }
     }
 }

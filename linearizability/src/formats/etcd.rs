@@ -188,12 +188,9 @@ impl Report {
                 })
             }
         };
-        let operations =
-            self.operations.iter().map(|asked| asked.output.is_some() || may_matter(&asked.input));
-        let mut kept = operations.collect::<Vec<_>>().into_iter();
         let contents = &mut self.contents;
         self.operations.retain(|asked| {
-            let is_kept = kept.next() == Some(true);
+            let is_kept = asked.output.is_some() || may_matter(&asked.input);
             if !is_kept {
                 contents.leave_out("an unanswered write whose effect no watch observed", asked.line);
             }
