@@ -5,10 +5,9 @@ use crate::{report::assert_contains, subject::WAIT};
 
 #[test]
 fn a_crash_has_its_stack_and_last_lines() {
-    let report = unattended("segfaults").start();
-    let panic = &report.violates("Panic", &["SIGSEGV", "dangling pointer"]).about()["panic"];
-    assert_eq!(panic["place"], "main::misbehaviour::store_to_unmapped_memory");
-    assert_eq!(panic["caller"], "main::misbehaviour::misbehave");
+    let stack =
+        "first:\n    main::misbehaviour::store_to_unmapped_memory\n    main::misbehaviour::misbehave\n";
+    unattended("segfaults").start().violates("Panic", &["SIGSEGV", stack, "dangling pointer"]);
     unattended("aborts").start().violates("Panic", &["SIGABRT", "abort_on_purpose"]);
 }
 

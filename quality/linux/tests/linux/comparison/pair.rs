@@ -248,6 +248,19 @@ impl<'h> Pair<'h> {
     /// Performs Linux's half of a call. The caller performs the model's.
     pub(super) fn on_linux(&mut self, request: &Request) -> Reply {
         let reply = self.without_waiting(request);
+        // A delayed acknowledgement of the end would give another edge at some later step.
+        for socket in self.open.keys().filter(|_| request.number == __NR_shutdown) {
+            let option = Row::Resends.limits(TCP_QUICKACK);
+            call!(
+                self.host.linux,
+                __NR_setsockopt,
+                *socket,
+                IPPROTO_TCP as u32,
+                option,
+                ints(&[1]),
+                size_of::<i32>()
+            );
+        }
         if !self.pause.is_zero() && self.open.values().any(|kind| matches!(kind, Kind::Tcp | Kind::Udp)) {
             #[expect(clippy::disallowed_methods, reason = "this waits for the real Linux")]
             thread::sleep(self.pause);

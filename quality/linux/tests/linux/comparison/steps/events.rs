@@ -96,9 +96,9 @@ pub(super) fn watch(pair: &mut Pair<'_>, dice: &mut Dice) -> Compared {
     let operation = dice.pick(&[EPOLL_CTL_ADD, EPOLL_CTL_ADD, EPOLL_CTL_ADD, EPOLL_CTL_MOD, EPOLL_CTL_DEL]);
     let events =
         dice.flags(2, &[EPOLLIN, EPOLLIN, EPOLLOUT, EPOLLRDHUP, EPOLLET]) | dice.flags(6, &[EPOLLONESHOT]);
-    // Linux wakes the writers of these sockets whenever it frees one of their buffers.
-    let repeats_edges =
-        events & EPOLLOUT != 0 && pair.is(descriptor, &[Kind::Udp, Kind::UnixStream, Kind::UnixDatagram]);
+    // Linux wakes the writers of TCP for each segment after a shutdown, and those of other sockets for each freed buffer.
+    let reads_tcp = events & EPOLLIN != 0 && pair.is(descriptor, &[Kind::Tcp]);
+    let repeats_edges = events & EPOLLOUT != 0 && pair.is(descriptor, SOCKETS) && !reads_tcp;
     let events = if Row::Events.excuses(repeats_edges) { events & !EPOLLET } else { events };
     call!(pair, __NR_epoll_ctl, poller, operation, descriptor, event(events, descriptor)).map(drop)
 }

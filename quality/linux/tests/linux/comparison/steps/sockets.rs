@@ -141,24 +141,6 @@ pub(super) fn name(pair: &mut Pair<'_>, dice: &mut Dice) -> Compared {
 }
 
 pub(super) fn shut_down(pair: &mut Pair<'_>, dice: &mut Dice) -> Compared {
-    call!(
-        pair,
-        __NR_shutdown,
-        pair.choose(dice, SOCKETS),
-        dice.pick(&[SHUT_RD, SHUT_WR, SHUT_WR, SHUT_RDWR])
-    )?;
-    // A delayed acknowledgement of the end would give another edge at some later step.
-    for socket in pair.open.keys() {
-        let option = Row::Resends.limits(TCP_QUICKACK);
-        call!(
-            pair.host.linux,
-            __NR_setsockopt,
-            *socket,
-            IPPROTO_TCP as u32,
-            option,
-            ints(&[1]),
-            size_of::<i32>()
-        );
-    }
-    Ok(())
+    call!(pair, __NR_shutdown, pair.choose(dice, SOCKETS), dice.pick(&[SHUT_RD, SHUT_WR, SHUT_WR, SHUT_RDWR]))
+        .map(drop)
 }
