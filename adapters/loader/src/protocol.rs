@@ -206,7 +206,8 @@ impl Rule {
 
 const LENGTH_BYTES: usize = size_of::<u32>();
 
-fn push(message: &impl Serialize, bytes: &mut Vec<u8>) {
+/// Appends an order or a report, for the [`Inbox`] at the other end.
+pub fn push(message: &impl Serialize, bytes: &mut Vec<u8>) {
     let encoded = postcard::to_allocvec(message).expect("all lengths are known");
     bytes.extend_from_slice(&(encoded.len() as u32).to_le_bytes());
     bytes.extend_from_slice(&encoded);
@@ -220,7 +221,8 @@ pub struct Inbox {
 }
 
 impl Inbox {
-    fn take<Message: DeserializeOwned>(&mut self) -> Option<Message> {
+    /// Returns `None` until the next message is complete.
+    pub fn take<Message: DeserializeOwned>(&mut self) -> Option<Message> {
         let unread = self.bytes[self.taken..].split_first_chunk();
         let Some(encoded) =
             unread.and_then(|(length, rest)| rest.get(..u32::from_le_bytes(*length) as usize))
@@ -231,27 +233,6 @@ impl Inbox {
         };
         self.taken += LENGTH_BYTES + encoded.len();
         Some(postcard::from_bytes(encoded).expect("only wavetank writes to this pipe"))
-    }
-
-    /// Returns `None` until the next order is complete.
-    pub fn take_order(&mut self) -> Option<Order> {
-        self.take()
-    }
-
-    pub fn take_report(&mut self) -> Option<Report> {
-        self.take()
-    }
-}
-
-impl Order {
-    pub fn append_to(&self, bytes: &mut Vec<u8>) {
-        push(self, bytes);
-    }
-}
-
-impl Report {
-    pub fn append_to(&self, bytes: &mut Vec<u8>) {
-        push(self, bytes);
     }
 }
 

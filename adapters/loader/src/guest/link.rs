@@ -10,7 +10,7 @@ use std::{
 use linux_raw_sys::general::SIGTERM;
 
 use super::{Guest, host};
-use crate::protocol::{Bytes, Ending, Inbox, Order, Report, ThreadId};
+use crate::protocol::{self, Bytes, Ending, Inbox, Order, Report, ThreadId};
 
 /// The default capacity of a pipe.
 const CHUNK: usize = 1 << 16;
@@ -49,7 +49,7 @@ impl Link {
 
     /// Buffers a report. It is sent when the loader next waits for the simulator.
     pub(super) fn send(&mut self, report: &Report) {
-        report.append_to(&mut self.unsent);
+        protocol::push(report, &mut self.unsent);
     }
 
     /// Ends the process if the simulator is gone.
@@ -62,7 +62,7 @@ impl Link {
 
     pub(super) fn receive(&mut self) -> Order {
         loop {
-            if let Some(order) = self.inbox.take_order() {
+            if let Some(order) = self.inbox.take() {
                 return order;
             }
             self.flush();

@@ -5,7 +5,7 @@
 use std::sync::PoisonError;
 
 use wavetank_linux::{Attempt, EPOCH, Kernel, MapChange, Memory, Outcome, Side, Stop};
-use wavetank_loader::protocol::{Answer, Bytes, Call, Inbox, Launch, Order, Report, ThreadId};
+use wavetank_loader::protocol::{self, Answer, Bytes, Call, Inbox, Launch, Order, Report, ThreadId};
 use wavetank_pipe::Subprocess;
 use wavetank_process::{CrashCause, CrashInfo};
 
@@ -62,7 +62,7 @@ fn without_blame(crash: Box<CrashInfo>) -> Ended {
 
 impl Link {
     fn queue(&mut self, order: &Order) {
-        order.append_to(&mut self.unsent);
+        protocol::push(order, &mut self.unsent);
     }
 
     fn send(&mut self, order: &Order) -> Result<(), Ended> {
@@ -74,7 +74,7 @@ impl Link {
 
     fn receive(&mut self) -> Result<Report, Ended> {
         loop {
-            if let Some(report) = self.inbox.take_report() {
+            if let Some(report) = self.inbox.take() {
                 return Ok(report);
             }
             self.subprocess.read(&mut self.inbox.bytes).map_err(without_blame)?;
