@@ -67,17 +67,76 @@ const UPGRADE_PROGRESS: u64 = 2_000;
 /// a service may answer reads without a leader.
 const RECOVERED_ANSWERS: u64 = 15;
 
+/// What the injector knows and remembers about a service.
 #[derive(Debug)]
 pub(super) struct BlackBoxTactics {
     service: &'static Service,
-    memory: Memory,
+    progress: Progress,
+    /// How often each file operation has followed each other one, by a hash of both names.
+    counts: LiteMap<u64, u64>,
+    /// The number of file operations that have been counted for each server.
+    counted: LiteMap<NodeId, usize>,
+    /// The server that has begun a file operation in the last event, and the count of that operation.
+    begun: Option<(NodeId, u64)>,
+    /// How often the operator has repeated a request. Without a known leader, it asks the members in turn.
+    repetitions: usize,
+    is_upgrading: bool,
+    /// The servers that were chosen for damage, even if it has not taken effect yet.
+    victims: BTreeSet<NodeId>,
 }
 
 impl BlackBoxTactics {
     pub(super) fn new(service: &'static Service, choices: &mut Choices) -> Self {
-        let mut memory = Memory::default();
-        memory.progress.begins_early = choices.chance(SITE, 1, EARLY_ODDS);
-        Self { service, memory }
+        let mut progress = Progress::default();
+        progress.begins_early = choices.chance(SITE, 1, EARLY_ODDS);
+        Self {
+            service,
+            progress,
+            counts: LiteMap::new(),
+            counted: LiteMap::new(),
+            begun: None,
+            repetitions: 0,
+            is_upgrading: false,
+            victims: BTreeSet::new(),
+        }
+    }
+
+    /// Chooses this server for damage, unless the damaged servers would no longer be a minority, or
+    /// the cluster is still forming.
+    fn may_damage(&mut self, server: NodeId, cluster: &Cluster) -> bool {
+        let minority = cluster.options().voters.saturating_sub(1) / 2;
+        if (self.victims.len() as u64) < minority && cluster.is_complete() {
+            self.victims.insert(server);
+        }
+        self.victims.contains(&server)
+    }
+
+    fn is_upgrade_due(&self, cluster: &Cluster) -> bool {
+        let is_old = |server| 1 < cluster.versions(position(server)).1.count();
+        !self.is_upgrading && UPGRADE_PROGRESS <= self.progress.counted() && cluster.ids().any(is_old)
+    }
+
+    /// Returns `true` if a stop is to begin the rolling upgrade.
+    fn begins_upgrade(&mut self, cluster: &Cluster) -> bool {
+        let begins = self.is_upgrade_due(cluster) && cluster.may_upgrade();
+        self.is_upgrading |= begins;
+        begins
+    }
+
+    /// Counts the file operation that the last event has begun, if there is one.
+    fn watch_file_operations(&mut self, cluster: &Cluster) {
+        self.begun = None;
+        for server in cluster.ids() {
+            let operations = cluster.file_operations(server);
+            if self.counted.insert(server, operations.len()) == Some(operations.len()) {
+                continue;
+            }
+            let last_two = operations.iter().rev().take(2);
+            let pair = last_two.fold(0, |hash, name| xxh3_64_with_seed(name.as_bytes(), hash));
+            let count = self.counts.entry(pair).or_default();
+            *count += 1;
+            self.begun = cluster.pending_file_operation(server).map(|_| (server, *count));
+        }
     }
 }
 
@@ -101,7 +160,7 @@ impl Tactics for BlackBoxTactics {
             return Planned { phase: Phase::RareOperation, ..planned };
         }
         if is_crash && choices.chance(SITE, 2, 3) {
-            let is_early = self.memory.progress.begins_early && choices.chance(SITE, 1, BOOTSTRAP_ODDS);
+            let is_early = self.progress.begins_early && choices.chance(SITE, 1, BOOTSTRAP_ODDS);
             let event = if is_early { choices.choose(SITE, BOOTSTRAP_PROGRESS) } else { planned.event };
             return Planned { event, phase: Phase::RareOperation, ..planned };
         }
@@ -117,12 +176,12 @@ impl Tactics for BlackBoxTactics {
     }
 
     fn watch(&mut self, cluster: &Cluster, faults_wait: bool) {
-        self.memory.watch_file_operations(cluster);
-        self.memory.progress.update(cluster, faults_wait);
+        self.watch_file_operations(cluster);
+        self.progress.update(cluster, faults_wait);
     }
 
     fn progress(&self, _cluster: &Cluster) -> u64 {
-        self.memory.progress.counted()
+        self.progress.counted()
     }
 
     fn lasts_whole_run(&self, _kind: FaultKind) -> bool {
@@ -162,16 +221,16 @@ impl Tactics for BlackBoxTactics {
             }
             FaultKind::Preemption if can_hold && choices.chance(SITE, 2, 3) => plans::interrupt_write,
             FaultKind::Preemption if can_hold => return concurrent(plans::hold_thread),
-            FaultKind::Stop if self.memory.begins_upgrade(cluster) => {
+            FaultKind::Stop if self.begins_upgrade(cluster) => {
                 return concurrent(operator::upgrade_all);
             }
-            FaultKind::Stop if self.memory.is_upgrade_due(cluster) => return None,
+            FaultKind::Stop if self.is_upgrade_due(cluster) => return None,
             FaultKind::SlowDisk if choices.chance(SITE, 1, 3) => plans::stall_disk,
             FaultKind::Stop if phase == Phase::Any && can_hold => {
                 return concurrent(operator::stop_while_starting);
             }
             FaultKind::Stop if cluster.status(position(victim)).hears() => return concurrent(operator::stop),
-            FaultKind::RottenDisk if self.memory.may_damage(victim, cluster) => operator::damage,
+            FaultKind::RottenDisk if self.may_damage(victim, cluster) => operator::damage,
             _ => return None,
         };
         Some(Episode::exclusive(kind, plan, victim, cluster))
@@ -183,7 +242,7 @@ impl Tactics for BlackBoxTactics {
 
     fn may_change_version(&self, injector: &FaultInjector) -> bool {
         // Do not upgrade during the recovery phase, because a script has no steps to reproduce that.
-        self.memory.is_upgrading && !injector.is_over
+        self.is_upgrading && !injector.is_over
     }
 
     fn needs_restart(&self, server: NodeId, cluster: &Cluster) -> bool {
@@ -200,7 +259,7 @@ impl Tactics for BlackBoxTactics {
         cluster: &Cluster,
         choices: &mut Choices,
     ) -> Option<usize> {
-        let (server, count) = self.memory.begun?;
+        let (server, count) = self.begun?;
         let odds = match phase {
             Phase::UnsyncedRename => {
                 cluster.has_unsynced_renamed_file(server).then_some(AFTER_RENAME_ODDS)?
@@ -216,12 +275,10 @@ impl Tactics for BlackBoxTactics {
             FaultKind::Crash | FaultKind::PowerLoss => Strike::Special(crash(kind, choices, server, cluster)),
             // These wait until their episodes are possible.
             FaultKind::Stop | FaultKind::RottenDisk => Strike::Waits,
-            FaultKind::FullDisk if !self.memory.may_damage(server, cluster) => Strike::Waits,
+            FaultKind::FullDisk if !self.may_damage(server, cluster) => Strike::Waits,
             // An old version may be unable to join a cluster that is being upgraded.
-            FaultKind::Change if self.memory.is_upgrading => Strike::Waits,
-            FaultKind::Change if self.memory.is_upgrade_due(cluster) || !cluster.may_begin_change() => {
-                Strike::Waits
-            }
+            FaultKind::Change if self.is_upgrading => Strike::Waits,
+            FaultKind::Change if self.is_upgrade_due(cluster) || !cluster.may_begin_change() => Strike::Waits,
             FaultKind::Change => {
                 change_members(choices, victim, cluster).map_or(Strike::Waits, Strike::Special)
             }
@@ -229,74 +286,6 @@ impl Tactics for BlackBoxTactics {
                 .map(with_constant_latency)
                 .map_or(Strike::Waits, Strike::Special),
             _ => Strike::Usual,
-        }
-    }
-
-    fn operate(&mut self, cluster: &mut Cluster) -> Operated {
-        self.memory.operate(cluster)
-    }
-
-    fn has_recovered(&self, period: &QuietPeriod, cluster: &Cluster) -> bool {
-        let has_caught_up = |id| cluster.shown(id).is_some_and(|shown| period.committed <= shown.applied);
-        RECOVERED_ANSWERS <= period.answers(cluster)
-            && (!self.service.has(Function::Status)
-                || cluster.roster().intact_members().into_iter().all(has_caught_up))
-    }
-}
-
-/// What the injector remembers about a service.
-#[derive(Debug, Default)]
-struct Memory {
-    progress: Progress,
-    /// How often each file operation has followed each other one, by a hash of both names.
-    counts: LiteMap<u64, u64>,
-    /// The number of file operations that have been counted for each server.
-    counted: LiteMap<NodeId, usize>,
-    /// The server that has begun a file operation in the last event, and the count of that operation.
-    begun: Option<(NodeId, u64)>,
-    /// How often the operator has repeated a request. Without a known leader, it asks the members in turn.
-    repetitions: usize,
-    is_upgrading: bool,
-    /// The servers that were chosen for damage, even if it has not taken effect yet.
-    victims: BTreeSet<NodeId>,
-}
-
-impl Memory {
-    /// Chooses this server for damage, unless the damaged servers would no longer be a minority, or
-    /// the cluster is still forming.
-    fn may_damage(&mut self, server: NodeId, cluster: &Cluster) -> bool {
-        let minority = cluster.options().voters.saturating_sub(1) / 2;
-        if (self.victims.len() as u64) < minority && cluster.is_complete() {
-            self.victims.insert(server);
-        }
-        self.victims.contains(&server)
-    }
-
-    fn is_upgrade_due(&self, cluster: &Cluster) -> bool {
-        let is_old = |server| 1 < cluster.versions(position(server)).1.count();
-        !self.is_upgrading && UPGRADE_PROGRESS <= self.progress.counted() && cluster.ids().any(is_old)
-    }
-
-    /// Returns `true` if a stop is to begin the rolling upgrade.
-    fn begins_upgrade(&mut self, cluster: &Cluster) -> bool {
-        let begins = self.is_upgrade_due(cluster) && cluster.may_upgrade();
-        self.is_upgrading |= begins;
-        begins
-    }
-
-    /// Counts the file operation that the last event has begun, if there is one.
-    fn watch_file_operations(&mut self, cluster: &Cluster) {
-        self.begun = None;
-        for server in cluster.ids() {
-            let operations = cluster.file_operations(server);
-            if self.counted.insert(server, operations.len()) == Some(operations.len()) {
-                continue;
-            }
-            let last_two = operations.iter().rev().take(2);
-            let pair = last_two.fold(0, |hash, name| xxh3_64_with_seed(name.as_bytes(), hash));
-            let count = self.counts.entry(pair).or_default();
-            *count += 1;
-            self.begun = cluster.pending_file_operation(server).map(|_| (server, *count));
         }
     }
 
@@ -322,6 +311,13 @@ impl Memory {
         // This fails if the chosen server is down. The request is repeated later.
         _ = cluster.apply(request(server, change));
         Operated::Unconfirmed
+    }
+
+    fn has_recovered(&self, period: &QuietPeriod, cluster: &Cluster) -> bool {
+        let has_caught_up = |id| cluster.shown(id).is_some_and(|shown| period.committed <= shown.applied);
+        RECOVERED_ANSWERS <= period.answers(cluster)
+            && (!self.service.has(Function::Status)
+                || cluster.roster().intact_members().into_iter().all(has_caught_up))
     }
 }
 
