@@ -1,6 +1,6 @@
 //! The service file as a user writes it. `docs/binaries.md` describes each field.
 
-use std::{collections::BTreeSet, fmt, marker::PhantomData, sync::LazyLock, time::Duration};
+use std::{collections::BTreeSet, fmt, sync::LazyLock, time::Duration};
 
 use serde::{
     Deserialize, Deserializer,
@@ -96,21 +96,19 @@ impl<Value> Default for Map<Value> {
 
 impl<'d, Value: Deserialize<'d>> Deserialize<'d> for Map<Value> {
     fn deserialize<D: Deserializer<'d>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(MapVisitor(PhantomData))
+        deserializer.deserialize_map(Self::default())
     }
 }
 
-struct MapVisitor<Value>(PhantomData<Value>);
-
-impl<'d, Value: Deserialize<'d>> Visitor<'d> for MapVisitor<Value> {
-    type Value = Map<Value>;
+impl<'d, Value: Deserialize<'d>> Visitor<'d> for Map<Value> {
+    type Value = Self;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a map")
     }
 
-    fn visit_map<A: MapAccess<'d>>(self, mut access: A) -> Result<Map<Value>, A::Error> {
-        let mut entries = Vec::new();
+    fn visit_map<A: MapAccess<'d>>(self, mut access: A) -> Result<Self, A::Error> {
+        let Self(mut entries) = self;
         while let Some(key) = access.next_key::<String>()? {
             if entries.iter().any(|(earlier, _)| *earlier == key) {
                 return Err(de::Error::custom(format!("the key {key:?} appears twice")));
@@ -120,7 +118,7 @@ impl<'d, Value: Deserialize<'d>> Visitor<'d> for MapVisitor<Value> {
             }
             entries.push((key, access.next_value()?));
         }
-        Ok(Map(entries))
+        Ok(Self(entries))
     }
 }
 
