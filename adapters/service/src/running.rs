@@ -1,5 +1,6 @@
 //! One start of a service, as [its supervisor](crate::process) sees it: a Go service, or a binary with its client.
 
+use wavetank_pipe::Subprocess;
 use wavetank_process::{Context, CrashCause, CrashInfo};
 
 use crate::{
@@ -47,6 +48,12 @@ pub(crate) fn crashed(crash: CrashInfo) -> Ended {
 
 pub(crate) fn ended(cause: CrashCause, report: String) -> Ended {
     crashed(CrashInfo { report, cause, ..CrashInfo::default() })
+}
+
+/// Starts a real process. A failure is the host's fault.
+pub(crate) fn start_process(command: &str, environment: &[(&str, &str)]) -> Result<Subprocess, Ended> {
+    Subprocess::start(command, environment)
+        .map_err(|error| ended(CrashCause::Host, format!("the process cannot be started: {error}")))
 }
 
 /// Starts a service. Its first input is [`ServiceInput::Start`].

@@ -12,7 +12,7 @@ use wavetank_process::{CrashCause, CrashInfo};
 use super::{images, recipe::Recipe};
 use crate::{
     linux::Linux,
-    running::{Ended, crashed, ended},
+    running::{Ended, crashed, ended, start_process},
 };
 
 /// A loader needs little memory, and to clear huge pages would take most of the time of its start.
@@ -148,10 +148,7 @@ impl Program {
     pub(super) fn spawn(launch: Launch) -> Result<Self, Ended> {
         // This path leads to our executable even if it has been replaced since.
         let subprocess =
-            Subprocess::start(&format!("/proc/self/exe {}", wavetank_loader::ARGUMENT), &ENVIRONMENT)
-                .map_err(|error| {
-                    ended(CrashCause::Host, format!("the process cannot be started: {error}"))
-                })?;
+            start_process(&format!("/proc/self/exe {}", wavetank_loader::ARGUMENT), &ENVIRONMENT)?;
         let mut program = Self {
             side: if launch.is_client { Side::Client } else { Side::Server },
             link: Link { subprocess, unsent: Vec::new(), inbox: Inbox::default() },

@@ -9,7 +9,7 @@ use wavetank_process::{CrashCause, CrashInfo};
 
 use super::record::{NoRecord, Order, Record, Report, manner, push_record};
 use crate::{
-    running::{End, Ended, Exit, Manner, ended},
+    running::{End, Ended, Exit, Manner, ended, start_process},
     start::MAX_MEMORY,
 };
 
@@ -52,8 +52,7 @@ impl Pipe {
             true => ("TMPDIR", "/"),
             false => ("ANTITHESIS_SDK_LOCAL_OUTPUT", wavetank_linux::ASSERTIONS),
         };
-        let subprocess = Subprocess::start(command, &[&ENVIRONMENT[..], &[for_kernel]].concat())
-            .map_err(|error| ended(CrashCause::Host, format!("the process cannot be started: {error}")))?;
+        let subprocess = start_process(command, &[&ENVIRONMENT[..], &[for_kernel]].concat())?;
         Ok(Self {
             subprocess,
             queued: Vec::new(),
