@@ -13,7 +13,7 @@ use crate::{
     fs::{self, disk::Operation, simulated::disk::Files},
     observation::Observation,
     preemption::Preemption,
-    service::{Instruction, Notice, PendingNotice, Remains, Status},
+    service::{Instruction, Notice, Pending, Remains, Status},
     state_hasher::StateHasher,
 };
 
@@ -270,20 +270,15 @@ impl<'a> Context<'a> {
         self.outputs.push(output);
     }
 
-    /// Returns a notice that takes effect after the file operations so far.
+    /// Returns a notice or a log line that takes effect after the file operations so far.
     #[doc(hidden)] // Internal.
-    pub fn notice(&mut self, notice: Notice) -> PendingNotice {
-        PendingNotice { notice, file_operations: self.count_file_operations() }
-    }
-
-    /// Returns the number of file operations that this input has caused so far.
-    #[doc(hidden)] // Internal.
-    pub fn count_file_operations(&mut self) -> usize {
+    pub fn pending<T>(&mut self, report: T) -> Pending<T> {
         self.file_operations(u64::MAX);
         let new = self.outputs[self.counted.outputs..].iter();
         self.counted.file_operations += new.filter(|output| matches!(output, Output::File(_))).count();
         self.counted.outputs = self.outputs.len();
-        self.counted.file_operations
+        let file_operations = self.counted.file_operations;
+        Pending { report, file_operations }
     }
 
     /// Lets everything overtake the operations on files so far, except replies to clients.
@@ -515,15 +510,15 @@ pub trait Process {
     #[doc(hidden)] // Internal.
     fn instruct(&mut self, _instruction: Instruction) {}
 
-    /// Returns the [notices](Context::notice) that a service has given during the last input.
+    /// Returns the [notices](Context::pending) that a service has given during the last input.
     #[doc(hidden)] // Internal.
-    fn take_notices(&mut self) -> Vec<PendingNotice> {
+    fn take_notices(&mut self) -> Vec<Pending<Notice>> {
         Vec::new()
     }
 
     /// Takes the lines that a service has logged during the last input.
     #[doc(hidden)] // Internal.
-    fn take_log(&mut self) -> Vec<crate::service::Logged> {
+    fn take_log(&mut self) -> Vec<Pending<crate::logging::Line>> {
         Vec::new()
     }
 

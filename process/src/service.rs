@@ -5,7 +5,6 @@ mod declaration;
 
 use raft_core::{LogIndex, MemberChange, NodeId};
 
-use crate::logging::Line;
 pub use calls::*;
 pub use declaration::*;
 
@@ -48,18 +47,10 @@ pub enum Notice {
     },
 }
 
-/// A notice that counts only when the file operations before it are done.
+/// A notice or a log line that counts only when the file operations before it are done.
 #[derive(Clone, Debug)]
-pub struct PendingNotice {
-    pub notice: Notice,
-    /// The number of file operations of the same input that came first.
-    pub file_operations: usize,
-}
-
-/// A line of a service's log.
-#[derive(Clone, Debug)]
-pub struct Logged {
-    pub line: Line,
+pub struct Pending<T> {
+    pub report: T,
     /// The number of file operations of the same input that came first.
     pub file_operations: usize,
 }

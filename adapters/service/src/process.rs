@@ -11,7 +11,7 @@ use wavetank_process::{
     logging::{self, Level, Line},
     preemption::{Hold, Preemption, PreemptionOrder},
     raft_core::{LogIndex, MemberChange, NodeId},
-    service::{Instruction, Logged, Notice, PendingNotice, Remains, Status},
+    service::{Instruction, Notice, Pending, Remains, Status},
     service_branches,
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -62,8 +62,8 @@ pub(crate) struct Supervisor<S> {
     instructions: Vec<Instruction>,
     /// Whether the child has got SIGTERM.
     is_terminating: bool,
-    notices: Vec<PendingNotice>,
-    logged: Vec<Logged>,
+    notices: Vec<Pending<Notice>>,
+    logged: Vec<Pending<Line>>,
 }
 
 /// The beginning of a text's first line.
@@ -174,7 +174,7 @@ impl<S: System> Supervisor<S> {
                     Change::Add => MemberChange::AddVoter(id),
                     Change::Remove => MemberChange::Remove(id),
                 };
-                self.notices.push(context.notice(Notice::Confirmed(change)));
+                self.notices.push(context.pending(Notice::Confirmed(change)));
             }
             ServiceEvent::Status(status) => {
                 if self.status.as_ref().is_none_or(|before| before.applied != status.applied) {
@@ -194,12 +194,12 @@ impl<S: System> Supervisor<S> {
             }
             ServiceEvent::Assertions(lines) => {
                 for notice in lines.lines().flat_map(assertions::notices) {
-                    self.notices.push(context.notice(notice));
+                    self.notices.push(context.pending(notice));
                 }
             }
             ServiceEvent::Gap(what) => {
                 let counter = interned(&format!("{}{what}", service_branches::REFUSED));
-                self.notices.push(context.notice(Notice::Counted(counter)));
+                self.notices.push(context.pending(Notice::Counted(counter)));
             }
             ServiceEvent::Unsupported(what) => panic_any(Unsupported(what)),
             ServiceEvent::Declaration(_) | ServiceEvent::UseInInit(_) | ServiceEvent::Verdict(_) => (),
@@ -238,7 +238,7 @@ impl<S: System> Supervisor<S> {
     fn trace(&mut self, target: &str, message: impl Display, context: &mut Context<'_>) {
         if logging::is_collecting() {
             let line = Line { level: Level::Info, target: target.to_owned(), message: message.to_string() };
-            self.logged.push(Logged { line, file_operations: context.count_file_operations() });
+            self.logged.push(context.pending(line));
         }
     }
 
@@ -427,11 +427,11 @@ impl<S: System> Process for Supervisor<S> {
         }
     }
 
-    fn take_notices(&mut self) -> Vec<PendingNotice> {
+    fn take_notices(&mut self) -> Vec<Pending<Notice>> {
         mem::take(&mut self.notices)
     }
 
-    fn take_log(&mut self) -> Vec<Logged> {
+    fn take_log(&mut self) -> Vec<Pending<Line>> {
         mem::take(&mut self.logged)
     }
 

@@ -9,7 +9,7 @@ use wavetank_process::{
     BlackBox, Boot, Choose, Context, Control, Declaration, Input, Label, LocalTime, Observation, Outcome,
     Output, Process, Role, Service, branches, fs,
     raft_core::{LogIndex, MemberChange},
-    service::{Instruction, Notice, PendingNotice, Status},
+    service::{Instruction, Notice, Pending, Status},
     service_branches,
 };
 use wavetank_sim::{
@@ -124,7 +124,7 @@ struct HiddenProcess {
     is_terminating: bool,
     /// The membership change that the operator waits for.
     requested: Option<MemberChange>,
-    notices: Vec<PendingNotice>,
+    notices: Vec<Pending<Notice>>,
 }
 
 /// Lets the replica make its choices through the context of an input.
@@ -235,7 +235,7 @@ impl Process for HiddenProcess {
         self.pass_on(input, context);
         if let Some(change) = self.requested.filter(|change| self.is_applied(*change)) {
             self.requested = None;
-            self.notices.push(context.notice(Notice::Confirmed(change)));
+            self.notices.push(context.pending(Notice::Confirmed(change)));
         }
     }
 
@@ -260,7 +260,7 @@ impl Process for HiddenProcess {
         self.is_terminating |= matches!(instruction, Instruction::Terminate);
     }
 
-    fn take_notices(&mut self) -> Vec<PendingNotice> {
+    fn take_notices(&mut self) -> Vec<Pending<Notice>> {
         std::mem::take(&mut self.notices)
     }
 

@@ -94,7 +94,7 @@ impl<S: System> Supervisor<S> {
         let number = self.calls.all.len() as u64;
         if self.declared.runs_on_linux {
             self.calls.all.push(arguments.clone());
-            self.notices.push(context.notice(Notice::Began(number, arguments.clone())));
+            self.notices.push(context.pending(Notice::Began(number, arguments.clone())));
             self.calls.open.insert(number);
         }
         let timeouts =
@@ -106,7 +106,7 @@ impl<S: System> Supervisor<S> {
     pub(super) fn record_value(&mut self, call: u64, value: String, context: &mut Context<'_>) {
         let Some(arguments) = self.calls.all.get(call as usize) else { return };
         self.trace(&arguments.record_target(), format_args!("{} {value}", label(arguments)), context);
-        self.notices.push(context.notice(Notice::Recorded(call, value)));
+        self.notices.push(context.pending(Notice::Recorded(call, value)));
     }
 
     pub(super) fn finish_call(&mut self, call: u64, mut ending: Ending, context: &mut Context<'_>) {
@@ -130,14 +130,14 @@ impl<S: System> Supervisor<S> {
         if let Some(outcome) = reply(self.declared.kind_of(name), name, &ending).filter(|_| name != SETUP) {
             context.emit(Output::Reply { id: arguments.request(), outcome });
         }
-        self.notices.push(context.notice(Notice::Finished(call, ending)));
+        self.notices.push(context.pending(Notice::Finished(call, ending)));
     }
 
     /// The child has ended during these calls.
     pub(super) fn interrupt_calls(&mut self, context: &mut Context<'_>) {
         for number in mem::take(&mut self.calls.open) {
             let ending = Ending::Unknown("the process has ended".to_owned());
-            self.notices.push(context.notice(Notice::Finished(number, ending)));
+            self.notices.push(context.pending(Notice::Finished(number, ending)));
         }
     }
 }

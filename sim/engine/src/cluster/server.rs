@@ -34,7 +34,7 @@ use wavetank_process::{
         simulated::{self, disk::Files},
     },
     raft_core::NodeId,
-    service::{Instruction, Notice, PendingNotice, Remains},
+    service::{Instruction, Notice, Pending, Remains},
 };
 
 pub(super) use black_box::without_numbers;
@@ -130,7 +130,7 @@ pub(super) struct SimulatedServer {
     /// The last file that the process has renamed before it has synced that file.
     pub(super) renamed_unsynced: Option<u64>,
     /// The notices that wait for a file operation.
-    notices: Vec<PendingNotice>,
+    notices: Vec<Pending<Notice>>,
     /// The files of the process. The process may read these files whenever it is called.
     files: Rc<RefCell<Files>>,
     /// An input that the process has not finished.

@@ -7,7 +7,7 @@ use std::{collections::VecDeque, env, sync::LazyLock};
 
 use wavetank_process::{
     logging::{Level, Line},
-    service::Logged,
+    service::Pending,
 };
 
 /// The environment variable that removes the limits if it is `all`.
@@ -31,14 +31,14 @@ static IS_UNLIMITED: LazyLock<bool> =
 pub(super) struct LogLimit {
     logged_bytes: usize,
     /// The lines that wait for file operations, and how many of those have passed.
-    waiting: VecDeque<Logged>,
+    waiting: VecDeque<Pending<Line>>,
     file_operations: usize,
 }
 
 impl LogLimit {
     /// Queues an input's log lines until the file operations before them are done. If the process
     /// has failed, all lines are due immediately, because the run ends.
-    pub(super) fn queue(&mut self, lines: Vec<Logged>, has_failed: bool) {
+    pub(super) fn queue(&mut self, lines: Vec<Pending<Line>>, has_failed: bool) {
         self.waiting = lines.into();
         self.file_operations = if has_failed { usize::MAX } else { 0 };
     }
@@ -47,7 +47,7 @@ impl LogLimit {
     pub(super) fn take_due(&mut self) -> Vec<Line> {
         let due = self.waiting.partition_point(|logged| logged.file_operations <= self.file_operations);
         self.file_operations = self.file_operations.saturating_add(1);
-        self.waiting.drain(..due).map(|logged| logged.line).collect()
+        self.waiting.drain(..due).map(|logged| logged.report).collect()
     }
 
     /// Returns the part of one input's log lines that the trace keeps, and a note if any are omitted.
