@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"syscall"
 	"time"
 	"time/tzdata"
@@ -104,10 +105,8 @@ func drive() {
 
 // exitUnlessSimulated makes sure that this executable never serves with real files and sockets.
 func exitUnlessSimulated() {
-	for _, variable := range environment() {
-		if variable == startedByWavetank {
-			return
-		}
+	if slices.Contains(environment(), startedByWavetank) {
+		return
 	}
 	println("this service was built for simulation: pass it to `wavetank explore`")
 	// wavetank first tries each executable as a program that answers lines of JSON.
