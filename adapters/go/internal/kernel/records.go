@@ -123,7 +123,9 @@ func AppendPart[Part string | []byte](to []byte, part Part) []byte {
 }
 
 func (p *pipe) flush() {
-	writeReal(syscall.Stdout, p.unsent)
+	for rest := p.unsent; len(rest) > 0; {
+		rest = rest[transfer(syscall.SYS_WRITE, syscall.Stdout, rest):]
+	}
 	p.unsent = p.unsent[:0]
 }
 
@@ -151,12 +153,6 @@ func (p *pipe) fill(length int) {
 		p.received = slices.Grow(p.received, chunkBytes)
 		count := transfer(syscall.SYS_READ, syscall.Stdin, p.received[len(p.received):cap(p.received)])
 		p.received = p.received[:len(p.received)+count]
-	}
-}
-
-func writeReal(fd int, data []byte) {
-	for len(data) > 0 {
-		data = data[transfer(syscall.SYS_WRITE, fd, data):]
 	}
 }
 
