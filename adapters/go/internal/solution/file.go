@@ -198,18 +198,20 @@ func isImport(declaration ast.Decl) bool {
 	return ok && general.Tok == token.IMPORT
 }
 
+// keeps reports whether the copy of a file has this declaration. Imports do not count.
+func (f *file) keeps(declaration ast.Decl) bool {
+	return !isImport(declaration) && !f.dropped[declaration]
+}
+
 // keepsAnything reports whether the copy of a file would have a declaration.
 func (f *file) keepsAnything() bool {
-	return slices.ContainsFunc(f.syntax.Decls, func(d ast.Decl) bool { return !isImport(d) && !f.dropped[d] })
+	return slices.ContainsFunc(f.syntax.Decls, f.keeps)
 }
 
 func (f *file) dropUnusedImports() {
 	used := map[string]bool{}
 	for _, declaration := range f.syntax.Decls {
-		if isImport(declaration) {
-			continue
-		}
-		if !f.dropped[declaration] {
+		if f.keeps(declaration) {
 			f.addUses(declaration, used)
 		}
 	}
