@@ -78,10 +78,7 @@ impl Content {
     /// The part that belongs to this sector. It may be short or empty at the end.
     pub(super) fn sector(&self, number: u64) -> &[u8] {
         match self {
-            Self::Flat(bytes) => {
-                let start = ((number * SECTOR_BYTES) as usize).min(bytes.len());
-                &bytes[start..(start + SECTOR).min(bytes.len())]
-            }
+            Self::Flat(bytes) => bytes.chunks(SECTOR).nth(number as usize).unwrap_or_default(),
             Self::Paged(paged) => sector(&paged.pages, number),
         }
     }
