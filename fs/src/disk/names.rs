@@ -116,9 +116,9 @@ impl Change {
         1 < self.names.len()
     }
 
-    /// Whether this gives a name to a file or folder.
-    fn gives_name_to(&self, node: u64) -> bool {
-        self.names.iter().any(|(_, named)| *named == Some(node))
+    /// The files and folders that this gives a name to.
+    fn named(&self) -> impl Iterator<Item = u64> {
+        self.names.iter().filter_map(|(_, node)| *node)
     }
 
     /// Whether this changes a folder.
@@ -496,7 +496,7 @@ impl Tree {
         }
         self.unsynced.iter().any(|change| {
             let is_skipped = is_data_only && change.is_rename();
-            let has_new_name = change.gives_name_to(node) && !is_skipped;
+            let has_new_name = change.named().any(|named| named == node) && !is_skipped;
             change.is_in(node) || has_new_name
         })
     }
@@ -578,9 +578,7 @@ impl Tree {
     pub fn used(&mut self) -> BTreeSet<u64> {
         // A power loss may keep any unsynced change, so whatever these name is still in use.
         let mut to_visit = vec![TOP];
-        for change in &self.unsynced {
-            to_visit.extend(change.names.iter().filter_map(|(_, node)| *node));
-        }
+        to_visit.extend(self.unsynced.iter().flat_map(Change::named));
         let mut used = BTreeSet::new();
         while let Some(node) = to_visit.pop() {
             let is_new = used.insert(node);
@@ -607,10 +605,8 @@ impl Tree {
                 self.index.change(*node, |node| node.on_disk += 1);
             }
         }
-        for change in &self.unsynced {
-            for node in change.names.iter().filter_map(|(_, node)| *node) {
-                self.index.change(node, |node| node.unsynced += 1);
-            }
+        for node in self.unsynced.iter().flat_map(Change::named) {
+            self.index.change(node, |node| node.unsynced += 1);
         }
     }
 }
