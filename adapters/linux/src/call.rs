@@ -60,11 +60,9 @@ pub(crate) fn is_within_offsets(start: u64, length: u64) -> bool {
 
 /// The memory of a process.
 pub trait Memory {
-    /// Returns exactly `length` bytes, or `None` if they cannot be read.
-    fn read(&mut self, address: u64, length: usize) -> Option<Vec<u8>>;
-
-    /// Returns the NUL-terminated string at this address, without the NUL.
-    fn read_text(&mut self, address: u64) -> Option<Vec<u8>>;
+    /// Returns exactly `length` bytes, or without a length the NUL-terminated string at this address, less its NUL.
+    /// Returns `None` if they cannot be read.
+    fn read(&mut self, address: u64, length: Option<usize>) -> Option<Vec<u8>>;
 
     /// Stores bytes. They need not be visible to `read` during the same call.
     fn write(&mut self, address: u64, bytes: &[u8]);
@@ -117,7 +115,7 @@ impl Call<'_> {
 
     pub(crate) fn text(&mut self, nth: usize) -> Outcome<Vec<u8>> {
         ensure(self.args[nth] != 0, EFAULT)?;
-        Ok(self.memory.read_text(self.args[nth]).ok_or(EFAULT)?)
+        Ok(self.memory.read(self.args[nth], None).ok_or(EFAULT)?)
     }
 
     pub(crate) fn read(&mut self, address: u64, length: usize) -> Outcome<Vec<u8>> {
@@ -125,7 +123,7 @@ impl Call<'_> {
             return Ok(Vec::new());
         }
         ensure(address != 0, EFAULT)?;
-        Ok(self.memory.read(address, length).ok_or(EFAULT)?)
+        Ok(self.memory.read(address, Some(length)).ok_or(EFAULT)?)
     }
 
     pub(crate) fn read_int(&mut self, address: u64) -> Outcome<i32> {

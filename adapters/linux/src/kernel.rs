@@ -23,7 +23,7 @@ use crate::{
     network::{Message, Network},
     status::SECOND,
 };
-pub use calls::{CALLS, Scope, Support, support};
+pub use calls::{CALLS, Scope, Support, name_of_call, support};
 pub use control::PROCESS_ID;
 pub use news::{Forecast, News, Shortcut};
 pub use programs::{Attempt, Quiet, Side};

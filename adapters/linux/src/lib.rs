@@ -30,7 +30,7 @@ pub use {
     disk::MapChange,
     kernel::{
         Attempt, CALLS, EPOCH, Forecast, Kernel, News, PROCESS_ID, Quiet, Scope, Settings, Shortcut, Side,
-        Support, UPTIME, support,
+        Support, UPTIME, name_of_call, support,
     },
     network::{Message, ip_of, refuse, render},
     status::{Status, USER, directory_entry, next_entries},

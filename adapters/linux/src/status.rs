@@ -78,5 +78,6 @@ pub fn next_entries(listing: &[Vec<u8>], offset: u64, room: usize) -> Result<&[V
         used += entry.len();
         used <= room
     });
-    Some(&rest[..fitting.count()]).filter(|entries| !entries.is_empty() || rest.is_empty()).ok_or(EINVAL)
+    let count = fitting.count();
+    if count == 0 && !rest.is_empty() { Err(EINVAL) } else { Ok(&rest[..count]) }
 }

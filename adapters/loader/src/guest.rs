@@ -4,7 +4,6 @@
 #![expect(non_upper_case_globals, reason = "system calls have Linux's names")]
 
 mod call;
-mod names;
 mod host;
 mod processor;
 mod traps;

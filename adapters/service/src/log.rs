@@ -23,7 +23,7 @@ const ERROR_LEVELS: [&str; 2] = ["ERROR", "FATAL"];
 #[derive(Default)]
 pub(crate) struct Log {
     expected_exits: &'static [String],
-    /// It leaves out syncs, holds, and the time for which a pause has kept a timer from firing.
+    /// It leaves out syncs, holds, forced rests, and the time for which a pause has kept a timer from firing.
     pub(crate) uptime: Duration,
     of_server: VecDeque<Line>,
     of_client: VecDeque<Line>,

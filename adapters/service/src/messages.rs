@@ -52,7 +52,11 @@ pub(crate) enum ServiceEvent {
     /// All threads are blocked. The timer is the time at which the first one wakes.
     Idle {
         timer: Option<u64>,
+        /// Whether a thread could continue, but has to let the other servers run first.
+        is_midway: bool,
     },
+    /// A set-up command has succeeded, and the next program begins.
+    NextProgram,
     /// The call with this number has recorded this JSON.
     Recorded(u64, String),
     Finished(u64, Ending),

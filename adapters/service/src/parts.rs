@@ -23,3 +23,8 @@ pub(crate) fn take_part<'b>(bytes: &mut &'b [u8]) -> Option<&'b [u8]> {
 pub(crate) fn lossy(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
+
+/// Returns this many bytes of a region of memory, or without a length the string that fills it.
+pub(crate) fn read_region(region: &[u8], length: Option<usize>) -> Option<Vec<u8>> {
+    length.map_or(region.strip_suffix(&[0]), |length| region.get(..length)).map(<[u8]>::to_vec)
+}

@@ -53,6 +53,7 @@ pub(crate) struct Supervisor<S> {
     /// The time up to which the uptime in the log has been counted.
     now: u64,
     holds_thread: bool,
+    is_midway: bool,
     expected_exits: u64,
     last_error: Option<LastError>,
     preemption: Preemption,
@@ -85,6 +86,7 @@ impl<S: System> Supervisor<S> {
             log: Log::default(),
             now: 0,
             holds_thread: false,
+            is_midway: false,
             expected_exits: 0,
             last_error: None,
             preemption: Preemption::default(),
@@ -162,7 +164,11 @@ impl<S: System> Supervisor<S> {
 
     fn handle_event(&mut self, event: ServiceEvent, context: &mut Context<'_>) {
         match event {
-            ServiceEvent::Idle { timer } => self.timer = timer,
+            ServiceEvent::Idle { timer, is_midway } => {
+                self.timer = timer;
+                self.is_midway = is_midway;
+            }
+            ServiceEvent::NextProgram => self.log = Log::new(&self.declared.expected_exits),
             ServiceEvent::Recorded(call, value) => self.record_value(call, value, context),
             ServiceEvent::Finished(call, ending) => self.finish_call(call, ending, context),
             ServiceEvent::Replied(id, outcome) => {
@@ -214,7 +220,7 @@ impl<S: System> Supervisor<S> {
     fn count_uptime(&mut self, now: u64) {
         // A timer is late only if the server was paused.
         let awake_until = self.timer.map_or(now, |timer| timer.min(now));
-        if !self.is_delayed() {
+        if !self.is_delayed() && !self.is_midway {
             self.log.uptime += Duration::from_nanos(awake_until.saturating_sub(self.now));
         }
         self.now = now;

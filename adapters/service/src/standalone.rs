@@ -57,7 +57,7 @@ pub(crate) fn run<Answer>(
                 return Ok(Some(answer));
             }
             match event {
-                ServiceEvent::Idle { timer: Some(timer) } if timers.next().is_some() => {
+                ServiceEvent::Idle { timer: Some(timer), .. } if timers.next().is_some() => {
                     now = timer;
                     service.give(ServiceInput::Wake, now, linux)?;
                 }

@@ -132,9 +132,10 @@ impl Service {
 
     /// Spells the fields in one of our messages as the user does. They are given as in Go, within backticks.
     pub fn spell(&self, message: &str) -> String {
-        let parts = message.split('`').zip([false, self.uses_snake_case].into_iter().cycle());
-        parts
-            .map(|(part, converts)| if converts { format!("`{}`", snake_case(part)) } else { part.into() })
-            .collect()
+        let spelled = |(position, part): (usize, &str)| {
+            let is_field = position % 2 == 1;
+            if is_field && self.uses_snake_case { format!("`{}`", snake_case(part)) } else { part.to_owned() }
+        };
+        message.split('`').enumerate().map(spelled).collect()
     }
 }

@@ -12,6 +12,7 @@ fn memberlist_notices_a_lost_peer() {
     let gossip = service("gossip", "").on("voters: 3");
     let report = gossip.play(&[r#"run_for("5s"), lose_power(n3, lost), run_for("30s")"#]);
     report.passes().shows(&["n3 has joined", "Udp", "n3 has left"]);
+    assert!(report.log_of(1).contains("n3 has left"));
     assert!(Some(0) < gossip.explore(20).passes().summary()["branches"]["sends_a_datagram_twice"].as_u64());
     gossip.assert_repeats(8);
 }

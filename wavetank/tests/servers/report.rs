@@ -56,6 +56,7 @@ impl Report {
     #[track_caller]
     pub(crate) fn passes(&self) -> &Self {
         assert_ne!(self.summary()["passed"], 0, "{self}");
+        assert!(self.summary()["inconclusive"].as_u64() <= Some(0), "{self}");
         self.exits(0)
     }
 
@@ -90,6 +91,12 @@ impl Report {
             );
         }
         self
+    }
+
+    /// Returns the lines that a server has logged.
+    pub(crate) fn log_of(&self, server: u64) -> String {
+        let lines = self.lines.iter().filter(|line| line["kind"] == "logged" && line["server"] == server);
+        lines.flat_map(|line| [text(&line["message"]), "\n"]).collect()
     }
 
     /// Returns one field of all events of this kind.

@@ -4,6 +4,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::Command,
+    sync::atomic::{AtomicUsize, Ordering::Relaxed},
 };
 
 use tempfile::TempDir;
@@ -49,8 +50,11 @@ pub(crate) struct Subject {
 
 impl Subject {
     pub(crate) fn new(implementation: &str) -> Self {
+        // The names of the folders have spaces and differ in length, which must not affect a run.
+        static CREATED: AtomicUsize = AtomicUsize::new(0);
         Self {
-            folder: TempDir::new_in(built("")).unwrap(),
+            folder: TempDir::with_prefix_in("a ".repeat(CREATED.fetch_add(1, Relaxed) % 9), built(""))
+                .unwrap(),
             implementation: implementation.trim().to_owned(),
             cluster: "voters: 1, clients: 2".to_owned(),
             prefix: String::new(),

@@ -48,7 +48,13 @@ pub enum Support {
 
 /// Returns how far a call is supported in exactly this scope.
 pub fn support(number: u32, scope: Scope) -> Option<Support> {
-    CALLS.iter().find(|call| (call.1, call.2) == (number, scope)).map(|call| call.3)
+    CALLS.iter().find_map(|&(_, listed, own, support)| (listed == number && own == scope).then_some(support))
+}
+
+/// Returns the name of a call, or its number if it is newer than the table.
+pub fn name_of_call(number: u32) -> String {
+    let row = CALLS.iter().find(|(_, listed, ..)| *listed == number);
+    row.map_or_else(|| number.to_string(), |(constant, ..)| constant.replace("__NR_", ""))
 }
 
 /// Makes [`dispatch`] and [`CALLS`] from one list, so that neither the README nor a test can miss a call.
@@ -65,8 +71,8 @@ macro_rules! calls {
                 $(#[cfg(target_arch = "x86_64")] $(general::$name)|+ if applies($scope) => { $(return $answer)? })+
                 _ => (),
             }
-            match CALLS.iter().find(|call| (call.1, call.2) == (number, All)) {
-                Some((name, .., Refused(errno))) => Err(refused(*errno, name.trim_start_matches("__NR_"))),
+            match support(number, All) {
+                Some(Refused(errno)) => Err(refused(errno, &name_of_call(number))),
                 _ => Err(Stop::Unknown),
             }
         }
@@ -92,7 +98,6 @@ calls! { |kernel, call|
     Loader __NR_getpriority | __NR_setpriority | __NR_ioprio_get | __NR_ioprio_set | __NR_sched_getparam
         | __NR_sched_setaffinity | __NR_sched_getscheduler | __NR_sched_get_priority_min
         | __NR_sched_get_priority_max: Partial("Hints"),
-    Loader __NR_vfork | __NR_execveat: Unsupported,
     Loader __NR_sched_setscheduler | __NR_sched_setparam | __NR_setsid: Refused(EPERM),
     Loader __NR_statx | __NR_close_range | __NR_preadv2 | __NR_pwritev2 | __NR_memfd_create | __NR_name_to_handle_at
         | __NR_io_uring_setup | __NR_io_setup | __NR_inotify_init | __NR_inotify_init1 | __NR_fanotify_init
@@ -221,6 +226,30 @@ calls! { |kernel, call|
     All __NR_getrandom: Full => kernel.getrandom(call),
     All __NR_fork | __NR_execve: Unsupported => unsupported("another program"),
 
+    Loader __NR_acct | __NR_add_key | __NR_cachestat | __NR_capset | __NR_chroot | __NR_clock_settime
+        | __NR_delete_module | __NR_fanotify_mark | __NR_finit_module | __NR_fsconfig | __NR_fsmount | __NR_fsopen
+        | __NR_fspick | __NR_futex_requeue | __NR_futex_wait | __NR_futex_wake | __NR_futimesat | __NR_get_robust_list
+        | __NR_get_thread_area | __NR_getdents | __NR_init_module | __NR_inotify_add_watch | __NR_inotify_rm_watch
+        | __NR_io_cancel | __NR_io_destroy | __NR_io_getevents | __NR_io_pgetevents | __NR_io_submit
+        | __NR_io_uring_enter | __NR_io_uring_register | __NR_ioperm | __NR_iopl | __NR_kcmp | __NR_kexec_file_load
+        | __NR_kexec_load | __NR_keyctl | __NR_landlock_add_rule | __NR_landlock_create_ruleset
+        | __NR_landlock_restrict_self | __NR_listmount | __NR_lsm_get_self_attr | __NR_lsm_list_modules
+        | __NR_lsm_set_self_attr | __NR_map_shadow_stack | __NR_memfd_secret | __NR_migrate_pages | __NR_mknod
+        | __NR_mknodat | __NR_modify_ldt | __NR_mount | __NR_mount_setattr | __NR_move_mount | __NR_move_pages
+        | __NR_mq_getsetattr | __NR_mq_notify | __NR_mq_open | __NR_mq_timedreceive | __NR_mq_timedsend
+        | __NR_mq_unlink | __NR_msgctl | __NR_msgget | __NR_msgrcv | __NR_msgsnd | __NR_open_by_handle_at
+        | __NR_open_tree | __NR_personality | __NR_pidfd_getfd | __NR_pidfd_send_signal | __NR_pivot_root
+        | __NR_pkey_free | __NR_pkey_mprotect | __NR_process_madvise | __NR_process_mrelease | __NR_process_vm_writev
+        | __NR_ptrace | __NR_quotactl | __NR_quotactl_fd | __NR_reboot | __NR_remap_file_pages | __NR_request_key
+        | __NR_restart_syscall | __NR_rt_sigqueueinfo | __NR_rt_tgsigqueueinfo | __NR_sched_rr_get_interval
+        | __NR_semctl | __NR_semget | __NR_semop | __NR_semtimedop | __NR_set_mempolicy_home_node
+        | __NR_set_thread_area | __NR_setdomainname | __NR_setfsgid | __NR_setfsuid | __NR_setgid | __NR_setgroups
+        | __NR_sethostname | __NR_setns | __NR_setpgid | __NR_setregid | __NR_setresgid | __NR_setresuid
+        | __NR_setreuid | __NR_settimeofday | __NR_setuid | __NR_shmat | __NR_shmctl | __NR_shmdt | __NR_shmget
+        | __NR_signalfd | __NR_signalfd4 | __NR_statmount | __NR_swapoff | __NR_swapon | __NR_sysfs | __NR_syslog
+        | __NR_tee | __NR_timer_delete | __NR_timer_getoverrun | __NR_timer_gettime | __NR_timer_settime
+        | __NR_umount2 | __NR_unshare | __NR_ustat | __NR_utime | __NR_utimes | __NR_vhangup | __NR_vmsplice
+        | __NR_vfork | __NR_execveat: Unsupported,
     All __NR_splice | __NR_sendfile | __NR_copy_file_range: Refused(EINVAL),
     All __NR_statx | __NR_openat2 | __NR_pidfd_open: Refused(ENOSYS),
 }

@@ -98,3 +98,12 @@ impl Call {
         Self::new(number, args)
     }
 }
+
+const SIGNALS: &str = "0 HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM";
+
+pub(super) fn name_of_signal(number: u32) -> String {
+    SIGNALS
+        .split(' ')
+        .nth(number as usize)
+        .map_or_else(|| format!("signal {number}"), |name| format!("SIG{name}"))
+}

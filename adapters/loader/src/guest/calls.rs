@@ -1,13 +1,13 @@
 //! Answers or prepares system calls. [`wavetank_linux::CALLS`] says how far each is supported.
 
 use linux_raw_sys::{errno::*, general::*};
-use wavetank_linux::{Scope, Support};
+use wavetank_linux::{Scope, Support, name_of_call};
 
 use super::{
     Guest,
     call::{Call, Outcome, Stop},
     clocks::{read_time, write_time},
-    host, names,
+    host,
     threads::Wait,
 };
 use crate::protocol::{Ending, Report};
@@ -27,7 +27,7 @@ impl Guest {
             Err(Stop::NoReturn) => "…".to_owned(),
         };
         let line =
-            format!("[{}] {}({}) = {result}", self.thread().id, names::of_call(call.number), args.join(", "));
+            format!("[{}] {}({}) = {result}", self.thread().id, name_of_call(call.number), args.join(", "));
         self.link.send(&Report::Traced(line));
     }
 
@@ -102,7 +102,7 @@ impl Guest {
             _ if !call.paths().is_empty() => self.call_on_path(call),
 
             number => match wavetank_linux::support(number, Scope::Loader) {
-                Some(Support::Refused(errno)) => self.refuse(&names::of_call(number), errno),
+                Some(Support::Refused(errno)) => self.refuse(&name_of_call(number), errno),
                 _ => self.describe(call),
             },
         }

@@ -7,9 +7,8 @@ use wavetank_linux::UPTIME;
 
 use super::{
     Guest,
-    call::{Outcome, PAGE},
+    call::{Outcome, PAGE, name_of_signal},
     host::{self, READ_WRITE},
-    names,
     processor::{self, ESCAPE, General, HALT, RBP, RIP, RSP},
     traps,
 };
@@ -128,7 +127,7 @@ impl Guest {
                 for frame in &mut frames {
                     Rc::make_mut(frame).function = Function::of_runtime(frame.function.name.clone());
                 }
-                let function = Function::of_runtime(format!("(after {})", names::of_signal(signal)));
+                let function = Function::of_runtime(format!("(after {})", name_of_signal(signal)));
                 frames.push(Rc::new(Frame { function, rule: None }));
                 next = Some(start_at(general));
                 continue;

@@ -4,12 +4,13 @@ use std::mem;
 
 use bytes::Bytes;
 use linux_raw_sys::{errno::*, general::*, net::*};
+use wavetank_linux::name_of_call;
 
 use super::{
     Guest,
     call::{Call, MICROSECOND, Outcome, outcome_of},
     forecasts::Forecast,
-    host, names, signals,
+    host, signals,
     threads::Wait,
 };
 use crate::protocol::{self, Answer, Order, Report};
@@ -116,7 +117,7 @@ impl Guest {
             Answer::Refused(errno, feature) => self.refuse(&feature, errno),
             Answer::Syncing => self.wait(Wait::Sync, None),
             Answer::Unsupported(what) => self.unsupported(&what),
-            Answer::Unknown => self.unsupported(&format!("the system call {}", names::of_call(call.number))),
+            Answer::Unknown => self.unsupported(&format!("the system call {}", name_of_call(call.number))),
         }
     }
 

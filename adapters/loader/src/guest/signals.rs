@@ -6,9 +6,9 @@ use linux_raw_sys::{errno::*, general::*};
 
 use super::{
     Guest,
-    call::{Call, MICROSECOND, Outcome, PROCESS_ID, SECOND, Stop, USER, ensure},
+    call::{Call, MICROSECOND, Outcome, PROCESS_ID, SECOND, Stop, USER, ensure, name_of_signal},
     clocks::{read_time, write_time},
-    host, names,
+    host,
     processor::{General, RAX, RDI, RDX, RSI, RSP, Registers, VECTOR_BYTES},
     threads::{Thread, Wait},
     traps::{Context, Trap},
@@ -174,7 +174,7 @@ impl Guest {
         let has_handler = IGNORE < action.handler && self.thread().mask & bit(trap.signal) == 0;
         if !has_handler || self.enter_handler(action, trap).is_err() {
             let signal = if has_handler { SIGSEGV } else { trap.signal };
-            self.end(Ending::Killed(signal as u8, names::of_signal(signal)));
+            self.end(Ending::Killed(signal as u8, name_of_signal(signal)));
         }
         if action.flags & SA_RESETHAND != 0 {
             self.signals.actions[trap.signal as usize].handler = DEFAULT;

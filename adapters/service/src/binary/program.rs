@@ -12,6 +12,7 @@ use wavetank_process::{CrashCause, CrashInfo};
 use super::{images, recipe::Recipe};
 use crate::{
     linux::Linux,
+    parts::read_region,
     running::{Ended, crashed, ended, start_process},
 };
 
@@ -82,15 +83,14 @@ impl Link {
     }
 }
 
-impl GuestMemory<'_> {
-    /// The known bytes from this address on, in each region that has it.
-    fn known(&self, address: u64) -> impl Iterator<Item = &[u8]> {
-        self.regions
-            .iter()
-            .filter_map(move |(start, bytes)| bytes.get(address.checked_sub(*start)? as usize..))
-    }
-
-    fn fetch(&mut self, address: u64, length: Option<usize>) -> Option<Vec<u8>> {
+impl Memory for GuestMemory<'_> {
+    fn read(&mut self, address: u64, length: Option<usize>) -> Option<Vec<u8>> {
+        let within = |(start, region): &(u64, Bytes)| {
+            read_region(region.get(address.checked_sub(*start)? as usize..)?, length)
+        };
+        if let Some(bytes) = self.regions.iter().find_map(within) {
+            return Some(bytes);
+        }
         let answer = self.link.send(&Order::Read(address, length)).and_then(|()| self.link.receive());
         let Report::Memory(bytes) = answer.map_err(|ended| self.ended = Some(ended)).ok()? else {
             unreachable!()
@@ -98,18 +98,6 @@ impl GuestMemory<'_> {
         // The next attempt would ask again.
         self.regions.push((address, bytes.clone()?));
         bytes.map(Vec::from)
-    }
-}
-
-impl Memory for GuestMemory<'_> {
-    fn read(&mut self, address: u64, length: usize) -> Option<Vec<u8>> {
-        let known = self.known(address).find_map(|bytes| bytes.get(..length)).map(<[u8]>::to_vec);
-        known.or_else(|| self.fetch(address, Some(length)))
-    }
-
-    fn read_text(&mut self, address: u64) -> Option<Vec<u8>> {
-        let known = self.known(address).find_map(|bytes| bytes.strip_suffix(&[0])).map(<[u8]>::to_vec);
-        known.or_else(|| self.fetch(address, None))
     }
 
     fn write(&mut self, address: u64, bytes: &[u8]) {

@@ -182,7 +182,7 @@ impl Programs {
             let timer_of = |program: &Option<Program>| program.as_ref()?.timer;
             let timers = [self.start_time, of_kernel, timer_of(&self.server), timer_of(&self.client_program)];
             let timer = timers.into_iter().flatten().min();
-            self.events.push_back(ServiceEvent::Idle { timer });
+            self.events.push_back(ServiceEvent::Idle { timer, is_midway: self.is_midway() });
         }
         Ok(())
     }
@@ -259,6 +259,7 @@ impl Programs {
                     (_, Ending::Exited(0)) if !self.is_set_up() => linux.kernel.end_process(),
                     _ => return Err(describe(&self.name, &ending, &stack)),
                 }
+                self.events.push_back(ServiceEvent::NextProgram);
                 self.start_next_command(&mut linux.kernel)?;
             }
             _ => (),

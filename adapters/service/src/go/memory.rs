@@ -9,7 +9,7 @@ use super::{
     record::{Order, Record},
 };
 use crate::{
-    parts::{take_number, take_part},
+    parts::{read_region, take_number, take_part},
     running::Ended,
 };
 
@@ -27,31 +27,16 @@ fn regions_at(mut regions: &[u8], address: u64) -> impl Iterator<Item = &[u8]> {
     all.filter_map(move |(start, bytes)| (start == address).then_some(bytes))
 }
 
-impl ChildMemory<'_> {
-    /// Returns what `cut` finds in a region. A `length` of 0 stands for a string.
-    fn fetch(
-        &mut self,
-        address: u64,
-        length: usize,
-        cut: &dyn Fn(&[u8]) -> Option<&[u8]>,
-    ) -> Option<Vec<u8>> {
-        let find = |regions| regions_at(regions, address).find_map(cut).map(<[u8]>::to_vec);
+impl Memory for ChildMemory<'_> {
+    fn read(&mut self, address: u64, length: Option<usize>) -> Option<Vec<u8>> {
+        let find = |regions| regions_at(regions, address).find_map(|region| read_region(region, length));
         if let Some(bytes) = find(self.regions) {
             return Some(bytes);
         }
-        let asked = self.pipe.answer(&Record::new(Order::ReadMemory, address, length as u64, []));
+        let asked =
+            self.pipe.answer(&Record::new(Order::ReadMemory, address, length.unwrap_or(0) as u64, []));
         let answer = asked.and_then(|()| self.pipe.next()).map_err(|ended| self.ended = Some(ended)).ok()?;
         find(&answer.data)
-    }
-}
-
-impl Memory for ChildMemory<'_> {
-    fn read(&mut self, address: u64, length: usize) -> Option<Vec<u8>> {
-        self.fetch(address, length, &|region| region.get(..length))
-    }
-
-    fn read_text(&mut self, address: u64) -> Option<Vec<u8>> {
-        self.fetch(address, 0, &|region| region.strip_suffix(&[0]))
     }
 
     fn write(&mut self, address: u64, bytes: &[u8]) {

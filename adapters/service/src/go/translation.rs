@@ -72,7 +72,7 @@ pub(super) fn record_of(input: ServiceInput<'_>, now: u64) -> Record<Order> {
 pub(super) fn event_of(record: Record<Report>) -> Option<ServiceEvent> {
     let Record { kind, first, second, .. } = record;
     Some(match kind {
-        Report::Idle => ServiceEvent::Idle { timer: (second != 0).then_some(first) },
+        Report::Idle => ServiceEvent::Idle { timer: (second != 0).then_some(first), is_midway: false },
         Report::Recorded => ServiceEvent::Recorded(first, record.text()),
         Report::Finished => {
             let ending = match second {

@@ -80,7 +80,7 @@ fn compare(scope: Scope) {
     if USUAL_SEQUENCES <= sequences {
         assert!(host.excused < sequences / 20, "too many sequences ended early");
         assert_all_calls_were_compared(&host, scope);
-        assert!(!host.is_for_binaries || sequences / 4 < host.woken, "too few waiting calls were woken");
+        assert!(!host.is_for_binaries || sequences / 10 < host.woken, "too few waiting calls were woken");
     }
 }
 

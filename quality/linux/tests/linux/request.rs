@@ -163,13 +163,9 @@ impl Image {
 }
 
 impl Memory for Image {
-    fn read(&mut self, address: u64, length: usize) -> Option<Vec<u8>> {
-        Some(self.rest(address)?.get(..length)?.to_vec())
-    }
-
-    fn read_text(&mut self, address: u64) -> Option<Vec<u8>> {
+    fn read(&mut self, address: u64, length: Option<usize>) -> Option<Vec<u8>> {
         let rest = self.rest(address)?;
-        Some(rest[..rest.iter().position(|byte| *byte == 0)?].to_vec())
+        Some(rest.get(..length.or_else(|| rest.iter().position(|byte| *byte == 0))?)?.to_vec())
     }
 
     /// A store that overruns its buffer is dropped whole, which a comparison notices.

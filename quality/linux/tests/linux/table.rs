@@ -59,7 +59,8 @@ fn the_loader_handles_the_calls_that_the_table_gives_it() {
     let mut handled = BTreeSet::from_iter(words.filter(|word| word.starts_with("__NR_")));
 
     for (name, _, scope, support) in CALLS {
-        let needs_code = *scope == Scope::Loader && !matches!(support, Support::Refused(_));
+        let needs_code =
+            *scope == Scope::Loader && !matches!(support, Support::Refused(_) | Support::Unsupported);
         assert!(handled.remove(name) || !needs_code, "the loader does not answer {name}");
     }
     assert!(handled.is_empty(), "the table lacks {handled:?}");

@@ -479,7 +479,7 @@ impl Recorder for Clients {
             return unserved(*server);
         }
         if let Some((_, server)) = probers.iter().find(|(client, _)| self.lacks_final(*client)) {
-            let words = format!("Final keeps failing on {server}");
+            let words = self.declared.spell(&format!("`Final` keeps failing on {server}"));
             return Some(Unsettled { kind: Unsettled::MEMBER_DOES_NOT_SERVE, servers: vec![*server], words });
         }
         let clients = probers.iter().map(|(client, _)| *client).collect::<Vec<_>>();

@@ -1,6 +1,6 @@
 //! The interface through which the engine sees a cluster.
 //!
-//! A Raft shows its terms, logs and members, and a black box shows at most a status. The rest of the engine
+//! A Raft shows its terms, logs and members, and a black box shows at most a status. The cluster
 //! does not know which of the two it runs. `raft_view.rs` and `black_box.rs` implement the interface.
 //!
 //! A view never changes. What the servers have shown is kept in the [`World`].

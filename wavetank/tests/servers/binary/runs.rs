@@ -50,6 +50,7 @@ fn an_added_server_gets_all_placeholders() {
     store("{others...}")
         .on("voters: 3")
         .start()
+        .passes()
         .shows(&[r#"starting as backup with ["n1:7000", "n3:7000"]"#]);
 }
 

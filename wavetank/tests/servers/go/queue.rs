@@ -95,7 +95,7 @@ fn a_full_disk_refuses_writes() {
 fn a_late_member_learns_of_earlier_changes() {
     let changes = "change(to: n1, add: [n4]), change(to: n1, remove: [n2]), change(to: n1, add: [n5])";
     let report = queue("RepeatedChanges").on("voters: 3, spares: 2").play(&[WAIT, changes, WAIT, "recover"]);
-    report.passes().shows(&["members: [1 3 4 5]"]);
+    assert_contains(&report.passes().log_of(5), &["members: [1 3 4 5]"]);
 }
 
 #[test]

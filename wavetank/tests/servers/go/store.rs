@@ -77,7 +77,7 @@ fn a_late_exit_names_its_own_limit() {
     for (words, limit) in [("exits-later", "at most 10s"), ("fails-otherwise", "at most 100ms")] {
         store(&format!("{words} ExpectedExits"))
             .play(&[LONG_WAIT])
-            .violates("Panic", &["too long before the exit", limit]);
+            .violates("Panic", &["too long before the exit", "giving up", limit]);
     }
 }
 
@@ -209,4 +209,12 @@ fn an_endless_loop_fails_each_seed() {
         store("prints").explore(1).violates("Panic", &["endless loop"]).about()["detail"],
         "endless-output"
     );
+}
+
+#[test]
+fn the_printed_report_names_the_faults_and_the_depth() {
+    let output =
+        store("").command(&["explore", "./store no-sync", "--seeds=16", "--verbose"]).output().unwrap();
+    let parts = ["required faults: n1 loses power", "depth of the median run: ", "Linearizability"];
+    assert_contains(&String::from_utf8(output.stdout).unwrap(), &parts);
 }

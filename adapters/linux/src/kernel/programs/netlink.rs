@@ -6,6 +6,7 @@ use linux_raw_sys::{
     errno::*,
     general::*,
     net::{AF_INET, AF_INET6, AF_NETLINK, MSG_DONTWAIT, MSG_PEEK, MSG_TRUNC, msghdr, net_device_flags::*},
+    netlink::{rt_scope_t::RT_SCOPE_HOST, *},
 };
 
 use crate::{
@@ -16,15 +17,7 @@ use crate::{
     network::ip_of,
 };
 
-const NETLINK_ROUTE: u32 = 0;
-const HEADER_BYTES: usize = 16;
-const NLMSG_DONE: u16 = 3;
-const NLM_F_MULTI: u16 = 2;
-const NLM_F_DUMP: u16 = 0x300;
-const RTM_NEWLINK: u16 = 16;
-const RTM_GETLINK: u16 = 18;
-const RTM_NEWADDR: u16 = 20;
-const RTM_GETADDR: u16 = 22;
+const HEADER_BYTES: usize = size_of::<nlmsghdr>();
 
 struct Interface {
     index: u32,
@@ -48,9 +41,6 @@ fn with_attributes(mut message: Vec<u8>, attributes: &[(u16, &[u8])]) -> Vec<u8>
 impl Interface {
     /// A `struct ifinfomsg` with its attributes.
     fn link(&self) -> Vec<u8> {
-        const IFLA_ADDRESS: u16 = 1;
-        const IFLA_IFNAME: u16 = 3;
-        const IFLA_MTU: u16 = 4;
         const ARPHRD_ETHER: u32 = 1;
         const ARPHRD_LOOPBACK: u32 = 772;
         let [a, b, c, d] = self.ip.octets();
@@ -61,25 +51,19 @@ impl Interface {
         let flags = IFF_UP as u32 | IFF_RUNNING as u32 | flag as u32;
         let head =
             [hardware << u16::BITS, self.index, flags, 0].map(u32::to_le_bytes).as_flattened().to_vec();
-        with_attributes(
-            head,
-            &[(IFLA_IFNAME, self.name), (IFLA_MTU, &mtu.to_le_bytes()), (IFLA_ADDRESS, &address)],
-        )
+        let attributes = [(IFLA_IFNAME, self.name), (IFLA_MTU, &mtu.to_le_bytes()), (IFLA_ADDRESS, &address)];
+        with_attributes(head, &attributes.map(|(kind, value)| (kind as u16, value)))
     }
 
     /// A `struct ifaddrmsg` with its attributes.
     fn address(&self) -> Vec<u8> {
-        const IFA_ADDRESS: u16 = 1;
-        const IFA_LOCAL: u16 = 2;
-        const IFA_LABEL: u16 = 3;
-        const IFA_F_PERMANENT: u8 = 0x80;
-        const RT_SCOPE_HOST: u8 = 254;
-        let (prefix, scope) = if self.ip.is_loopback() { (8, RT_SCOPE_HOST) } else { (24, 0) };
-        let head = [[AF_INET as u8, prefix, IFA_F_PERMANENT, scope], self.index.to_le_bytes()]
+        let (prefix, scope) = if self.ip.is_loopback() { (8, RT_SCOPE_HOST as u8) } else { (24, 0) };
+        let head = [[AF_INET as u8, prefix, IFA_F_PERMANENT as u8, scope], self.index.to_le_bytes()]
             .as_flattened()
             .to_vec();
         let ip = self.ip.octets();
-        with_attributes(head, &[(IFA_ADDRESS, &ip), (IFA_LOCAL, &ip), (IFA_LABEL, self.name)])
+        let attributes = [(IFA_ADDRESS, &ip[..]), (IFA_LOCAL, &ip), (IFA_LABEL, self.name)];
+        with_attributes(head, &attributes.map(|(kind, value)| (kind as u16, value)))
     }
 }
 
@@ -87,22 +71,24 @@ impl Interface {
 fn dump(request: &[u8], server: u64) -> Outcome<Vec<u8>> {
     let header = request.first_chunk::<HEADER_BYTES>().ok_or(EINVAL)?;
     let [_, _, kind, flags, sequence @ .., _, _] = header.as_chunks::<2>().0 else { unreachable!() };
-    let is_dump = u16::from_le_bytes(*flags) & NLM_F_DUMP != 0;
+    let is_dump = u16::from_le_bytes(*flags) & NLM_F_DUMP as u16 != 0;
     let (answer, describe): (u16, fn(&Interface) -> Vec<u8>) = match u16::from_le_bytes(*kind) {
-        RTM_GETLINK if is_dump => (RTM_NEWLINK, Interface::link),
-        RTM_GETADDR if is_dump => (RTM_NEWADDR, Interface::address),
+        kind if is_dump && kind == RTM_GETLINK as u16 => (RTM_NEWLINK as u16, Interface::link),
+        kind if is_dump && kind == RTM_GETADDR as u16 => (RTM_NEWADDR as u16, Interface::address),
         _ => return Err(refused(EAFNOSUPPORT, "netlink beyond interfaces")),
     };
     let loopback = describe(&Interface { index: 1, name: b"lo\0", ip: Ipv4Addr::LOCALHOST });
     let ethernet = describe(&Interface { index: 2, name: b"eth0\0", ip: ip_of(server) });
     let wants_ipv6 = request.get(HEADER_BYTES) == Some(&(AF_INET6 as u8));
     let mut datagram = Vec::new();
-    for (kind, body) in [(answer, &loopback[..]), (answer, &ethernet), (NLMSG_DONE, &0_u32.to_le_bytes())] {
-        if kind == RTM_NEWADDR && wants_ipv6 {
+    for (kind, body) in
+        [(answer, &loopback[..]), (answer, &ethernet), (NLMSG_DONE as u16, &0_u32.to_le_bytes())]
+    {
+        if kind == RTM_NEWADDR as u16 && wants_ipv6 {
             continue;
         }
         datagram.extend_from_slice(&((HEADER_BYTES + body.len()) as u32).to_le_bytes());
-        datagram.extend_from_slice([kind, NLM_F_MULTI].map(u16::to_le_bytes).as_flattened());
+        datagram.extend_from_slice([kind, NLM_F_MULTI as u16].map(u16::to_le_bytes).as_flattened());
         datagram.extend_from_slice(sequence.as_flattened());
         datagram.extend_from_slice(&(PROCESS_ID as u32).to_le_bytes());
         datagram.extend_from_slice(body);

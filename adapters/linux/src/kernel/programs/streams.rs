@@ -2,7 +2,7 @@
 
 use std::mem::offset_of;
 
-use linux_raw_sys::{errno::*, general::*, net::*};
+use linux_raw_sys::{errno::*, general::*, ioctl::*, net::*};
 
 use super::Attempt;
 use crate::{
@@ -10,11 +10,6 @@ use crate::{
     descriptors::Object,
     kernel::{Kernel, calls::dispatch, transfer::Layout},
 };
-
-const FIONREAD: u32 = 0x541b;
-const FIONBIO: u32 = 0x5421;
-const FIONCLEX: u32 = 0x5450;
-const FIOCLEX: u32 = 0x5451;
 
 /// The commands for terminals fail on a real server too.
 const TERMINAL: std::ops::Range<u32> = 0x5400..0x5500;
@@ -26,12 +21,8 @@ const MAX_SENT: u64 = 1 << 20;
 struct Source(Vec<u8>);
 
 impl Memory for Source {
-    fn read(&mut self, _: u64, length: usize) -> Option<Vec<u8>> {
-        self.0.get(..length).map(<[u8]>::to_vec)
-    }
-
-    fn read_text(&mut self, _: u64) -> Option<Vec<u8>> {
-        None
+    fn read(&mut self, _: u64, length: Option<usize>) -> Option<Vec<u8>> {
+        self.0.get(..length?).map(<[u8]>::to_vec)
     }
 
     fn write(&mut self, _: u64, _: &[u8]) {}
