@@ -130,7 +130,7 @@ impl Disk {
                 let (start, end) = edit.range();
                 return Ok(end - start);
             }
-            FileOperation::Sync { is_data_only } => {
+            FileOperation::Sync { is_data_only } | FileOperation::SyncRange { is_data_only, .. } => {
                 let writes_journal = file.writes_journal(*is_data_only);
                 file.sync(file.last(), guarantees);
                 self.names.sync(id, guarantees, writes_journal, *is_data_only);

@@ -351,6 +351,9 @@ pub struct CrashInfo {
     pub has_exited: bool,
     /// What has caused the crash.
     pub cause: CrashCause,
+    /// Whether the client of a binary has failed, and not its server.
+    #[doc(hidden)] // Internal.
+    pub is_of_client: bool,
     /// How earlier releases described this crash, if that may differ.
     #[doc(hidden)] // Internal.
     pub former: Option<Box<Self>>,

@@ -28,6 +28,10 @@ pub enum Instruction {
     SetUp,
     /// Sends SIGTERM at the next input. The process halts when it exits after that.
     Terminate,
+    /// This and the next come before the start. Some TCP segments are to arrive in two parts.
+    CutSegments,
+    /// Adds to the counter when the process reads these bytes of this file, unless it has replaced them.
+    WatchDamage { path: String, bytes: std::ops::Range<u64>, counter: &'static str },
 }
 
 /// What a process reports in addition to its outputs. The numbers identify its calls.
@@ -41,6 +45,14 @@ pub enum Notice {
     Finished(u64, Ending),
     /// Adds to a counter. It does not appear in the trace.
     Counted(&'static str),
+    /// Something that does not fail the run, but that the user has to know. An example may follow a colon.
+    Warning(String),
+    /// The process has logged this much more.
+    Printed {
+        lines: u64,
+        bytes: u64,
+        last_line: String,
+    },
     FailedAssertion {
         name: String,
         details: String,

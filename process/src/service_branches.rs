@@ -64,3 +64,36 @@ pub fn line_about_gaps(names: &[String]) -> Option<String> {
     (!names.is_empty())
         .then(|| format!("wavetank refused these, which most programs can do without: {}", names.join(", ")))
 }
+
+/// These prefixes are followed by the text of a warning, and by a server that was down during a successful write.
+pub const WARNING: &str = "warning: ";
+pub const SERVED_WITHOUT: &str = "served_without: ";
+pub const SERVED_WITHOUT_FIRST_LEADER: &str = "served_without_first_leader";
+/// A run had enough founders to tolerate the loss of one.
+pub const HAS_MINORITY: &str = "has_minority";
+pub const TERMINATED: &str = "got_sigterm";
+pub const SHUT_DOWN: &str = "exited_after_sigterm";
+pub const PANIC_EXCUSED: &str = "panic_excused";
+pub const ASSERTION_UNREADABLE: &str = "assertion_unreadable";
+pub const ASSERTIONS_OPENED: &str = "assertions_opened";
+/// The first part of a TCP segment has arrived before the rest.
+pub const SHORT_READ: &str = "short_read";
+
+/// Returns an equal string that is never freed. Each is allocated only once.
+pub fn interned(name: &str) -> &'static str {
+    use std::{
+        collections::BTreeSet,
+        sync::{Mutex, PoisonError},
+    };
+
+    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
+    if !names.contains(name) {
+        names.insert(name.to_owned().leak());
+    }
+    names.get(name).expect("it was inserted")
+}
+
+pub fn served_without(server: u64, founders: u64) -> &'static str {
+    interned(&format!("{SERVED_WITHOUT}n{server} of {founders}"))
+}

@@ -112,7 +112,8 @@ impl StableSignature {
         let whole_error =
             about.panic.as_ref().map(|panic| &*panic.whole_error).filter(|error| !error.is_empty());
         // An entry for the other violations of this check must not cover those that have a symptom.
-        let no_symptom = (check == names::LINEARIZABILITY).then_some("");
+        // Nor must a new entry cover the former signature of another violation.
+        let no_symptom = (check == names::LINEARIZABILITY || about.former.is_some()).then_some("");
         let error = whole_error.or(about.error.as_deref()).or(own_words);
         Self {
             former: None,

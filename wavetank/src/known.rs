@@ -88,7 +88,8 @@ impl Gate {
             return false;
         }
         let signature = StableSignature::of(violation);
-        self.accepts || file.entries.iter().any(|entry| file.matches(entry, &signature, source))
+        self.accepts && accept::is_acceptable(&signature)
+            || file.entries.iter().any(|entry| file.matches(entry, &signature, source))
     }
 
     /// Returns `true` if this question is known to fail, in whichever way.

@@ -192,6 +192,7 @@ func (d *driver) reportPreemptions() {
 const (
 	fromRequest = 1 + iota
 	fromStatus
+	fromShutdown
 )
 
 // log adds a line about one of the user's functions to the trace.

@@ -72,7 +72,7 @@ func (d *driver) excuseShutdown() {
 		return
 	}
 	if reason := recover(); reason != nil {
-		d.log(fromRequest, "a function of the added file panics during the shutdown: %v", reason)
+		d.log(fromShutdown, "a function of the added file panics during the shutdown: %v", reason)
 	}
 }
 

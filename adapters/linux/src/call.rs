@@ -2,7 +2,11 @@
 
 use std::collections::VecDeque;
 
-use linux_raw_sys::errno::{EFAULT, EINVAL};
+use linux_raw_sys::{
+    errno::{EFAULT, EINVAL},
+    general::O_DIRECT,
+};
+use wavetank_fs::disk::SECTOR;
 
 /// The number that Linux has for an error.
 pub type Errno = u32;
@@ -80,6 +84,13 @@ impl Buffers {
             count -= skipped;
         }
         self
+    }
+
+    /// Whether a file with these flags accepts the addresses. `O_DIRECT` needs memory that is aligned to sectors.
+    pub(crate) fn suit(&self, flags: u32) -> bool {
+        let is_aligned =
+            |&(address, length): &(u64, usize)| length == 0 || address.is_multiple_of(SECTOR as u64);
+        flags & O_DIRECT == 0 || self.0.iter().all(is_aligned)
     }
 
     pub(crate) fn len(&self) -> usize {

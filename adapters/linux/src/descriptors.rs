@@ -58,10 +58,23 @@ pub(crate) struct Descriptor {
     pub(crate) closes_on_exec: bool,
 }
 
+/// The soft and the hard limit of each resource. Only that of descriptors is enforced.
+#[derive(Debug)]
+pub(crate) struct Limits(pub(crate) [[u64; 2]; RLIM_NLIMITS as usize]);
+
+impl Default for Limits {
+    fn default() -> Self {
+        let mut limits = [[u64::MAX; 2]; RLIM_NLIMITS as usize];
+        limits[RLIMIT_NOFILE as usize] = [MAX_DESCRIPTORS as u64; 2];
+        Self(limits)
+    }
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Descriptors {
     /// The descriptor table of the running process.
     pub(crate) table: Vec<Option<Descriptor>>,
+    pub(crate) limits: Limits,
     pub(crate) open: LiteMap<Id, Box<Open>>,
 }
 
@@ -86,10 +99,16 @@ impl Descriptors {
         Ok(open)
     }
 
+    /// New descriptors have lower numbers than this.
+    pub(crate) fn limit(&self) -> usize {
+        let [soft, _] = self.limits.0[RLIMIT_NOFILE as usize];
+        MAX_DESCRIPTORS.min(soft as usize)
+    }
+
     /// The lowest number from `least` on that is not in use.
     pub(crate) fn free(&self, least: usize) -> Outcome<i32> {
         let is_free = |number: &usize| self.table.get(*number).is_none_or(Option::is_none);
-        Ok((least..MAX_DESCRIPTORS).find(is_free).ok_or(EMFILE)? as i32)
+        Ok((least..self.limit()).find(is_free).ok_or(EMFILE)? as i32)
     }
 
     /// Assigns the unused descriptor `number` to a newly opened file.

@@ -40,7 +40,7 @@ impl Device {
             b"/dev/null" | b"/dev/stdin" => return Some(Self::Null),
             b"/dev/zero" => return Some(Self::Zeros),
             b"/dev/random" | b"/dev/urandom" => return Some(Self::Random),
-            b"/dev/stdout" | b"/dev/stderr" => return Some(Self::Log),
+            b"/dev/stdout" | b"/dev/stderr" | b"/dev/fd/1" | b"/dev/fd/2" => return Some(Self::Log),
             // The executable appears empty, because its real content differs between builds.
             EXECUTABLE | LINK_TO_EXECUTABLE => String::new(),
             b"/etc/passwd" => format!("service:x:{USER}:{USER}::/:/bin/sh\n"),
@@ -66,7 +66,7 @@ impl Device {
             Self::Zeros => Status::special(2, S_IFCHR | 0o666),
             Self::Random => Status::special(3, S_IFCHR | 0o666),
             Self::Log => Status::special(4, S_IFIFO | 0o600),
-            Self::Assertions => Status::special(5, S_IFREG | 0o600),
+            Self::Assertions => Status::special(5, S_IFCHR | 0o600),
             Self::Text { content, .. } => Status {
                 size: content.len() as u64,
                 ..Status::special(xxh3_64(content.as_bytes()), S_IFREG | 0o444)

@@ -14,7 +14,7 @@ use std::{cell::RefCell, collections::BTreeMap, io, ops::Range, rc::Rc};
 
 use linux_raw_sys::{errno::*, general::*};
 use wavetank_fs::{
-    disk::{Edit, PAGE, SECTOR, TOP},
+    disk::{Edit, FileOperation, PAGE, SECTOR, TOP},
     simulated::disk::{Attributes, Files},
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -72,6 +72,17 @@ pub(crate) struct Disk {
     pub(crate) syncs: u64,
     /// A digest of all that was written.
     pub(crate) digest: u64,
+    pub(crate) unread_damage: Vec<Damage>,
+    /// The files in `/tmp` that an earlier process has left, and that this one has not changed.
+    pub(crate) old_temporary_files: Vec<u64>,
+}
+
+/// Damaged bytes of a file, and the name under which a read of them is counted.
+#[derive(Debug)]
+pub(crate) struct Damage {
+    pub(crate) file: u64,
+    pub(crate) bytes: Range<u64>,
+    pub(crate) counter: &'static str,
 }
 
 fn stop(error: io::Error) -> Stop {
@@ -113,6 +124,8 @@ impl Disk {
             refusals: 0,
             syncs: 0,
             digest: 0,
+            unread_damage: Vec::new(),
+            old_temporary_files: Vec::new(),
         }
     }
 
@@ -215,13 +228,18 @@ impl Disk {
         ensure(has_space, ENOSPC)
     }
 
-    fn read(&self, file: u64, offset: u64, length: usize) -> Vec<u8> {
+    pub(crate) fn read(&self, file: u64, offset: u64, length: usize) -> Vec<u8> {
         self.files.borrow().read(file, offset, length)
     }
 
     fn edit(&mut self, file: u64, edit: Edit) -> Outcome<()> {
         let size = self.size(file);
         ensure(edit.resized(size) <= MAX_FILE_BYTES, EFBIG)?;
+        let (start, end) = edit.range();
+        let replaces = edit.is_data() || matches!(edit, Edit::Cut(_));
+        self.unread_damage
+            .retain(|it| !(replaces && it.file == file && (start..end).contains(&it.bytes.start)));
+        self.old_temporary_files.retain(|old| *old != file);
         self.update_maps(file, size, &edit);
         let owed_error = self.files.borrow().owes_error();
         self.files.borrow_mut().edit(file, edit).map_err(stop)?;
@@ -260,14 +278,18 @@ impl Disk {
 
     /// Begins a sync, and returns the result that it will have.
     pub(crate) fn sync(&mut self, node: u64, is_data_only: bool) -> Outcome {
-        let result = self.begin_sync(node, is_data_only);
+        self.sync_by(node, FileOperation::Sync { is_data_only })
+    }
+
+    pub(crate) fn sync_by(&mut self, node: u64, sync: FileOperation) -> Outcome {
+        let result = self.begin_sync(node, sync);
         ensure(self.owed_errors.extract_if(.., |other| *other == node).count() == 0, EIO)?;
         result
     }
 
-    fn begin_sync(&mut self, node: u64, is_data_only: bool) -> Outcome {
+    fn begin_sync(&mut self, node: u64, sync: FileOperation) -> Outcome {
         self.syncs += 1;
-        let result = self.files.borrow_mut().sync(node, is_data_only);
+        let result = self.files.borrow_mut().sync_by(node, sync);
         // A failed sync may bring the old content back.
         if result.is_err() {
             self.stale.push(node);
@@ -279,13 +301,23 @@ impl Disk {
     /// Begins a sync of every file and folder.
     pub(crate) fn sync_all(&mut self) -> Outcome {
         let mut result = Ok(0);
-        let mut nodes = vec![TOP];
-        while let Some(node) = nodes.pop() {
-            if let Ok(names) = self.files.borrow().names().names(node) {
-                nodes.extend(names.values());
-            }
-            result = result.and(self.begin_sync(node, false).inspect_err(|_| self.owed_errors.push(node)));
+        for node in self.nodes_from(TOP) {
+            let sync = self.begin_sync(node, FileOperation::Sync { is_data_only: false });
+            result = result.and(sync.inspect_err(|_| self.owed_errors.push(node)));
         }
         result
+    }
+
+    /// Returns a folder and everything below it.
+    pub(crate) fn nodes_from(&self, folder: u64) -> Vec<u64> {
+        let mut found = Vec::new();
+        let mut waiting = vec![folder];
+        while let Some(node) = waiting.pop() {
+            if let Ok(names) = self.files.borrow().names().names(node) {
+                waiting.extend(names.values());
+            }
+            found.push(node);
+        }
+        found
     }
 }

@@ -1,5 +1,6 @@
 //! The kernel as its caller sees it. The modules below decode the arguments of system calls.
 
+mod remarks;
 mod control;
 mod paths;
 mod files;
@@ -17,16 +18,16 @@ use wavetank_fs::simulated::disk::Files;
 
 use crate::{
     call::{Call, Id, Memory, Outcome, Stop},
-    descriptors::{Descriptors, Object},
+    descriptors::{Descriptors, Limits, Object},
     device::{Device, Random},
     disk::Disk,
     network::{Message, Network},
     status::SECOND,
 };
 pub use calls::{CALLS, Scope, Support, name_of_call, support};
-pub use control::PROCESS_ID;
 pub use news::{Forecast, News, Shortcut};
 pub use programs::{Attempt, Quiet, Side};
+pub use remarks::Remark;
 
 /// The time at which a server's clock begins: 1 January 2026, in nanoseconds since 1970.
 pub const EPOCH: u64 = 1_767_225_600 * SECOND;
@@ -34,6 +35,9 @@ pub const EPOCH: u64 = 1_767_225_600 * SECOND;
 /// The monotonic clock of an unchanged program at the start of the run. It is large because
 /// programs subtract timeouts from it.
 pub const UPTIME: u64 = 1_000_000 * SECOND;
+
+const FIRST_PROCESS_ID: u32 = 100;
+const IDS_PER_BOOT: u32 = 1_000;
 
 /// What a kernel is told when it boots.
 #[derive(Clone, Copy, Debug, Default)]
@@ -58,11 +62,13 @@ pub struct Kernel {
     descriptors: Descriptors,
     disk: Disk,
     network: Network,
-    limits: process::Limits,
     /// What the process has written to its standard output and standard error.
     printed: Vec<u8>,
     assertions: Vec<u8>,
     news: Vec<News>,
+    remarks: Vec<Remark>,
+    /// The id of the process, and of its first thread. Each process gets a new one.
+    pub process_id: u32,
     /// The open files whose [`Forecast`] may have changed, in the order of the changes.
     changed: Vec<Id>,
     /// Whether a call has blocked since the last [`News::Retry`].
@@ -80,15 +86,18 @@ impl Kernel {
             disk: Disk::new(files, EPOCH.cast_signed(), random.number()),
             network: Network::new(settings.server, settings.boots, random.number()),
             random,
-            limits: process::Limits::default(),
+
             printed: Vec::new(),
             assertions: Vec::new(),
             news: Vec::new(),
+            remarks: Vec::new(),
+            process_id: FIRST_PROCESS_ID + settings.boots as u32 * IDS_PER_BOOT,
             changed: Vec::new(),
             has_blocked: false,
             programs: programs::Programs::new(settings.seed),
         };
         kernel.open_standard_streams();
+        kernel.watch_temporary_files();
         kernel
     }
 
@@ -112,7 +121,8 @@ impl Kernel {
     pub fn end_process(&mut self) {
         self.close_all();
         self.disk.end_process();
-        self.limits = process::Limits::default();
+        self.descriptors.limits = Limits::default();
+        self.process_id += 1;
         self.news.clear();
         self.assertions.clear();
         self.has_blocked = false;

@@ -29,7 +29,7 @@ pub use {
     device::Random,
     disk::MapChange,
     kernel::{
-        Attempt, CALLS, EPOCH, Forecast, Kernel, News, PROCESS_ID, Quiet, Scope, Settings, Shortcut, Side,
+        Attempt, CALLS, EPOCH, Forecast, Kernel, News, Quiet, Remark, Scope, Settings, Shortcut, Side,
         Support, UPTIME, name_of_call, support,
     },
     network::{Message, ip_of, refuse, render},

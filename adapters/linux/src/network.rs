@@ -47,6 +47,9 @@ pub(crate) struct Network {
     /// The connections to other servers that may have something to send.
     due: Vec<Id>,
     outgoing: Vec<(u64, Segment)>,
+    /// Chooses which segments arrive in two parts, if any do.
+    pub(crate) cuts: Option<crate::device::Random>,
+    pub(crate) short_reads: u64,
     loopback: VecDeque<Segment>,
 }
 

@@ -78,6 +78,8 @@ pub(super) fn run() -> ! {
         space: memory::Space::default(),
         turn: scheduler::Turn::default(),
     };
+    guest.threads.next_id = guest.launch.process_id;
+    host::raise_descriptor_limit();
     guest.await_input();
     if let Err(problem) = guest.start() {
         guest.end(Ending::NotRun(problem));

@@ -34,6 +34,8 @@ pub enum Order {
     /// The address of a file's map, and its accessible length.
     ResizeMap(u64, u64),
     FillMap(u64, Bytes),
+    /// Whether a store through one map may have to show in another.
+    MapsOverlap(bool),
     /// The guest gets SIGTERM.
     Terminate,
     /// Holds the next thread that reaches this place.
@@ -52,6 +54,9 @@ pub struct Launch {
     pub mounts: Mounts,
     /// A client takes no time, and its threads run in a fixed order.
     pub is_client: bool,
+    /// A folder, and the only entries that a listing of it shows.
+    pub fixed_listing: Option<(String, Vec<String>)>,
+    pub process_id: u32,
     pub traces_calls: bool,
     pub seed: u64,
     /// The timer slack. Timers are rounded up to multiples of it, so that a runtime's frequent
@@ -93,6 +98,9 @@ pub enum Report {
     Memory(Option<Bytes>),
     /// A dirty page of a mapped file.
     Stored(u64, Bytes),
+    /// Asks for the changes that such pages make to other maps.
+    Published,
+    Warning(String),
     /// Asks for the layout of the executable or library at this path of the host.
     AskLayout(String),
     /// Asks about the code at an offset in such a file.
@@ -138,6 +146,7 @@ pub enum Ending {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Layout {
     pub is_relocatable: bool,
+    pub has_executable_stack: bool,
     pub entry: u64,
     /// The address and the number of its program headers.
     pub headers: (u64, u64),

@@ -6,10 +6,8 @@ use serde::Deserialize;
 use serde_json::Value;
 use wavetank_process::{
     service::Notice,
-    service_branches::{ASSERTION_HELD, ASSERTION_WANTED, ASSERTIONS_ON},
+    service_branches::{ASSERTION_HELD, ASSERTION_UNREADABLE, ASSERTION_WANTED, ASSERTIONS_ON, interned},
 };
-
-use crate::counters::interned;
 
 /// The SDK's own assertion, which only concerns Antithesis's platform.
 const NEEDS_CGO: &str = "Go application under test compiled with CGO enabled";
@@ -67,11 +65,28 @@ impl Assertion {
     }
 }
 
+/// Puts `null` for the numbers that the SDK for C++ prints although JSON lacks them.
+fn without_bare_words(line: &str) -> String {
+    let mut line = line.to_owned();
+    for before in [":", ",", "["] {
+        for word in ["nan", "-nan", "inf", "-inf"] {
+            line = line.replace(&format!("{before}{word}"), &format!("{before}null"));
+        }
+    }
+    line
+}
+
 /// Ignores the lines of other kinds, such as guidance and events.
 pub(crate) fn notices(line: &str) -> Vec<Notice> {
-    match serde_json::from_str(line).unwrap_or_default() {
-        Line { antithesis_assert: Some(assertion), .. } if assertion.id != NEEDS_CGO => assertion.notices(),
-        Line { antithesis_sdk: Some(_), .. } => vec![Notice::Counted(ASSERTIONS_ON)],
+    match serde_json::from_str(line).or_else(|_| serde_json::from_str(&without_bare_words(line))) {
+        Ok(Line { antithesis_assert: Some(assertion), .. }) if assertion.id != NEEDS_CGO => {
+            [vec![Notice::Counted(ASSERTIONS_ON)], assertion.notices()].concat()
+        }
+        Ok(Line { antithesis_sdk: Some(_), .. }) => vec![Notice::Counted(ASSERTIONS_ON)],
+        Err(error) if !line.trim().is_empty() => vec![
+            Notice::Counted(ASSERTION_UNREADABLE),
+            Notice::Warning(format!("an assertion cannot be read, and may have failed: {error}")),
+        ],
         _ => Vec::new(),
     }
 }

@@ -4,10 +4,12 @@
 
 mod template;
 mod images;
+mod imports;
 mod file;
 mod recipe;
 mod program;
 mod output;
+mod answer;
 mod client;
 mod disk;
 mod programs;
@@ -67,7 +69,7 @@ impl BinaryService {
         standalone::run(&self.launcher(), None, until_idle).map(drop).map_err(|crash| crash.report)
     }
 
-    /// Returns the mounted files that servers have opened so far.
+    /// Returns the mounted files that servers have opened so far, and the files of the client.
     pub fn used_files(&self) -> Vec<FileHash> {
         let used = self.recipe.used.lock().unwrap_or_else(PoisonError::into_inner);
         used.iter()
@@ -78,7 +80,9 @@ impl BinaryService {
 
     /// Returns the hash of the file at this path in the simulation, if it can be read.
     pub fn hash_of(&self, path: &str) -> Option<FileHash> {
-        Some(FileHash { path: path.to_owned(), hash: images::hash(&self.recipe.mounts.on_host(path)?)? })
+        let Recipe { mounts, folder, .. } = &*self.recipe;
+        let on_host = if path.starts_with('/') { mounts.on_host(path)? } else { format!("{folder}/{path}") };
+        Some(FileHash { path: path.to_owned(), hash: images::hash(&on_host)? })
     }
 
     fn launcher(&self) -> Launcher {

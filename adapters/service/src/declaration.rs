@@ -5,9 +5,8 @@ use std::{collections::BTreeSet, time::Duration};
 use wavetank_process::{
     Declaration, Service,
     service::{FINAL, Function, Function::*, Operation, OperationKind, SETUP},
+    service_branches::interned,
 };
-
-use crate::counters::interned;
 
 /// A history uses these names for other calls than a service's own operations.
 pub(crate) const RESERVED_NAMES: [&str; 6] = ["Get", "Put", "Delete", "Append", SETUP, FINAL];

@@ -8,7 +8,6 @@
 //! Only the `wavetank` command uses this crate, and its interface may change in any version.
 
 mod parts;
-mod counters;
 mod assertions;
 mod declaration;
 mod start;

@@ -2,9 +2,12 @@
 
 use std::ops::Range;
 
-use wavetank_linux::{Kernel, Message, Settings};
+use wavetank_linux::{Kernel, Message, Remark, Settings};
 use wavetank_process::{
-    Boot, Context, Label, Output, Service, fs::simulated, raft_core::NodeId, service::Remains,
+    Boot, Context, Label, Output, Service,
+    fs::simulated,
+    raft_core::NodeId,
+    service::{Instruction, Notice, Remains},
     service_branches,
 };
 
@@ -14,6 +17,11 @@ use crate::{messages::ServiceInput, start::MAX_MEMORY, system::System};
 /// messages of a service, because for TCP that would only use up events.
 const DUPLICATES: Label = Label(11);
 const DUPLICATE_ODDS: u64 = 16;
+
+const NO_ADDRESS_REUSE: &str =
+    "a server listens without SO_REUSEADDR. On a real Linux, it may be unable to restart for a minute";
+const DATA_IN_TMP: &str =
+    "a server reads what it left in /tmp before a restart. Many systems clear that folder when they boot";
 
 pub(crate) struct Linux {
     pub(crate) kernel: Kernel,
@@ -155,6 +163,27 @@ impl System for Linux {
         self.syncing[position].unfinished -= 1;
         let call = (self.syncing[position].unfinished == 0).then(|| self.syncing.remove(position))?;
         Some(ServiceInput::Synced { ticket: call.ticket?, result: call.result })
+    }
+
+    fn prepare(&mut self, instruction: Instruction) {
+        match instruction {
+            Instruction::CutSegments => self.kernel.cut_segments(),
+            Instruction::WatchDamage { path, bytes, counter } => {
+                self.kernel.watch_damage(&path, bytes, counter)
+            }
+            _ => (),
+        }
+    }
+
+    fn take_notices(&mut self) -> Vec<Notice> {
+        let notice = |remark| match remark {
+            Remark::ShortRead => Notice::Counted(service_branches::SHORT_READ),
+            Remark::DamageRead(counter) => Notice::Counted(counter),
+            Remark::AssertionsOpened => Notice::Counted(service_branches::ASSERTIONS_OPENED),
+            Remark::NoAddressReuse => Notice::Warning(NO_ADDRESS_REUSE.to_owned()),
+            Remark::ReliesOnTemporaryFile => Notice::Warning(DATA_IN_TMP.to_owned()),
+        };
+        self.kernel.take_remarks().into_iter().map(notice).collect()
     }
 
     fn remains(&self) -> Option<Remains> {

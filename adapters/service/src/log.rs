@@ -1,8 +1,8 @@
 //! Judges and explains the end of a service by what it has printed last.
 
-use std::{collections::VecDeque, time::Duration};
+use std::{collections::VecDeque, mem, time::Duration};
 
-use wavetank_process::CrashCause;
+use wavetank_process::{CrashCause, CrashInfo, service::Notice};
 
 use crate::{
     messages::Source,
@@ -19,6 +19,18 @@ const LAST_MESSAGES: usize = 5;
 const LAST_MOMENT: Duration = Duration::from_millis(100);
 const ERROR_LEVELS: [&str; 2] = ["ERROR", "FATAL"];
 
+/// In lower case. With these words, a line says why a program aborts.
+const ASSERTION_WORDS: [&str; 3] = ["assert", "check failed", "what():"];
+
+/// Rust, Java and Python, and Go's HTTP server print these words when one thread panics.
+const PANIC_WORDS: [&str; 3] = ["panicked at ", "Exception in thread ", "http: panic serving"];
+
+/// A warning quotes this much of a line.
+const EXAMPLE_CHARACTERS: usize = 120;
+
+/// The size of the log is reported in steps of this many bytes.
+const REPORTED_BYTES: u64 = 1 << 16;
+
 /// What one start of a service has printed.
 #[derive(Default)]
 pub(crate) struct Log {
@@ -30,6 +42,18 @@ pub(crate) struct Log {
     /// The last line that matches an expected exit, and the number of messages since.
     announcement: Option<Line>,
     later_messages: usize,
+    /// The beginning of a panic that has not ended the process so far.
+    panic: Option<Line>,
+    unreported_lines: u64,
+    unreported_bytes: u64,
+}
+
+fn is_error(line: &str) -> bool {
+    ERROR_LEVELS.iter().any(|level| line.contains(level))
+}
+
+fn example(text: &str) -> String {
+    text.chars().take(EXAMPLE_CHARACTERS).collect()
 }
 
 #[derive(Clone)]
@@ -70,8 +94,15 @@ impl Log {
                 self.announcement = Some(line.clone());
                 self.later_messages = 0;
             }
+            if let Some(start) =
+                PANIC_WORDS.iter().find_map(|words| line.text.find(words)).filter(|_| is_of_server)
+            {
+                self.panic.get_or_insert(Line { text: example(&line.text[start..]), ..line });
+            }
             recent.push_back(line);
+            self.unreported_lines += 1;
         }
+        self.unreported_bytes += message.len() as u64;
         recent.drain(..recent.len().saturating_sub(KEPT_LINES));
     }
 
@@ -81,6 +112,30 @@ impl Log {
             .as_ref()
             .filter(|_| self.later_messages < LAST_MESSAGES)
             .map(|line| line.text.trim())
+    }
+
+    pub(crate) fn ends_with_announcement(&self) -> bool {
+        self.later_messages == 0
+    }
+
+    pub(crate) fn take_notices(&mut self) -> Vec<Notice> {
+        let mut notices = Vec::new();
+        if let Some(panic) = self.panic.take_if(|panic| LAST_MOMENT <= self.uptime - panic.uptime) {
+            notices.push(Notice::Warning(format!(
+                "a server has survived a panic in one of its threads: {}",
+                panic.text
+            )));
+        }
+        if REPORTED_BYTES <= self.unreported_bytes {
+            let last =
+                self.of_client.back().into_iter().chain(self.of_server.back()).max_by_key(|it| it.uptime);
+            notices.push(Notice::Printed {
+                lines: mem::take(&mut self.unreported_lines),
+                bytes: mem::take(&mut self.unreported_bytes),
+                last_line: last.map(|line| example(&line.text)).unwrap_or_default(),
+            });
+        }
+        notices
     }
 
     pub(crate) fn excuses(&self, exit: Exit) -> bool {
@@ -93,21 +148,23 @@ impl Log {
 
     /// Completes the report and the signature of an end. An exit may turn out to be a panic.
     pub(crate) fn explain(&self, end: &mut End) {
-        let recent = if end.is_of_client { &self.of_client } else { &self.of_server };
+        let recent = if end.crash.is_of_client { &self.of_client } else { &self.of_server };
         let last_moment = recent.iter().filter(|line| self.uptime - line.uptime < LAST_MOMENT);
         let last_moment = Vec::from_iter(last_moment.map(|line| line.text.as_str()));
         let crash = &mut end.crash;
 
         let panic = wavetank_pipe::crash_in(&(last_moment.join("\n") + "\n"), &crash.report);
         if let Some(panic) = panic.filter(|panic| end.may_be_panic && panic.place.is_some()) {
-            *crash = panic;
+            *crash = CrashInfo { is_of_client: crash.is_of_client, ..panic };
             end.exit = None;
         } else if end.exit.is_some() && crash.error.is_empty() {
-            // The last line is often the same for every fatal error.
-            let cause = last_moment.into_iter().find(|line| ERROR_LEVELS.iter().any(|it| line.contains(it)));
-            let last = recent.back().map_or(&crash.report, |line| &line.text);
-            crash.error = cause.unwrap_or(last).to_owned();
-            crash.report.extend(cause.map(|cause| format!(" after: {cause}")));
+            let last = recent.back().map_or(&crash.report, |line| &line.text).clone();
+            explain_exit(crash, &last_moment, &last);
+        } else if end.may_be_panic {
+            explain_abort(crash, &last_moment);
+        }
+        if crash.is_of_client && crash.former.is_none() {
+            crash.former = Some(Box::new(crash.clone()));
         }
 
         crash.report.extend(end.notes.iter().flat_map(|note| ["\n  ", note]));
@@ -116,5 +173,37 @@ impl Log {
             let last = recent.iter().skip(recent.len().saturating_sub(LAST_MESSAGES));
             crash.report.extend(last.flat_map(|line| ["\n    ", &line.text]));
         }
+    }
+}
+
+/// No single line tells all causes apart. An error may be harmless, and the last line or the last error may be the
+/// same for every cause.
+fn explain_exit(crash: &mut CrashInfo, last_moment: &[&str], last: &str) {
+    let errors = Vec::from_iter(last_moment.iter().copied().filter(|line| is_error(line)));
+    let former = CrashInfo { error: (*errors.first().unwrap_or(&last)).to_owned(), ..CrashInfo::default() };
+    crash.former = Some(Box::new(former));
+
+    // A signature has only the first words of each field, so each of the three lines comes early in one.
+    let (latest, earlier) = errors.split_last().unwrap_or((&last, &[]));
+    crash.error = (*latest).to_owned();
+    let others = [last].into_iter().chain(earlier.last().copied()).filter(|line| line != latest);
+    crash.whole_error = Vec::from_iter(others.chain([*latest])).join(" ");
+    crash.report.extend(errors.last().map(|cause| format!(" after: {cause}")));
+    // The dynamic linker has ended the program before any of its code has run.
+    if last.contains("error while loading shared libraries") {
+        crash.cause = CrashCause::Unsupported;
+        crash.report += "\n  a shared library is missing: mount its folder, and set LD_LIBRARY_PATH in `env`";
+    }
+}
+
+/// Many programs abort in one helper function, so only their message tells the causes apart.
+fn explain_abort(crash: &mut CrashInfo, last_moment: &[&str]) {
+    let is_assertion = |line: &str| ASSERTION_WORDS.iter().any(|word| line.to_lowercase().contains(word));
+    if let Some(assertion) = last_moment.iter().rfind(|line| is_assertion(line)) {
+        crash.whole_error = (*assertion).to_owned();
+        // Unlike an address, this text is the same in the next build.
+        crash.function = None;
+    } else if let Some(error) = last_moment.iter().rfind(|line| is_error(line)) {
+        crash.whole_error = (*error).to_owned();
     }
 }

@@ -75,6 +75,8 @@ pub(crate) enum ServiceEvent {
     Assertions(String),
     /// The simulation has refused this, and the service has continued.
     Gap(String),
+    /// See [`Notice::Warning`](wavetank_process::service::Notice::Warning).
+    Warning(String),
     /// The service cannot continue. The text begins with a verb, such as "uses".
     Unsupported(String),
 
@@ -98,6 +100,8 @@ pub(crate) enum Source {
     Request,
     /// The status could not be read.
     Status,
+    /// One of the user's functions has panicked after SIGTERM.
+    Shutdown,
 }
 
 /// One reading of a server's status.

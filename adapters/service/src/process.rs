@@ -6,19 +6,18 @@ mod calls;
 use std::{collections::BTreeMap, fmt::Display, mem, panic::panic_any, time::Duration};
 
 use wavetank_process::{
-    Boot, Context, Control, CrashInfo, Input, Label, LastError, LocalTime, Observation, Output, Process,
-    Service, Unsupported,
+    Boot, Context, Control, CrashCause, CrashInfo, Input, Label, LastError, LocalTime, Observation, Output,
+    Process, Service, Unsupported,
     logging::{self, Level, Line},
     preemption::{Hold, Preemption, PreemptionOrder},
     raft_core::{LogIndex, MemberChange, NodeId},
     service::{Instruction, Notice, Pending, Remains, Status},
-    service_branches,
+    service_branches::{self, interned},
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::{
     assertions,
-    counters::interned,
     log::{Log, time_to_exit},
     messages::{Change, Sample, ServiceEvent, ServiceInput, Source, State},
     running::{End, Ended, Exit, Launcher, QUOTED_CHARACTERS, Running},
@@ -61,6 +60,8 @@ pub(crate) struct Supervisor<S> {
     calls: Calls,
     /// The instructions that wait for the next input.
     instructions: Vec<Instruction>,
+    /// Those that wait for the system to boot.
+    preparations: Vec<Instruction>,
     /// Whether the child has got SIGTERM.
     is_terminating: bool,
     notices: Vec<Pending<Notice>>,
@@ -93,6 +94,7 @@ impl<S: System> Supervisor<S> {
             members: Vec::new(),
             calls: Calls::default(),
             instructions: Vec::new(),
+            preparations: Vec::new(),
             is_terminating: false,
             notices: Vec::new(),
             logged: Vec::new(),
@@ -207,6 +209,7 @@ impl<S: System> Supervisor<S> {
                 let counter = interned(&format!("{}{what}", service_branches::REFUSED));
                 self.notices.push(context.pending(Notice::Counted(counter)));
             }
+            ServiceEvent::Warning(warning) => self.notices.push(context.pending(Notice::Warning(warning))),
             ServiceEvent::Unsupported(what) => panic_any(Unsupported(what)),
             ServiceEvent::Declaration(_) | ServiceEvent::UseInInit(_) | ServiceEvent::Verdict(_) => (),
         }
@@ -253,11 +256,14 @@ impl<S: System> Supervisor<S> {
             let target = match source {
                 Source::Server => "log",
                 Source::Client => "client",
-                Source::Loader | Source::Request | Source::Status => "wavetank",
+                Source::Loader | Source::Request | Source::Status | Source::Shutdown => "wavetank",
             };
             for line in text.lines().filter(|line| !line.trim().is_empty()) {
                 self.trace(target, line.trim_end().replace('\t', "  "), context);
             }
+        }
+        if source == Source::Shutdown {
+            self.notices.push(context.pending(Notice::Counted(service_branches::PANIC_EXCUSED)));
         }
         // After an exit, requests fail because the service is starting again.
         let has_exited = matches!(self.last_error, Some(LastError::Exit(_)));
@@ -273,13 +279,11 @@ impl<S: System> Supervisor<S> {
     /// The child has ended. Unless that is expected, so does the run.
     fn end(&mut self, mut end: End, context: &mut Context<'_>) {
         self.log.explain(&mut end);
-        let exit = end.exit.filter(|_| !end.is_of_client);
+        let exit = end.exit.filter(|_| !end.crash.is_of_client);
         let is_excused = exit.is_some_and(|exit| self.log.excuses(exit)) && !self.is_terminating;
         if let Some(Exit { code, .. }) = exit {
             let announcement = self.log.announcement();
-            let is_last =
-                self.last_log.is_empty() || announcement.is_none_or(|it| self.last_log.contains(it));
-            if is_excused && code != 0 && !is_last {
+            if is_excused && code != 0 && !self.log.ends_with_announcement() {
                 context.emit(Output::Reached { branch: service_branches::EXIT_AFTER_OTHER_LINE });
             }
             self.last_error = announcement.map(|line| LastError::Exit(line.to_owned()));
@@ -289,6 +293,7 @@ impl<S: System> Supervisor<S> {
 
         match exit {
             Some(Exit { code, .. }) if self.is_terminating => {
+                self.count_shutdown(service_branches::SHUT_DOWN, context);
                 self.timer = None;
                 context.emit(Output::Halt { reason: format!("it exits with the code {code} after SIGTERM") });
             }
@@ -310,10 +315,14 @@ impl<S: System> Supervisor<S> {
 
     fn fail(&self, mut crash: CrashInfo, exit: Option<Exit>) -> ! {
         let mut report = format!("{}: {}", self.boot.program, crash.report);
-        if let Some(exit) = exit {
+        if let Some(exit) = exit.filter(|_| crash.cause == CrashCause::Implementation) {
             // If `main` returns, there is no stack, and only the last log line tells one cause from another.
             if let Some(line) = quoted(&self.last_log).filter(|_| crash.place.is_none()) {
-                crash.whole_error = line;
+                // A binary has a better error by now, but old files of known failures have this one.
+                match &mut crash.former {
+                    Some(former) => former.whole_error = line,
+                    None => crash.whole_error = line,
+                }
             }
             let field = self.declared.spell("`ExpectedExits`");
             if let Some(line) = self.log.announcement() {
@@ -327,9 +336,17 @@ impl<S: System> Supervisor<S> {
         panic_any(CrashInfo { report, has_exited: exit.is_some(), ..crash })
     }
 
+    /// A process that is still starting may have no handler for SIGTERM yet, so it does not count.
+    fn count_shutdown(&mut self, counter: &'static str, context: &mut Context<'_>) {
+        if self.calls.has_served {
+            self.notices.push(context.pending(Notice::Counted(counter)));
+        }
+    }
+
     fn terminate(&mut self, context: &mut Context<'_>) {
         self.is_terminating = true;
         if self.child.is_some() {
+            self.count_shutdown(service_branches::TERMINATED, context);
             self.deliver(ServiceInput::Terminate, context);
         } else {
             self.timer = None;
@@ -367,7 +384,8 @@ impl<S: System> Process for Supervisor<S> {
         match input {
             Input::Start => {
                 let seed = self.choose_seed(context);
-                self.system = Some(S::boot(&self.boot, self.declared, seed));
+                let system = self.system.insert(S::boot(&self.boot, self.declared, seed));
+                self.preparations.drain(..).for_each(|instruction| system.prepare(instruction));
                 self.start(seed, context);
             }
             Input::Message { from, bytes } => {
@@ -403,6 +421,9 @@ impl<S: System> Process for Supervisor<S> {
             self.deliver(ServiceInput::Wake, context);
         }
         self.system().send(context);
+        for notice in self.system().take_notices().into_iter().chain(self.log.take_notices()) {
+            self.notices.push(context.pending(notice));
+        }
     }
 
     fn deadline(&self) -> Option<LocalTime> {
@@ -430,6 +451,9 @@ impl<S: System> Process for Supervisor<S> {
             Instruction::Members(members) => self.members = members,
             Instruction::Serve => self.calls.is_set_up = true,
             Instruction::SetUp | Instruction::Terminate => self.instructions.push(instruction),
+            Instruction::CutSegments | Instruction::WatchDamage { .. } => {
+                self.preparations.extend(self.system.is_none().then_some(instruction));
+            }
         }
     }
 

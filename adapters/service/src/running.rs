@@ -20,7 +20,6 @@ pub(crate) struct End {
     pub(crate) exit: Option<Exit>,
     /// Whether a runtime may have printed a panic before it ended the process in this way.
     pub(crate) may_be_panic: bool,
-    pub(crate) is_of_client: bool,
     /// The last lines of the report.
     pub(crate) notes: Vec<String>,
 }

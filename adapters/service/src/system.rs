@@ -1,6 +1,10 @@
 //! The operating system of a server, as its supervisor sees it.
 
-use wavetank_process::{Boot, Context, Service, raft_core::NodeId, service::Remains};
+use wavetank_process::{
+    Boot, Context, Service,
+    raft_core::NodeId,
+    service::{Instruction, Notice, Remains},
+};
 
 use crate::messages::ServiceInput;
 
@@ -38,6 +42,13 @@ pub(crate) trait System: 'static {
     /// A sync has ended for which only one thread waits. Returns the input that wakes it.
     fn end_sync(&mut self, _sync: u64) -> Option<ServiceInput<'static>> {
         None
+    }
+
+    /// Takes an instruction that concerns the system, before the service starts.
+    fn prepare(&mut self, _: Instruction) {}
+
+    fn take_notices(&mut self) -> Vec<Notice> {
+        Vec::new()
     }
 
     fn remains(&self) -> Option<Remains> {

@@ -37,7 +37,10 @@ impl DiskOperation {
             FileOperation::Read(..) => Self::Read,
             FileOperation::Edit(_) => Self::Write,
             FileOperation::FailedWriteBack => Self::WriteBack,
-            FileOperation::Sync { .. } | FileOperation::LateError | FileOperation::FailedSync => Self::Sync,
+            FileOperation::Sync { .. }
+            | FileOperation::SyncRange { .. }
+            | FileOperation::LateError
+            | FileOperation::FailedSync => Self::Sync,
         }
     }
 

@@ -4,7 +4,7 @@
 //! then, the disk may hold any version of a page since the last sync, or a sector-by-sector mix of
 //! two versions. Similarly, the file may have any of its earlier lengths.
 
-use std::{collections::BTreeMap, mem, sync::Arc};
+use std::{collections::BTreeMap, mem, ops::Range, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +16,9 @@ use super::{
 /// At least this many recent changes stay unsynced, and may be lost. Older ones are eventually
 /// written back, as on Linux.
 const REMEMBERED: usize = 4_096;
+
+/// Large changes are written back sooner, because each of them is kept in memory.
+const REMEMBERED_BYTES: usize = 128 << 20;
 
 const SECTORS_PER_PAGE: usize = PAGE / SECTOR;
 
@@ -107,6 +110,9 @@ impl<I: Image> File<I> {
                 }
             }
         }
+        if matches!(&edit, Edit::Write(_, data) if REMEMBERED_BYTES / REMEMBERED < data.len()) {
+            self.limit_unsynced_bytes();
+        }
         self.now.apply(&edit);
         self.has_new_time = true;
         self.last += 1;
@@ -161,6 +167,45 @@ impl<I: Image> File<I> {
         }
         // Forgotten changes stay in the list, because a power loss still has to decide about them.
         self.unsynced.retain(|unwritten| covered < unwritten.number || !unwritten.is_dirty);
+    }
+
+    /// Like [`sync`](Self::sync), but the data outside the pages with these bytes stays unsynced.
+    #[doc(hidden)] // Internal.
+    pub fn sync_range(&mut self, covered: u64, bytes: Range<u64>, guarantees: Option<Guarantees>) {
+        let pages = bytes.start / PAGE_BYTES..bytes.end.div_ceil(PAGE_BYTES);
+        let mut outside = Vec::<Unwritten>::new();
+        for unwritten in mem::take(&mut self.unsynced) {
+            let is_due = unwritten.is_dirty && unwritten.number <= covered;
+            if let (Edit::Cut(size), true) = (&unwritten.edit, is_due) {
+                // The truncation becomes durable, so no later write-back may bring back what it has removed.
+                outside.retain(|earlier| earlier.edit.range().0 < *size);
+                outside.iter_mut().for_each(|it| it.edit = it.edit.within(it.edit.pages().start, *size));
+            }
+            if !is_due || !unwritten.edit.is_data() {
+                self.unsynced.push(unwritten);
+                continue;
+            }
+            for page in unwritten.edit.pages() {
+                let part = Unwritten { edit: unwritten.edit.within(page, u64::MAX), ..unwritten };
+                if pages.contains(&page) { self.unsynced.push(part) } else { outside.push(part) }
+            }
+        }
+        self.sync(covered, guarantees);
+        self.unsynced.append(&mut outside);
+        self.unsynced.sort_by_key(|unwritten| unwritten.number);
+    }
+
+    /// Writes back all but the last [`REMEMBERED_BYTES`].
+    fn limit_unsynced_bytes(&mut self) {
+        let mut bytes = 0;
+        let too_old = self.unsynced.iter().rfind(|unwritten| {
+            let later = bytes;
+            bytes += if let Edit::Write(_, data) = &unwritten.edit { data.len() } else { 0 };
+            REMEMBERED_BYTES < later
+        });
+        if let Some(unwritten) = too_old {
+            self.sync(unwritten.number, None);
+        }
     }
 
     /// Applies the truncations up to number `covered` to the forgotten changes before them. The

@@ -34,6 +34,9 @@ pub enum FileOperation {
     FailedSync,
     /// A background write-back that fails. The next sync reports the error.
     FailedWriteBack,
+    /// Like `Sync`, but writes only the pages with these bytes. Only a service does this.
+    #[doc(hidden)] // Internal.
+    SyncRange { start: u64, end: u64, is_data_only: bool },
 }
 
 impl Operation {
@@ -52,9 +55,10 @@ impl Operation {
     /// Returns the file or folder that this syncs or fails to sync, if it is a sync.
     #[doc(hidden)] // Internal.
     pub fn synced_node(&self) -> Option<u64> {
-        use FileOperation::{FailedSync, LateError, Sync};
+        use FileOperation::{FailedSync, LateError, Sync, SyncRange};
         match self {
-            Self::SyncFolder(node) | Self::File(node, Sync { .. } | LateError | FailedSync) => Some(*node),
+            Self::SyncFolder(node)
+            | Self::File(node, Sync { .. } | SyncRange { .. } | LateError | FailedSync) => Some(*node),
             Self::File(..) | Self::Name(_) => None,
         }
     }
@@ -83,6 +87,7 @@ fn describe_file_operation(operation: &FileOperation, file: &str) -> (&'static s
         FileOperation::Read(..) => ("read", format!("reads {file}")),
         FileOperation::Edit(edit) => describe_edit(edit, file),
         FileOperation::Sync { .. } => ("sync", format!("syncs {file}")),
+        FileOperation::SyncRange { start, end, .. } => ("sync", format!("syncs {start}..{end} of {file}")),
         FileOperation::LateError => ("sync", format!("syncs {file}, which reports an earlier error")),
         FileOperation::FailedSync => ("failed_sync", format!("fails to sync {file}")),
         FileOperation::FailedWriteBack => ("failed_write_back", format!("fails to write back {file}")),

@@ -272,6 +272,12 @@ impl Files {
     /// write its metadata stops accepting writes altogether.
     #[doc(hidden)] // Internal.
     pub fn sync(&mut self, file: u64, is_data_only: bool) -> io::Result<()> {
+        self.sync_by(file, FileOperation::Sync { is_data_only })
+    }
+
+    /// Like [`sync`](Self::sync), with the operation that is recorded if it succeeds.
+    #[doc(hidden)] // Internal.
+    pub fn sync_by(&mut self, file: u64, sync: FileOperation) -> io::Result<()> {
         if self.names.is_folder(file) {
             self.operations.push_back(Operation::SyncFolder(file));
             return Ok(());
@@ -281,7 +287,7 @@ impl Files {
         let operation = match (fails, owes_error) {
             (true, _) => FileOperation::FailedSync,
             (_, true) => FileOperation::LateError,
-            _ => FileOperation::Sync { is_data_only },
+            _ => sync,
         };
         self.operations.push_back(Operation::File(file, operation));
         if fails {

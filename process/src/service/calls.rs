@@ -151,6 +151,8 @@ impl Recorded {
 pub enum Objection {
     /// It has returned this error.
     Violated(String),
+    /// It seems to accept the history, but this warning casts doubt on that.
+    Unclear(String),
     /// It has panicked, exited or never returned.
     Broken(String),
     /// The real computer could not run it.

@@ -377,9 +377,22 @@ impl PlayedFile {
         {
             output.line(translation);
         }
+        for caveat in self.caveats() {
+            output.styled(OPEN, "warning", format_args!(": {caveat}"));
+        }
         if arguments.trace {
             output.line("");
         }
+    }
+
+    /// Returns the warnings about a service, unless they are part of a violation's report.
+    fn caveats(&self) -> Vec<&String> {
+        let has_passed = matches!(self.outcome.verdict, Ok(Verdict::Pass));
+        wavetank_sim::cluster::event::Event::backdrop(&self.outcome.trace)
+            .filter(|_| has_passed)
+            .iter()
+            .flat_map(|it| &it.warnings)
+            .collect()
     }
 
     fn print_json(&self, output: &mut Output) {
@@ -401,6 +414,7 @@ impl PlayedFile {
         let (hash, events) = self.target.as_ref().map(|_| (hash.to_string(), events)).unzip();
         let line = line.with_any("hash", hash).with_any("events", events);
         let line = line.with_any("known", self.is_known.then_some(true));
+        let line = line.with_list("coverage_warnings", &self.caveats());
         output.json(&line.with_list("passed_over", passed_over).with_list("warnings", &self.warnings));
     }
 }

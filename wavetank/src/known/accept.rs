@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use wavetank_sim::signature::StableSignature;
+use wavetank_sim::{checking::names, signature::StableSignature};
 
 use super::{
     file::{Entry, KnownFile},
@@ -74,6 +74,11 @@ pub(super) fn update(opened: &KnownFile, seen: &Seen) -> Result<(KnownFile, Chan
     Ok((file, change))
 }
 
+/// The crash of a client is a bug in the test, and says nothing about the server.
+pub(super) fn is_acceptable(signature: &StableSignature) -> bool {
+    signature.kind.as_deref() != Some(names::CLIENT)
+}
+
 fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
     let mut removed = 0;
     for mut entry in std::mem::take(&mut file.entries) {
@@ -97,7 +102,7 @@ fn apply(file: &mut KnownFile, seen: &Seen) -> Change {
     }
 
     let kept = file.entries.len();
-    for (signature, occurrences) in &seen.failures {
+    for (signature, occurrences) in seen.failures.iter().filter(|(signature, _)| is_acceptable(signature)) {
         let position = file.entries.iter().position(|entry| entry.fits(signature)).unwrap_or_else(|| {
             file.entries.push(new_entry(signature, &occurrences.example, &file.entries));
             file.entries.len() - 1

@@ -22,8 +22,8 @@ type view struct {
 	address, length uintptr
 	// The process may store to a view that is watched or private.
 	isWatched, isPrivate bool
-	// Lengths from the start of the view. The file has no pages past the accessible ones.
-	accessible, writable uintptr
+	// The file has no pages past this length.
+	accessible uintptr
 }
 
 func wholePages(length uintptr) uintptr { return (length + pageBytes - 1) &^ (pageBytes - 1) }
@@ -45,30 +45,19 @@ func (v *view) resize(accessible uintptr) {
 		if reserve(v.address+accessible, v.accessible-accessible, syscall.MAP_FIXED) < 0 {
 			runtime.WavetankOutOfMemory()
 		}
-		v.writable = min(v.writable, accessible)
 	case v.isPrivate:
-		v.makeWritable(accessible)
+		runtime.WavetankProtect(v.address, accessible, readAndWrite)
 	default:
 		runtime.WavetankProtect(v.address+v.accessible, accessible-v.accessible, syscall.PROT_READ)
 	}
 	v.accessible = accessible
 }
 
-func (v *view) makeWritable(length uintptr) {
-	if length > v.writable {
-		v.writable = wholePages(length)
-		runtime.WavetankProtect(v.address, v.writable, readAndWrite)
-	}
-}
-
 func (v *view) fill(address uintptr, data []byte) {
 	start, end := address&^(pageBytes-1), address+uintptr(len(data))
-	if v.isWatched {
+	if !v.isPrivate {
 		runtime.WavetankProtect(start, end-start, readAndWrite)
 		defer runtime.WavetankProtect(start, end-start, syscall.PROT_READ)
-	} else {
-		// Leave the pages writable: protecting them again would cost two real calls per file write.
-		v.makeWritable(end - v.address)
 	}
 	copy(bytesAt(address, len(data)), data)
 }

@@ -1,7 +1,7 @@
 //! An open file or folder.
 
 use linux_raw_sys::{errno::*, general::*};
-use wavetank_fs::disk::{Edit, SECTOR};
+use wavetank_fs::disk::{Edit, FileOperation, SECTOR};
 
 use super::{
     Disk, MAX_FILE_BYTES, PERMISSIONS,
@@ -13,7 +13,7 @@ use crate::call::{Outcome, ensure, refused};
 pub(crate) struct File {
     pub(crate) node: u64,
     /// In a folder, this counts entries.
-    offset: u64,
+    pub(crate) offset: u64,
     /// The entries that the folder had when it was first read.
     listing: Vec<Vec<u8>>,
 }
@@ -95,7 +95,11 @@ impl File {
         disk.write(self.node, offset, bytes)?;
         // O_SYNC includes the bit of O_DSYNC.
         if flags & O_DSYNC != 0 {
-            disk.sync(self.node, flags & O_SYNC != O_SYNC)?;
+            let is_data_only = flags & O_SYNC != O_SYNC;
+            disk.sync_by(
+                self.node,
+                FileOperation::SyncRange { start: offset, end: offset + count, is_data_only },
+            )?;
         }
         if at.is_none() {
             self.offset = offset + count;

@@ -98,6 +98,14 @@ impl Disk {
         self.let_go(node);
     }
 
+    pub(crate) fn has_overlapping_maps(&self) -> bool {
+        let mut spans =
+            Vec::from_iter(self.maps.iter().map(|map| (map.file, map.offset, map.offset + map.length)));
+        spans.sort_unstable();
+        !spans
+            .is_sorted_by(|(file, _, end), (next_file, next_start, _)| file != next_file || end <= next_start)
+    }
+
     pub(super) fn maps_of(&self, file: u64) -> Vec<Map> {
         self.maps.iter().filter(|map| map.file == file && !map.is_detached).copied().collect()
     }

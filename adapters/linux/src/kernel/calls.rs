@@ -9,7 +9,6 @@ use linux_raw_sys::{
 
 use super::{
     Kernel,
-    control::PROCESS_ID,
     paths::statfs,
     process,
     transfer::Layout::{Buffer, Vectors},
@@ -87,7 +86,8 @@ calls! { |kernel, call|
         | __NR_tkill: Full,
     Loader __NR_ppoll | __NR_pselect6 | __NR_epoll_pwait | __NR_epoll_pwait2 | __NR_sched_yield | __NR_exit
         | __NR_exit_group | __NR_set_tid_address | __NR_wait4 | __NR_waitid | __NR_getcpu | __NR_getresuid
-        | __NR_getresgid | __NR_getpgrp | __NR_getpgid | __NR_getsid: Full,
+        | __NR_getresgid | __NR_getpgrp | __NR_getpgid | __NR_getsid
+        | __NR_close_range: Full,
     Loader __NR_clock_getres | __NR_time | __NR_times | __NR_clock_nanosleep | __NR_alarm | __NR_setitimer
         | __NR_getitimer: Partial("Time"),
     Loader __NR_clone | __NR_clone3 | __NR_set_robust_list | __NR_futex | __NR_prctl
@@ -99,7 +99,7 @@ calls! { |kernel, call|
         | __NR_sched_setaffinity | __NR_sched_getscheduler | __NR_sched_get_priority_min
         | __NR_sched_get_priority_max: Partial("Hints"),
     Loader __NR_sched_setscheduler | __NR_sched_setparam | __NR_setsid: Refused(EPERM),
-    Loader __NR_statx | __NR_close_range | __NR_preadv2 | __NR_pwritev2 | __NR_memfd_create | __NR_name_to_handle_at
+    Loader __NR_statx | __NR_preadv2 | __NR_memfd_create | __NR_name_to_handle_at
         | __NR_io_uring_setup | __NR_io_setup | __NR_inotify_init | __NR_inotify_init1 | __NR_fanotify_init
         | __NR_rseq | __NR_membarrier | __NR_futex_waitv | __NR_timer_create | __NR_sched_getattr
         | __NR_sched_setattr | __NR_mincore | __NR_mlock2 | __NR_mseal | __NR_pkey_alloc | __NR_userfaultfd
@@ -131,6 +131,7 @@ calls! { |kernel, call|
     All __NR_writev: Full => kernel.write(call, Vectors, None),
     All __NR_pwrite64: Full => kernel.write(call, Buffer, Some(call.offset(3)?)),
     All __NR_pwritev: Full => kernel.write(call, Vectors, Some(call.offset(3)?)),
+    All __NR_pwritev2: Partial("Fallbacks") => kernel.pwritev2(call),
 
     All __NR_close: Full => kernel.close(call.int(0)),
     All __NR_dup: Full => kernel.duplicate(call.int(0), 0, false),
@@ -209,17 +210,17 @@ calls! { |kernel, call|
     All __NR_recvfrom: Partial("Unsupported") => kernel.recvfrom(call),
     All __NR_recvmsg: Partial("Unsupported") => kernel.recvmsg(call),
 
-    All __NR_getpid | __NR_gettid: Full => Ok(PROCESS_ID),
+    All __NR_getpid | __NR_gettid: Full => Ok(kernel.process_id.into()),
     All __NR_getppid: Full => Ok(1),
     All __NR_getuid | __NR_geteuid | __NR_getgid | __NR_getegid: Full => Ok(USER.into()),
     All __NR_getgroups: Full => Ok(0),
-    All __NR_kill: Partial("Signals") => process::kill(call.args[0], call.int(1)),
+    All __NR_kill: Partial("Signals") => kernel.kill(call.args[0], call.int(1)),
     All __NR_uname: Full => kernel.uname(call),
     All __NR_getrlimit: Full => kernel.limit(call, call.flags(0), 0, call.args[1]),
     All __NR_setrlimit: Partial("Computer") => kernel.limit(call, call.flags(0), call.args[1], 0),
     All __NR_prlimit64: Partial("Computer") => kernel.prlimit(call),
     All __NR_getrusage: Partial("Computer") => process::getrusage(call),
-    All __NR_sched_getaffinity: Full => process::sched_getaffinity(call),
+    All __NR_sched_getaffinity: Full => kernel.sched_getaffinity(call),
     All __NR_sysinfo: Partial("Computer") => kernel.sysinfo(call),
     All __NR_clock_gettime: Full => kernel.clock_gettime(call),
     All __NR_gettimeofday: Full => kernel.gettimeofday(call),

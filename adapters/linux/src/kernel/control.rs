@@ -5,13 +5,10 @@ use linux_raw_sys::{errno::*, general::*};
 use super::Kernel;
 use crate::{
     call::{Call, Id, Outcome, Stop, ensure, is_within_offsets, pair, unsupported},
-    descriptors::{Descriptor, MAX_DESCRIPTORS, Object},
+    descriptors::{Descriptor, Object},
     disk::{Lock, Owner},
     pipe::PipeEnd,
 };
-
-/// The id of the process, and of its first thread.
-pub const PROCESS_ID: u64 = 100;
 
 /// The flags that `F_SETFL` changes.
 const CHANGEABLE: u32 = O_APPEND | O_NONBLOCK | O_DIRECT | O_NOATIME;
@@ -62,7 +59,7 @@ impl Kernel {
     /// Duplicates a descriptor to the lowest free number from `least` on.
     pub(super) fn duplicate(&mut self, old: i32, least: usize, closes_on_exec: bool) -> Outcome {
         let id = self.descriptors.descriptor(old)?.id;
-        ensure(least < MAX_DESCRIPTORS, EINVAL)?;
+        ensure(least < self.descriptors.limit(), EINVAL)?;
         let new = self.descriptors.free(least)?;
         self.descriptors.insert(new, Descriptor { id, closes_on_exec });
         Ok(new as u64)
@@ -70,7 +67,7 @@ impl Kernel {
 
     pub(super) fn duplicate_to(&mut self, old: i32, new: i32, flags: u32) -> Outcome {
         ensure(flags & !O_CLOEXEC == 0 && old != new, EINVAL)?;
-        ensure((new as usize) < MAX_DESCRIPTORS, EBADF)?;
+        ensure((new as usize) < self.descriptors.limit(), EBADF)?;
         self.descriptors.descriptor(old)?;
         if self.descriptors.descriptor(new).is_ok() {
             self.close(new)?;
@@ -182,7 +179,7 @@ impl Kernel {
         };
         let kind = if *is_exclusive { F_WRLCK } else { F_RDLCK };
         let length = if bytes.end == u64::MAX { 0 } else { bytes.end - bytes.start };
-        let process = if *owner == Owner::Process { PROCESS_ID } else { u32::MAX.into() };
+        let process = if *owner == Owner::Process { self.process_id.into() } else { u32::MAX.into() };
         call.write_words(call.args[2], &[kind.into(), bytes.start, length, process])
     }
 }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use linux_raw_sys::{errno::*, general::*};
-use wavetank_fs::disk::PAGE;
+use wavetank_fs::disk::{FileOperation, PAGE};
 
 use super::Kernel;
 use crate::{
@@ -113,6 +113,7 @@ impl Kernel {
             open: open.id,
             has_descriptor: true,
         });
+        self.note_read(file, offset, end - address);
         Ok(address)
     }
 
@@ -153,9 +154,13 @@ impl Kernel {
     pub(super) fn msync(&mut self, call: &Call<'_>) -> Outcome {
         let how = call.flags(2) & !MS_INVALIDATE;
         ensure(matches!(how, 0 | MS_ASYNC | MS_SYNC), EINVAL)?;
-        for map in self.disk.maps_at(pages(call)?) {
+        let pages = pages(call)?;
+        for map in self.disk.maps_at(pages.clone()) {
             if how == MS_SYNC && !map.is_detached {
-                self.disk.sync(map.file, true)?;
+                let offset_of =
+                    |address: u64| map.offset + address.saturating_sub(map.address).min(map.length);
+                let [start, end] = [pages.start, pages.end].map(offset_of);
+                self.disk.sync_by(map.file, FileOperation::SyncRange { start, end, is_data_only: true })?;
             }
         }
         Ok(0)

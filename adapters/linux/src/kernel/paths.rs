@@ -3,7 +3,7 @@
 use linux_raw_sys::{errno::*, general::*};
 use wavetank_fs::disk::{PAGE, Rename, TOP};
 
-use super::Kernel;
+use super::{Kernel, Remark};
 use crate::{
     call::{Call, Outcome, ensure, refused},
     descriptors::Object,
@@ -12,8 +12,8 @@ use crate::{
     status::{SECOND, Status},
 };
 
-/// The name of the temporary folder, which is in the root folder.
-const TEMPORARY_FOLDER: &[u8] = b"tmp";
+/// Some programs assume that these folders exist, and others expect an empty disk. So each is created on first use.
+const TEMPORARY_FOLDERS: [&str; 2] = ["/tmp", "/var/tmp"];
 
 /// Libraries read system information from these folders, and tolerate missing files.
 const SYSTEM_FOLDERS: [&str; 7] =
@@ -54,14 +54,12 @@ impl Kernel {
             let root = if start == TOP && !text.starts_with(b"/") { "/" } else { "" };
             self.report_use(format!("uses the file {root}{}", String::from_utf8_lossy(&text)));
         }
-        // Some programs assume that the temporary folder exists, and others expect an empty disk.
-        // So it is created on first use.
-        if text.starts_with(b"/") && text.split(|byte| *byte == b'/').nth(1) == Some(TEMPORARY_FOLDER) {
-            let temporary = Path { start: TOP, text: TEMPORARY_FOLDER.to_vec() };
-            if self.disk.find(&temporary, Follow::Never).is_err() {
-                self.disk.create(&temporary, S_IFDIR | S_IRWXU)?;
-                // Programs never sync this folder's entry themselves, since they did not create it.
-                self.disk.sync(TOP, false)?;
+        for folder in TEMPORARY_FOLDERS {
+            let is_named = matches!(text.strip_prefix(folder.as_bytes()), Some([] | [b'/', ..]));
+            if is_named && !self.exists(folder) {
+                self.create_folders(folder)?;
+                // Programs never sync these entries themselves, since they did not create them.
+                folder.match_indices('/').try_for_each(|(slash, _)| self.sync_path(&folder[..=slash]))?;
             }
         }
         Ok(Path { start, text })
@@ -73,6 +71,19 @@ impl Kernel {
         let text = call.text(nth + 1)?;
         ensure(Device::at(&text).is_none(), EACCES)?;
         self.path(call.int(nth), text)
+    }
+
+    /// A service file may put its own version of a file such as `/etc/hosts` on the disk. That comes first, and the
+    /// built-in lines follow, so that the servers still find each other.
+    fn device_at(&self, path: &[u8]) -> Option<Device> {
+        let mut device = Device::at(path)?;
+        if let Device::Text { content, .. } = &mut device
+            && let Ok(own) = self.disk.find(&Path { start: TOP, text: path.into() }, Follow::Always)
+        {
+            let lines = self.disk.read(own, 0, self.disk.size(own) as usize);
+            *content = format!("{}\n{content}", String::from_utf8_lossy(&lines).trim_end());
+        }
+        Some(device)
     }
 
     pub(super) fn target_of_descriptor(&mut self, number: i32) -> Outcome<Target> {
@@ -99,7 +110,7 @@ impl Kernel {
                 _ => self.target_of_descriptor(folder),
             };
         }
-        if let Some(device) = Device::at(&text) {
+        if let Some(device) = self.device_at(&text) {
             return Ok(Target::Special(device.status()));
         }
         let follow = if flags & AT_SYMLINK_NOFOLLOW == 0 { Follow::Always } else { Follow::BeforeSlash };
@@ -130,9 +141,10 @@ impl Kernel {
         }
         let text = call.text(1)?;
         let number = self.descriptors.free(0)?;
-        let object = if let Some(device) = Device::at(&text) {
+        let object = if let Some(device) = self.device_at(&text) {
             ensure(flags & O_DIRECTORY == 0, ENOTDIR)?;
             ensure(flags & O_ACCMODE == O_RDONLY || !matches!(device, Device::Text { .. }), EACCES)?;
+            self.remarks.extend(matches!(device, Device::Assertions).then_some(Remark::AssertionsOpened));
             Object::Device(device)
         } else {
             let path = self.path(call.int(0), text)?;

@@ -2,10 +2,9 @@
 
 use linux_raw_sys::{errno::*, general::*};
 
-use super::{EPOCH, Kernel, control::PROCESS_ID};
+use super::{EPOCH, Kernel};
 use crate::{
     call::{Call, Outcome, ensure, unsupported},
-    descriptors::MAX_DESCRIPTORS,
     device::host_name,
     status::{SECOND, timespec},
 };
@@ -13,42 +12,30 @@ use crate::{
 /// The size of each field of `struct utsname`.
 const NAME_BYTES: usize = 65;
 
-/// The soft and the hard limit of each resource. They are remembered, but not enforced.
-#[derive(Debug)]
-pub(super) struct Limits([[u64; 2]; RLIM_NLIMITS as usize]);
-
-impl Default for Limits {
-    fn default() -> Self {
-        let mut limits = [[u64::MAX; 2]; RLIM_NLIMITS as usize];
-        limits[RLIMIT_NOFILE as usize] = [MAX_DESCRIPTORS as u64; 2];
-        Self(limits)
-    }
-}
-
-fn ensure_own(process: u64) -> Outcome<()> {
-    ensure(matches!(process, 0 | PROCESS_ID), ESRCH)
-}
-
-/// Programs use the signal 0 to find out whether the process in a lock file still runs.
-pub(super) fn kill(process: u64, signal: i32) -> Outcome {
-    ensure_own(process)?;
-    if signal == 0 { Ok(0) } else { unsupported("a signal to its own process") }
-}
-
 pub(super) fn getrusage(call: &mut Call<'_>) -> Outcome {
     ensure((RUSAGE_CHILDREN..=RUSAGE_THREAD as i32).contains(&call.int(0)), EINVAL)?;
     call.write(call.args[1], &[0; size_of::<rusage>()])
 }
 
-pub(super) fn sched_getaffinity(call: &mut Call<'_>) -> Outcome {
-    const MASK_BYTES: u64 = size_of::<u64>() as u64;
-    ensure(0 < call.args[1] && call.args[1].is_multiple_of(MASK_BYTES), EINVAL)?;
-    ensure_own(call.args[0])?;
-    call.write_words(call.args[2], &[1])?;
-    Ok(MASK_BYTES)
-}
-
 impl Kernel {
+    fn ensure_own(&self, process: u64) -> Outcome<()> {
+        ensure(process == 0 || process == self.process_id.into(), ESRCH)
+    }
+
+    /// Programs use the signal 0 to find out whether the process in a lock file still runs.
+    pub(super) fn kill(&self, process: u64, signal: i32) -> Outcome {
+        self.ensure_own(process)?;
+        if signal == 0 { Ok(0) } else { unsupported("a signal to its own process") }
+    }
+
+    pub(super) fn sched_getaffinity(&self, call: &mut Call<'_>) -> Outcome {
+        const MASK_BYTES: u64 = size_of::<u64>() as u64;
+        ensure(0 < call.args[1] && call.args[1].is_multiple_of(MASK_BYTES), EINVAL)?;
+        self.ensure_own(call.args[0])?;
+        call.write_words(call.args[2], &[1])?;
+        Ok(MASK_BYTES)
+    }
+
     pub(super) fn uname(&self, call: &mut Call<'_>) -> Outcome {
         let mut bytes = Vec::new();
         for name in ["Linux", &host_name(self.settings.server), "6.1.0", "#1", "x86_64", "(none)"] {
@@ -60,7 +47,7 @@ impl Kernel {
 
     /// Reads new limits from one address, and stores the old ones at the other. Both may be 0.
     pub(super) fn limit(&mut self, call: &mut Call<'_>, resource: u32, new_at: u64, old_at: u64) -> Outcome {
-        let limits = self.limits.0.get_mut(resource as usize).ok_or(EINVAL)?;
+        let limits = self.descriptors.limits.0.get_mut(resource as usize).ok_or(EINVAL)?;
         let old = *limits;
         if new_at != 0 {
             let [soft, hard] = call.read_words(new_at)?;
@@ -71,7 +58,7 @@ impl Kernel {
     }
 
     pub(super) fn prlimit(&mut self, call: &mut Call<'_>) -> Outcome {
-        ensure_own(call.args[0])?;
+        self.ensure_own(call.args[0])?;
         self.limit(call, call.flags(1), call.args[2], call.args[3])
     }
 

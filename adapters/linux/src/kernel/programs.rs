@@ -16,10 +16,10 @@ use std::mem;
 
 use linux_raw_sys::{errno::*, general::*};
 
-use super::{Kernel, process::Limits};
+use super::Kernel;
 use crate::{
     call::{Call, Id, Memory, Outcome, Stop, ensure},
-    descriptors::{Descriptor, Object},
+    descriptors::{Descriptor, Limits, Object},
     device::{Device, Random},
     disk::MapChange,
     events::Event,
@@ -94,7 +94,7 @@ impl Kernel {
         if mem::replace(&mut other.side, side) != side {
             mem::swap(&mut other.table, &mut self.descriptors.table);
             mem::swap(&mut other.random, &mut self.random);
-            mem::swap(&mut other.limits, &mut self.limits);
+            mem::swap(&mut other.limits, &mut self.descriptors.limits);
             mem::swap(&mut other.umask, &mut self.disk.umask);
             mem::swap(&mut other.last_private_id, &mut self.network.last_private_id);
         }
@@ -137,6 +137,11 @@ impl Kernel {
     /// Returns `true` if a blocked call may have become possible since the last attempt.
     pub fn has_changes(&self) -> bool {
         !self.changed.is_empty() || !self.network.changed.is_empty()
+    }
+
+    /// Returns `true` if a store through one map may have to show in another.
+    pub fn has_overlapping_maps(&self) -> bool {
+        self.disk.has_overlapping_maps()
     }
 
     /// Takes the changes that the server must apply to its maps before it resumes.

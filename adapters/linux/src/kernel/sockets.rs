@@ -6,7 +6,7 @@ use linux_raw_sys::{
     net::*,
 };
 
-use super::Kernel;
+use super::{Kernel, Remark};
 use crate::{
     call::{Call, Id, Outcome, Stop, ensure, refused, unsupported},
     descriptors::Object,
@@ -173,6 +173,7 @@ impl Kernel {
         let number = self.descriptors.free(0)?;
         let accepted = self.network.accept(id);
         let (accepted, peer) = self.block_unless_shut(id, accepted, Err(EINVAL.into()))?;
+        self.remarks.extend(self.network.sockets[&id].lacks_reuse().then_some(Remark::NoAddressReuse));
         if call.args[1] != 0 {
             report_address(call, peer.as_ref(), call.args[1], call.args[2])
                 .inspect_err(|_| self.network.close(accepted))?;

@@ -2,14 +2,14 @@
 
 use std::mem::offset_of;
 
-use linux_raw_sys::{errno::*, net::*};
+use linux_raw_sys::{errno::*, general::*, net::*};
 
 use super::{
     Kernel,
     sockets::{read_address, report_address},
 };
 use crate::{
-    call::{Buffers, Call, Id, Outcome, ensure, is_within_offsets, unsupported},
+    call::{Buffers, Call, Id, Outcome, ensure, is_within_offsets, refused, unsupported},
     descriptors::{Object, Open},
     device::Device,
     network::Received,
@@ -58,7 +58,13 @@ impl Kernel {
         let id = open.id;
         let most = buffers.len();
         let read = match &mut open.object {
-            Object::File(file) => file.read(&self.disk, open.flags, at, most),
+            Object::File(file) => {
+                let node = file.node;
+                let offset = at.unwrap_or(file.offset);
+                ensure(buffers.suit(open.flags) || self.disk.size(node) <= offset, EINVAL)?;
+                file.read(&self.disk, open.flags, at, most)
+                    .inspect(|_| self.note_read(node, offset, most as u64))
+            }
             Object::Device(device) => Ok(device.read(at, most, &mut self.random)),
             Object::Pipe(end) => {
                 self.changed.push(end.other);
@@ -80,6 +86,7 @@ impl Kernel {
         let id = open.id;
         let wanted = buffers.len();
         let written = match &mut open.object {
+            Object::File(_) if !buffers.suit(open.flags) => Err(EINVAL.into()),
             Object::File(file) => file.write(&mut self.disk, open.flags, at, call.gather(&buffers, wanted)?),
             Object::Device(Device::Log) => {
                 self.printed.append(&mut call.gather(&buffers, wanted)?);
@@ -101,6 +108,22 @@ impl Kernel {
             Object::Socket => self.try_to_send(call, id, &buffers, &[]),
         };
         self.block(id, written)
+    }
+
+    /// Writes as if the file had been opened with the flags of this call.
+    pub(super) fn pwritev2(&mut self, call: &mut Call<'_>) -> Outcome {
+        let at = if call.args[3] == u64::MAX { None } else { Some(call.offset(3)?) };
+        let open = self.descriptors.usable(call.int(0))?;
+        if call.flags(5) & !(RWF_DSYNC | RWF_SYNC | RWF_APPEND) != 0 {
+            return Err(refused(EOPNOTSUPP, "some flags of pwritev2"));
+        }
+        let usual = open.flags;
+        for (given, flag) in [(RWF_DSYNC, O_DSYNC), (RWF_SYNC, O_SYNC), (RWF_APPEND, O_APPEND)] {
+            open.flags |= if call.flags(5) & given == 0 { 0 } else { flag };
+        }
+        let written = self.write(call, Layout::Vectors, at);
+        self.descriptors.usable(call.int(0))?.flags = usual;
+        written
     }
 
     /// `to` is an encoded address, or empty.
@@ -153,6 +176,8 @@ impl Kernel {
         flags: u32,
     ) -> Outcome<(u64, bool)> {
         let id = self.socket_of(call)?;
+        // No error is ever queued.
+        ensure(flags & MSG_ERRQUEUE == 0, EAGAIN)?;
         ensure_known(flags, RECEIVE_FLAGS)?;
         let received = self.network.read(id, buffers.len(), flags & MSG_PEEK != 0);
         let Received { bytes, sender, .. } = if flags & MSG_DONTWAIT == 0 {

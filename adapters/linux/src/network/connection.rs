@@ -53,7 +53,7 @@ pub(super) struct Connection {
     /// What the process has written from the offset `acknowledged` on.
     pub(super) unacknowledged: VecDeque<u8>,
     acknowledged: u64,
-    sent: u64,
+    pub(super) sent: u64,
     peer_window_end: u64,
     /// The length of the stream, once the process has ended it.
     end: Option<u64>,

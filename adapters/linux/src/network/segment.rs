@@ -42,9 +42,11 @@ pub(super) enum Kind {
     Datagram,
     /// No socket has taken a datagram.
     Unreachable,
+    /// The beginning of a segment with data, which follows whole.
+    Part,
 }
 
-const KINDS: [Kind; 8] = [
+const KINDS: [Kind; 9] = [
     Kind::Open,
     Kind::Accept,
     Kind::Data,
@@ -53,6 +55,7 @@ const KINDS: [Kind; 8] = [
     Kind::Killed,
     Kind::Datagram,
     Kind::Unreachable,
+    Kind::Part,
 ];
 
 /// Offsets are like TCP sequence numbers: they count the bytes sent in one direction, and the end
@@ -126,6 +129,7 @@ impl Segment {
             }
             (Kind::Unreachable, _) => return Some("port unreachable".to_owned()),
             (Kind::Open, Some((_, to, _))) => format!("connect to port {}", to.port()),
+            (Kind::Part, _) => format!("the first {count} bytes"),
             (Kind::Accept, _) => "accept".to_owned(),
             (Kind::Data, _) if 0 < count => format!("{count} bytes"),
             (Kind::Data, _) if self.wants_answer => "probe".to_owned(),

@@ -116,6 +116,12 @@ impl Socket {
         self.is_stream && !self.local.is_unix()
     }
 
+    /// Whether closed connections would keep the next process from binding this port.
+    pub(crate) fn lacks_reuse(&self) -> bool {
+        let is_off = |option| self.options.number((SOL_SOCKET, option)) == 0;
+        self.is_tcp() && self.keeps_port && is_off(SO_REUSEADDR) && is_off(SO_REUSEPORT)
+    }
+
     pub(crate) fn is_listening(&self) -> bool {
         matches!(self.state, State::Listening(_))
     }

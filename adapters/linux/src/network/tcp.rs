@@ -13,6 +13,12 @@ use super::{
 };
 use crate::call::{Errno, Id, Outcome, ensure};
 
+/// Linux never splits fewer bytes than `TCP_MIN_MSS`, and Ethernet never carries more than the second number.
+/// In between, one in `CUT_ODDS` segments is cut, since each cut costs an event.
+const LEAST_SEGMENT_SIZE: usize = 88;
+const ETHERNET_SEGMENT_SIZE: usize = 1_448;
+const CUT_ODDS: usize = 16;
+
 /// Whether closing this socket resets its connection: it has unread data, or `SO_LINGER` is on with
 /// a time of zero.
 fn resets_on_close(socket: &Socket) -> bool {
@@ -191,6 +197,7 @@ impl Network {
             return self.reset(id);
         }
         socket.unread.extend(arrival.bytes);
+        self.short_reads += u64::from(segment.kind == Kind::Part && !arrival.bytes.is_empty());
         socket.has_peer_ended |= arrival.ends;
         socket.is_read_shut |= arrival.ends;
         socket.shutdowns += u64::from(arrival.ends);
@@ -210,6 +217,7 @@ impl Network {
         let Some(socket) = self.sockets.get_mut(&id) else { return };
         let State::Tcp(connection) = &mut socket.state else { return };
         let room = socket.receive_capacity.bytes.saturating_sub(socket.unread.len());
+        let sent_before = connection.sent;
         let Some(mut segment) = connection.transmit(id, room, self.now) else { return };
         let server = connection.server;
         // Ask for an immediate acknowledgement if the send buffer is half full, so that the writer
@@ -220,7 +228,22 @@ impl Network {
         if let (Kind::Open, Some(peer)) = (segment.kind, &socket.peer) {
             segment.payload = addressed(socket.local.inet(), peer.inet(), &[]);
         }
+        if let Some(part) = self.first_part(&segment, sent_before).filter(|_| server != self.server) {
+            self.send(server, part);
+        }
         self.send(server, segment);
+    }
+
+    /// Sometimes returns a segment that ends within the new bytes of this one.
+    fn first_part(&mut self, segment: &Segment, sent_before: u64) -> Option<Segment> {
+        let new_bytes = (segment.offset + segment.payload.len() as u64).saturating_sub(sent_before) as usize;
+        let random = self.cuts.as_mut().filter(|_| LEAST_SEGMENT_SIZE < new_bytes)?;
+        if new_bytes <= ETHERNET_SEGMENT_SIZE && random.below(CUT_ODDS) != 0 {
+            return None;
+        }
+        let missing = 1 + random.below(new_bytes - 1);
+        let payload = segment.payload[..segment.payload.len() - missing].to_vec();
+        Some(Segment { kind: Kind::Part, wants_answer: false, payload, ..*segment })
     }
 }
 

@@ -15,6 +15,7 @@ use crate::call::Id;
 
 /// Joins the TCP segments for each server. Every message is an event of the run, so fewer are better.
 fn bundle(segments: Vec<(u64, Segment)>) -> Vec<Message> {
+    let mut parts = Vec::new();
     let mut datagrams = Vec::new();
     let mut bundles = Vec::<Message>::new();
     for (to, segment) in segments {
@@ -23,12 +24,12 @@ fn bundle(segments: Vec<(u64, Segment)>) -> Vec<Message> {
             _ if matches!(segment.kind, Kind::Datagram | Kind::Unreachable) => {
                 datagrams.push(Message { to, bytes });
             }
+            _ if segment.kind == Kind::Part => parts.push(Message { to, bytes }),
             Some(bundle) => bundle.bytes.append(&mut bytes),
             None => bundles.push(Message { to, bytes }),
         }
     }
-    bundles.append(&mut datagrams);
-    bundles
+    parts.into_iter().chain(bundles).chain(datagrams).collect()
 }
 
 impl Network {
@@ -78,7 +79,7 @@ impl Network {
             Kind::Open => self.receive_open(server, segment),
             Kind::Datagram => self.receive_udp(segment),
             Kind::Unreachable => self.receive_unreachable(segment),
-            Kind::Accept | Kind::Data | Kind::End | Kind::Reset | Kind::Killed => {
+            Kind::Accept | Kind::Data | Kind::Part | Kind::End | Kind::Reset | Kind::Killed => {
                 self.receive_tcp(server, segment)
             }
         };

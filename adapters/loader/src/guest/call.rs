@@ -9,7 +9,6 @@ pub(super) const MICROSECOND: u64 = 1_000;
 pub(super) const MILLISECOND: u64 = 1_000_000;
 pub(super) const SECOND: u64 = 1_000_000_000;
 
-pub(super) const PROCESS_ID: u32 = wavetank_linux::PROCESS_ID as u32;
 pub(super) const USER: u64 = wavetank_linux::USER as u64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,7 +91,7 @@ impl Call {
             __NR_eventfd => (__NR_eventfd2, &[first]),
             __NR_epoll_create => (__NR_epoll_create1, &[]),
             __NR_nanosleep => (__NR_clock_nanosleep, &[CLOCK_MONOTONIC.into(), 0, first, second]),
-            __NR_tkill => (__NR_tgkill, &[PROCESS_ID.into(), first, second]),
+            __NR_tkill => (__NR_tgkill, &[0, first, second]),
             _ => return self,
         };
         Self::new(number, args)

@@ -97,6 +97,7 @@ impl Guest {
             | __NR_getdents64 | __NR_close | __NR_dup | __NR_dup2 | __NR_dup3 | __NR_fcntl => {
                 self.call_on_descriptor(call)
             }
+            __NR_close_range => self.close_range(call),
             __NR_fchdir => self.change_folder(call),
             __NR_getcwd => self.getcwd(call),
             _ if !call.paths().is_empty() => self.call_on_path(call),

@@ -4,7 +4,7 @@ use linux_raw_sys::{errno::*, general::*, prctl::*};
 
 use super::{
     Guest,
-    call::{Call, Outcome, PAGE, PROCESS_ID, SECOND, USER, ensure},
+    call::{Call, Outcome, PAGE, SECOND, USER, ensure},
     host,
     threads::NAME_BYTES,
 };
@@ -16,9 +16,9 @@ const PROCESSOR: &str = "processor\t: 0\nvendor_id\t: AuthenticAMD\nmodel name\t
     flags\t\t: fpu tsc sse sse2 ssse3 sse4_1 sse4_2 popcnt aes pclmulqdq avx avx2 fma bmi1 bmi2\n\n";
 
 /// Returns the rest of a path in the process's own folder in `/proc`.
-pub(super) fn own_entry(path: &str) -> Option<&str> {
+pub(super) fn own_entry(path: &str, id: u32) -> Option<&str> {
     let (process, rest) = path.strip_prefix("/proc/")?.split_once('/')?;
-    (process == "self" || process.parse() == Ok(PROCESS_ID)).then_some(rest)
+    (process == "self" || process.parse() == Ok(id)).then_some(rest)
 }
 
 impl Guest {
@@ -28,7 +28,7 @@ impl Guest {
         let kibibytes = self.launch.max_memory >> 10;
         let stack = &self.space.stack;
         let stack_pages = (stack.end - stack.start) / PAGE;
-        Some(match own_entry(path).unwrap_or(path) {
+        Some(match own_entry(path, self.launch.process_id).unwrap_or(path) {
             // The C library finds the first thread's stack here.
             "maps" => format!("{:x}-{:x} rw-p 00000000 00:00 0 [stack]\n", stack.start, stack.end),
             "cmdline" => self.launch.arguments.join("\0") + "\0",
@@ -37,7 +37,7 @@ impl Guest {
             "/proc/meminfo" => {
                 ["Total", "Free", "Available"].map(|kind| format!("Mem{kind}: {kibibytes} kB\n")).concat()
             }
-            "/proc/loadavg" => format!("0.00 0.00 0.00 1/1 {PROCESS_ID}\n"),
+            "/proc/loadavg" => format!("0.00 0.00 0.00 1/1 {}\n", self.launch.process_id),
             "/sys/devices/system/cpu/online" | "/sys/devices/system/cpu/possible" => "0\n".to_owned(),
             _ => return None,
         })
@@ -98,7 +98,7 @@ impl Guest {
                 host::write_if_wanted(call.args[0], &[0; 4])?;
                 Ok(self.clock(CLOCK_MONOTONIC)? / (SECOND / TICKS_PER_SECOND))
             }
-            __NR_getpid | __NR_getpgrp | __NR_getpgid | __NR_getsid => Ok(PROCESS_ID.into()),
+            __NR_getpid | __NR_getpgrp | __NR_getpgid | __NR_getsid => Ok(self.launch.process_id.into()),
             __NR_sched_getscheduler | __NR_sched_get_priority_min | __NR_sched_get_priority_max => Ok(0),
             __NR_setpriority | __NR_ioprio_set | __NR_ioprio_get => Ok(0),
             _ => self.forward(call),

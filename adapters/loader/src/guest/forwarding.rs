@@ -127,6 +127,9 @@ impl Guest {
 
     fn returned(&mut self, call: Call, result: u64) -> Outcome {
         let outcome = outcome_of(result);
+        if matches!(call.number, __NR_write | __NR_writev | __NR_pwrite64 | __NR_pwritev | __NR_pwritev2) {
+            self.count_written(outcome.unwrap_or(0));
+        }
         if outcome == Err(EPIPE.into()) && raises_sigpipe(call) {
             self.thread().pending |= signals::bit(SIGPIPE);
         }

@@ -166,3 +166,31 @@ pub(super) fn write_words(address: u64, words: &[u64]) -> Outcome {
 pub(super) fn write_if_wanted(address: u64, words: &[u64]) -> Outcome {
     if address == 0 { Ok(0) } else { write_words(address, words) }
 }
+
+/// Each mounted file that the guest opens takes a real descriptor, and the host's soft limit must not show.
+pub(super) fn raise_descriptor_limit() {
+    let mut limits = [0_u64; 2];
+    // SAFETY: these calls read and write only that array.
+    unsafe {
+        _ = linux(__NR_getrlimit, &[RLIMIT_NOFILE.into(), limits.as_mut_ptr() as u64]);
+        _ = linux(__NR_setrlimit, &[RLIMIT_NOFILE.into(), [limits[1]; 2].as_ptr() as u64]);
+    }
+}
+
+/// Returns the pages that the guest has touched, and may change.
+pub(super) fn writable_pages() -> Vec<u64> {
+    let maps = std::fs::read_to_string("/proc/self/maps").unwrap_or_default();
+    let writable = maps.lines().filter_map(|line| {
+        let (start, end) = line.split_once(" rw")?.0.split_once('-')?;
+        Some((u64::from_str_radix(start, 16).ok()?, u64::from_str_radix(end, 16).ok()?))
+    });
+    let mut pages = Vec::new();
+    for (start, end) in writable.filter(|(start, end)| is_of_guest(*start, end - start)) {
+        let mut resident = vec![0_u8; ((end - start) / PAGE) as usize];
+        // SAFETY: the call stores one byte for each page.
+        _ = unsafe { linux(__NR_mincore, &[start, end - start, resident.as_mut_ptr() as u64]) };
+        let all = (start..end).step_by(PAGE as usize).zip(resident);
+        pages.extend(all.filter_map(|(page, flags)| (flags & 1 != 0).then_some(page)));
+    }
+    pages
+}

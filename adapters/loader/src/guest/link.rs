@@ -27,6 +27,8 @@ pub(super) struct Link {
     /// Whether the kernel has written to an invalid address since the last result.
     pub(super) has_faulted: bool,
     gaps: Vec<String>,
+    /// A feature that was refused since the guest last waited, and without which hardly any program can continue.
+    pub(super) vital_gap: Option<&'static str>,
 }
 
 impl Link {
@@ -44,6 +46,7 @@ impl Link {
             quiet: Bytes::new(),
             has_faulted: false,
             gaps: Vec::new(),
+            vital_gap: None,
         }
     }
 
@@ -94,6 +97,7 @@ impl Guest {
                 Order::Quiet(kinds) => self.link.quiet = kinds,
                 Order::ResizeMap(address, length) => self.views.resize(address, length),
                 Order::FillMap(address, bytes) => self.views.fill(address, &bytes),
+                Order::MapsOverlap(overlap) => self.views.overlap = overlap,
                 Order::Terminate => self.signals.send(SIGTERM),
                 Order::Hold(place) => self.holds.want(place),
                 Order::Resume => self.resume_held(),
@@ -115,6 +119,13 @@ impl Guest {
         self.next_order()
     }
 
+    /// Lets the stores through one map show in the others, before another thread may run.
+    pub(super) fn publish_stores(&mut self) {
+        if self.views.may_be_stale() {
+            self.ask(&Report::Published);
+        }
+    }
+
     /// Records that the guest used a feature that is not simulated. A failure report mentions the
     /// feature, because it may be the cause.
     pub(super) fn note_gap(&mut self, what: &str) {
@@ -129,6 +140,7 @@ impl Guest {
     }
 
     pub(super) fn end(&mut self, ending: Ending) -> ! {
+        let ending = self.link.vital_gap.map_or(ending, |what| Ending::Unsupported(what.to_owned()));
         let stack = self.stack(usize::MAX).iter().map(|frame| frame.function.clone()).collect();
         self.ask(&Report::Ended(ending, stack));
         unreachable!("the simulator kills a loader that has ended")

@@ -64,6 +64,11 @@ impl Guest {
             }
             outcome = outcome.inspect(|_| self.space.next += length).or(Err(ENOMEM.into()));
         }
+        if flags & MAP_FIXED != 0 && !host::is_of_guest(address, length) {
+            self.link.vital_gap = Some(
+                "fixed addresses that wavetank needs itself. Build it without AddressSanitizer or ThreadSanitizer",
+            );
+        }
         if outcome == Err(ENOMEM.into()) {
             self.note_gap("an mmap, for its address or for a limit of the host such as `ulimit -v`");
         }

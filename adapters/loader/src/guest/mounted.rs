@@ -22,7 +22,10 @@ use super::{
     call::{Call, Outcome, PAGE, SECOND, Stop, ensure},
     host,
 };
-use crate::{mounts::normalised, protocol::Report};
+use crate::{
+    mounts::normalised,
+    protocol::{Ending, Report},
+};
 
 pub(super) type Descriptors = LiteMap<i32, Rc<Mounted>>;
 
@@ -67,12 +70,15 @@ impl Status {
 }
 
 /// Lists a folder in the order of its names.
-fn listing(path: &str, on_host: &str) -> io::Result<Vec<Vec<u8>>> {
+fn listing(path: &str, on_host: &str, visible: Option<&Vec<String>>) -> io::Result<Vec<Vec<u8>>> {
     let mut names = BTreeSet::new();
     names.insert((".".to_owned(), true));
     names.insert(("..".to_owned(), true));
     for entry in fs::read_dir(on_host)? {
         let entry = entry?;
+        if visible.is_some_and(|names| names.iter().all(|name| entry.file_name() != **name)) {
+            continue;
+        }
         let kind = entry.file_type()?;
         let is_folder = kind.is_dir() || kind.is_symlink() && entry.path().is_dir();
         names.insert((entry.file_name().to_string_lossy().into_owned(), is_folder));
@@ -132,18 +138,27 @@ impl Guest {
         let fixed = self.fixed_status(path, real.mode(), real.len());
         // The client sees the real mtime, because Python only uses cached bytecode whose source has
         // the recorded mtime.
-        if self.launch.is_client { Status { modified: real.mtime().cast_unsigned(), ..fixed } } else { fixed }
+        if self.launch.is_client && real.is_file() {
+            Status { modified: real.mtime().cast_unsigned(), ..fixed }
+        } else {
+            fixed
+        }
     }
 
     pub(super) fn open_on_host(&mut self, path: &str, on_host: String) -> Outcome<Mounted> {
         let real = fs::metadata(&on_host).map_err(stop)?;
         let content = if real.is_dir() {
-            Content::Folder(listing(path, &on_host).map_err(stop)?)
+            let fixed = self.launch.fixed_listing.as_ref().filter(|(folder, _)| *folder == normalised(path));
+            Content::Folder(listing(path, &on_host, fixed.map(|(_, names)| names)).map_err(stop)?)
         } else {
             // A device or a pipe would connect the guest to the host.
             ensure(real.is_file(), EACCES)?;
             self.link.send(&Report::Used(normalised(path)));
-            Content::File(File::open(&on_host).map_err(stop)?, on_host)
+            let opened = File::open(&on_host).map_err(stop);
+            if matches!(opened, Err(Stop::Error(EMFILE))) {
+                self.end(Ending::NotRun("it opens more mounted files than `ulimit -Hn` allows".to_owned()));
+            }
+            Content::File(opened?, on_host)
         };
         Ok(Mounted {
             path: path.to_owned(),
@@ -182,6 +197,19 @@ impl Guest {
             }
             _ => self.forward(call),
         }
+    }
+
+    pub(super) fn close_range(&mut self, call: Call) -> Outcome {
+        const CLOSE_RANGE_CLOEXEC: u32 = 4;
+        ensure(call.flags(0) <= call.flags(1), EINVAL)?;
+        // That list has an entry for each descriptor that was ever open.
+        for descriptor in (call.flags(0)..=call.flags(1).min(self.link.quiet.len() as u32)).map(u64::from) {
+            _ = self.call_on_descriptor(match call.flags(2) & CLOSE_RANGE_CLOEXEC {
+                0 => Call::new(__NR_close, &[descriptor]),
+                _ => Call::new(__NR_fcntl, &[descriptor, F_SETFD.into(), FD_CLOEXEC.into()]),
+            });
+        }
+        Ok(0)
     }
 
     fn read_mounted(&mut self, file: &Mounted, call: Call, offset: u64) -> Outcome {

@@ -88,7 +88,15 @@ impl Guest {
             if !folder.is_empty() && self.is_outside_disk(folder) {
                 call = call.with_text(nth, &normalised(&path))?;
             }
-            if own_entry(&path) == Some("exe") {
+            let own = own_entry(&path, self.launch.process_id);
+            // A thread names another one by writing to this file.
+            if own.is_some_and(|entry| entry.starts_with("task/") && entry.ends_with("/comm")) {
+                return self.forward(call.with_text(nth, "/dev/null")?);
+            }
+            // Cached bytecode would change Python's heap, and comes and goes.
+            let is_cache = |(folder, _): &(String, _)| path.starts_with(&format!("{folder}/__pycache__"));
+            ensure(!self.launch.fixed_listing.as_ref().is_some_and(is_cache), EACCES)?;
+            if own == Some("exe") {
                 if call.number == __NR_newfstatat && call.flags(3) & AT_SYMLINK_NOFOLLOW != 0 {
                     return self.fixed_status(&path, S_IFLNK, 0).write(call.args[2]);
                 }
@@ -107,7 +115,7 @@ impl Guest {
             return outcome;
         }
         // `realpath` looks at each folder on the way to /proc/self/exe.
-        if matches!(&*path, "/proc" | "/proc/self") || self.launch.mounts.lie_below(&path) {
+        if matches!(&*path, "/dev" | "/proc" | "/proc/self") || self.launch.mounts.lie_below(&path) {
             return self.call_outside_disk(call, path, Target::Folder);
         }
         if path.starts_with("/proc/") || path.starts_with("/sys/") {

@@ -30,6 +30,7 @@ const FREE_READINGS: u64 = 64;
 
 /// How much virtual time a guest may use before the simulator's clock has to advance.
 const MAX_WORK: u64 = 2 * MILLISECOND;
+const MAX_WRITTEN_BYTES: u64 = 64 << 20;
 
 /// A client may do this many times as much work as a server. Only a busy loop should reach that
 /// limit, since reaching it changes the run.
@@ -61,6 +62,7 @@ pub(super) struct Turn {
     random: Random,
     work: u64,
     ticks: u64,
+    written_bytes: u64,
     /// How many turns in a row have used up their time.
     busy_turns: u64,
     gives_way: bool,
@@ -85,6 +87,14 @@ impl Guest {
         } else {
             self.now += time;
             self.turn.work += time;
+        }
+    }
+
+    /// Ends the turn of a guest that keeps writing, since the simulator keeps all writes of a turn in memory.
+    pub(super) fn count_written(&mut self, bytes: u64) {
+        self.turn.written_bytes += bytes;
+        if MAX_WRITTEN_BYTES < self.turn.written_bytes {
+            self.turn.work = self.turn.work.max(MAX_WORK);
         }
     }
 
@@ -153,6 +163,7 @@ impl Guest {
     }
 
     fn await_timer(&mut self) {
+        self.link.vital_gap = None;
         let waits = self.threads.all.iter().filter_map(|thread| Some((thread.deadline?, thread.since)));
         let next = waits.chain(self.signals.alarm.map(|due| (due, 0))).min();
         let timer = match next.filter(|(end, _)| *end < NEVER) {
@@ -241,13 +252,14 @@ impl Guest {
     }
 
     fn stop_spinning(&mut self) {
+        self.publish_stores();
         self.thread().spins += 1;
         let is_any_delayed =
             self.threads.all.iter().any(|thread| matches!(thread.wait, Some(Wait::Held | Wait::Sync)));
         if self.thread().spins == MANY_SPINS && !is_any_delayed {
             let stack = self.stack(1);
             let place = stack.last().map_or("", |frame| &frame.function.name);
-            self.note_gap(&format!("full speed for a thread that spins for ever in {place}"));
+            self.link.send(&Report::Warning(format!("a thread seems to spin for ever: {place}")));
         }
         let pause = (SHORT_WAIT * self.thread().spins).min(self.launch.slack);
         _ = self.wait(Wait::Spin, Some(pause));
@@ -260,6 +272,8 @@ impl Guest {
                 let general = &self.thread().registers.general;
                 let args = [RDI, RSI, RDX, R10, R8, R9].map(|register| general[register]);
                 let call = Call { number: general[RAX] as u32, args }.modernised();
+                self.publish_stores();
+                self.views.allow_results(&call.args);
                 let outcome =
                     if self.is_held_before(call) { self.wait(Wait::Held, None) } else { self.answer(call) };
                 if self.launch.traces_calls {

@@ -6,7 +6,7 @@ use linux_raw_sys::{errno::*, general::*};
 
 use super::{
     Guest,
-    call::{Call, MICROSECOND, Outcome, PROCESS_ID, SECOND, Stop, USER, ensure, name_of_signal},
+    call::{Call, MICROSECOND, Outcome, SECOND, Stop, USER, ensure, name_of_signal},
     clocks::{read_time, write_time},
     host,
     processor::{General, RAX, RDI, RDX, RSI, RSP, Registers, VECTOR_BYTES},
@@ -124,7 +124,7 @@ impl Guest {
             _ => (&mut thread.pending, SI_TKILL),
         };
         *pending &= !bit(signal);
-        Some(Trap { signal, errno: 0, code, address: u64::from(PROCESS_ID) | USER << u32::BITS })
+        Some(Trap { signal, errno: 0, code, address: u64::from(self.launch.process_id) | USER << u32::BITS })
     }
 
     /// Delivers a signal to the current thread, if one is due. That may end its wait.
@@ -280,7 +280,7 @@ impl Guest {
     /// Sends a signal to one thread, or to the whole process if `thread` is `None`.
     pub(super) fn kill(&mut self, process: u32, thread: Option<u32>, signal: u32) -> Outcome {
         ensure(signal as usize <= COUNT, EINVAL)?;
-        ensure(matches!(process, 0 | PROCESS_ID), ESRCH)?;
+        ensure([0, self.launch.process_id].contains(&process), ESRCH)?;
         let pending = match thread {
             Some(id) => &mut self.threads.with_id(id)?.pending,
             None => &mut self.signals.pending,

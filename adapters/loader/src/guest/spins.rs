@@ -72,7 +72,18 @@ pub(super) fn search(traps: Traps, registers: &mut Registers) -> Result<bool, Tr
         *state = step(traps, registers)?;
     }
     let repeats = (1..=MAX_PERIOD).any(|period| states[period..] == states[..SEARCHED_STEPS - period]);
-    Ok(repeats && reaches(traps, registers, states.into_iter().fold(u64::MAX, u64::min))?)
+    if !repeats || !reaches(traps, registers, states.into_iter().fold(u64::MAX, u64::min))? {
+        return Ok(false);
+    }
+    // A loop may count in memory without changing a register. The tick would then decide that count.
+    let pages = host::writable_pages();
+    let before = hash_of(&pages);
+    Ok(continues(traps, registers)? && hash_of(&pages) == before)
+}
+
+fn hash_of(pages: &[u64]) -> u64 {
+    let content = |page| host::read(page, PAGE as usize).unwrap_or_default();
+    pages.iter().fold(0, |hash, page| xxh3_64_with_seed(&content(*page), hash))
 }
 
 /// Returns whether a thread that was stopped in a spin loop still spins, without waiting for a tick.

@@ -86,6 +86,9 @@ impl Guest {
             (AT_GID, USER),
             (AT_EGID, USER),
         ])?;
+        if layout.has_executable_stack {
+            host::protect(self.space.stack.start, STACK_BYTES, READ_WRITE | PROT_EXEC)?;
+        }
         self.threads.add(Registers::new(entry, stack));
         // The C library takes the size of other threads' stacks from this limit.
         host::write_words(SCRATCH, &[STACK_BYTES, u64::MAX])?;

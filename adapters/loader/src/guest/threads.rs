@@ -4,7 +4,7 @@ use linux_raw_sys::{errno::*, general::*};
 
 use super::{
     Guest,
-    call::{Call, Outcome, PROCESS_ID, Stop, ensure},
+    call::{Call, Outcome, Stop, ensure},
     host,
     processor::{RAX, RIP, RSP, Registers},
 };
@@ -63,7 +63,7 @@ pub(super) struct Thread {
 pub(super) struct Threads {
     pub(super) all: Vec<Thread>,
     pub(super) current: usize,
-    created: u32,
+    pub(super) next_id: u32,
 }
 
 impl Thread {
@@ -97,7 +97,7 @@ impl Thread {
 impl Threads {
     pub(super) fn add(&mut self, registers: Box<Registers>) -> &mut Thread {
         self.all.push(Thread {
-            id: PROCESS_ID + self.created,
+            id: self.next_id,
             registers,
             wait: None,
             since: 0,
@@ -112,7 +112,7 @@ impl Threads {
             usual_mask: None,
             signal_stack: 0..0,
         });
-        self.created += 1;
+        self.next_id += 1;
         self.all.last_mut().expect("it was added")
     }
 

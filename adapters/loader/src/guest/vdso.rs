@@ -32,11 +32,18 @@ global_asm!(
     ".quad 14, 22, 0x6ffffffc, 2f - wavetank_vdso, 0, 0",
     // Go needs a table of versions, even an empty one.
     "2: .short 1, 1, 0, 0; .quad 0, 0",
-    // One symbol, its hash table and the names.
+    // Four symbols, their hash table and their names.
     "3: .quad 0, 0, 0; .long 1; .byte 0x12, 0; .short 1; .quad 6f - wavetank_vdso, 0",
-    "4: .long 1, 2, 1, 0, 0",
+    ".long 22f - 5f; .byte 0x12, 0; .short 1; .quad 32f - wavetank_vdso, 0",
+    ".long 23f - 5f; .byte 0x12, 0; .short 1; .quad 33f - wavetank_vdso, 0",
+    ".long 24f - 5f; .byte 0x12, 0; .short 1; .quad 34f - wavetank_vdso, 0",
+    "4: .long 1, 5, 1, 0, 2, 3, 4, 0",
     "5: .byte 0; .asciz \"__vdso_clock_gettime\"; .asciz \"linux-vdso.so.1\"",
-
+    "22: .asciz \"__vdso_time\"; 23: .asciz \"__vdso_gettimeofday\"; 24: .asciz \"__vdso_getcpu\"",
+    // Without these, an old C library would use the vsyscall page, which cannot be trapped.
+    "32: mov eax, {time}; syscall; ret",
+    "33: mov eax, {gettimeofday}; syscall; ret",
+    "34: mov eax, {getcpu}; syscall; ret",
     "6: cmp edi, {last_clock}; ja 8f",
     // A loop that waits for the clock has to let other threads run.
     "movabs rcx, {clock}; dec qword ptr [rcx + 8]; jle 8f",
@@ -54,6 +61,9 @@ global_asm!(
     coarse = const CLOCK_REALTIME_COARSE,
     second = const SECOND,
     number = const __NR_clock_gettime,
+    time = const __NR_time,
+    gettimeofday = const __NR_gettimeofday,
+    getcpu = const __NR_getcpu,
     length = const IMAGE_BYTES,
 );
 

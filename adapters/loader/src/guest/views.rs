@@ -28,6 +28,7 @@ pub(super) struct Views {
     all: Vec<View>,
     /// The pages whose changes the simulator does not know yet.
     stored: Vec<u64>,
+    pub(super) overlap: bool,
 }
 
 fn pages(address: u64, length: usize) -> impl Iterator<Item = u64> {
@@ -91,6 +92,21 @@ impl Views {
             self.allow_store(page);
         }
         host::write(address, bytes)
+    }
+
+    /// Lets the loader store a small result at any of these addresses.
+    pub(super) fn allow_results(&mut self, addresses: &[u64]) {
+        const MAX_RESULT_BYTES: usize = 256;
+        for page in addresses.iter().flat_map(|address| pages(*address, MAX_RESULT_BYTES)) {
+            if self.within(page, 1).is_some() && !self.stored.contains(&page) {
+                self.allow_store(page);
+            }
+        }
+    }
+
+    /// Whether a store may have left another view out of date.
+    pub(super) fn may_be_stale(&self) -> bool {
+        self.overlap && !self.stored.is_empty()
     }
 
     pub(super) fn send_stores(&mut self, link: &mut Link) {

@@ -45,6 +45,8 @@ fn layout(header: &Header, file: &[u8]) -> Option<Layout> {
         if let Some(path) = segment.interpreter(LE, file).ok()? {
             layout.interpreter = Some(String::from_utf8_lossy(path).into_owned());
         }
+        layout.has_executable_stack |=
+            segment.p_type(LE) == PT_GNU_STACK && segment.p_flags(LE).contains(PF_X);
         if segment.p_type(LE) != PT_LOAD {
             continue;
         }

@@ -9,6 +9,7 @@ use wavetank_process::{
     service::{Arguments, Call, Ending, Function, Objection},
 };
 
+use super::answer::{self, misplaced_value, text_of};
 use crate::{
     declaration::RESERVED_NAMES,
     messages::{Change, Sample, ServiceEvent, Source, State},
@@ -35,6 +36,8 @@ enum Purpose {
 struct Request {
     purpose: Purpose,
     begun: u64,
+    /// Whether the client has said that it took effect, if it has said either.
+    has_succeeded: Option<bool>,
 }
 
 #[derive(Default)]
@@ -44,6 +47,7 @@ pub(super) struct Client {
     requests: Vec<Request>,
     /// The ids of those without an answer, each with the time at which it is given up.
     open: Vec<(usize, u64)>,
+    pub(super) warnings: Vec<String>,
     pub(super) unsent: Vec<u8>,
     next_sample: u64,
     /// The applied index and the role in the last status, and how often they have been the same.
@@ -55,10 +59,6 @@ pub(super) struct Client {
 
 fn operation(name: &str) -> String {
     if RESERVED_NAMES.contains(&name) { name.to_lowercase() } else { name.to_owned() }
-}
-
-fn text_of(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
 fn optional_text(value: &Value) -> Result<&str, &'static str> {
@@ -92,7 +92,7 @@ impl Client {
         line["timeout"] = std::time::Duration::from_nanos(timeout).as_secs_f64().into();
         self.unsent.extend_from_slice(format!("{line}\n").as_bytes());
         self.open.push((self.requests.len(), now + PATIENCE * timeout));
-        self.requests.push(Request { purpose, begun: now });
+        self.requests.push(Request { purpose, begun: now, has_succeeded: None });
     }
 
     fn has_open(&self, is_meant: fn(&Purpose) -> bool) -> bool {
@@ -148,11 +148,10 @@ impl Client {
     }
 
     /// Ends the requests whose answers are overdue.
-    pub(super) fn give_up(&mut self, now: u64, events: &mut VecDeque<ServiceEvent>) {
-        const ERROR: &str = "the client has not answered. It must flush its output, and keep the timeout";
+    pub(super) fn give_up(&mut self, now: u64, error: &str, events: &mut VecDeque<ServiceEvent>) {
         while let Some(position) = self.open.iter().position(|(_, deadline)| *deadline <= now) {
             let (id, _) = self.open.remove(position);
-            events.extend(self.failure(id, ERROR));
+            events.extend(self.failure(id, error));
         }
     }
 
@@ -163,12 +162,17 @@ impl Client {
         now: u64,
         is_midway: bool,
     ) -> Result<Option<ServiceEvent>, &'static str> {
-        let answer = serde_json::from_slice::<Value>(line.as_bytes());
-        let answer = answer.or(Err("it is not JSON. Print anything else to standard error"))?;
-        let id = answer["id"].as_u64().map_or(usize::MAX, |id| id as usize);
-        let request = self.requests.get(id).ok_or("it needs the \"id\" of a request")?;
-        if let Some(value) = answer.get("record") {
-            let (Purpose::Call(number, _), None) = (&request.purpose, answer.get("result")) else {
+        let answer = match answer::parse(line) {
+            // The Python SDK for assertions announces its output file there.
+            Err(_) if line.contains(wavetank_linux::ASSERTIONS) => return Ok(None),
+            parsed => parsed?,
+        };
+        let id = answer::id_of(&answer).unwrap_or(usize::MAX);
+        let request = self.requests.get_mut(id).ok_or("it needs the \"id\" of a request")?;
+        // A client may use one struct for all its lines, and leave the unused fields null.
+        let has_result = !answer["result"].is_null();
+        if let Some(value) = answer.get("record").filter(|record| !(record.is_null() && has_result)) {
+            let (Purpose::Call(number, _), false) = (&request.purpose, has_result) else {
                 return Err("a \"record\" needs a line of its own, with the id of an operation");
             };
             return Ok(Some(ServiceEvent::Recorded(*number, value.to_string())));
@@ -176,9 +180,16 @@ impl Client {
         let Some(result @ ("ok" | "refused" | "unknown")) = answer["result"].as_str() else {
             return Err("its \"result\" must be \"ok\", \"refused\" or \"unknown\"");
         };
+        if result != "unknown" && request.has_succeeded.replace(result == "ok") == Some(result != "ok") {
+            self.warnings.push(
+                "the client has answered one request with both ok and refused. Only the first counts"
+                    .to_owned(),
+            );
+        }
+        let is_consistent = request.begun == now && !is_midway;
         let Some(position) = self.open.iter().position(|(open, _)| *open == id) else { return Ok(None) };
         self.open.remove(position);
-        let value = &answer["value"];
+        let value = answer::value_of(&answer);
         Ok(Some(match request.purpose {
             Purpose::Call(number, _) if result == "refused" => {
                 ServiceEvent::Finished(number, Ending::Refused)
@@ -187,14 +198,18 @@ impl Client {
                 return Ok(self.failure(id, &text_of(answer.get("error").unwrap_or(&answer["result"]))));
             }
             Purpose::Call(number, is_read) => {
+                self.warnings.extend(misplaced_value(&answer, "get").filter(|_| is_read));
                 let read = if is_read { optional_text(value)? } else { "" };
                 ServiceEvent::Finished(number, Ending::Succeeded(read.to_owned()))
             }
             Purpose::Change(change, member) => ServiceEvent::Changed(change, member),
             // Otherwise, the index and the state may be from different moments.
-            Purpose::Status => ServiceEvent::Status(self.status(value, request.begun == now && !is_midway)?),
+            Purpose::Status => ServiceEvent::Status(self.status(value, is_consistent)?),
             Purpose::Check if value == "" => return Err("its \"value\" must be null, or say what is wrong"),
-            Purpose::Check => ServiceEvent::verdict(optional_text(value)?.to_owned()),
+            Purpose::Check => match (optional_text(value)?, answer["error"].as_str().unwrap_or_default()) {
+                ("", "") => ServiceEvent::Verdict(misplaced_value(&answer, "check").map(Objection::Unclear)),
+                ("", objection) | (objection, _) => ServiceEvent::verdict(objection.to_owned()),
+            },
         }))
     }
 

@@ -12,6 +12,9 @@ use super::recipe::Plan;
 const FOLDER: &str = "/.wavetank";
 const MARKER: &str = "/.wavetank/ready";
 
+/// This exists while an upgrade adds folders, so that they are synced even if a kill comes in between.
+const UNFINISHED: &str = "/.wavetank/adding-folders";
+
 /// Writes the files, and removes the set-up commands from the plan unless they have to run.
 pub(super) fn begin(kernel: &mut Kernel, plan: &mut Plan) -> Outcome<()> {
     let is_prepared = kernel.exists(MARKER);
@@ -23,12 +26,16 @@ pub(super) fn begin(kernel: &mut Kernel, plan: &mut Plan) -> Outcome<()> {
         kernel.create_folders(FOLDER)?;
     }
     let has_new_folders = plan.folders.iter().any(|folder| !kernel.exists(folder));
+    if is_prepared && has_new_folders {
+        kernel.write_file(UNFINISHED, &[])?;
+    }
     for folder in &plan.folders {
         kernel.create_folders(folder)?;
     }
     // An upgrade may add folders, and `finish` syncs only a new disk.
-    if is_prepared && has_new_folders {
+    if kernel.exists(UNFINISHED) {
         kernel.sync_disk()?;
+        kernel.remove_file(UNFINISHED)?;
     }
     for (path, content) in &plan.files {
         kernel.write_file(path, content.as_bytes())?;

@@ -68,7 +68,7 @@ pub(super) fn has_changed(path: &str) -> bool {
 /// Identifies the content of a file that runs depend on.
 #[derive(Debug, PartialEq, Eq)]
 pub struct FileHash {
-    /// In the simulation.
+    /// In the simulation, or for the client relative to the service file.
     pub path: String,
     pub(super) hash: u64,
 }

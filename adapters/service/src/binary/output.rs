@@ -11,7 +11,7 @@ use crate::{
 const SHOWN_FRAMES: usize = 16;
 
 /// A longer line is split.
-const MAX_LINE_BYTES: usize = 1 << 26;
+pub(super) const MAX_LINE_BYTES: usize = 1 << 26;
 
 /// The exit codes of Go and Rust after a panic.
 const PANIC_CODES: [u8; 2] = [2, 101];
@@ -70,7 +70,11 @@ pub(super) fn describe(program: &str, ending: &Ending, stack: &[Function]) -> En
                 error: name.clone(),
                 ..CrashInfo::default()
             });
-            let crash = CrashInfo { report, former: Some(Box::new(former)), ..present };
+            // Without symbols, only addresses tell crashes apart. They change with each build.
+            let [innermost, _] = Function::innermost(stack.iter());
+            let function =
+                innermost.first().filter(|name| name.starts_with("0x")).map(|_| innermost.join(" from "));
+            let crash = CrashInfo { report, function, former: Some(Box::new(former)), ..present };
             let exit = (*number == SIGTERM).then_some(TERMINATED);
             Box::new(End { crash, exit, may_be_panic: *number == SIGABRT, ..End::default() })
         }

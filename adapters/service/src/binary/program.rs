@@ -196,7 +196,11 @@ impl Program {
     /// Sends the order for which the loader waits, after what it has to know first.
     fn proceed(&mut self, kernel: &mut Kernel, order: &Order) -> Result<(), Ended> {
         if self.side == Side::Server {
-            for change in kernel.take_map_changes() {
+            let changes = kernel.take_map_changes();
+            if changes.iter().any(|change| matches!(change, MapChange::Resize(..))) {
+                self.link.queue(&Order::MapsOverlap(kernel.has_overlapping_maps()));
+            }
+            for change in changes {
                 self.link.queue(&match change {
                     MapChange::Resize(address, length) => Order::ResizeMap(address, length),
                     MapChange::Fill(address, bytes) => Order::FillMap(address, bytes.into()),
@@ -261,8 +265,15 @@ impl Program {
             Report::AskFrame(path, offset) => {
                 self.link.send(&Order::Frame(images::at(&path).expect("it was loaded").frame(offset)))?;
             }
-            Report::Used(_) if self.side == Side::Client => (),
-            Report::Used(path) => _ = recipe.used.lock().unwrap_or_else(PoisonError::into_inner).insert(path),
+            Report::Used(path) => {
+                // Deeper folders hold a client's dependencies, which have thousands of files.
+                let own = path
+                    .strip_prefix(&format!("{}/", recipe.folder))
+                    .filter(|it| it.matches('/').count() < 2);
+                let hashed = if self.side == Side::Client { own } else { Some(&*path) };
+                recipe.used.lock().unwrap_or_else(PoisonError::into_inner).extend(hashed.map(str::to_owned));
+            }
+            Report::Published => self.proceed(&mut linux.kernel, &Order::Answer(Answer::Returned(0)))?,
             report @ Report::Idle(timer, is_midway) => {
                 self.timer = timer;
                 self.is_midway = is_midway;

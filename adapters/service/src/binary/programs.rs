@@ -133,7 +133,7 @@ impl Programs {
         let launch = self.plan.commands.remove(0);
         let kind = if self.is_set_up() { "" } else { "the set-up command " };
         self.name = format!("{kind}{}", launch.executable);
-        let mut program = Program::spawn(launch)?;
+        let mut program = Program::spawn(Launch { process_id: kernel.process_id, ..launch })?;
         program.syncs_in_background = self.is_set_up();
         if !self.is_set_up() || !self.is_preemptible {
             program.inform(&loader::Order::EndHolds);
@@ -146,7 +146,9 @@ impl Programs {
     fn resume_client(&mut self, kernel: &mut Kernel) -> Result<bool, Ended> {
         let is_needed = self.is_set_up() && (!self.client.unsent.is_empty() || self.server.is_none());
         if let Some(launch) = self.client_launch.take_if(|_| is_needed) {
-            self.client_program.insert(Program::spawn(launch)?).inform(&loader::Order::EndHolds);
+            self.client_program
+                .insert(Program::spawn(Launch { process_id: kernel.process_id, ..launch })?)
+                .inform(&loader::Order::EndHolds);
         }
         let Some(program) = &mut self.client_program else { return Ok(false) };
         if !self.client.unsent.is_empty() {
@@ -195,7 +197,7 @@ impl Programs {
                 let quoted = String::from_iter(line.chars().take(QUOTED_CHARACTERS));
                 failure(ERROR, format!("{ERROR}: {problem}\n  {quoted}"))
             })?;
-            self.events.extend(event);
+            self.events.extend(self.client.warnings.drain(..).map(ServiceEvent::Warning).chain(event));
         }
         Ok(())
     }
@@ -240,6 +242,7 @@ impl Programs {
                     self.events.push_back(ServiceEvent::Gap(what));
                 }
             }
+            Some(loader::Report::Warning(warning)) => self.events.push_back(ServiceEvent::Warning(warning)),
             Some(loader::Report::Traced(line)) => {
                 let line = if side == Side::Client { format!("client {line}") } else { line };
                 self.events.push_back(ServiceEvent::log(Source::Loader, line));
@@ -272,7 +275,12 @@ impl Running for Programs {
     fn give(&mut self, input: ServiceInput<'_>, now: u64, linux: &mut Linux) -> Result<(), Ended> {
         linux.kernel.set_time(now);
         self.now = now;
-        self.client.give_up(now, &mut self.events);
+        let error = if self.is_set_up() {
+            "the client has not answered. It must flush its output, and keep the timeout"
+        } else {
+            "a set-up command has not exited, so neither the server nor its client has started"
+        };
+        self.client.give_up(now, error, &mut self.events);
         self.is_terminating |= matches!(input, ServiceInput::Terminate);
         match (input, self.server.as_mut().filter(|_| self.plan.commands.is_empty())) {
             (ServiceInput::Start(_), _) => linux.kernel.renew_client(),
@@ -310,9 +318,10 @@ impl Running for Programs {
             }
             let before = linux.mark();
             let progress = match self.running {
-                Some(side) => self
-                    .serve(side, linux)
-                    .map_err(|end| Box::new(End { is_of_client: side == Side::Client, ..*end })),
+                Some(side) => self.serve(side, linux).map_err(|mut end| {
+                    end.crash.is_of_client = side == Side::Client;
+                    end
+                }),
                 None => self.take_turn(&mut linux.kernel),
             };
             self.ended = progress.err();

@@ -11,7 +11,7 @@ use wavetank_process::Service;
 
 use super::{
     file::{Role, ServiceFile},
-    images,
+    images, imports,
     template::{BUILT_IN, Values},
 };
 use crate::{
@@ -33,12 +33,13 @@ pub(super) struct Recipe {
     file: ServiceFile,
     pub(super) declared: &'static Service,
     /// The absolute path of the file's folder.
-    folder: String,
+    pub(super) folder: String,
     pub(super) mounts: Mounts,
     /// The content of each template, by its name in the file.
     templates: Vec<(String, String)>,
     client_executable: String,
-    /// The mounted files that servers have opened so far.
+    client_listing: Option<(String, Vec<String>)>,
+    /// The mounted files that servers have opened so far, and the relative paths of the client's own files.
     pub(super) used: Mutex<BTreeSet<String>>,
 }
 
@@ -103,9 +104,19 @@ impl Recipe {
         let found = find_client(Path::new(&folder), &file.client[0])?;
         let client_executable = real_path(Path::new(&found), &file.client[0])?;
         file.client[0] = found;
+        let is_python = client_executable.rsplit('/').next().is_some_and(|name| name.starts_with("python"));
+        let client_listing = is_python.then(|| imports::listing(Path::new(&folder), &file.client));
         let mounts = Mounts::Listed(mounts);
-        let mut recipe =
-            Self { file, declared, folder, mounts, templates, client_executable, used: Mutex::default() };
+        let mut recipe = Self {
+            file,
+            declared,
+            folder,
+            mounts,
+            templates,
+            client_executable,
+            client_listing,
+            used: Mutex::default(),
+        };
         recipe.check_plans()?;
         Ok(recipe)
     }
@@ -187,6 +198,8 @@ impl Recipe {
             folder: "/".to_owned(),
             mounts: self.mounts.clone(),
             is_client: false,
+            fixed_listing: None,
+            process_id: 0,
             traces_calls: env::var_os("WAVETANK_TRACE_CALLS").is_some_and(|value| value == "1"),
             seed,
             slack: self.slack(),
@@ -205,6 +218,7 @@ impl Recipe {
             folder: self.folder.clone(),
             mounts: Mounts::All,
             is_client: true,
+            fixed_listing: self.client_listing.clone(),
             ..self.launch(&self.file.client, &self.file.client_env.0, values, seed)?
         })
     }

@@ -38,9 +38,20 @@ pub(super) struct Values<'v> {
 /// Returns the placeholder with which a text begins, without its braces, and the rest.
 fn placeholder(text: &str) -> Option<(&str, &str)> {
     let inner = text.strip_prefix('{')?;
-    let end = inner.find(|letter: char| !letter.is_ascii_alphanumeric() && !"_+.".contains(letter))?;
+    let end = inner.find(|letter: char| !letter.is_ascii_alphanumeric() && !"_+.- ".contains(letter))?;
     let (name, rest) = inner.split_at(end);
-    name.starts_with(|first: char| first.is_ascii_alphabetic()).then_some((name, rest.strip_prefix('}')?))
+    // Other languages use braces too, as in `{a - b}`.
+    let is_ours = !name.contains(['-', ' ']) || BUILT_IN.contains(&&*name_and_addend(name).0);
+    (is_ours && name.starts_with(|first: char| first.is_ascii_alphabetic()))
+        .then_some((name, rest.strip_prefix('}')?))
+}
+
+/// Splits `id - 1` into `id` and -1. A hyphen within a name stands for an underscore.
+fn name_and_addend(placeholder: &str) -> (String, Option<i64>) {
+    let compact = placeholder.replace(' ', "");
+    let (name, sum) = compact.split_at(compact.rfind(['+', '-']).unwrap_or(compact.len()));
+    let addend = sum.parse().ok();
+    (if addend.is_some() { name } else { &compact }.replace('-', "_"), addend)
 }
 
 impl Values<'_> {
@@ -64,21 +75,21 @@ impl Values<'_> {
     }
 
     fn value(&self, placeholder: &str) -> Option<String> {
-        let (name, added) = placeholder.split_once('+').unwrap_or((placeholder, "0"));
-        let number = match name {
+        let (name, added) = name_and_addend(placeholder);
+        let number = match &*name {
             "id" => self.id,
             "founders" => self.founders,
             "snapshot_entries" => self.snapshot_entries,
             "kept_entries" => self.kept_entries,
-            _ if name != placeholder => return None,
+            _ if added.is_some() => return None,
             "host" => return Some(format!("n{}", self.id)),
             "ip" => return Some(ip_of(self.id).to_string()),
             _ => {
-                let list = self.list(name)?;
+                let list = self.list(&name)?;
                 return Some(self.items(list)?.join(list.separator.as_deref().unwrap_or(",")));
             }
         };
-        Some(number.saturating_add(added.parse().ok()?).to_string())
+        Some(number.saturating_add_signed(added.unwrap_or(0)).to_string())
     }
 
     /// An error is the first placeholder that is unknown, as a part of the text.
@@ -126,6 +137,10 @@ mod tests {
         let expanded = values.expand(r#"{"a":{"b":{id}}} {{id}} ${HOME} {} {1} ü{host}={peers}{"#);
         assert_eq!(expanded.unwrap(), r#"{"a":{"b":2}} {id} ${HOME} {} {1} ün2=10.0.0.1:71,10.0.0.4:74{"#);
         assert_eq!(values.expand_argument("{peers...}").unwrap(), ["10.0.0.1:71", "10.0.0.4:74"]);
+        assert_eq!(
+            values.expand("{id-1} {id + 1} {kept-entries} {a - b} { id }").unwrap(),
+            "1 3 0 {a - b} { id }"
+        );
         for unknown in ["peer", "host+1", "id+", "peers..."] {
             assert_eq!(values.expand_argument(&format!("-{{{unknown}}}")), Err(unknown));
         }

@@ -16,6 +16,7 @@ pub(super) mod source {
     pub(crate) const SERVICE: u64 = 0;
     /// A request, or a membership change.
     pub(crate) const REQUEST: u64 = 1;
+    pub(crate) const SHUTDOWN: u64 = 3;
 }
 
 /// How a call has [finished](Report::Finished). With any other number, its outcome is unknown.

@@ -98,6 +98,7 @@ pub(super) fn event_of(record: Record<Report>) -> Option<ServiceEvent> {
             let source = match first {
                 source::SERVICE => Source::Server,
                 source::REQUEST => Source::Request,
+                source::SHUTDOWN => Source::Shutdown,
                 _ => Source::Status,
             };
             ServiceEvent::log(source, record.text())

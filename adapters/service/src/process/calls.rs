@@ -23,6 +23,7 @@ const REFUSAL: Outcome = Outcome::Refused { leader: None };
 #[derive(Default)]
 pub(super) struct Calls {
     pub(super) is_set_up: bool,
+    pub(super) has_served: bool,
     /// Each call by its number. It may still record values after it has returned.
     all: Vec<Arguments>,
     open: BTreeSet<u64>,
@@ -117,6 +118,7 @@ impl<S: System> Supervisor<S> {
         if self.is_terminating && name == "Get" && matches!(ending, Ending::Succeeded(_)) {
             ending = Ending::Unknown("its result is ignored after SIGTERM".to_owned());
         }
+        self.calls.has_served |= matches!(ending, Ending::Succeeded(_)) && !self.is_terminating;
         let label = format!("{}: {}", arguments.caller(), label(&arguments));
         // Only the error of a request can explain why clients are not served.
         let is_request = self.declared.kind_of(name) == OperationKind::Request;

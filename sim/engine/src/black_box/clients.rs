@@ -444,6 +444,10 @@ impl Recorder for Clients {
         WRITES_SUCCEEDED.iter().filter_map(|name| self.successes.get(name)).sum()
     }
 
+    fn omits(&self, operation: &str) -> bool {
+        self.mix.omits(operation)
+    }
+
     fn has_served(&self) -> bool {
         if !self.declared.has(Function::Get) {
             return self.successes.contains_key(OPERATION_SUCCEEDED);

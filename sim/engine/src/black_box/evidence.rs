@@ -12,6 +12,7 @@ use wavetank_process::{
 use crate::{
     checking::{invariants, names},
     cluster::implementation::{Counts, Evidence},
+    language::MAX_NAMED,
 };
 
 pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts<'_>) -> Evidence {
@@ -26,7 +27,9 @@ pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts
         audit.evidence.unchecked.push("unknown, since these results have no counters".to_owned());
         return audit.evidence;
     }
+    audit.noticed();
     audit.recovery();
+    audit.fault_tolerance();
     if !service.has(Function::Get) {
         audit.evidence.explained_checks.push(names::LINEARIZABILITY.to_owned());
     } else {
@@ -35,6 +38,8 @@ pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts
     audit.own_operations();
     audit.assertions();
     audit.damage();
+    let is_cut = (audit.has(seen::SHORT_READ), "no TCP message between servers was cut in two");
+    audit.property("short reads", "short reads", &[is_cut]);
     audit.status();
     audit.snapshots();
     audit.members(members_change);
@@ -93,6 +98,16 @@ impl Audit<'_> {
             exits => format!("no crash, apart from {exits} exits that `ExpectedExits` excused"),
         };
         self.property(&claim, "crashes", &[]);
+        if let panics @ 1.. = self.count(seen::PANIC_EXCUSED) {
+            self.evidence
+                .warnings
+                .push(format!("panics in your functions after SIGTERM were ignored: {panics}"));
+        }
+        self.expect(
+            self.has(seen::TERMINATED),
+            seen::SHUT_DOWN,
+            "no server that had served a request exited after SIGTERM, so its shutdown was not tested",
+        );
         for (counter, warning) in [
             (
                 seen::EXIT_AFTER_OTHER_LINE,
@@ -114,6 +129,36 @@ impl Audit<'_> {
             "every member answers or refuses requests in the end"
         };
         self.property(claim, "recovery", &[]);
+    }
+
+    /// Lists the warnings of single runs, with one example of each.
+    fn noticed(&mut self) {
+        let mut warnings =
+            Vec::from_iter(self.counts.branches.keys().filter_map(|key| key.strip_prefix(seen::WARNING)));
+        warnings.dedup_by_key(|warning| warning.split(": ").next());
+        self.evidence.warnings.extend(warnings.into_iter().map(str::to_owned));
+    }
+
+    fn fault_tolerance(&mut self) {
+        let has_minority = (self.has(seen::HAS_MINORITY), "that needs three servers");
+        let is_telling = (!self.service.early_writes, "`EarlyWrites`");
+        let lost_any = self.counts.branches.keys().any(|key| key.starts_with(seen::SERVED_WITHOUT));
+        // Without a status, the first server to acknowledge a write may have forwarded it to a fixed primary.
+        let lost_each =
+            |founders| (1..=founders).all(|server| self.has(seen::served_without(server, founders)));
+        let knows_leader = self.has(seen::BECOMES_LEADER) || (1..MAX_NAMED).any(lost_each);
+        let lost_leader = knows_leader && self.has(seen::SERVED_WITHOUT_FIRST_LEADER);
+
+        for (was_seen, claim) in [
+            (lost_any, "writes succeed while a server is down"),
+            (lost_leader, "fail-over from the first leader"),
+        ] {
+            self.property(claim, claim, &[has_minority, is_telling, (was_seen, "never seen")]);
+        }
+        if has_minority.0 && !lost_leader {
+            let whom = if lost_any { "its first leader" } else { "a server" };
+            self.evidence.warnings.push(format!("the cluster was never seen to accept a write while {whom} was down, so nothing shows that it can fail over"));
+        }
     }
 
     fn own_operations(&mut self) {
@@ -139,6 +184,11 @@ impl Audit<'_> {
     }
 
     fn assertions(&mut self) {
+        self.expect(
+            self.has(seen::ASSERTIONS_OPENED),
+            seen::ASSERTIONS_ON,
+            "the file for assertions was opened, but no line arrived. Flush it after each assertion",
+        );
         if self.has(seen::ASSERTIONS_ON) {
             let claim = match self.count(seen::ASSERTION_EXCUSED) {
                 0 => "no assertion of the Antithesis SDK fails".to_owned(),
@@ -146,7 +196,11 @@ impl Audit<'_> {
                     format!("no assertion of the Antithesis SDK fails, apart from {count} after disk faults")
                 }
             };
-            self.property(&claim, "assertions", &[]);
+            self.property(
+                &claim,
+                "assertions",
+                &[(!self.has(seen::ASSERTION_UNREADABLE), "some cannot be read")],
+            );
         }
         for name in self.counts.branches.keys().filter_map(|key| key.strip_prefix(seen::ASSERTION_WANTED)) {
             let warning = format!("the assertion {name:?} should hold sometimes, but never did");
@@ -167,7 +221,7 @@ impl Audit<'_> {
                 self.property(
                     &claim,
                     topic,
-                    &[(self.has(counter), "there were none; they need three servers")],
+                    &[(self.has(counter), "no server met any; they need three servers")],
                 );
             }
         }

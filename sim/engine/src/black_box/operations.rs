@@ -55,6 +55,12 @@ impl Mix {
         Some(OwnRequest { name, choice: turn.choose(labels::CLIENT_VALUE, OwnRequest::CHOICES) }.encode())
     }
 
+    /// Until the operations of this run are chosen, only requests are certain to be among them.
+    pub(super) fn omits(&self, name: &str) -> bool {
+        let is_chosen = self.used.iter().flatten().any(|operation| operation.name == name);
+        !is_chosen && self.service.kind_of(name) != OperationKind::Request
+    }
+
     /// Returns an error unless the service has this operation.
     pub(super) fn validate(&self, OwnRequest { name, .. }: OwnRequest<'_>) -> Result<(), String> {
         if self.service.operation(name).is_some() || name == FINAL && self.service.has(Function::Final) {

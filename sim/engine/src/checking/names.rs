@@ -47,6 +47,11 @@ pub const ASSERTION: &str = "Assertion";
 pub const EXPECTATION: &str = "Expectation";
 // A process uses something that wavetank cannot simulate.
 pub const UNSUPPORTED: &str = "Unsupported";
+/// The kind of a panic in the client of a binary.
+#[doc(hidden)] // Internal.
+pub const CLIENT: &str = "client";
+/// This stops a run as a violation does, but its report is inconclusive.
+pub(crate) const OVER_BUDGET: &str = "OverBudget";
 // A run is not the same twice.
 pub const DETERMINISM: &str = "Determinism";
 

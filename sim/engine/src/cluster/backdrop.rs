@@ -29,6 +29,8 @@ pub struct Backdrop {
     pub commands: BTreeMap<EntryId, Bytes>,
     /// The calls of a service, each by the target of the log lines that show its recorded values.
     pub calls: BTreeMap<String, wavetank_process::RequestId>,
+    /// What the user has to know about a service, although it fails no check.
+    pub warnings: BTreeSet<String>,
     /// Names the time limit that the cluster has missed, and how to raise it. It is not part of the violation,
     /// because a recording has the same violation without waiting.
     pub time_limit: Option<String>,

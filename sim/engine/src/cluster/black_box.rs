@@ -176,6 +176,16 @@ impl Cluster {
         0 < self.recorder().acknowledged_writes() && self.service().is_some_and(all_follow)
     }
 
+    /// Ends all drift, and sets each clock to the one that is furthest ahead.
+    pub(crate) fn synchronise_clocks(&mut self) {
+        let readings = Vec::from_iter(self.simulated.iter().map(|server| server.clock.read(self.now()).0));
+        let latest = readings.iter().copied().max().unwrap_or(0);
+        for (server, reading) in self.ids().zip(readings) {
+            // This fails for a clock that is right already.
+            _ = self.apply(Action::Skew { server, forward: Span::from_nanos(latest - reading), ppm: 0 });
+        }
+    }
+
     pub(crate) fn restored_snapshots(&self) -> u64 {
         self.branches().get(service_branches::SNAPSHOT_RESTORED).copied().unwrap_or(0)
     }

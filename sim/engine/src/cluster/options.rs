@@ -28,6 +28,9 @@ pub struct ClusterOptions {
     /// The clock drift of each server in parts per million. A negative value makes the clock run
     /// slow. Servers that are not listed have no drift.
     pub drift_ppm: Vec<i64>,
+    /// Whether some TCP segments of a service arrive in two parts.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub short_reads: bool,
     /// The network options.
     pub network: NetworkOptions,
     /// The disk options.
@@ -49,6 +52,7 @@ impl Default for ClusterOptions {
             raft: RaftOptions::default(),
             tick: Span::from_millis(10),
             drift_ppm: Vec::new(),
+            short_reads: false,
             network: NetworkOptions::default(),
             disk: DiskOptions::default(),
             clients: Vec::new(),

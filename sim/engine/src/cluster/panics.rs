@@ -91,7 +91,9 @@ impl Panic {
             Self::Crashed(crash) if crash.former.is_some() => {
                 let mut present = crash.clone();
                 let former = present.former.take().map(|former| Box::new(Self::Crashed(former).about()));
-                About { former, ..Self::Crashed(present).about() }
+                let about = Self::Crashed(present).about();
+                let kind = if crash.is_of_client { Some(names::CLIENT.into()) } else { about.kind };
+                About { former, kind, ..about }
             }
             Self::Crashed(crash) if crash.place.is_none() => About {
                 kind: Some(exceeded_limit(crash).unwrap_or("exited").into()),

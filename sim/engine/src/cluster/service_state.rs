@@ -8,12 +8,15 @@ use std::collections::BTreeSet;
 use litemap::LiteMap;
 use wavetank_process::{
     raft_core::{LogIndex, NodeId},
-    service::Call,
+    service::{Call, Instruction},
 };
 
-use crate::checking::checks::CheckCounters;
+use crate::{checking::checks::CheckCounters, environment::time::Time};
 pub(super) use past::{Past, Pasts};
 pub(super) use roster::Roster;
+
+/// A trace has this warning until the user's check has run.
+pub(super) const CHECK_NOT_RUN: &str = "`Check` did not run, because it needs the step \"recover\"";
 
 /// For a Raft, all of this stays empty.
 #[derive(Clone)]
@@ -22,6 +25,27 @@ pub(super) struct ServiceState {
     pub(super) statuses: Statuses,
     pub(super) history: History,
     pub(super) setup: Setup,
+    pub(super) outages: Outages,
+    pub(super) work: Work,
+    /// What to tell each damaged server at its next start.
+    pub(super) unseen_damage: Vec<(NodeId, Instruction)>,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Outages {
+    /// When each server last went down.
+    pub(super) since: LiteMap<NodeId, Time>,
+    /// The server that has acknowledged the first write.
+    pub(super) first_writer: Option<NodeId>,
+}
+
+/// What all servers have done so far. It takes the simulator's time and memory, but hardly any virtual time.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Work {
+    pub(super) log_lines: u64,
+    pub(super) logged_bytes: u64,
+    pub(super) file_operations: u64,
+    pub(super) written_bytes: u64,
 }
 
 #[derive(Clone, Default)]

@@ -30,7 +30,7 @@ use super::{
     implementation::Implementation,
     per_server::PerServer,
     queue::{Queue, Scheduled},
-    service_state::{History, Roster, ServiceState, Setup, Statuses},
+    service_state::{History, Outages, Roster, ServiceState, Setup, Statuses, Work},
     state_lines,
 };
 
@@ -154,6 +154,9 @@ impl World {
             roster: Roster::new(options.servers(), Arc::clone(&founding), has_repeated_changes),
             statuses: Statuses::default(),
             history: History::default(),
+            outages: Outages::default(),
+            work: Work::default(),
+            unseen_damage: Vec::new(),
             setup: if has_setup { Setup::Wanted { turn: 0, failures: 0 } } else { Setup::Done },
         };
         Self {
@@ -324,6 +327,14 @@ impl World {
         self.service.roster.damaged.contains(&server)
     }
 
+    /// An exploration lists the warning in its summary, and a scenario below its verdict.
+    pub(super) fn warn(&mut self, warning: &str) {
+        self.count(service_branches::interned(&[service_branches::WARNING, warning].concat()));
+        if let Some(backdrop) = self.backdrop() {
+            backdrop.warnings.insert(warning.to_owned());
+        }
+    }
+
     pub(super) fn service_members(&self) -> Vec<NodeId> {
         let mut members = self.service.roster.members();
         // A damaged server that runs may lead, so clients still need it.
@@ -336,6 +347,12 @@ impl World {
         // servers are running.
         let mut lines =
             state_lines::statuses(if service.has(Function::Status) { &self.observed } else { &[] });
+        lines.extend(
+            self.branches
+                .keys()
+                .filter(|name| name.starts_with(service_branches::WARNING))
+                .map(ToString::to_string),
+        );
         // List the features that were not simulated. If a process has ended, its own message
         // already lists them.
         if ![names::PANIC, names::UNSUPPORTED].contains(&check) {

@@ -406,6 +406,8 @@ table! {
         /// Whether messages have [priorities](crate::network::Priorities): 0 for none, 1 for a
         /// priority per link, and 2 for a priority per message.
         priorities[63] = OneOf(vec![0, 0, 0, 1, 0, 0, 0, 0, 0, 2, 0, 0]), "priority", needs [Datagrams];
+        /// Whether some TCP segments of a service arrive in two parts, so that a read returns a part of a write.
+        short_reads[69] = OneOf(vec![0, 1]), "short_read", needs [Signals];
         /// The fault that persists on a minority of servers at the end of a run, given as its
         /// 1-based position in [`LastingFault::ALL`], or 0 for none. Only applies to
         /// implementations that [tolerate](wavetank_process::Adapter::endures) the fault.

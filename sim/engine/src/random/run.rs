@@ -539,6 +539,10 @@ fn report(
     cluster: &mut Cluster,
     faults: BTreeMap<String, FaultCounters>,
 ) -> Report {
+    let verdict = match verdict {
+        Verdict::Fail(stop) if stop.check == names::OVER_BUDGET => Verdict::Inconclusive(stop.message),
+        verdict => verdict,
+    };
     let mut checks = cluster.check_counters();
     let count = |asked: bool, could_fail: bool| CheckCounters {
         evaluations: u64::from(asked),

@@ -140,6 +140,7 @@ impl RunOptions {
                 spares,
                 raft: raft(chosen),
                 tick: Span::from_millis(10),
+                short_reads: 0 < chosen.short_reads,
                 drift_ppm: (0..servers).map(|server| drift(chosen, server, choices)).collect(),
                 network: network(chosen),
                 disk: DiskOptions {

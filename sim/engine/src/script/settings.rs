@@ -87,6 +87,9 @@ pub struct Environment {
     pub disk_latency: Span,
     /// The drift of each server's clock, in parts per million.
     pub drift_ppm: Vec<i64>,
+    /// Whether some TCP segments of a service arrive in two parts.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub short_reads: bool,
 }
 
 impl Default for ScenarioCluster {
@@ -170,6 +173,7 @@ impl ScenarioCluster {
             clients: (0..self.clients).map(|_| client.clone()).collect(),
             lasting_fault: self.lasting_fault,
             drift_ppm: self.environment.drift_ppm.clone(),
+            short_reads: self.environment.short_reads,
         }
     }
 }

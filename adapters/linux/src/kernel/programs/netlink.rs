@@ -13,7 +13,7 @@ use crate::{
     call::{Buffers, Call, Outcome, ensure, refused},
     descriptors::Object,
     events::Event,
-    kernel::{Kernel, PROCESS_ID},
+    kernel::Kernel,
     network::ip_of,
 };
 
@@ -68,7 +68,7 @@ impl Interface {
 }
 
 /// Returns the datagram that answers a request. Any other request fails as it would without netlink.
-fn dump(request: &[u8], server: u64) -> Outcome<Vec<u8>> {
+fn dump(request: &[u8], server: u64, port: u32) -> Outcome<Vec<u8>> {
     let header = request.first_chunk::<HEADER_BYTES>().ok_or(EINVAL)?;
     let [_, _, kind, flags, sequence @ .., _, _] = header.as_chunks::<2>().0 else { unreachable!() };
     let is_dump = u16::from_le_bytes(*flags) & NLM_F_DUMP as u16 != 0;
@@ -90,7 +90,7 @@ fn dump(request: &[u8], server: u64) -> Outcome<Vec<u8>> {
         datagram.extend_from_slice(&((HEADER_BYTES + body.len()) as u32).to_le_bytes());
         datagram.extend_from_slice([kind, NLM_F_MULTI as u16].map(u16::to_le_bytes).as_flattened());
         datagram.extend_from_slice(sequence.as_flattened());
-        datagram.extend_from_slice(&(PROCESS_ID as u32).to_le_bytes());
+        datagram.extend_from_slice(&port.to_le_bytes());
         datagram.extend_from_slice(body);
     }
     Ok(datagram)
@@ -143,7 +143,7 @@ impl Kernel {
         let (buffers, name, flags) = match number {
             // The interfaces never change, so a subscriber misses nothing.
             __NR_bind | __NR_connect => return Ok(0),
-            __NR_getsockname => return report_port(call, PROCESS_ID as u32, [call.args[1], call.args[2]]),
+            __NR_getsockname => return report_port(call, self.process_id, [call.args[1], call.args[2]]),
             __NR_write => (call.buffer(1), [0; 2], 0),
             __NR_sendto | __NR_recvfrom => (call.buffer(1), [call.args[4], call.args[5]], call.flags(3)),
             __NR_sendmsg | __NR_recvmsg => {
@@ -155,7 +155,7 @@ impl Kernel {
         };
         if matches!(number, __NR_write | __NR_sendto | __NR_sendmsg) {
             ensure(unread.is_empty(), EBUSY)?;
-            *unread = dump(&call.gather(&buffers, buffers.len())?, self.settings.server)?;
+            *unread = dump(&call.gather(&buffers, buffers.len())?, self.settings.server, self.process_id)?;
             return Ok(buffers.len() as u64);
         }
         let reported = if buffers.len() < unread.len() { MSG_TRUNC } else { 0 };

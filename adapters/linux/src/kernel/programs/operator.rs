@@ -43,11 +43,17 @@ impl Kernel {
         let mut file = File::open(&mut self.disk, &path_of(path), O_CREAT | O_RDWR, S_IRUSR | S_IWUSR)?;
         // The reference can be dropped already, because the directory entry keeps the file alive.
         self.disk.let_go(file.node);
+        self.disk.old_temporary_files.retain(|old| *old != file.node);
         if file.read(&self.disk, O_RDWR, Some(0), content.len() + 1)? != content {
             self.disk.resize(file.node, content.len() as u64)?;
             file.write(&mut self.disk, O_RDWR, Some(0), content.to_vec())?;
         }
         Ok(())
+    }
+
+    /// Removes a file, without a sync.
+    pub fn remove_file(&mut self, path: &str) -> Outcome<()> {
+        self.disk.remove(&path_of(path), false).map(drop)
     }
 
     /// Removes everything from the disk.

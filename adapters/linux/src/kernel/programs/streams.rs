@@ -3,11 +3,13 @@
 use std::mem::offset_of;
 
 use linux_raw_sys::{errno::*, general::*, ioctl::*, net::*};
+use wavetank_fs::disk::SECTOR;
 
 use super::Attempt;
 use crate::{
     call::{Call, Memory, Outcome, Stop, ensure, refused},
     descriptors::Object,
+    device::Device,
     kernel::{Kernel, calls::dispatch, transfer::Layout},
 };
 
@@ -103,6 +105,8 @@ impl Kernel {
     pub(crate) fn recvmmsg(&mut self, call: &mut Call<'_>) -> Outcome {
         let id = self.socket_of(call)?;
         self.network.sockets[&id].take_error()?;
+        const MSG_WAITFORONE: u64 = 0x1_0000;
+        call.args[3] &= !MSG_WAITFORONE;
         self.transfer_first_message(call, Self::recvmsg)
     }
 
@@ -126,6 +130,14 @@ impl Kernel {
                 };
                 call.write(call.args[2], &(unread as u32).to_le_bytes())?;
             }
+            // The C library flushes each line to a terminal. Otherwise, a kill would lose failed assertions.
+            TCGETS | TIOCGWINSZ if matches!(open.object, Object::Device(Device::Assertions)) => (),
+            SIOCGIFINDEX => {
+                let name = call.read(call.args[2], IFNAMSIZ as usize)?;
+                let position =
+                    [&b"lo\0"[..], b"eth0\0"].iter().position(|own| name.starts_with(own)).ok_or(ENODEV)?;
+                call.write(call.args[2] + u64::from(IFNAMSIZ), &(1 + position as u32).to_le_bytes())?;
+            }
             command if TERMINAL.contains(&command) => return Err(ENOTTY.into()),
             command => return Err(refused(ENOTTY, &format!("ioctl {command:#x}"))),
         }
@@ -147,7 +159,7 @@ impl Kernel {
         };
         ensure(0 <= offset.cast_signed(), EINVAL)?;
         let bytes = file.read(&self.disk, source.flags, Some(offset), wanted.min(MAX_SENT) as usize)?;
-        let any_address = 1;
+        let any_address = SECTOR as u64;
         let args = [target, any_address, bytes.len() as u64, 0, 0, 0];
         let count = self.write(
             &mut Call { args, skipped: 0, is_repeated: false, memory: &mut Source(bytes) },

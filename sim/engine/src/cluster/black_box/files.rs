@@ -1,6 +1,6 @@
 //! Names the files and file operations of a service, so that faults and scenarios can aim at them.
 
-use wavetank_process::{raft_core::NodeId, service_branches};
+use wavetank_process::{raft_core::NodeId, service::Instruction, service_branches};
 
 use crate::{
     cluster::{
@@ -31,22 +31,33 @@ pub(super) fn damage(
     server: &mut SimulatedServer,
     world: &mut World,
 ) -> Result<(), Impossible> {
+    let id = server.id();
     let disk = &mut server.disk;
-    let (counter, words, file) = match damage {
+    // Damage tests nothing unless the server reads it. A file may be rewritten at each start.
+    let mut watch = |file: &StoredFile, bytes, counter| {
+        world
+            .service
+            .unseen_damage
+            .push((id, Instruction::WatchDamage { path: file.path.clone(), bytes, counter }));
+    };
+    let (words, file) = match damage {
         FileDamage::FlippedBit(path, bit) => {
             let file = closest(path, disk)?;
-            (service_branches::BIT_FLIPPED, disk.flip_bit(&file, *bit), file.path)
+            let byte = bit / 8 % disk.length(&file);
+            watch(&file, byte..byte + 1, service_branches::BIT_FLIPPED);
+            (disk.flip_bit(&file, *bit), file.path)
         }
         FileDamage::TruncatedFile(path, length) => {
             let file = closest(path, disk)?;
-            (service_branches::FILE_TRUNCATED, disk.truncate(&file, *length), file.path)
+            watch(&file, 0..u64::MAX, service_branches::FILE_TRUNCATED);
+            (disk.truncate(&file, *length), file.path)
         }
         FileDamage::LostDisk => {
             disk.wipe();
-            (service_branches::DISK_LOST, "gets an empty disk".to_owned(), String::new())
+            world.count(service_branches::DISK_LOST);
+            ("gets an empty disk".to_owned(), String::new())
         }
     };
-    world.count(counter);
     world.note(None, || What::File { server: server.id(), operation: DAMAGED, file, words });
     Ok(())
 }

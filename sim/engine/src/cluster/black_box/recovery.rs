@@ -9,7 +9,10 @@ use wavetank_process::{
 
 use crate::{
     checking::{checks::About, members::listed, names},
-    cluster::{Cluster, action::Demand, implementation::Implementation, panics::Panic, world::World},
+    cluster::{
+        Cluster, action::Demand, implementation::Implementation, panics::Panic, service_state::CHECK_NOT_RUN,
+        world::World,
+    },
     environment::client::Unsettled,
 };
 
@@ -149,14 +152,18 @@ pub(super) fn check_history(program: &dyn Implementation, service: &Service, wor
         history.verdicts.evaluations += 1;
         history.verdicts.non_trivial += u64::from(!history.calls.is_empty());
     }
+    if let Some(backdrop) = world.backdrop() {
+        backdrop.warnings.remove(&service.spell(CHECK_NOT_RUN));
+    }
     match objection {
+        Some(Objection::Unclear(warning)) => world.warn(&warning),
         None => world.count(service_branches::HISTORY_ACCEPTED),
         Some(Objection::Violated(error)) => {
             // Keep only the text before the first colon. The guide tells users to put details
             // that differ between runs after it.
             let reason = error.split([':', '\n']).next().map(Box::from);
             // The user's error is free text, so its calls are recognised by their names.
-            let all = history.calls.iter().map(|call| &call.arguments);
+            let all = world.service.history.calls.iter().map(|call| &call.arguments);
             let calls =
                 all.filter(|call| error.contains(&(call.caller() + " "))).map(Arguments::request).collect();
             world.violate(names::HISTORY, error, About { reason, calls, ..About::default() });

@@ -3,19 +3,23 @@
 mod statuses;
 mod history;
 mod setup;
+mod budget;
 
 use wavetank_process::{
     Service, branches,
-    fs::disk::Operation,
+    fs::disk::{Edit, FileOperation, Operation},
     raft_core::MemberChange,
-    service::{Instruction, Notice},
+    service::{Function, Instruction, Notice},
     service_branches,
 };
 
 use super::{Activity, SimulatedServer, observe::halves};
 use crate::{
     checking::{checks::About, names},
-    cluster::{service_state::Setup, world::World},
+    cluster::{
+        service_state::{CHECK_NOT_RUN, Setup},
+        world::World,
+    },
 };
 
 pub(super) fn observe(
@@ -29,8 +33,12 @@ pub(super) fn observe(
             // etcd and HashiCorp's Raft rely on this.
             server.disk.keeps_new_names = true;
             server.exits_when_retired = true;
+            if world.service.roster.may_damage(server.id()) && world.founding.contains(server.id()) {
+                world.count(service_branches::HAS_MINORITY);
+            }
             if let Some(backdrop) = world.backdrop() {
                 backdrop.is_black_box = true;
+                backdrop.warnings.extend(service.has(Function::Check).then(|| service.spell(CHECK_NOT_RUN)));
                 server.disk.undone = Some(Vec::new());
             }
         }
@@ -38,10 +46,17 @@ pub(super) fn observe(
             read_status(server, world);
             world.service.setup = world.service.setup.offered_to(server, world);
         }
-        Activity::BeganFileOperation(operation) => record_file_operation(operation, server),
+        Activity::BeganFileOperation(operation) => record_file_operation(operation, server, world),
         Activity::Notified(notice) => take_notice(notice, service, server, world),
         Activity::GetsStartOrRequest => {
             server.instruct(Instruction::Members(world.service.roster.known_to(server.id())));
+            let id = server.id();
+            for (_, watch) in world.service.unseen_damage.extract_if(.., |(damaged, _)| *damaged == id) {
+                server.instruct(watch);
+            }
+            if world.options.short_reads {
+                server.instruct(Instruction::CutSegments);
+            }
             if world.service.setup == Setup::Done {
                 server.instruct(Instruction::Serve);
             }
@@ -55,6 +70,7 @@ pub(super) fn observe(
             }
         }
         Activity::SwitchedOff { has_lost_power } => {
+            world.service.outages.since.insert(server.id(), world.now);
             world.service.statuses.pasts.switched_off(server.id(), has_lost_power);
             world.service.setup = world.service.setup.failed_on(server.id(), world);
         }
@@ -77,6 +93,12 @@ fn take_notice(notice: &Notice, service: &Service, server: &SimulatedServer, wor
         Notice::Began(call, arguments) => history::begin((id, *call), arguments, world),
         Notice::Recorded(call, value) => history::record((id, *call), value, service, world),
         Notice::Finished(call, ending) => history::finish((id, *call), ending, service, world),
+        Notice::Warning(warning) => world.warn(warning),
+        Notice::Printed { lines, bytes, last_line } => {
+            world.service.work.log_lines += lines;
+            world.service.work.logged_bytes += bytes;
+            budget::enforce(world, || format!("{id} keeps logging: {last_line}"));
+        }
         Notice::Counted(name) => world.count(name),
         // Some services assert that their disks work.
         Notice::FailedAssertion { .. } if world.is_damaged(id) || server.has_seen_disk_error() => {
@@ -99,11 +121,17 @@ fn read_status(server: &SimulatedServer, world: &mut World) {
     }
 }
 
-fn record_file_operation(operation: &Operation, server: &mut SimulatedServer) {
-    let (kind, path, _) = server.disk.describe_operation(operation);
+fn record_file_operation(operation: &Operation, server: &mut SimulatedServer, world: &mut World) {
+    let (kind, path, words) = server.disk.describe_operation(operation);
     server.file_operations.push(format!("{kind} {}", without_numbers(&path)));
     let renamed = server.disk.renamed_file(operation).filter(|file| server.disk.was_never_synced(*file));
     server.renamed_unsynced = renamed.or(server.renamed_unsynced);
+
+    world.service.work.file_operations += 1;
+    if let Operation::File(_, FileOperation::Edit(Edit::Write(_, bytes))) = operation {
+        world.service.work.written_bytes += bytes.len() as u64;
+    }
+    budget::enforce(world, || format!("{} keeps using its disk, and {words}", server.id()));
 }
 
 /// Replaces each decimal or hexadecimal number in a path with `*`, so that all snapshots have one name.

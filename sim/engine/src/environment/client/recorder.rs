@@ -128,6 +128,12 @@ pub trait Recorder {
         0 < self.outcomes().completed
     }
 
+    /// Returns `true` if this run leaves out the service's operation with this name.
+    #[doc(hidden)] // Internal.
+    fn omits(&self, _operation: &str) -> bool {
+        false
+    }
+
     /// Returns the [symptom](crate::checks::About::symptom) of the violation that was just found.
     #[doc(hidden)] // Internal.
     fn symptom(&self) -> Option<&'static str> {

@@ -19,6 +19,8 @@ pub(super) struct BackgroundSync {
     completes: Time,
     /// The last change of the content that this makes durable. `None` if it writes no content.
     covered_edits: Option<u64>,
+    /// The start and the end of the bytes that it covers, unless it covers all.
+    range: Option<(u64, u64)>,
     /// The last directory change that this may make durable.
     covered_names: u64,
     writes_journal: bool,
@@ -34,6 +36,7 @@ impl SectorDisk {
             node,
             completes: due,
             covered_edits: None,
+            range: None,
             covered_names: self.names.changes(),
             writes_journal: false,
             is_data_only: false,
@@ -56,7 +59,12 @@ impl SectorDisk {
         let file = self.files.entry(name_of(sync.node)).or_insert_with(File::of_blocking_code);
         let last = file.content.last();
         file.owes_error = false;
-        if let FileOperation::Sync { is_data_only } = *operation {
+        if let FileOperation::SyncRange { start, end, .. } = *operation {
+            sync.range = Some((start, end));
+        }
+        if let FileOperation::Sync { is_data_only } | FileOperation::SyncRange { is_data_only, .. } =
+            *operation
+        {
             let has_journal = self.options.strict == Some(Guarantees::Ext4);
             sync.writes_journal = has_journal && file.content.writes_journal(is_data_only);
             sync.is_data_only = is_data_only;
@@ -85,7 +93,10 @@ impl SectorDisk {
         if let Some(covered) = sync.covered_edits
             && let Some(file) = self.files.get_mut(&name)
         {
-            file.content.sync(covered, guarantees);
+            match sync.range {
+                Some((start, end)) => file.content.sync_range(covered, start..end, guarantees),
+                None => file.content.sync(covered, guarantees),
+            }
             guarantees = self.guarantees_for_own_name();
         }
         self.durable_changes += 1;

@@ -38,6 +38,10 @@ impl SectorDisk {
         stored
     }
 
+    pub(crate) fn length(&self, file: &StoredFile) -> u64 {
+        self.files[&name_of(file.node)].content.now.to_pages().size
+    }
+
     /// Returns the length of a file without the zeros at its end, which are usually preallocated.
     pub(crate) fn used_length(&self, file: &StoredFile) -> u64 {
         let pages = self.files[&name_of(file.node)].content.now.to_pages();

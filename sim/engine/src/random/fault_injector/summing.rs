@@ -50,6 +50,14 @@ impl FaultInjector {
         ] {
             counters.entry(name.to_owned()).or_default().add(FaultCounters::of_effects(struck));
         }
+        if cluster.service().is_some() {
+            use wavetank_process::service_branches::{BIT_FLIPPED, DISK_LOST, FILE_TRUNCATED, SHORT_READ};
+
+            let seen = |name| cluster.branches().get(name).copied().unwrap_or(0);
+            counters.insert(SHORT_READ.to_owned(), FaultCounters::of_effects(seen(SHORT_READ)));
+            let noticed = seen(BIT_FLIPPED) + seen(FILE_TRUNCATED) + seen(DISK_LOST);
+            counters.entry("rotten_disk".to_owned()).and_modify(|damage| damage.effective = noticed);
+        }
         // Reports list this fault even if no snapshot has arrived.
         counters.entry(LOST_SNAPSHOT.to_owned()).or_default();
         counters

@@ -27,6 +27,10 @@ pub(super) const PLAN: RecoveryPlan = RecoveryPlan {
 /// costs many events.
 const LIMIT_DIVISOR: u64 = 3;
 
+/// Clocks are synchronised once a step has used this part of its time. A jump of a clock is a fault too, so a
+/// cluster that recovers without it is spared.
+const DRIFT_DIVISOR: u64 = 4;
+
 /// A prober's pause between requests is about an election timeout divided by this.
 const PAUSE_DIVISOR: u64 = 20;
 
@@ -40,6 +44,10 @@ impl Run {
         if self.cluster.meets(demand) {
             self.begin_next_step();
         } else if self.is_due(until) {
+            let began = self.recovery.step_began;
+            if began + until.since(began) / DRIFT_DIVISOR <= self.cluster.now() {
+                self.cluster.synchronise_clocks();
+            }
             _ = self.injector.step(&mut self.cluster);
         } else {
             self.check_demand(demand);

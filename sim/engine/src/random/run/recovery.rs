@@ -117,7 +117,7 @@ pub(super) struct RecoveryProgress {
     /// The last term whose leader got a command because it had appended nothing.
     last_command: Term,
     /// When the present step began.
-    step_began: Time,
+    pub(super) step_began: Time,
 }
 
 impl RecoveryProgress {

@@ -100,8 +100,19 @@ impl ClusterOptions {
     /// # Errors
     /// Returns an error if an option is invalid.
     pub fn validate(&self) -> Result<(), Unrunnable> {
-        let Self { voters, learners, spares, raft, tick, drift_ppm, network, disk, clients, lasting_fault } =
-            self;
+        let Self {
+            voters,
+            learners,
+            spares,
+            raft,
+            tick,
+            drift_ppm,
+            short_reads: _,
+            network,
+            disk,
+            clients,
+            lasting_fault,
+        } = self;
         within("tank.voters", *voters, 1, MAX_SERVERS)?;
         within("tank.learners", *learners, 0, MAX_SERVERS - voters)?;
         within("tank.spares", *spares, 0, MAX_SERVERS - voters - learners)?;

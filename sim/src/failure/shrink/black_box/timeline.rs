@@ -70,6 +70,7 @@ fn cluster_of(RunOptions { tank: options, .. }: &RunOptions, seed: u64) -> Scena
     environment.tail_permille = options.network.tail_permille;
     environment.loss_permille = options.network.loss_permille;
     environment.disk_latency = options.disk.latency_mean;
+    environment.short_reads = options.short_reads;
     if options.drift_ppm.iter().any(|drift| *drift != 0) {
         environment.drift_ppm.clone_from(&options.drift_ppm);
     }

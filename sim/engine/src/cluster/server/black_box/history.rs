@@ -5,11 +5,14 @@
 use wavetank_process::{
     Service,
     raft_core::NodeId,
-    service::{Arguments, Call, Ending, OperationKind, Recorded, SETUP},
+    service::{Arguments, Call, Ending, Function, OperationKind, Recorded, SETUP},
     service_branches,
 };
 
-use crate::cluster::{panics::Panic, service_state::Setup, world::World};
+use crate::{
+    cluster::{panics::Panic, service_state::Setup, world::World},
+    environment::time::Time,
+};
 
 /// Limits the total size of the values that one run records. Each value is also charged
 /// `BYTES_PER_RECORD`, which approximates its JSON overhead.
@@ -64,6 +67,11 @@ pub(super) fn finish(id @ (server, _): (NodeId, u64), ending: &Ending, service: 
 
     let name = &*call.arguments.name;
     let is_counted = service.kind_of(name) == OperationKind::Long && WORKING_RECORDS <= call.records.len();
+    // Without keys, the simulator cannot tell which requests are writes.
+    let is_own_request = service.operation(name).is_some_and(|it| it.kind == OperationKind::Request);
+    let is_write =
+        matches!(name, "Put" | "Delete" | "Append") || is_own_request && !service.has(Function::Get);
+    let start = Time(call.start);
     match (name, ending, service.operation(name)) {
         (SETUP, Ending::Succeeded(_), _) => {
             world.reach(server, service_branches::SET_UP);
@@ -72,5 +80,23 @@ pub(super) fn finish(id @ (server, _): (NodeId, u64), ending: &Ending, service: 
         (SETUP, ..) => world.service.setup = world.service.setup.failed_on(server, world),
         (_, Ending::Succeeded(_), Some(operation)) if !is_counted => world.count(operation.counter),
         _ => (),
+    }
+    if is_write && matches!(ending, Ending::Succeeded(_)) {
+        count_outages(server, start, world);
+    }
+}
+
+/// Counts the members that were down during the whole of a successful write.
+fn count_outages(writer: NodeId, start: Time, world: &mut World) {
+    let first_writer = *world.service.outages.first_writer.get_or_insert(writer);
+    let first_leader = world.service.statuses.elected.first().copied().unwrap_or(first_writer);
+    for member in world.service.roster.known_to(writer) {
+        let went_down_before = world.service.outages.since.get(&member).is_some_and(|since| *since <= start);
+        if went_down_before && !world.observed[member].hears {
+            world.count(service_branches::served_without(member.number(), world.options.voters));
+            if member == first_leader {
+                world.count(service_branches::SERVED_WITHOUT_FIRST_LEADER);
+            }
+        }
     }
 }

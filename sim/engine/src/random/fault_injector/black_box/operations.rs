@@ -32,7 +32,8 @@ impl Turn<'_> {
     /// Returns a request for any operation of these kinds, if the service has one.
     fn call(&mut self, server: NodeId, kinds: &[OperationKind]) -> Option<Stage> {
         let all = &self.cluster.service()?.own_operations;
-        let fitting = Vec::from_iter(all.iter().filter(|operation| kinds.contains(&operation.kind)));
+        let used = all.iter().filter(|operation| !self.cluster.recorder().omits(operation.name));
+        let fitting = Vec::from_iter(used.filter(|operation| kinds.contains(&operation.kind)));
         let name = fitting.get(self.choices.choose(SITE, fitting.len().max(1) as u64) as usize)?.name;
         Some(Stage::Call(server, OwnRequest { name, choice: self.choices.choose(SITE, OwnRequest::CHOICES) }))
     }
