@@ -167,6 +167,7 @@
 //! and a client workload.
 
 mod directions;
+mod cargo;
 mod place;
 mod failure;
 mod known;

@@ -2,14 +2,17 @@
 //! name its output files.
 
 use std::{
+    backtrace::Backtrace,
     env,
     panic::Location,
     path::{Path, PathBuf},
     thread,
 };
 
-use super::directions::COMMAND;
-use super::directions::{SCENARIO, SEED};
+use super::{
+    cargo,
+    directions::{COMMAND, SCENARIO, SEED},
+};
 
 /// The source location of a test, and its name if known.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,23 +52,26 @@ impl Place {
         format!("{COMMAND}='{words}' {}", self.command())
     }
 
+    /// The command that reruns this test. A runner that finds no test succeeds, so nothing here is guessed.
     fn command(&self) -> String {
-        let package = self.package.as_ref().map(|package| format!(" -p {package}")).unwrap_or_default();
-        let target = self.target().unwrap_or_default();
+        let executable = env::current_exe().unwrap_or_default();
         // Without this word, Cargo leaves out a test that is marked as ignored.
         let ignored = env::args().find(|word| word == "--ignored" || word == "--include-ignored");
         let ignored = ignored.map(|word| format!(" {word}")).unwrap_or_default();
-        match &self.test {
-            Some(test) => format!("cargo test{package}{target} {test} -- --exact{ignored} --nocapture"),
-            None => format!("cargo test{package}{target} --{ignored} --nocapture"),
+        let (name, exact) = self.filter().map(|name| (format!(" {name}"), " --exact")).unwrap_or_default();
+        let options = format!("{exact}{ignored} --nocapture");
+        match self.package.as_ref().and_then(|package| cargo::test_command(&executable, package)) {
+            Some(cargo) => format!("{}{cargo}{name} --{options}", rustflags()),
+            // This does not rebuild the test, but it cannot miss it.
+            None => format!("{}{name}{options}", quoted(&executable.to_string_lossy())),
         }
     }
 
-    /// The Cargo flag for the target of this test, if its source is in `tests/`.
-    fn target(&self) -> Option<String> {
-        let folders = Path::new(self.line.file()).iter();
-        let name = folders.skip_while(|folder| *folder != "tests").nth(1)?;
-        Some(format!(" --test {}", Path::new(name).file_stem()?.to_str()?))
+    /// The test's name, unless it is only that of a thread which the test has started.
+    fn filter(&self) -> Option<&str> {
+        let name = self.test.as_deref()?;
+        let is_here = thread::current().name() == Some(name);
+        (is_here && Backtrace::force_capture().to_string().contains("test::run_test")).then_some(name)
     }
 
     /// The folder beside the test's source for scenarios of earlier failures. The test plays them
@@ -97,6 +103,15 @@ impl Place {
     pub(super) fn file_name(&self, seed: u64) -> String {
         format!("{}-{}-seed-{seed}", self.plain_package(), self.plain_name())
     }
+}
+
+/// Repeats `RUSTFLAGS`, because a test may be behind a `--cfg`.
+fn rustflags() -> String {
+    env::var("RUSTFLAGS").map(|flags| format!("RUSTFLAGS={} ", quoted(&flags))).unwrap_or_default()
+}
+
+fn quoted(word: &str) -> String {
+    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 fn plain(name: &str) -> String {
@@ -134,14 +149,22 @@ mod tests {
         // The command repeats this word of the runner.
         let ignored =
             if env::args().any(|word| word == "--include-ignored") { " --include-ignored" } else { "" };
-        let command =
-            format!("WAVETANK_SEED=7 cargo test -p wavetank {name} -- --exact{ignored} --nocapture");
-        assert_eq!(place.replay_command(7), command);
+        let command = place.replay_command(7);
+        assert!(command.starts_with("WAVETANK_SEED=7 "), "{command}");
+        assert!(command.ends_with(&format!(" --lib {name} -- --exact{ignored} --nocapture")), "{command}");
         let file = "wavetank-harness-place-tests-a_test_is_named_as_the_runner_and_cargo_name_it-seed-7";
         assert_eq!(place.file_name(7), file);
         let unnamed = Place { test: None, package: None, ..place };
-        assert_eq!(unnamed.replay_command(7), format!("WAVETANK_SEED=7 cargo test --{ignored} --nocapture"));
+        let executable = env::current_exe().unwrap();
+        assert_eq!(unnamed.command(), format!("'{}'{ignored} --nocapture", executable.display()));
         assert_eq!(unnamed.file_name(7), "unknown-test-seed-7");
+    }
+
+    #[test]
+    fn the_name_of_another_thread_is_not_a_filter() {
+        let worker = thread::Builder::new().name("worker".to_owned()).spawn(|| Place::here().command());
+        let command = worker.unwrap().join().unwrap();
+        assert!(command.contains(" --lib -- "), "{command}");
     }
 
     #[test]

@@ -176,7 +176,9 @@ fn a_violation_says_what_where_and_what_next() {
             "\nHTML trace     ",
             "\nscenario       ",
             "\nto reproduce   WAVETANK_SCENARIO=",
-            &format!(" cargo test -p wavetank --test api harness::{name} -- --exact --nocapture"),
+            if cfg!(feature = "cli") { " --features cli" } else { " --no-default-features" },
+            " cargo test -p wavetank ",
+            &format!(" --test api harness::{name} -- --exact --nocapture"),
         ],
     );
     assert!(text.lines().all(|line| line.chars().count() <= 300), "{text}");

@@ -1,0 +1,86 @@
+//! Finds the command that builds the running test binary again.
+//!
+//! `cargo test NAME` succeeds if there is no such test, for example because a feature is missing. Cargo
+//! does not pass the features to a test, but records them in the build directory. That format is not
+//! stable, so anything unexpected in it gives no command, rather than a guess.
+
+use std::{fs, path::Path};
+
+use serde::Deserialize;
+
+/// What Cargo has recorded about a build. The lists are JSON within a string.
+#[derive(Deserialize)]
+struct Fingerprint {
+    features: String,
+    declared_features: String,
+    /// Zero unless the build had a `--target`.
+    compile_kind: u64,
+}
+
+/// Returns the `cargo test` command for an executable in `PROFILE/deps`.
+pub(super) fn test_command(executable: &Path, package: &str) -> Option<String> {
+    let (_, hash) = executable.file_stem()?.to_str()?.rsplit_once('-')?;
+    let profile = executable.parent()?.parent()?;
+    let files = fs::read_dir(profile.join(format!(".fingerprint/{package}-{hash}"))).ok()?;
+    let (target, file) =
+        files.flatten().find_map(|file| Some((target(file.file_name().to_str()?)?, file)))?;
+    let fingerprint: Fingerprint = serde_json::from_slice(&fs::read(file.path()).ok()?).ok()?;
+
+    let mut words = vec![format!("cargo test -p {package}")];
+    words.extend(features(&fingerprint)?);
+    match profile.file_name()?.to_str()? {
+        "debug" => (),
+        name => words.push(format!("--profile {name}")),
+    }
+    if fingerprint.compile_kind != 0 {
+        words.push(format!("--target {}", profile.parent()?.file_name()?.to_str()?));
+    }
+    words.push(target);
+    Some(words.join(" "))
+}
+
+/// The flag for the target that a fingerprint's file is named after.
+fn target(file: &str) -> Option<String> {
+    let target = file.strip_prefix("test-")?.strip_suffix(".json")?;
+    match target.trim_start_matches("integration-").split_once('-')? {
+        ("lib", _) => Some("--lib".to_owned()),
+        (kind @ ("test" | "bin" | "example" | "bench"), name) => Some(format!("--{kind} {name}")),
+        _ => None,
+    }
+}
+
+/// The flags that select exactly the features of a build.
+fn features(fingerprint: &Fingerprint) -> Option<Vec<String>> {
+    let mut enabled: Vec<&str> = serde_json::from_str(&fingerprint.features).ok()?;
+    let declared: Vec<&str> = serde_json::from_str(&fingerprint.declared_features).ok()?;
+    let mut flags = Vec::new();
+    if declared.contains(&"default") && !enabled.contains(&"default") {
+        flags.push("--no-default-features".to_owned());
+    }
+    enabled.retain(|feature| *feature != "default");
+    if !enabled.is_empty() {
+        flags.push(format!("--features {}", enabled.join(",")));
+    }
+    Some(flags)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_command_repeats_the_build_or_is_missing() {
+        let folder = tempfile::tempdir().unwrap();
+        let profile = folder.path().join("triple/release");
+        let command = || test_command(&profile.join("deps/my_test-1f"), "my-raft");
+        assert_eq!(command(), None);
+        let file = profile.join(".fingerprint/my-raft-1f/test-integration-test-my-test.json");
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(&file, "{}").unwrap();
+        assert_eq!(command(), None);
+        let record = r#"{"features":"[\"a\", \"b\"]","declared_features":"[\"default\"]","compile_kind":7}"#;
+        fs::write(&file, record).unwrap();
+        let flags = "--no-default-features --features a,b --profile release --target triple --test my-test";
+        assert_eq!(command(), Some(format!("cargo test -p my-raft {flags}")));
+    }
+}
