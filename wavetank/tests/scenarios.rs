@@ -96,6 +96,8 @@ fn near_misses(expectation: &Condition) -> Vec<Condition> {
         C::LaterTerm(server, other) => vec![C::LaterTerm(*other, *server)],
         C::NoLeader
         | C::Campaigned(_)
+        | C::BeganCampaign(_)
+        | C::LostElection(_)
         | C::Converged
         | C::UsualTraffic
         | C::HoldsLogOf(..)

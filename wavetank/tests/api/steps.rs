@@ -392,6 +392,14 @@ fn clusters_are_steered_by_their_state() {
 }
 
 #[test]
+fn a_campaign_and_its_loss_are_remembered_for_one_step() {
+    let script = "campaign(n1), expect(not(lost_election(n1))), expect(began_campaign(n1)), drop(), \
+                  expect(not(began_campaign(n1))), campaign(n2), settle, expect(lost_election(n1)), \
+                  expect(not(lost_election(n2))), settle, expect(not(lost_election(n1)))";
+    play(PLAIN, script);
+}
+
+#[test]
 fn a_campaign_is_remembered_until_the_server_restarts() {
     let script = "expect(not(campaigned(n1))), campaign(n1), expect(campaigned(n1)), drop(), \
                   elect(server: n2), settle, expect(role(n1, follower)), expect(campaigned(n1)), \

@@ -281,3 +281,25 @@ fn broken_safety_is_explained_rather_than_a_missing_election() {
     let told = sandbox.wavetank(&[&["exam", &program], &only[..]].concat()).exited(1);
     told.says("2 failed").says("saved as a scenario: found/up-to-date-check-dropped.ron");
 }
+
+#[test]
+#[ignore = "needs python3"]
+fn a_campaign_that_ends_within_a_step_is_seen() {
+    let sandbox = Sandbox::with_python("withdraws");
+    let withdraws = (
+        "        elif self.timer <= 0:\n            self.campaign()\n",
+        "        elif self.timer <= 0 and self.role == 'candidate':
+            self.role = 'follower'
+            self.wait_for_election()
+        elif self.timer <= 0:
+            self.campaign()
+            self.timer = 1\n",
+    );
+    let keeps_timer = ("candidate\n            self.wait_for_election()\n", "candidate\n");
+    let ask = |edits: &[(&str, &str)], question| {
+        sandbox.wavetank(&["exam", &sandbox.raft("raft.py", edits), "--only", question])
+    };
+    ask(&[withdraws], "timer-not-reset-by-a-vote").exited(0);
+    ask(&[withdraws], "timer-reset-by-a-refused-request").exited(0);
+    ask(&[withdraws, keeps_timer], "timer-not-reset-by-a-vote").exited(1).says("n2 began a campaign");
+}

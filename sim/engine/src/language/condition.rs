@@ -80,6 +80,12 @@ pub enum Condition {
     /// The server has been a pre-candidate, candidate or leader since it last started, even if it
     /// is a follower again: `campaigned(n2)`. A service only reports whether a server is the leader.
     Campaigned(Server),
+    /// The server stopped being a follower during the latest step other than `expect` and `expect_rule`,
+    /// even if it is a follower again: `began_campaign(n2)`.
+    BeganCampaign(Server),
+    /// The server stopped being a candidate without having won, during the latest step other than
+    /// `expect` and `expect_rule`: `lost_election(n2)`.
+    LostElection(Server),
 }
 
 impl Condition {
@@ -103,6 +109,8 @@ impl Condition {
             Self::Leader(server)
             | Self::Role(server, _)
             | Self::Campaigned(server)
+            | Self::BeganCampaign(server)
+            | Self::LostElection(server)
             | Self::Term(server, _)
             | Self::NoVote(server)
             | Self::Joint(server)

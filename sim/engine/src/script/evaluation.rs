@@ -17,6 +17,8 @@ impl Condition {
             Self::NoLeader => scene.nobody_leads(),
             Self::Role(server, role) => scene.plays(*server, *role),
             Self::Campaigned(server) => scene.has_campaigned(*server),
+            Self::BeganCampaign(server) => scene.has_begun_campaign(*server),
+            Self::LostElection(server) => scene.has_lost_election(*server),
             Self::Term(server, term) => scene.is_in_term(*server, *term),
             Self::Vote(server, candidate) => scene.has_voted(*server, Some(*candidate)),
             Self::NoVote(server) => scene.has_voted(*server, None),
@@ -68,6 +70,8 @@ impl Condition {
                 format!("{} is in a later term than {}", id(server)?, id(other)?)
             }
             Self::Campaigned(server) => format!("{} has campaigned", id(server)?),
+            Self::BeganCampaign(server) => format!("{} began a campaign", id(server)?),
+            Self::LostElection(server) => format!("{} lost an election", id(server)?),
             Self::NoVote(server) => format!("{} has not voted", id(server)?),
             Self::Joint(server) => format!("{} is in a joint configuration", id(server)?),
             Self::HoldsLogOf(server, other) => format!("{} holds the log of {}", id(server)?, id(other)?),

@@ -223,6 +223,9 @@ impl Player {
     pub fn take(&mut self, step: &Step) -> Played {
         self.was_refused = false;
         self.has_lost_election = false;
+        if !matches!(step, Step::Expect(_) | Step::ExpectRule(..)) {
+            self.past.watch_campaigns(self.cluster.servers());
+        }
         let played = self.step(step);
         self.settle_moment();
         // Choices are for one step.

@@ -31,6 +31,23 @@ pub(super) struct PastSteps {
     pub(super) refusal: Option<(usize, String)>,
     /// The traffic of each `run_for` step so far.
     pub(super) traffic: Vec<Traffic>,
+    /// The counts of each server before the latest step that is not an expectation.
+    campaigns: Vec<CampaignCounts>,
+}
+
+impl PastSteps {
+    /// Starts counting campaigns anew. A role alone would hide one that begins and ends within a step.
+    pub(super) fn watch_campaigns(&mut self, servers: &[ObservedServer]) {
+        let counts =
+            |of: &ObservedServer| CampaignCounts { begun: of.campaigns_begun, lost: of.elections_lost };
+        self.campaigns = servers.iter().map(counts).collect();
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct CampaignCounts {
+    begun: u64,
+    lost: u64,
 }
 
 /// How many messages were sent in some time.
@@ -71,7 +88,8 @@ impl<'a> Scene<'a> {
     /// Creates the scene for a cluster on which no step has been taken.
     #[doc(hidden)] // Internal.
     pub fn of(cluster: &'a Cluster) -> Self {
-        static NO_STEPS: PastSteps = PastSteps { last_crashed: None, refusal: None, traffic: Vec::new() };
+        static NO_STEPS: PastSteps =
+            PastSteps { last_crashed: None, refusal: None, traffic: Vec::new(), campaigns: Vec::new() };
         Self { cluster, past: &NO_STEPS }
     }
 
@@ -135,6 +153,22 @@ impl Scene<'_> {
         let (id, _) = self.observation(server)?;
         let instead = |_| format!("{id} has been a follower since it started");
         equal(self.server(server)?.has_campaigned, true, instead)
+    }
+
+    fn campaigns_before_step(&self, server: Server) -> Result<CampaignCounts, Instead> {
+        Ok(self.past.campaigns.get(self.find(server)?).copied().unwrap_or_default())
+    }
+
+    pub(super) fn has_begun_campaign(&self, server: Server) -> Evaluation {
+        let (id, _) = self.observation(server)?;
+        let has_begun = self.campaigns_before_step(server)?.begun < self.server(server)?.campaigns_begun;
+        equal(has_begun, true, |_| format!("{id} began no campaign in the latest step"))
+    }
+
+    pub(super) fn has_lost_election(&self, server: Server) -> Evaluation {
+        let (id, _) = self.observation(server)?;
+        let has_lost = self.campaigns_before_step(server)?.lost < self.server(server)?.elections_lost;
+        equal(has_lost, true, |_| format!("{id} lost no election in the latest step"))
     }
 
     pub(super) fn is_in_term(&self, server: Server, term: u64) -> Evaluation {
