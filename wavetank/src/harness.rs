@@ -265,6 +265,8 @@ pub struct Harness {
     inconclusive: Vec<String>,
     /// Whether a run is accepted in which the linearizability checker has used up its budget.
     may_exceed_budget: bool,
+    /// Whether the user's `state` function decides what replicas are compared by.
+    is_application: bool,
     /// Checks that need not be exercised, and faults that need not take effect.
     idle: BTreeSet<String>,
     /// Where files about failed runs are written, if not to the usual places.
@@ -396,6 +398,7 @@ impl Harness {
             checks: Vec::new(),
             inconclusive: Vec::new(),
             may_exceed_budget: false,
+            is_application: false,
             idle: BTreeSet::new(),
             directory: None,
             known_failures: None,

@@ -218,6 +218,10 @@ pub struct Tally {
     #[doc(hidden)] // Internal.
     #[serde(skip)]
     pub is_over_budget: bool,
+    /// Whether the digest of a running server's state machine has changed.
+    #[doc(hidden)] // Internal.
+    #[serde(skip)]
+    pub has_state_changed: bool,
     /// Whether clients have had a successful operation. Only the report of a run has this.
     #[doc(hidden)] // Internal.
     #[serde(skip)]

@@ -102,6 +102,10 @@ pub struct Summary {
     #[doc(hidden)] // Internal.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub over_budget: BTreeSet<u64>,
+    /// Whether the digest of a state machine has changed in any run. Only tests use this, so it is not saved.
+    #[doc(hidden)] // Internal.
+    #[serde(skip)]
+    pub has_state_changed: bool,
     /// The total number of events in all runs.
     pub events: u64,
     /// The total duration of all runs, in nanoseconds of virtual time.
@@ -312,6 +316,7 @@ impl Summary {
         self.failed.append(&mut later.failed);
         self.inconclusive.append(&mut later.inconclusive);
         self.over_budget.extend(later.over_budget);
+        self.has_state_changed |= later.has_state_changed;
         self.failed_unserved.extend(later.failed_unserved);
         self.events += later.events;
         self.virtual_nanoseconds += later.virtual_nanoseconds;
@@ -365,6 +370,7 @@ impl Summary {
             changes: tally.changes,
             branches: report.branches.into_iter().map(|(branch, count)| (branch.to_owned(), count)).collect(),
             over_budget: tally.is_over_budget.then_some(seed).into_iter().collect(),
+            has_state_changed: tally.has_state_changed,
             richness: vec![richness],
             ..Self::default()
         };

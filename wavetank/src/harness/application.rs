@@ -19,7 +19,7 @@ impl Harness {
     /// Replicas must have equal states at equal indexes. Replies are only checked if the commands have a
     /// [specification](Commands::specification).
     pub fn application<S: Server>(commands: Commands) -> Self {
-        Self::server::<S>().commands(commands)
+        Self { is_application: true, ..Self::server::<S>() }.commands(commands)
     }
 
     /// This is not generic, so the checker is compiled with this crate instead of with each test.

@@ -129,6 +129,15 @@ impl Harness {
         {
             announce(&format!("not tested in {name}: the replies, since no specification predicts them"));
         }
+        // This check counts as exercised even if all the states that it has compared are one constant.
+        let has_compared =
+            summary.checks.get(names::STATE_MACHINE_SAFETY).is_some_and(|check| 0 < check.non_trivial);
+        if self.is_application && has_compared && !summary.has_state_changed {
+            announce_lines(&report::warning(&format!(
+                "the `state` of {name} never changed, so replicas that differ are not noticed. Return the \
+                 data itself from `state`, and generate commands that change it"
+            )));
+        }
         if let Some(evidence) = summary.evidence(&*self.program) {
             let warnings = evidence
                 .warnings

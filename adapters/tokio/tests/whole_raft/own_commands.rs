@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    io,
+    env, io, process,
 };
 
 use serde::{Deserialize, Serialize};
@@ -18,6 +18,7 @@ use crate::raft::{Design, Server, Written};
 enum Command {
     Add { key: String },
     Visit,
+    Nothing,
     Register(String),
 }
 
@@ -39,6 +40,7 @@ impl Machine for Counters {
             Command::Add { key } => {
                 return *self.totals.entry(key).and_modify(|total| *total += 1).or_insert(1);
             }
+            Command::Nothing => (),
             Command::Visit => self.visits += 1,
             Command::Register(name) => assert!(self.names.insert(name), "a name is registered twice"),
         }
@@ -141,4 +143,20 @@ fn without_retries_no_command_is_applied_twice() {
     let steps = r##"campaign(n1), settle, ask(command: r#""Visit""#), retry(to: n1)"##;
     let failure = harness(additions().without_retries()).try_play(steps).unwrap_err().to_string();
     assert!(failure.contains("never retry"), "{failure}");
+}
+
+#[test]
+fn a_constant_state_passes() {
+    assert_eq!(lossy_runs(Commands::new(|_| Command::Nothing)), Ok(()));
+}
+
+#[test]
+fn only_a_constant_state_gets_a_warning() {
+    let warns = |test: &str| {
+        let output = process::Command::new(env::current_exe().unwrap()).arg(test).output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stdout).contains("1 passed"), "{output:?}");
+        String::from_utf8_lossy(&output.stderr).contains("never changed")
+    };
+    assert!(warns("a_constant_state_passes"));
+    assert!(!warns("without_retries_no_command_is_applied_twice"));
 }

@@ -104,6 +104,11 @@ impl SimulatedServer {
                 world.contents.note(self.id, now.applied, contents.unwrap_or_default());
             }
         }
+        if let Some(before) = before.filter(|before| is_restored(*before) && is_restored(now)) {
+            // Until it has applied something, a server may report any digest.
+            world.tally.has_state_changed |=
+                0 < before.applied.0 && before.machine_digest != now.machine_digest;
+        }
         if before != Some(now) {
             let [a, b] = halves(now.machine_digest);
             world.fingerprint.absorb([self.id.number() - 1, a, b, now.commit.0, now.applied.0]);
