@@ -59,6 +59,7 @@
 //! |---|---|
 //! | `WAVETANK_SEED=16` | runs one seed and prints its trace |
 //! | `WAVETANK_SEEDS=10000` | runs 10000 seeds instead of the number set in the source, for example in a nightly job |
+//! | `WAVETANK_FIRST_SEED=5000` | starts at this seed, so that a nightly job can run new seeds every day |
 //! | `WAVETANK_SCENARIO=FILE` | runs one scenario and prints its trace |
 //! | `WAVETANK_ACCEPT=1` | updates the file of [known failures](Harness::known_failures) instead of failing |
 //! | `WAVETANK_LOGS=all` | keeps all log output in traces, instead of 100 lines for each event and 1 MiB for each process |
@@ -534,16 +535,21 @@ impl Harness {
                 self.play_as_written(&path, &place, &Gate::default(), true).map(|()| Summary::default())
             }
             Directions::Seed(seed) => self.run_seed(seed, place, kept, true).map(|(_, summary)| summary),
-            Directions::Seeds(count) => {
-                let end = self.seeds.start.saturating_add(count);
-                self.explore(self.seeds.start..end, place, kept, &self.open_gate()?)
-            }
-            Directions::AsWritten => {
-                let gate = &self.open_gate()?;
-                self.play_kept(&place, kept, gate)?;
-                self.explore(self.seeds.clone(), place, kept, gate)
-            }
+            Directions::Seeds(count) => self.play_and_explore(Some(count), place, kept),
+            Directions::AsWritten => self.play_and_explore(None, place, kept),
         }
+    }
+
+    fn play_and_explore(
+        &self,
+        count: Option<u64>,
+        place: Place,
+        kept: Option<&Path>,
+    ) -> Result<Summary, Failure> {
+        let seeds = directions::seeds(&self.seeds, count)?;
+        let gate = &self.open_gate()?;
+        self.play_kept(&place, kept, gate)?;
+        self.explore(seeds, place, kept, gate)
     }
 
     /// Plays the scenarios beside the test.

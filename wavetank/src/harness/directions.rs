@@ -1,6 +1,6 @@
 //! Environment variables that change how a test is run.
 
-use std::{env, path::PathBuf, time::Duration};
+use std::{env, ops::Range, path::PathBuf, time::Duration};
 
 use crate::minimize::Effort;
 
@@ -8,6 +8,8 @@ use crate::minimize::Effort;
 pub(super) const SEED: &str = "WAVETANK_SEED";
 /// The variable that says how many seeds to run.
 const SEEDS: &str = "WAVETANK_SEEDS";
+/// The variable that names the first of those seeds.
+const FIRST_SEED: &str = "WAVETANK_FIRST_SEED";
 
 /// The variable that names the one scenario to play.
 pub(super) const SCENARIO: &str = "WAVETANK_SCENARIO";
@@ -20,8 +22,23 @@ pub(super) const SHRINK: &str = "WAVETANK_SHRINK";
 
 /// How much a failing run is shrunk.
 pub(super) fn shrink_effort() -> Result<Effort, DirectionError> {
-    let seconds = env::var_os(SHRINK).map(|value| number(SHRINK, value.to_string_lossy().into_owned()));
-    Ok(Effort::of(seconds.transpose()?.map(Duration::from_secs)))
+    Ok(Effort::of(number_in(SHRINK)?.map(Duration::from_secs)))
+}
+
+/// The seeds to run instead of those that are `written` in the test.
+pub(super) fn seeds(written: &Range<u64>, count: Option<u64>) -> Result<Range<u64>, DirectionError> {
+    let first = number_in(FIRST_SEED)?;
+    // The error for an empty range quotes it.
+    if first.is_none() && count.is_none() {
+        return Ok(written.clone());
+    }
+    let first = first.unwrap_or(written.start);
+    let count = count.unwrap_or(written.end.saturating_sub(written.start));
+    Ok(first..first.saturating_add(count))
+}
+
+fn number_in(variable: &'static str) -> Result<Option<u64>, DirectionError> {
+    env::var_os(variable).map(|value| number(variable, value.to_string_lossy().into_owned())).transpose()
 }
 
 /// How a test is run.

@@ -357,6 +357,15 @@ fn a_variable_changes_how_many_seeds_are_run() {
 }
 
 #[test]
+fn a_nightly_job_plays_the_saved_scenarios_and_new_seeds() {
+    let (_, told) = this_test_again("a_scenario_beside_the_test_is_played_first", "WAVETANK_SEEDS", "0");
+    assert_says(&told, &["violates Panic", "panic.ron"]);
+    let variables = [("WAVETANK_FIRST_SEED", "20270101000000000"), ("WAVETANK_SHRINK", "0")];
+    let (_, told) = this_test_with("run_panics_with_all_of_it", &variables);
+    assert_says(&told, &["seed 20270101000000000 of faulty"]);
+}
+
+#[test]
 fn a_program_that_is_not_the_same_twice_is_told_why_that_is_bad() {
     let text = failure(&harness(Wrong::CountsAmbiently));
     assert_says(&text, &["seed 3 is not deterministic", "HashMap", "the simulator supply election timeouts"]);
