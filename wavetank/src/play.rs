@@ -243,7 +243,8 @@ pub(crate) fn unread_settings(
 /// the script. The scenario should then fail. If it does not, the expectation is vacuous.
 pub fn play_negated(scenario: &Scenario, subject: Subject<'_>, step: usize) -> Outcome {
     // An expectation that is neither true nor false fails in both forms.
-    let negated = |player: &mut Player, position, scripted: &Scripted| match player.take(&scripted.step) {
+    let negated = |player: &mut Player, position, scripted: &Scripted| match take_step(player, &scripted.step)
+    {
         Ok(()) if position == step => {
             Err(Failure::Expectation(Instead::Otherwise("the condition holds".to_owned())))
         }
@@ -287,7 +288,7 @@ pub(crate) enum Skipping {
 }
 
 /// Takes a step. If a server refuses to campaign on request, time passes for it alone until it does.
-pub(crate) fn take_in_test(player: &mut Player, step: &Step) -> Played {
+pub(crate) fn take_step(player: &mut Player, step: &Step) -> Played {
     match (player.take(step), step) {
         (Err(refused), Step::Campaign(server)) if player.was_refused() => {
             player.wait_for_election(*server).ok_or(refused)
@@ -323,7 +324,7 @@ pub(crate) fn player(scenario: &Scenario, subject: Subject<'_>, keep: Keep) -> R
 type Take<'t> = &'t dyn Fn(&mut Player, usize, &Scripted) -> Played;
 
 fn as_written(player: &mut Player, _: usize, scripted: &Scripted) -> Played {
-    player.take(&scripted.step)
+    take_step(player, &scripted.step)
 }
 
 /// What the checks have seen, beside the verdict.
@@ -365,8 +366,7 @@ impl Scenario {
         whole
     }
 
-    /// Plays the scenario in a test, for any Raft, even one that cannot be told to campaign. Also
-    /// returns the positions of the steps that were skipped.
+    /// Plays the scenario in a test. Also returns the positions of the steps that were skipped.
     ///
     /// # Errors
     /// When the script has a mistake, such as a step that cannot be taken.
@@ -378,7 +378,7 @@ impl Scenario {
     ) -> Result<(Report, Vec<usize>), Mistake> {
         let skipped = RefCell::new(Vec::new());
         let take = |player: &mut Player, position, Scripted { step, .. }: &Scripted| match skipping {
-            Skipping::Never => take_in_test(player, step),
+            Skipping::Never => take_step(player, step),
             // A refused campaign is skipped too: the script has `elect` for a Raft that takes no orders.
             Skipping::Impossible => match player.take(step) {
                 Err(Failure::Step(_)) => {

@@ -193,7 +193,7 @@ impl TestCluster {
             assert!(*step != Step::Recover, "`recover` ends the run; call the `recover` method instead");
             self.script.steps.push(step.clone());
             self.player.announce(step, step.to_string());
-            let is_taken = play::take_in_test(&mut self.player, step).is_ok();
+            let is_taken = play::take_step(&mut self.player, step).is_ok();
             if !is_taken || self.player.cluster().violation().is_some() {
                 self.fail();
             }

@@ -57,6 +57,10 @@ fn a_report_has_no_setting_and_no_order_that_the_program_ignores() {
     told.says("\nsteps to reproduce, with cluster settings (voters: 5):\n");
     assert!(!told.stdout.contains("no orders"), "{told:?}");
     sandbox.wavetank(&[&exam[..], &["--trace"]].concat()).exited(1).says("n1 refuses: no orders");
+    // As in the exam and in a test, the server's timer takes the place of the order.
+    sandbox
+        .write("campaign.ron", r#"Scenario(story: "s", script: [campaign(n1), settle, expect(leader(n1))])"#);
+    sandbox.wavetank(&["run", "campaign.ron", "--implementation", &program]).exited(0);
 
     let whole = sandbox.wavetank(&["explore", &program, "--seeds", "8", "--shrink", "0"]).exited(1);
     whole.says(", in this run:");
