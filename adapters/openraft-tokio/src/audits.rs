@@ -7,7 +7,7 @@
 //! The first writes of each kind are audited, and then fewer and fewer. A failure therefore remains when its
 //! run is shrunk, and frequent appends do not displace a rare truncation.
 //!
-//! The checks see nothing but the disk, so the decision is kept in a file.
+//! The checks see nothing but the disk, so the decision is kept in a file. So are the truncations.
 
 use std::{
     io::{self, Write as _},
@@ -18,6 +18,8 @@ use wavetank_tokio::process::{
     Boot,
     fs::{self, simulated::count_operations},
 };
+
+use crate::truncation::Truncation;
 
 /// Each decision appends a byte. Overwriting one would make the checks read the disk twice more.
 pub(crate) const FILE: &str = "wavetank-audits";
@@ -61,9 +63,20 @@ pub(crate) fn is_on() -> bool {
     fs::read(FILE).is_ok_and(|decisions| decisions.ends_with(&[ON]))
 }
 
+/// The truncations that are recorded on this disk.
+pub(crate) fn truncations() -> Vec<Truncation> {
+    let recorded = fs::read(FILE).unwrap_or_default();
+    String::from_utf8_lossy(&recorded).lines().filter_map(Truncation::from_line).collect()
+}
+
 fn switch(is_on: bool) -> io::Result<()> {
+    record("", is_on)
+}
+
+/// Appends a string, and then the decision, which must be the file's last byte.
+fn record(text: &str, is_on: bool) -> io::Result<()> {
     let mut file = fs::File::options().create(true).append(true).open(FILE)?;
-    file.write_all(&[if is_on { ON } else { OFF }])?;
+    file.write_all(&[text.as_bytes(), &[if is_on { ON } else { OFF }]].concat())?;
     file.sync_data()
 }
 
@@ -75,6 +88,15 @@ impl Audits {
         switch(is_on)?;
         fs::File::open(".")?.sync_all()?;
         Ok(Self { audits_all, is_on, tallies: Default::default(), is_truncated: false, audited: None })
+    }
+
+    /// Records a truncation for later audits.
+    pub(crate) fn note(&self, truncation: &Truncation) -> io::Result<()> {
+        // The next append overwrites the first removed entry.
+        if truncation.terms.len() <= 1 {
+            return Ok(());
+        }
+        record(&format!("\n{}\n", truncation.to_line()), self.is_on)
     }
 
     /// Decides whether to audit a write. The decision lasts until the next write, so it covers a

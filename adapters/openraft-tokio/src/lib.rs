@@ -21,6 +21,7 @@
 //!   request until it hears from a leader, or its term changes.
 
 mod types;
+mod truncation;
 mod storage;
 mod shared;
 mod connections;

@@ -21,6 +21,7 @@ use crate::{
     log_store, members,
     network::Call,
     storage::Storage,
+    truncation::Truncation,
     types::{Ballot, Types, entry_id},
 };
 
@@ -85,7 +86,9 @@ impl<C: Types, L: RaftLogStorage<C>> RaftLogStorage<C> for Mirrored<L> {
     async fn truncate_after(&mut self, last: Option<LogIdOf<C>>) -> io::Result<()> {
         if let Some(audits) = &mut self.audits {
             audits.before(Write::Truncate)?;
-            self.storage.truncate(entry_id::<C>(last.as_ref()).index.0);
+            let (after, removed) = self.storage.entries(entry_id::<C>(last.as_ref()).index.0, u64::MAX);
+            audits.note(&Truncation { after, terms: removed.iter().map(|entry| entry.term).collect() })?;
+            self.storage.truncate(after);
         }
         self.log.truncate_after(last).await
     }

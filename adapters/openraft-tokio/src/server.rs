@@ -30,6 +30,7 @@ use crate::{
     shared::Shared,
     storage::Storage,
     stored::Stored,
+    truncation::Truncation,
     types::{Ballot, FIRST_TERM, Payload, Types, Written, entry_id, render_command},
 };
 
@@ -66,9 +67,14 @@ fn has_own_log<A: Application>() -> bool {
 }
 
 /// Opens an application's own log store for the checks.
-async fn audit<A: Application>(storage: Storage, reading: Reading) -> io::Result<Storage> {
+async fn audit<A: Application>(
+    storage: Storage,
+    reading: Reading,
+    truncations: Vec<Truncation>,
+) -> io::Result<Storage> {
     let mut log = A::open_log(LogStore::new(&storage, None)).await?;
     let stored = Stored::read(&mut log, storage.covered()).await?;
+    stored.check_truncations(storage.covered(), &truncations)?;
     reading.get_or_init(|| stored).expose_loss(&storage);
     Ok(storage)
 }
@@ -183,11 +189,15 @@ impl<A: Application> wavetank_tokio::Application for Server<A> {
             return None;
         }
         let reading = readings::of_disk::<A>(storage);
-        if let Some(stored) = reading.get() {
+        let truncations = audits::truncations();
+        // Only an audit can report an error.
+        if let Some(stored) = reading.get()
+            && stored.check_truncations(storage.covered(), &truncations).is_ok()
+        {
             stored.expose_loss(storage);
             return None;
         }
-        Some(Box::pin(Shared::default().scope(audit::<A>(storage.clone(), reading))))
+        Some(Box::pin(Shared::default().scope(audit::<A>(storage.clone(), reading, truncations))))
     }
 
     fn after_read_back() {

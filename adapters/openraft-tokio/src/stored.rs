@@ -7,6 +7,7 @@ use wavetank_tokio::process::raft_core::{EntryId, LogIndex};
 
 use crate::{
     storage::Storage,
+    truncation::Truncation,
     types::{Ballot, Types, Written, entry_id},
 };
 
@@ -43,12 +44,21 @@ impl Stored {
         // confirmed ones.
         if let Some([earlier, stale]) = entries.windows(2).find(|pair| pair[1].log_id < pair[0].log_id) {
             let [earlier, stale] = [earlier, stale].map(|entry| entry_id::<C>(Some(&entry.log_id)));
-            return Err(io::Error::other(format!(
-                "the log has the stale entry {stale} after {earlier}. Make `truncate_after` durable no later \
-                 than the entries that follow it"
-            )));
+            return Err(stale_entry(earlier, stale));
         }
         Ok(Self { vote, purged, entries: entries.iter().map(Written::of::<C>).collect() })
+    }
+
+    /// Fails if a removed entry follows a new one. Its term does not show that if the new one is older.
+    pub(crate) fn check_truncations(&self, covered: LogIndex, truncations: &[Truncation]) -> io::Result<()> {
+        for (pair, index) in self.entries.windows(2).zip(covered.0 + 1..) {
+            let earlier = EntryId::new(pair[0].term, index);
+            let entry = EntryId::new(pair[1].term, index + 1);
+            if truncations.iter().any(|truncation| truncation.shows_stale(earlier, entry)) {
+                return Err(stale_entry(earlier, entry));
+            }
+        }
+        Ok(())
     }
 
     /// If the store has lost a confirmed write, lets the checks see its actual contents instead of the mirror.
@@ -79,4 +89,11 @@ impl Stored {
              later vote, and sync what `open_log` finds"
         ))
     }
+}
+
+fn stale_entry(earlier: EntryId, stale: EntryId) -> io::Error {
+    io::Error::other(format!(
+        "the log has the stale entry {stale} after {earlier}. Make `truncate_after` durable no later than \
+         the entries that follow it"
+    ))
 }

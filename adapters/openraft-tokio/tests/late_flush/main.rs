@@ -176,7 +176,16 @@ fn an_audit_does_not_turn_the_clock_back() {
 
 #[test]
 fn a_stale_tail_is_found_without_a_restart() {
-    let played = harness(|_| 1).try_play("tests/late_flush/a_truncation_is_ignored.ron");
+    assert_stale_tail("tests/late_flush/a_truncation_is_ignored.ron");
+}
+
+#[test]
+fn a_stale_tail_is_found_after_an_earlier_term() {
+    assert_stale_tail("tests/late_flush/a_stale_entry_follows_an_earlier_term.ron");
+}
+
+fn assert_stale_tail(scenario: &str) {
+    let played = harness(|_| 1).try_play(scenario);
     let Err(failure) = played else { panic!("the scenario has passed") };
     let report = failure.to_string();
     assert!(report.contains("violates Recovery") && report.contains("`truncate_after`"), "{report}");
