@@ -31,7 +31,7 @@ func inBubble(seed uint64, f func(note func(any))) string {
 // A patch that misses one of the places where keys are hashed makes maps lose their keys. Small maps
 // hash nothing, and keys of four and of eight bytes each have their own code.
 func TestMapsKeepTheirKeys(t *testing.T) {
-	for _, count := range []int{5, 20, 800} {
+	for _, count := range []int{5, 20, 800, 7168} {
 		keepsKeys(t, count, func(i int) *int { return &i })
 		keepsKeys(t, count, func(int) chan int { return make(chan int) })
 		keepsKeys(t, count, func(i int) struct{ p *int } { return struct{ p *int }{&i} })

@@ -165,7 +165,7 @@ fn gaps_in_the_simulation_are_not_blamed_on_the_service() {
         ("raw-socket", &["a socket of family 2 and type 3 in main.misbehave"][..]),
         ("chroot", &["system call 161 (syscall.Chroot)"]),
         ("exec", &["another program in main.misbehave"]),
-        ("maps-pointers", &["more than 896 keys", "store/main.go"]),
+        ("maps-pointers", &["more than 7168 keys", "store/main.go"]),
         ("profiles", &["CPU profiles"]),
         ("traces", &["execution traces"]),
         ("bypasses-kernel", &["real standard output"]),

@@ -224,7 +224,7 @@ func misbehave() {
 		lookAround()
 	case has("maps-pointers"):
 		open := map[*int]bool{}
-		for i := range 897 {
+		for i := range 7169 {
 			open[&i] = true
 		}
 	case has("yields"):
