@@ -27,6 +27,7 @@ var hooks struct {
 	countLocks   func(int32)
 	goroutine    func() uint64
 	creators     func() Calls
+	lastWait     func() Calls
 	returns      func() Returns
 	main         func() uintptr
 

@@ -15,6 +15,7 @@ func init() {
 	hooks.onLockOrSend = runtime.WavetankOnLockOrSend
 	hooks.countLocks = runtime.WavetankCountLocks
 	hooks.creators = runtime.WavetankCreators
+	hooks.lastWait = runtime.WavetankLastWait
 	hooks.returns = runtime.WavetankReturns
 	hooks.main = runtime.WavetankMain
 	hooks.goroutine = runtime.WavetankGoroutine

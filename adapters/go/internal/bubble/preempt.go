@@ -13,6 +13,9 @@ type Calls = [12]uintptr
 // is empty if the goroutine was started by a timer.
 func Creators() Calls { return hooks.creators() }
 
+// LastWait returns the call stack in which the calling goroutine has last waited, except for a mutex.
+func LastWait() Calls { return hooks.lastWait() }
+
 // Returns holds the innermost return addresses of a stack, padded with zeros.
 type Returns = [16]uintptr
 

@@ -13,7 +13,23 @@ import (
 // ownsGoroutine reports whether the calling goroutine belongs to the package in this folder.
 func ownsGoroutine(folder string) bool {
 	from := originOf(bubble.Creators())
-	return slices.Contains(from.libraries, folder) || from.isHandedOver && outermostFolder() == folder
+	if slices.Contains(from.libraries, folder) {
+		return true
+	}
+	return from.isHandedOver && (outermostFolder() == folder || !isService && hasWaitedIn(folder))
+}
+
+// hasWaitedIn reports whether the calling goroutine has last waited for an event in the package in
+// this folder. An adapter may wrap a library's loop, as in go func() { r.Run() }(). Only the waiting
+// tells that from a call of a logger or a cache.
+func hasWaitedIn(folder string) bool {
+	calls := bubble.LastWait()
+	for _, frame := range framesOf(calls[:]) {
+		if importPath, _ := split(frame.Function); !isLauncher(importPath) {
+			return folderOf(frame) == folder && !bubble.IsStandard(importPath)
+		}
+	}
+	return false
 }
 
 // An origin says how a goroutine was started.
@@ -22,7 +38,7 @@ type origin struct {
 	// So a library owns what it starts through WaitGroup.Go, or a worker pool of another package.
 	libraries []string
 	// isHandedOver says that a launcher or the adapter has started the goroutine. It then belongs to
-	// the package of its outermost function.
+	// the package of its outermost function, and to one that it waits in.
 	isHandedOver bool
 }
 

@@ -32,6 +32,8 @@ func TestPlaces(t *testing.T) {
 		"inlined closure":          "closure+0",
 		"go in the adapter":        "Work+0",
 		"errgroup in the adapter":  "Work+0",
+		"wrapped loop":             "Run+2/Work+0",
+		"loop of the adapter":      "",
 		"no goroutine":             "",
 		"goroutine of the adapter": "",
 

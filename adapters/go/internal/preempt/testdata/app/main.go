@@ -15,6 +15,13 @@ func (node) Status() wavetank.Status                                { return wav
 func (node) Propose(string) error                                   { return nil }
 func (node) Serve(wavetank.ID, *wavetank.Message) *wavetank.Message { return nil }
 
+// lateEvent returns a channel that its caller has to wait for.
+func lateEvent() chan int {
+	events := make(chan int)
+	go func() { events <- 1 }()
+	return events
+}
+
 func start(*wavetank.Server) (wavetank.Raft, error) {
 	switch name := os.Args[1]; {
 	case name == "inlined closure":
@@ -23,6 +30,10 @@ func start(*wavetank.Server) (wavetank.Raft, error) {
 		go library.Work()
 	case name == "errgroup in the adapter":
 		new(errgroup.Group).Go(library.Work)
+	case name == "wrapped loop":
+		go func() { library.Run(lateEvent()) }()
+	case name == "loop of the adapter":
+		go func() { <-lateEvent(); library.Work() }()
 	case name == "no goroutine":
 		library.Work()
 	case name == "goroutine of the adapter":

@@ -14,6 +14,13 @@ import (
 
 func Work() { new(sync.Mutex).Lock() }
 
+// Run is a library's main loop.
+func Run(events chan int) {
+	for range events {
+		Work()
+	}
+}
+
 // StartInlined is small enough to be inlined, which names its closure after its caller.
 func StartInlined() { time.AfterFunc(0, func() { new(sync.Mutex).Lock() }) }
 
