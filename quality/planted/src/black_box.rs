@@ -59,6 +59,8 @@ pub enum Bug {
     ClaimsLostDisks,
     /// A server panics when it gets SIGTERM.
     PanicsAtShutdown,
+    /// A server gets SIGTERM, and has to be killed because it ignores that.
+    GetsSignals,
 }
 
 /// Returns a service of three servers with these bugs.
@@ -85,7 +87,8 @@ impl BlackBox for Hidden {
         Box::leak(Box::new(Service {
             election_timeout: ELECTION_TIMEOUT.0,
             requests: Some(vec![Get, Put, Delete, Append, Status]),
-            runs_on_linux: self.bugs.contains(&Bug::PanicsAtShutdown),
+            runs_on_linux: self.bugs.contains(&Bug::PanicsAtShutdown)
+                || self.bugs.contains(&Bug::GetsSignals),
             lost_disks: self.bugs.contains(&Bug::ClaimsLostDisks),
             retries: true,
             snapshot_logs: vec!["took a snapshot".to_owned()],
@@ -257,7 +260,8 @@ impl Process for HiddenProcess {
     }
 
     fn instruct(&mut self, instruction: Instruction) {
-        self.is_terminating |= matches!(instruction, Instruction::Terminate);
+        self.is_terminating |=
+            self.has(Bug::PanicsAtShutdown) && matches!(instruction, Instruction::Terminate);
     }
 
     fn take_notices(&mut self) -> Vec<Pending<Notice>> {

@@ -340,6 +340,8 @@ impl Cluster {
         });
         if simulated.iter().any(|server| server.declared.semantics.links == Links::Ordered) {
             world.network.keep_order();
+        } else if world.options.is_without(crate::environment::network::REORDER) {
+            world.network.forbid_reordering();
         }
         for server in simulated.iter_mut() {
             server.show(Activity::Created, &mut world);

@@ -167,6 +167,7 @@ pub(crate) fn search(
     if recording.iter().any(|input| MAX_EVENT < input.event) {
         return None;
     }
+    let oracle = &oracle.for_faults_of(recording);
     let (given, lenient) = given.and_then(|script| failing_given(script, *oracle, budget)).unzip();
     let oracle = &lenient.unwrap_or(*oracle);
     let whole = given

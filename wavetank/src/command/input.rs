@@ -174,11 +174,13 @@ pub(super) fn parse_shard(text: &str) -> Result<(u64, u64), String> {
 /// Parses a fault's name in reports or in the fault model, and returns the former.
 pub(super) fn parse_fault(text: &str) -> Result<String, String> {
     let text = text.trim().to_lowercase().replace('-', "_");
-    let found = FaultModel::FAULT_NAMES.iter().find(|(name, field)| text == *name || text == *field);
-    found.map(|(name, _)| (*name).to_owned()).ok_or_else(|| {
-        let names = FaultModel::FAULT_NAMES.iter().map(|(name, _)| *name).collect::<Vec<_>>();
-        format!("expected one of these faults: {}", names.join(", "))
-    })
+    let of_field = FaultModel::FAULT_NAMES.iter().find(|(_, field)| text == *field);
+    let name = of_field.map_or(&*text, |(name, _)| name);
+    let names = FaultModel::reported_names();
+    if !names.contains(&name) {
+        return Err(format!("expected one of these faults: {}", names.join(", ")));
+    }
+    Ok(name.to_owned())
 }
 
 /// Parses a positive number.

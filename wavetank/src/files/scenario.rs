@@ -174,9 +174,12 @@ impl Scenario {
 
     /// The scenario's configuration, as a run of these implementations.
     pub(crate) fn run_options(&self, programs: Vec<String>) -> wavetank_sim::random::swarm::RunOptions {
-        let mut options = wavetank_sim::random::run::scripted(programs, self.cluster.cluster_options());
-        options.faults.changes = self.recovers_with_changes.into();
-        options.faults.transfers = self.recovers_with_transfers.into();
+        let mut options = wavetank_sim::random::run::recovery_options(
+            &self.cluster.cluster_options(),
+            self.recovers_with_changes,
+            self.recovers_with_transfers,
+        );
+        options.programs = programs;
         options
     }
 

@@ -245,3 +245,37 @@ fn faults_stay_off_when_an_exploration_is_resumed_or_merged() {
     sandbox.wavetank(&["replay", "0", "--without", "power_loss", "--check-determinism"]).exited(0);
     sandbox.wavetank(&["explore", "--without", "power"]).exited(2).complains("power_loss");
 }
+
+#[test]
+fn every_reported_fault_can_be_turned_off() {
+    let sandbox = Sandbox::new("known-names");
+    let faults = |more: &[&str]| {
+        let told = sandbox.wavetank(&[&["explore", "--seeds", "30", "--json"], more].concat());
+        told.exited(0).last_json()["faults"].as_object().unwrap().clone()
+    };
+    let all = Vec::from_iter(faults(&[]).keys().cloned()).join(",");
+    for names in [&all, "reorder", "lost_snapshot,early_campaign,reverted_write,lasting_load"] {
+        let left = faults(&["--without", names]);
+        for name in names.split(',') {
+            assert!(left.get(name).is_none_or(|counters| counters["fired"] == 0), "{name}: {}", left[name]);
+        }
+    }
+}
+
+#[test]
+fn the_recovery_phase_leaves_out_faults_that_are_turned_off() {
+    let sandbox = Sandbox::new("known-recovery");
+    let trace = |without: &str| {
+        let text = format!(r#"Scenario(story: "s", cluster: (without: [{without}]), script: [recover])"#);
+        sandbox.write("recover.ron", &text);
+        sandbox.wavetank(&["run", "recover.ron", "--trace"])
+    };
+    trace("").says("loses power");
+    assert!(!trace(r#""power_loss""#).exited(0).stdout.contains("loses power"));
+    trace(r#""change""#).says("crashes");
+    assert!(!trace(r#""change", "crash""#).exited(0).stdout.contains("crashes"));
+    trace(r#""crush""#).exited(2).complains("expected one of these faults");
+    sandbox.wavetank(&["replay", "0", "--without", "reorder", "--save", "run.ron"]).exited(0);
+    assert!(sandbox.read("run.ron").contains(r#""reorder""#));
+    sandbox.wavetank(&["replay", "run.ron"]).exited(0);
+}

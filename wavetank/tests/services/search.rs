@@ -5,6 +5,7 @@ use wavetank::{
     Amount, FaultModel,
     choices::{Choices, Random},
     event::{Event, Message, UNDONE, What},
+    implementation::{self, Upgrade},
     run::{self, Keep, Report, Subject, Verdict},
     sim::{action::Action, network::Endpoint, story},
     swarm::RunOptions,
@@ -120,4 +121,24 @@ fn a_panic_after_sigterm_is_not_excused() {
         matches!(&verdict, Verdict::Fail(it) if it.message.contains("the shutdown has failed")),
         "{verdict:?}"
     );
+}
+
+#[test]
+fn an_upgrade_is_turned_off_by_its_own_name_and_not_with_stops() {
+    let programs = [implementation::upgrade(
+        black_box::with(&[Bug::GetsSignals]),
+        black_box::with(&[Bug::GetsSignals]),
+        Upgrade::OneWay,
+    )];
+    let upgrades = |without: &[&str]| {
+        let model =
+            FaultModel::without_faults().without(&Vec::from_iter(without.iter().map(|it| it.to_string())));
+        let model = FaultModel { storm_events: Amount::exactly(8_000), ..model };
+        let options = RunOptions::choose_from(&model, &*programs[0], &mut Choices::new(Random::new(0)));
+        let Report { trace, .. } =
+            run::run(&options, Subject::new(&programs), 0, Keep { trace: true, ..Keep::default() });
+        actions(&trace).filter(|(_, action)| matches!(action, Action::ChangeVersion { .. })).count()
+    };
+    assert_eq!(upgrades(&["stop"]), 3);
+    assert_eq!(upgrades(&["stop", "upgrade"]), 0);
 }

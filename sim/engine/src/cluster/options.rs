@@ -40,6 +40,10 @@ pub struct ClusterOptions {
     /// A persistent fault that affects a minority of the servers at the end of the recovery phase.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lasting_fault: Option<LastingFault>,
+    /// The faults that the simulator never injects by itself, even in the recovery phase, by their
+    /// names in reports.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub without: Vec<String>,
 }
 
 impl Default for ClusterOptions {
@@ -57,6 +61,7 @@ impl Default for ClusterOptions {
             disk: DiskOptions::default(),
             clients: Vec::new(),
             lasting_fault: None,
+            without: Vec::new(),
         }
     }
 }
@@ -83,6 +88,12 @@ impl ClusterOptions {
     /// others, even a correct implementation can return a wrong response.
     pub fn needs_equal_clocks(&self, check: &str) -> bool {
         self.raft.tuning.lease_margin_ticks.is_some() && names::is_about_answers(check)
+    }
+
+    /// Returns `true` if the fault with this name is turned off.
+    #[doc(hidden)] // Internal.
+    pub fn is_without(&self, fault: &str) -> bool {
+        self.without.iter().any(|name| name == fault)
     }
 
     /// Returns the total number of servers.

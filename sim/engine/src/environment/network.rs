@@ -101,6 +101,9 @@ impl TryFrom<String> for Endpoint {
     }
 }
 
+/// The name in reports for a message that overtakes another.
+pub(crate) const REORDER: &str = "reorder";
+
 /// Identifies a message by the event that sent it, its receiver, and its position among that
 /// event's messages to the same receiver. A message therefore keeps its id when other events are
 /// removed from a run. Ids are ordered by send time, and by receiver within an event.
@@ -320,12 +323,20 @@ pub struct Network<P> {
     copies: LiteMap<MessageId, Copies>,
     /// Whether messages [keep their order](wavetank_process::Links::Ordered).
     is_ordered: bool,
+    /// Whether the messages of a server are lost when it ends.
+    has_connections: bool,
 }
 
 /// Connections that keep messages in order.
 impl<P: Clone> Network<P> {
     /// From now on, messages keep their order, and none arrives twice.
     pub(crate) fn keep_order(&mut self) {
+        self.forbid_reordering();
+        self.has_connections = true;
+    }
+
+    /// Like [`keep_order`](Self::keep_order), but messages outlive their server.
+    pub(crate) fn forbid_reordering(&mut self) {
         self.is_ordered = true;
     }
 
@@ -361,7 +372,7 @@ impl<P: Clone> Network<P> {
     /// A server ends, and with it its ordered connections to other servers. Returns what was in
     /// flight there, and is lost.
     pub(crate) fn end_connections(&mut self, server: NodeId) -> Vec<InFlight<P>> {
-        if !self.is_ordered {
+        if !self.has_connections {
             return Vec::new();
         }
         let is_lost = |message: &&InFlight<P>| match (message.from, message.to) {
@@ -385,6 +396,7 @@ impl<P: Clone> Network<P> {
             link_indexes: Lookup::default(),
             copies: LiteMap::new(),
             is_ordered: false,
+            has_connections: false,
         }
     }
 

@@ -61,6 +61,7 @@ use crate::{
         order::sorted_by_key,
         time::{Span, Time},
     },
+    random::model::unlisted::UPGRADE,
 };
 use counters::Proof;
 use episodes::Episode;
@@ -171,9 +172,6 @@ pub struct FaultInjector {
     /// Whether the operator lets a joint configuration last, so that clients are judged in it.
     lets_joint_last: bool,
 }
-
-/// The name in reports for a restart with another version of the implementation.
-const UPGRADE: &str = "upgrade";
 
 /// For how many events after its election a leader counts as fresh.
 const FRESH_EVENTS: u64 = 12;
@@ -426,7 +424,8 @@ impl FaultInjector {
         let (server, to) = (cluster.servers()[leader].id, cluster.servers()[victim].id);
         let order = Action::Order { server, control: Control::Transfer(to) };
         let mut fault = Fault { actions: vec![order], end: Vec::new(), within: 0, proof: Proof::AtOnce };
-        if self.choices.chance(Site::of(labels::FAULT_PARTITION, server.number()), 1, 4) {
+        let may_cut = !cluster.options().is_without(FaultKind::OneWayCut.name());
+        if may_cut && self.choices.chance(Site::of(labels::FAULT_PARTITION, server.number()), 1, 4) {
             // The leader does not hear that it is deposed.
             let cut = partition::strike(partition::deaf(leader, cluster), cluster)?;
             fault.actions.extend(cut.actions);
@@ -554,6 +553,7 @@ impl FaultInjector {
             && let Some(place) = cluster.servers().iter().position(|server| server.id == id)
             && !cluster.status(place).hears()
             && self.tactics.may_change_version(self)
+            && !cluster.options().is_without(UPGRADE)
         {
             let (version, next) = cluster.versions(place);
             let others = next.filter(|other| *other != version).collect::<Vec<_>>();

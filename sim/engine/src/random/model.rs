@@ -151,6 +151,9 @@ macro_rules! table {
             $($(#[$about])+ pub $setting: Amount,)+
             $($(#[$rate_about])+ pub $rate: Amount,)+
             $(#[doc = "Occurrences of this fault per run:"] $(#[$fault_about])+ pub $fault: Amount,)+
+            /// The names that were passed to [`without`](Self::without).
+            #[doc(hidden)] // Internal.
+            pub turned_off: Vec<String>,
         }
 
         impl Default for FaultModel {
@@ -160,6 +163,7 @@ macro_rules! table {
                     $($setting: $usual,)+
                     $($rate: $rate_usual,)+
                     $($fault: $fault_usual,)+
+                    turned_off: Vec::new(),
                 }
             }
         }
@@ -193,6 +197,9 @@ macro_rules! table {
                         _ => (),
                     }
                 }
+                self.turned_off.extend_from_slice(names);
+                self.turned_off.sort();
+                self.turned_off.dedup();
                 self
             }
 
@@ -287,6 +294,36 @@ macro_rules! table {
             }
         }
     };
+}
+
+/// The names in reports of the faults that have no line in the table.
+pub(crate) mod unlisted {
+    pub(crate) use crate::environment::network::REORDER;
+
+    pub(crate) const REVERTED_WRITE: &str = "reverted_write";
+    /// A restart with another version of the implementation.
+    pub(crate) const UPGRADE: &str = "upgrade";
+    /// A power loss while a server installs a snapshot. It takes effect if the snapshot is gone
+    /// afterwards. Only then does it count as planned, since a few seeds may not have that.
+    pub(crate) const LOST_SNAPSHOT: &str = "lost_snapshot";
+    /// A request to campaign at the same moment. It takes effect when it reaches the server, since a
+    /// refusal is the usual correct answer.
+    pub(crate) const EARLY_CAMPAIGN: &str = "early_campaign";
+    /// This takes effect, and counts as planned, if the leader returns.
+    pub(crate) const STALLED_TRANSFER: &str = "stalled_transfer";
+
+    pub(super) const ALL: [&str; 6] =
+        [REORDER, REVERTED_WRITE, UPGRADE, LOST_SNAPSHOT, EARLY_CAMPAIGN, STALLED_TRANSFER];
+}
+
+impl FaultModel {
+    /// Returns every name that reports use for a fault.
+    #[doc(hidden)] // Internal.
+    pub fn reported_names() -> Vec<&'static str> {
+        let listed = Self::FAULT_NAMES.iter().map(|(name, _)| *name);
+        let lasting = LastingFault::ALL.iter().map(|fault| fault.name());
+        listed.chain(unlisted::ALL).chain(lasting).collect()
+    }
 }
 
 /// A cluster of at least this size works without one of its servers.

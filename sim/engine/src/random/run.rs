@@ -36,7 +36,7 @@ use crate::{
         time::{Span, Time},
     },
     random::{
-        fault_injector::{Budget, FaultCounters, FaultInjector},
+        fault_injector::{Budget, FaultCounters, FaultInjector, FaultKind},
         swarm::RunOptions,
     },
     script::Player,
@@ -229,7 +229,13 @@ pub fn end(mut cluster: Cluster, verdict: Verdict) -> Report {
 /// Returns the configuration for a run that is driven by a scenario. The simulated operator only
 /// makes membership changes and leadership transfers during the recovery phase.
 pub fn scripted(programs: Vec<String>, tank: ClusterOptions) -> RunOptions {
-    let faults = Budget { events: RECOVERY_EVENTS, changes: 1, transfers: 1, ..Budget::default() };
+    let once = |kind: FaultKind| u64::from(!tank.is_without(kind.name()));
+    let faults = Budget {
+        events: RECOVERY_EVENTS,
+        changes: once(FaultKind::Change),
+        transfers: once(FaultKind::Transfer),
+        ..Budget::default()
+    };
     RunOptions { programs, tank, faults }
 }
 
@@ -251,8 +257,8 @@ pub fn recover_with(cluster: Cluster, limit: u64, changes: bool, transfers: bool
 #[doc(hidden)] // Internal.
 pub fn recovery_options(cluster: &ClusterOptions, changes: bool, transfers: bool) -> RunOptions {
     let mut options = scripted(Vec::new(), cluster.clone());
-    options.faults.changes = changes.into();
-    options.faults.transfers = transfers.into();
+    options.faults.changes *= u64::from(changes);
+    options.faults.transfers *= u64::from(transfers);
     options
 }
 

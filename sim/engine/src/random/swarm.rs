@@ -24,7 +24,10 @@ use crate::{
     },
     random::{
         fault_injector::Budget,
-        model::{ChosenAmounts, DRIFT, READERS, THINK, choose_share},
+        model::{
+            ChosenAmounts, DRIFT, FaultKind, READERS, THINK, choose_share,
+            unlisted::{REORDER, REVERTED_WRITE},
+        },
     },
     script::{ScenarioCluster, unusual_settings},
 };
@@ -122,7 +125,10 @@ impl RunOptions {
                 chosen.lasting_fault = 0;
             }
         }
-        Self::of(&chosen, program.name(), choices)
+        remove_turned_off(&mut chosen, model);
+        let mut options = Self::of(&chosen, program.name(), choices);
+        options.tank.without.clone_from(&model.turned_off);
+        options
     }
 
     /// Builds a configuration from the chosen amounts. Per-server and per-client values are chosen
@@ -154,6 +160,7 @@ impl RunOptions {
                 },
                 clients: (0..chosen.clients).map(|place| client(chosen, place, choices)).collect(),
                 lasting_fault: lasting_fault(chosen),
+                without: Vec::new(),
             },
             faults: chosen.budget(),
         }
@@ -188,6 +195,39 @@ impl FaultModel {
         let has_own_latency = is_always(latency) && *latency != Self::default().disk_latency_micros;
         let has_needed = needed.iter().all(|amount| amount.bounds() != Some((0, 0)));
         has_needed && !has_own_latency && !left_out.into_iter().any(is_always)
+    }
+}
+
+/// Removes the turned-off faults that have no amount of their own, and those that build on a turned-off fault.
+fn remove_turned_off(chosen: &mut ChosenAmounts, model: &FaultModel) {
+    let is_off = |fault: &str| model.turned_off.iter().any(|name| name == fault);
+    if is_off(REORDER) {
+        chosen.duplicate_permille = 0;
+        chosen.repeated_reads = 0;
+        chosen.late_rejections = 0;
+    }
+    if is_off(REORDER) || is_off(FaultKind::Partition.name()) {
+        chosen.returns = 0;
+    }
+    if is_off(REVERTED_WRITE) && file_system(chosen).failed_syncs == FailedSyncs::Reverted {
+        chosen.failed_syncs = 0;
+    }
+    if let Some(fault) = lasting_fault(chosen)
+        && (is_off(fault.name()) || basis_of(fault).is_some_and(|kind| is_off(kind.name())))
+    {
+        chosen.lasting_fault = 0;
+    }
+}
+
+/// The ordinary fault that a lasting one prolongs or repeats.
+fn basis_of(fault: LastingFault) -> Option<FaultKind> {
+    match fault {
+        LastingFault::HangingDisk | LastingFault::SlowDisk => Some(FaultKind::SlowDisk),
+        LastingFault::Deaf | LastingFault::Mute => Some(FaultKind::OneWayCut),
+        LastingFault::BadLink => Some(FaultKind::Partition),
+        LastingFault::Pauses => Some(FaultKind::Pause),
+        LastingFault::Load => Some(FaultKind::Crash),
+        _ => None,
     }
 }
 

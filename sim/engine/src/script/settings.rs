@@ -52,6 +52,9 @@ pub struct ScenarioCluster {
     /// A fault that a minority of the servers keeps until the end of the run, after `recover` has
     /// healed all other faults.
     pub lasting_fault: Option<LastingFault>,
+    /// The faults that `recover` leaves out, named as for `--without`: `["crash"]`. With `"reorder"`,
+    /// messages keep their order in all steps.
+    pub without: Vec<String>,
     /// Enables manual scheduling. Time stands still, so disks respond and timers fire only in the
     /// steps `complete`, `wake`, `settle` and `settle_among`. This allows any run to be written as
     /// a script. The numbers are the initial random [choices](super::Step::Choose).
@@ -120,6 +123,7 @@ impl ScenarioCluster {
             file_system: cluster.disk.file_system,
             strict_disks: cluster.disk.strict,
             lasting_fault: cluster.lasting_fault,
+            without: cluster.without.clone(),
             by_hand: None,
             timer_seed: 0,
             tick: cluster.tick,
@@ -172,6 +176,7 @@ impl ScenarioCluster {
             },
             clients: (0..self.clients).map(|_| client.clone()).collect(),
             lasting_fault: self.lasting_fault,
+            without: self.without.clone(),
             drift_ppm: self.environment.drift_ppm.clone(),
             short_reads: self.environment.short_reads,
         }

@@ -358,8 +358,9 @@ fn step_without(gone: u64, mut step: Step) -> Option<Step> {
 /// All settings have their defaults, or one more has. Without a pre-vote, an election needs fewer messages.
 fn in_a_plainer_cluster(part: &mut Part<'_>) -> Option<Script> {
     let present = part.script.cluster.clone();
-    let ScenarioCluster { voters, learners, spares, clients, by_hand, .. } = present.clone();
-    let plain = ScenarioCluster { voters, learners, spares, clients, by_hand, ..ScenarioCluster::default() };
+    let ScenarioCluster { voters, learners, spares, clients, by_hand, without, .. } = present.clone();
+    let plain =
+        ScenarioCluster { voters, learners, spares, clients, by_hand, without, ..ScenarioCluster::default() };
     // In half of the draws, one setting changes.
     let cluster = match part.rng.below(8) {
         0 => plain,

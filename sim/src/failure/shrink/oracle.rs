@@ -10,6 +10,7 @@ use wavetank_engine::{
     },
     limits::cutoff::{self, Cutoff},
     random::{
+        fault_injector::FaultKind,
         run::{self, Concluded, Report, Verdict},
         swarm::RunOptions,
     },
@@ -142,6 +143,9 @@ pub(crate) struct Oracle<'s, 'a> {
     exception: Option<&'s Script>,
     /// The steps that may move a single clock in spite of a lease.
     allowed_clock_steps: &'s [Step],
+    /// Whether the steps may include a crash, and a power loss.
+    may_crash: bool,
+    may_lose_power: bool,
 }
 
 impl<'s, 'a> Oracle<'s, 'a> {
@@ -165,12 +169,28 @@ impl<'s, 'a> Oracle<'s, 'a> {
             may_preempt: true,
             exception: None,
             allowed_clock_steps: &[],
+            may_crash: true,
+            may_lose_power: true,
         }
     }
 
     /// The same oracle for only this failure of its check.
     pub(super) fn only(self, signature: &'s Signature) -> Self {
         Self { signature: Some(signature), ..self }
+    }
+
+    /// The same oracle for scripts that add no turned-off fault to this run. The run itself may have one,
+    /// such as the crash with which an operator switches off a removed server.
+    pub(super) fn for_faults_of(self, recording: &[Entry]) -> Self {
+        let allows = |kind: FaultKind, is_of_kind: fn(&Action) -> bool| {
+            !self.options.tank.is_without(kind.name())
+                || recording.iter().any(|entry| is_of_kind(&entry.action))
+        };
+        Self {
+            may_crash: allows(FaultKind::Crash, |action| matches!(action, Action::Crash(_))),
+            may_lose_power: allows(FaultKind::PowerLoss, |action| matches!(action, Action::LosePower { .. })),
+            ..self
+        }
     }
 
     /// If a user's script breaks an assumption of Raft, returns an oracle that lets other scripts do the same.
@@ -345,6 +365,19 @@ impl Oracle<'_, '_> {
             self.exception.is_some_and(|given| given.cluster.voters == script.cluster.voters);
         (self.is_disrupted(script) && !may_be_disrupted)
             || (self.has_undeclared_size(script) && !has_given_size)
+            || self.has_turned_off_fault(script)
+    }
+
+    /// With such a fault, a script may show the very bug that the user wants to get past.
+    fn has_turned_off_fault(&self, script: &Script) -> bool {
+        let without = &self.options.tank.without;
+        let is_off = |step: &Step| match step {
+            Step::Crash(_) => !self.may_crash,
+            Step::LosePower(..) => !self.may_lose_power,
+            _ => false,
+        };
+        !without.is_empty()
+            && (script.cluster.without != *without || script.steps.iter().flat_map(Step::all).any(is_off))
     }
 
     /// Without PreVote and CheckQuorum, a removed server may disrupt the others for ever (§4.2.3 of the

@@ -76,7 +76,9 @@ pub(super) fn with_early_snapshots(mut cluster: ScenarioCluster, rng: &mut Rng) 
 
 /// The settings are taken from JSON, so that a new one needs no line here.
 fn unusual(cluster: &ScenarioCluster) -> Vec<Setting> {
-    let default = ScenarioCluster::default().as_value();
+    // A fault that the user has turned off stays off.
+    let default =
+        ScenarioCluster { without: cluster.without.clone(), ..ScenarioCluster::default() }.as_value();
     let mut left = vec![Setting { path: String::new(), value: cluster.as_value(), default }];
     let mut unusual = Vec::new();
     while let Some(setting) = left.pop() {

@@ -21,7 +21,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{
     Budget, Fault, FaultInjector, FaultKind, Operated, Phase, Planned, Proof, QuietPeriod, Strike, Tactics,
-    disks,
+    UPGRADE, disks,
     episodes::{Episode, Plan, Stage},
 };
 use crate::{
@@ -113,7 +113,10 @@ impl BlackBoxTactics {
 
     fn is_upgrade_due(&self, cluster: &Cluster) -> bool {
         let is_old = |server| 1 < cluster.versions(position(server)).1.count();
-        !self.is_upgrading && UPGRADE_PROGRESS <= self.progress.counted() && cluster.ids().any(is_old)
+        !self.is_upgrading
+            && UPGRADE_PROGRESS <= self.progress.counted()
+            && cluster.ids().any(is_old)
+            && !cluster.options().is_without(UPGRADE)
     }
 
     /// Returns `true` if a stop is to begin the rolling upgrade.
@@ -173,6 +176,12 @@ impl Tactics for BlackBoxTactics {
             }
             _ => Planned { phase: Phase::Any, ..planned },
         }
+    }
+
+    fn plan_upgrade(&self, cluster: &Cluster) -> Option<Planned> {
+        // The upgrade is due by then, so this never becomes an ordinary stop.
+        let stop = Planned { kind: FaultKind::Stop, event: UPGRADE_PROGRESS, phase: Phase::Any };
+        cluster.options().is_without(FaultKind::Stop.name()).then_some(stop)
     }
 
     fn watch(&mut self, cluster: &Cluster, faults_wait: bool) {

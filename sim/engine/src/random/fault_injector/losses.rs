@@ -40,6 +40,13 @@ impl FaultInjector {
         if !self.planned.iter().any(is_awaited) {
             return false;
         }
+        // The leader would be cut off, and then crash.
+        if [FaultKind::Partition, FaultKind::Crash]
+            .iter()
+            .any(|kind| cluster.options().is_without(kind.name()))
+        {
+            return false;
+        }
         if let Some(Predecessor { elections, until, .. }) = self.predecessor {
             return cluster.tally().elections == elections && cluster.now() < until;
         }

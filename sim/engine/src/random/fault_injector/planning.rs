@@ -85,7 +85,9 @@ impl FaultInjector {
                 left -= times;
             }
         }
-        if (0..cluster.servers().len()).any(|place| 1 < cluster.versions(place).1.count()) {
+        let has_versions = (0..cluster.servers().len()).any(|place| 1 < cluster.versions(place).1.count());
+        if has_versions && !cluster.options().is_without(UPGRADE) {
+            planned.extend(tactics.plan_upgrade(cluster));
             counters.insert(UPGRADE, FaultCounters { armed: 1, ..FaultCounters::default() });
         }
         let mut injector = Self {

@@ -14,22 +14,15 @@ use super::{Fault, FaultCounters, FaultInjector, FaultKind, Planned, Proof};
 use crate::{
     cluster::{
         Cluster, Status,
-        action::{Action, Applied},
+        action::{Action, Applied, Impossible},
         position,
     },
     environment::{
         choices::{Site, labels},
         disk::Fate,
     },
+    random::model::unlisted::{EARLY_CAMPAIGN, LOST_SNAPSHOT},
 };
-
-/// The name in reports for a power loss at this moment. It takes effect if the snapshot is gone
-/// afterwards. Only then does it count as planned, since a few seeds may not have that.
-pub(super) const LOST_SNAPSHOT: &str = "lost_snapshot";
-
-/// The name in reports for a request to campaign at this moment. It takes effect when it reaches
-/// the server, since a refusal is the usual correct answer.
-const EARLY_CAMPAIGN: &str = "early_campaign";
 
 impl FaultInjector {
     /// In half of the runs, cuts the power of the first server that is seen to install a snapshot.
@@ -74,6 +67,7 @@ impl FaultInjector {
         let is_asked = cluster.shown(server).is_some_and(|shown| shown.role == Role::Follower)
             && self.planned.iter().any(|fault| fault.kind == FaultKind::StrayRequest)
             && self.choices.chance(Site::global(labels::FAULT_SNAPSHOT), 1, 3)
+            && !cluster.options().is_without(EARLY_CAMPAIGN)
             && cluster.apply(order).is_ok();
         if is_asked {
             self.take_last(FaultKind::StrayRequest);
@@ -98,6 +92,10 @@ impl FaultInjector {
             }
             _ => return cluster.apply(action),
         };
+        if cluster.options().is_without(LOST_SNAPSHOT) {
+            // The power loss stays planned, and strikes at another moment.
+            return Err(Impossible::Gone);
+        }
         let base = |cluster: &Cluster| cluster.servers()[victim].written().map(|log| log.base);
         let installed = base(cluster);
         let effect = cluster.apply(action)?;

@@ -15,10 +15,8 @@ use crate::{
         action::{Action, Effect},
     },
     environment::time::Time,
+    random::model::unlisted::STALLED_TRANSFER,
 };
-
-/// The name in reports. The fault takes effect, and counts as planned, if the leader returns.
-const STALLED_TRANSFER: &str = "stalled_transfer";
 
 /// How long the target is cut off, as a multiple of the longest election timeout.
 const STALL_TIMEOUTS: u64 = 3;
@@ -56,6 +54,7 @@ impl FaultInjector {
         let Some(leader) = cluster.leading_server() else { return };
         let applies = cluster.is_preemptible()
             && 0 < self.budget.partitions
+            && !cluster.options().is_without(STALLED_TRANSFER)
             && !self.counters.contains_key(STALLED_TRANSFER)
             && leader.members().is_quorum(|id| id != target);
         if !applies {

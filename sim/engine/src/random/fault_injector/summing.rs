@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::{FaultCounters, FaultInjector, FaultKind, snapshots::LOST_SNAPSHOT};
+use super::{FaultCounters, FaultInjector, FaultKind};
 use crate::{
     cluster::Cluster,
     environment::{disk::DiskCounters, order::inserted},
+    random::model::unlisted::{LOST_SNAPSHOT, REORDER, REVERTED_WRITE},
 };
 
 impl FaultInjector {
@@ -27,7 +28,7 @@ impl FaultInjector {
         };
         rate("loss", 0 < options.loss_permille, network.lost, noticed.lost);
         rate("duplicate", 0 < options.duplicate_permille, network.duplicated, noticed.duplicated);
-        rate("reorder", spread, network.reordered, noticed.reordered);
+        rate(REORDER, spread, network.reordered, noticed.reordered);
         let spared = network.spared_by_cut;
         rate("spared_message", options.cuts_spare_messages, spared, noticed.spared_by_cut);
         rate("priority", options.priorities.is_some(), network.slowed, noticed.slowed);
@@ -44,7 +45,7 @@ impl FaultInjector {
         let count = |count: fn(&DiskCounters) -> u64| disks.iter().map(count).sum();
         for (name, struck) in [
             ("forgotten_write", count(|disk| disk.forgotten)),
-            ("reverted_write", count(|disk| disk.reverted)),
+            (REVERTED_WRITE, count(|disk| disk.reverted)),
             ("copied_write", count(|disk| disk.copies_failed)),
             ("large_block", 0),
         ] {
@@ -57,6 +58,10 @@ impl FaultInjector {
             counters.insert(SHORT_READ.to_owned(), FaultCounters::of_effects(seen(SHORT_READ)));
             let noticed = seen(BIT_FLIPPED) + seen(FILE_TRUNCATED) + seen(DISK_LOST);
             counters.entry("rotten_disk".to_owned()).and_modify(|damage| damage.effective = noticed);
+        }
+        if cluster.options().is_without(FaultKind::Stop.name()) {
+            // The only stops were those of an upgrade, which has its own counter.
+            counters.remove(FaultKind::Stop.name());
         }
         // Reports list this fault even if no snapshot has arrived.
         counters.entry(LOST_SNAPSHOT.to_owned()).or_default();

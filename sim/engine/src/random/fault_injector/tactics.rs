@@ -38,6 +38,11 @@ pub(super) trait Tactics: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {
         planned
     }
 
+    /// Returns a fault that begins the upgrade, if none of the ordinary ones will.
+    fn plan_upgrade(&self, _cluster: &Cluster) -> Option<Planned> {
+        None
+    }
+
     /// Is called after each event. Planned faults wait during a quiet period, and during some episodes.
     fn watch(&mut self, _cluster: &Cluster, _faults_wait: bool) {}
 

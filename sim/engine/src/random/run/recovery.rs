@@ -21,6 +21,7 @@ use crate::{
         order::inserted,
         time::{Span, Time},
     },
+    random::model::FaultKind,
 };
 
 /// Begins a step of the recovery phase, and says what the run then waits for. `None` if the step
@@ -415,6 +416,9 @@ impl Run {
     /// Cuts the power of all members, and restarts a bare quorum of them without the leader. The
     /// restarted members must not wait for the vote of a removed server.
     fn lose_power(&mut self) -> Option<Stage> {
+        if self.options.tank.is_without(FaultKind::PowerLoss.name()) {
+            return None;
+        }
         self.recovery.removed?;
         let leader = self.cluster.leading_server()?;
         let members = leader.members();
@@ -476,6 +480,7 @@ impl Run {
         };
         let server = leader.id;
         if !leader.members().is_quorum(|id| id != server)
+            || self.options.tank.is_without(FaultKind::Crash.name())
             || self.cluster.apply(Action::Crash(server)).is_err()
         {
             return Some(Stage::Over);

@@ -112,6 +112,7 @@ impl ClusterOptions {
             disk,
             clients,
             lasting_fault,
+            without,
         } = self;
         within("tank.voters", *voters, 1, MAX_SERVERS)?;
         within("tank.learners", *learners, 0, MAX_SERVERS - voters)?;
@@ -123,6 +124,12 @@ impl ClusterOptions {
         within("tank.disk.latency_min", disk.latency_min, Span::ZERO, MAX_SPAN)?;
         within("tank.clients", clients.len() as u64, 0, MAX_SERVERS)?;
         clients.iter().try_for_each(validate_client)?;
+        for name in without {
+            let names = FaultModel::reported_names();
+            expect("tank.without", names.contains(&name.as_str()), || {
+                format!("contains {name:?}; expected one of these faults: {}", names.join(", "))
+            })?;
+        }
         expect("tank.lasting_fault", lasting_fault.is_none_or(|fault| promises_progress(fault, raft)), || {
             "requires `pre_vote` and `check_quorum`, or `max_busy_ticks` for a busy state machine".to_owned()
         })
