@@ -115,6 +115,9 @@ impl StableSignature {
         // Nor must a new entry cover the former signature of another violation.
         let no_symptom = (check == names::LINEARIZABILITY || about.former.is_some()).then_some("");
         let error = whole_error.or(about.error.as_deref()).or(own_words);
+        // An anomaly has never had an `error`, so old entries with an empty one must not begin to cover it.
+        let is_anomaly = check == names::LINEARIZABILITY && about.former.is_some();
+        let no_error = (about.symptom.is_some() && !is_anomaly).then(String::new);
         Self {
             former: None,
             check: check.clone(),
@@ -125,7 +128,7 @@ impl StableSignature {
             caller: about.panic.as_ref().and_then(|panic| panic.caller.clone()),
             symptom: about.symptom.as_deref().or(no_symptom).map(str::to_owned),
             // Without a value, an entry for this symptom would cover the same symptom with any error.
-            error: error.map(error_words::of).or(about.symptom.as_ref().map(|_| String::new())),
+            error: error.map(error_words::of).or(no_error),
         }
     }
 

@@ -41,6 +41,8 @@ pub enum Bug {
     StartsSlowly(u64),
     /// Every read returns a value that no client has written.
     InventsValues,
+    /// Every read returns no value.
+    ForgetsValues,
     /// The status never changes.
     ConstantStatus,
     /// No snapshot is taken.
@@ -223,8 +225,10 @@ impl Process for HiddenProcess {
                     !(is_ordinary && is_added && self.has(Bug::AddedServerPanics)),
                     "a new member got a write"
                 );
-                if self.has(Bug::InventsValues) && matches!(command, Command::Get { .. }) {
-                    let outcome = Outcome::Done(kv::encode(&kv::Reply::Value(Some("invented".to_owned()))));
+                let reads_wrongly = self.has(Bug::InventsValues) || self.has(Bug::ForgetsValues);
+                if reads_wrongly && matches!(command, Command::Get { .. }) {
+                    let value = self.has(Bug::InventsValues).then(|| "invented".to_owned());
+                    let outcome = Outcome::Done(kv::encode(&kv::Reply::Value(value)));
                     return context.emit(Output::Reply { id: *id, outcome });
                 }
                 if self.refuses(&command, context.now()) {

@@ -2,5 +2,6 @@
 
 #[path = "../common/child.rs"]
 mod child;
+mod anomalies;
 mod search;
 mod verdicts;

@@ -25,7 +25,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::{operations::Mix, writes::Writes};
 use crate::environment::{
     choices::labels,
-    client::{KvWorkload, Recorder, Retries, Turn, Unsettled, recorder},
+    client::{KvWorkload, Recorder, Retries, Turn, Unsettled, anomaly, recorder},
     kv::{self, Command, Reply},
     time::Time,
 };
@@ -438,6 +438,11 @@ impl Recorder for Clients {
 
     fn symptom(&self) -> Option<&'static str> {
         self.has_read_garbage.then_some("value-never-written")
+    }
+
+    fn anomaly(&self) -> Option<&'static str> {
+        // The history omits stale reads, which fail only for a value that no accepted write has.
+        self.history.anomaly().or(Some(anomaly::UNKNOWN_VALUE))
     }
 
     fn acknowledged_writes(&self) -> u64 {

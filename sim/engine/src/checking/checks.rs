@@ -397,6 +397,11 @@ pub struct Panicked {
 }
 
 impl About {
+    /// Describes a history that is not linearizable. Earlier releases did not name the anomaly.
+    pub(crate) fn of_anomaly(anomaly: Option<&str>) -> Self {
+        Self { symptom: anomaly.map(Box::from), former: Some(Box::default()), ..Self::default() }
+    }
+
     /// Adds these servers.
     #[must_use]
     pub fn servers(mut self, servers: impl IntoIterator<Item = NodeId>) -> Self {

@@ -308,7 +308,10 @@ impl World {
     /// linearizable ends the run.
     pub(super) fn check_history(&mut self) {
         if let Some(story) = self.recorder.judge() {
-            let about = About { symptom: self.recorder.symptom().map(Box::from), ..About::default() };
+            let about = match self.recorder.symptom() {
+                Some(symptom) => About { symptom: Some(symptom.into()), ..About::default() },
+                None => About::of_anomaly(self.recorder.anomaly()),
+            };
             self.violate(names::LINEARIZABILITY, story, about);
         }
     }

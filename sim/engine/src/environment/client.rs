@@ -37,6 +37,7 @@
 
 mod options;
 mod workload;
+pub(crate) mod anomaly;
 mod recorder;
 
 use std::hash::Hash;

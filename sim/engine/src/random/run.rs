@@ -21,7 +21,7 @@ use wavetank_process::raft_core::{LogIndex, NodeId};
 
 use crate::{
     checking::{
-        checks::{CheckCounters, ObservedServer, Violation},
+        checks::{About, CheckCounters, ObservedServer, Violation},
         names,
     },
     cluster::{
@@ -517,7 +517,11 @@ pub fn check_history(cluster: &Cluster) -> Verdict {
         linearizability::Verdict::Linearizable { .. } => Verdict::Pass,
         linearizability::Verdict::Violation(violation) => {
             let story = cluster.recorder().explain(&violation);
-            Verdict::Fail(Violation::new(names::LINEARIZABILITY, cluster.shown_events(), story))
+            let about = About::of_anomaly(cluster.recorder().anomaly());
+            Verdict::Fail(Violation {
+                about,
+                ..Violation::new(names::LINEARIZABILITY, cluster.shown_events(), story)
+            })
         }
         unknown @ linearizability::Verdict::Unknown {
             reason: UnknownReason::Contradiction { .. }, ..

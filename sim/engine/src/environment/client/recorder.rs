@@ -9,13 +9,17 @@ use litemap::LiteMap;
 
 use bytes::Bytes;
 use linearizability::{
-    Effect, Ending, EventKind, History, Online, OperationId, OutcomeCounts, Progress, RecordError,
-    Specification as _, Verdict, Violation,
+    Effect, Ending, EventKind, EventNumber, History, Online, OperationId, OutcomeCounts, Progress,
+    RecordError, Specification as _, Verdict, Violation,
 };
 use wavetank_process::{ClientId, StateHasher, raft_core::NodeId};
 
-use super::{Retries, Turn, Workload};
-use crate::environment::{kv::Command, shared::Fork, time::Time};
+use super::{Retries, Turn, Workload, anomaly};
+use crate::environment::{
+    kv::{Command, Reply},
+    shared::Fork,
+    time::Time,
+};
 
 /// Generates client requests, records the responses, and checks the resulting history.
 pub trait Recorder {
@@ -140,6 +144,12 @@ pub trait Recorder {
         None
     }
 
+    /// Returns the kind of anomaly, for a violation that has no [other symptom](Self::symptom).
+    #[doc(hidden)] // Internal.
+    fn anomaly(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Returns counters of the workload, which are reported with the coverage points.
     #[doc(hidden)] // Internal.
     fn counters(&self) -> Vec<(&'static str, u64)> {
@@ -208,6 +218,8 @@ pub(super) struct Recorded<W: Workload> {
     learns: bool,
     /// The requests that may have been applied twice.
     resent: Vec<Resent>,
+    /// The event at which [`Recorder::judge`] has found a violation.
+    first_bad: Option<EventNumber>,
 }
 
 /// A request that was sent again although an earlier attempt may have taken effect.
@@ -244,6 +256,7 @@ impl<W: Workload> Recorded<W> {
             is_brief: false,
             learns: true,
             resent: Vec::new(),
+            first_bad: None,
             workload,
         }
     }
@@ -259,9 +272,15 @@ impl<W: Workload> Recorded<W> {
             self.history.events().get(..violation.first_bad.0 as usize).filter(|_| !self.is_brief)?;
         let refused = events.iter().rev().filter(|event| event.kind == EventKind::Fail);
         let refused = refused.map(|event| Suspicion::WronglyRefused(event.operation)).take(TRIED_REFUSALS);
-        let resent = self.resent.iter().rev().filter(|resent| resent.after < events.len());
-        let resent = resent.copied().map(Suspicion::AppliedTwice).take(TRIED_RETRIES);
-        refused.chain(resent).find(|suspicion| self.explains(*suspicion, events.len()))
+        refused
+            .chain(self.suspect_retries(events.len()))
+            .find(|suspicion| self.explains(*suspicion, events.len()))
+    }
+
+    /// The latest retries among the first events of the history.
+    fn suspect_retries(&self, events: usize) -> impl Iterator<Item = Suspicion> {
+        let resent = self.resent.iter().rev().filter(move |resent| resent.after < events);
+        resent.copied().map(Suspicion::AppliedTwice).take(TRIED_RETRIES)
     }
 
     /// Whether the first events of the history are linearizable if a suspicion is right.
@@ -354,9 +373,33 @@ impl<W: Workload> Recorder for Recorded<W> {
             Progress::Explained | Progress::Unknown(_) => None,
             Progress::Violation(violation) => {
                 let violation = violation.clone();
+                self.first_bad = Some(violation.first_bad);
                 Some(self.explain(&violation))
             }
         }
+    }
+
+    fn anomaly(&self) -> Option<&'static str> {
+        // Only the verdict for the whole history may have found the violation.
+        let first_bad = self.first_bad.or_else(|| match self.verdict() {
+            Verdict::Violation(violation) => Some(violation.first_bad),
+            _ => None,
+        });
+        let events = self.history.events().get(..first_bad?.0 as usize)?;
+        let last = events.last()?;
+        if last.kind == EventKind::Fail {
+            return Some(anomaly::REFUSED_WRITE_SEEN);
+        }
+        if self.suspect_retries(events.len()).any(|retry| self.explains(retry, events.len())) {
+            return Some(anomaly::APPLIED_TWICE);
+        }
+        if let Some(history) = (&self.history as &dyn Any).downcast_ref::<History<Command, Reply>>()
+            && let Some(anomaly) = anomaly::of_key_value(history, history.operation(last.operation)?)
+        {
+            return Some(anomaly);
+        }
+        let effect = self.workload.specification().effect(&self.history.operation(last.operation)?.input);
+        Some(if effect == Effect::Read { anomaly::WRONG_READ } else { anomaly::WRONG_WRITE_RESULT })
     }
 
     fn be_brief(&mut self) {
@@ -375,6 +418,7 @@ impl<W: Workload> Recorder for Recorded<W> {
             is_brief: self.is_brief,
             learns: self.learns,
             resent: self.resent.clone(),
+            first_bad: self.first_bad,
         }))
     }
 
