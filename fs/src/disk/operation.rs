@@ -96,10 +96,11 @@ fn describe_file_operation(operation: &FileOperation, file: &str) -> (&'static s
 
 /// Returns the kind of an edit, and its description.
 fn describe_edit(edit: &Edit, file: &str) -> (&'static str, String) {
+    let bytes = |count: u64| if count == 1 { "1 byte".to_owned() } else { format!("{count} bytes") };
     let (start, end) = edit.range();
     match edit {
-        Edit::Write(..) => ("write", format!("writes {} bytes at {start} of {file}", end - start)),
-        Edit::Grow(size) | Edit::Cut(size) => ("set_len", format!("makes {file} {size} bytes long")),
+        Edit::Write(..) => ("write", format!("writes {} at {start} of {file}", bytes(end - start))),
+        Edit::Grow(size) | Edit::Cut(size) => ("set_len", format!("makes {file} {} long", bytes(*size))),
         Edit::Clear(..) => ("clear", format!("clears {start}..{end} of {file}")),
         Edit::Reserve(..) => ("reserve", format!("reserves {start}..{end} of {file}")),
     }
@@ -119,5 +120,15 @@ fn describe_naming(naming: &Naming, file: &str, names: &Tree) -> (&'static str, 
             };
             ("rename", words)
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_byte_is_singular() {
+        assert_eq!(describe_edit(&Edit::Write(0, vec![7].into()), "log").1, "writes 1 byte at 0 of log");
     }
 }

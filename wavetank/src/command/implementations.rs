@@ -215,10 +215,13 @@ impl Implementations {
             if Path::new(name).is_dir() {
                 lab::build(name)?;
             } else if binaries::named(name)?.is_none() && programs::is_missing_path(name) {
-                return Err(Mistake::with_advice(
-                    format!("no such file or folder: {name}"),
-                    "pass an executable, or a folder that contains a solution to the MIT 6.5840 Raft lab",
-                ));
+                let advice = match names {
+                    [_] => {
+                        "pass an executable, or a folder with a service.ron or a solution to the MIT 6.5840 Raft lab"
+                    }
+                    _ => "an upgrade needs the executable or the service file of each version",
+                };
+                return Err(Mistake::with_advice(format!("no such file or folder: {name}"), advice));
             }
         }
         let hangs = wavetank_pipe::hangs();

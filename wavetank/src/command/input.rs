@@ -26,7 +26,8 @@ pub(super) fn implementation_parser() -> ImplementationParser {
         PossibleValue::new("./PROGRAM").help("A Raft implementation in any language, or a Go service");
     let binary =
         PossibleValue::new("./service.ron").help("An unchanged server binary, as this file describes it");
-    let folder = PossibleValue::new("./FOLDER").help("A solution to the MIT 6.5840 Raft lab");
+    let folder = PossibleValue::new("./FOLDER")
+        .help("A folder with a service.ron, or a solution to the MIT 6.5840 Raft lab");
     ImplementationParser(PossibleValuesParser::new(names.chain([program, binary, folder])))
 }
 
@@ -34,7 +35,8 @@ impl TypedValueParser for ImplementationParser {
     type Value = String;
 
     fn parse_ref(&self, command: &Command, argument: Option<&Arg>, value: &OsStr) -> Result<String, Error> {
-        match value.to_str() {
+        let in_folder = value.to_str().and_then(service_file_in);
+        match in_folder.as_deref().or(value.to_str()) {
             Some(file) if binaries::is_service_file(file, true) => {
                 Ok(if implementation::is_piped(file) { file.to_owned() } else { format!("./{file}") })
             }
@@ -56,6 +58,12 @@ impl TypedValueParser for ImplementationParser {
     fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
         self.0.possible_values()
     }
+}
+
+/// Returns the path of a folder's `service.ron`, if it has one.
+fn service_file_in(folder: &str) -> Option<String> {
+    let file = Path::new(folder).join("service.ron");
+    (Path::new(folder).is_dir() && !is_name(folder) && file.is_file()).then(|| file.display().to_string())
 }
 
 /// Whether two arguments are in one folder. The shell may have made both from a pattern such as `report/*`, and

@@ -18,7 +18,10 @@ use crate::{
 };
 use clap::Args;
 use wavetank_sim::{
-    cluster::Keep,
+    cluster::{
+        Keep,
+        event::{Event, What},
+    },
     random::run::{Report, Verdict},
 };
 
@@ -325,6 +328,21 @@ impl PlayedFile {
         })
     }
 
+    /// The trace, without the message of a violation that the verdict will print.
+    fn trace_before_verdict(&self) -> Vec<Event> {
+        let mut trace = self.outcome.trace.clone();
+        let Ok(Verdict::Fail(violation)) = &self.outcome.verdict else { return trace };
+        for event in &mut trace {
+            if let What::Violation { message, .. } = &mut event.what
+                && *message == violation.message
+                && !self.is_known
+            {
+                "violated, see below".clone_into(message);
+            }
+        }
+        trace
+    }
+
     fn print(&self, arguments: &Arguments, output: &mut Output) {
         let Outcome { verdict, passed_over, trace, .. } = &self.outcome;
         match (arguments.trace, arguments.json) {
@@ -332,7 +350,7 @@ impl PlayedFile {
             (true, true) => {
                 trace.iter().filter(|event| event.what.is_in_json()).for_each(|line| output.json(line));
             }
-            (true, false) => render::trace(output, trace),
+            (true, false) => render::trace(output, &self.trace_before_verdict()),
         }
         if let Err(mistake) = verdict {
             output.mistake(&Mistake::Scenario(mistake.clone()));

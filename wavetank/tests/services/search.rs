@@ -142,3 +142,11 @@ fn an_upgrade_is_turned_off_by_its_own_name_and_not_with_stops() {
     assert_eq!(upgrades(&["stop"]), 3);
     assert_eq!(upgrades(&["stop", "upgrade"]), 0);
 }
+
+#[test]
+fn a_trace_counts_bytes_and_undone_renames_apart() {
+    let model = FaultModel { power_losses: Amount::exactly(4), ..FaultModel::without_faults() };
+    let events = (0..8).flat_map(|seed| traced(&[Bug::UnsyncedIdentity], &model, seed).trace);
+    let lines = Vec::from_iter(events.map(|event| event.what.to_string()));
+    assert!(lines.iter().any(|line| line.contains("unsynced directory change")));
+}

@@ -25,7 +25,7 @@ use crate::{
         backdrop::Backdrop,
     },
     environment::{
-        disk::{CrashReport, Damage, DiskFault, DiskOperation},
+        disk::{Damage, DiskFault, DiskOperation},
         network::Endpoint,
         time::{Span, Time},
     },
@@ -632,16 +632,15 @@ fn write_done(f: &mut fmt::Formatter<'_>, action: &Action, effect: &Effect) -> f
 
 fn write_crash(f: &mut fmt::Formatter<'_>, server: NodeId, how: &str, effect: &Effect) -> fmt::Result {
     write!(f, "{server} {how}")?;
-    let Effect::Crashed(CrashReport { bytes_lost, sectors_torn, writes_abandoned, .. }) = effect else {
-        return Ok(());
-    };
+    let Effect::Crashed(report) = effect else { return Ok(()) };
     for (count, thing, fate) in [
-        (writes_abandoned, "write", "never completed"),
-        (bytes_lost, "unsynced byte", "lost"),
-        (sectors_torn, "sector", "torn"),
+        (report.writes_abandoned, "write", "never completed"),
+        (report.bytes_lost.saturating_sub(report.names_lost), "unsynced byte", "lost"),
+        (report.names_lost, "unsynced directory change", "undone"),
+        (report.sectors_torn, "sector", "torn"),
     ] {
-        if 0 < *count {
-            let plural = if *count == 1 { "" } else { "s" };
+        if 0 < count {
+            let plural = if count == 1 { "" } else { "s" };
             write!(f, ", {count} {thing}{plural} {fate}")?;
         }
     }

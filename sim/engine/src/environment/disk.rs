@@ -140,6 +140,11 @@ pub struct CrashReport {
     /// The number of bytes from completed writes that were lost or altered. A crash that loses no
     /// bytes is considered to have had no effect.
     pub bytes_lost: u64,
+    /// The number of directory changes, such as renames, that were undone. Each also counts as one of
+    /// `bytes_lost`.
+    #[doc(hidden)] // Internal.
+    #[serde(skip)]
+    pub names_lost: u64,
     /// The number of unsynced sectors that reverted to their old contents.
     pub sectors_lost: u64,
     /// The number of torn sectors, from both completed and in-flight writes.
@@ -488,6 +493,7 @@ impl SectorDisk {
                 keeps
             });
             loss.report.bytes_lost += lost;
+            loss.report.names_lost = lost;
             self.undone = before.map(|before| undone::names(&before, &self.names));
         }
         for (name, file) in &mut self.files {
