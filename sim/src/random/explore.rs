@@ -18,7 +18,7 @@ use wavetank_engine::{
     },
     limits::cutoff::Cutoff,
     random::{
-        fault_injector::FaultCounters,
+        fault_injector::{FaultCounters, FaultKind},
         run::{self, Report, Verdict},
     },
 };
@@ -215,6 +215,9 @@ impl Summary {
     /// Returns the faults that were planned but never took effect, and therefore tested nothing.
     pub fn idle_faults(&self) -> Vec<&str> {
         let idle = self.faults.iter().filter(|(_, counters)| 0 < counters.armed && counters.effective == 0);
+        // A power loss that finds everything synced has tested just that.
+        let idle =
+            idle.filter(|(name, counters)| *name != FaultKind::PowerLoss.name() || counters.fired == 0);
         idle.map(|(name, _)| name.as_str()).collect()
     }
 

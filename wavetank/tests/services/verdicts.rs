@@ -180,6 +180,7 @@ mod command {
         let expect =
             |words, passes, says: &str| gate.expect(Bug::RefusesAll, &[("WAVETANK", words)], passes, &[says]);
         expect("explore --seeds 10", false, "inconclusive: 10 seeds");
+        expect("explore --seeds 1", true, "nothing verified: 1 seed");
         expect("explore --seeds 1", true, "adds narrower entries");
         expect("explore --seeds 1 --accept", true, "so you can delete these");
         let file = gate.file();

@@ -1,15 +1,31 @@
 //! Lists what the runs of an exploration have not tested. The text and the JSON show the same list.
 
+use std::collections::BTreeMap;
+
 use wavetank_sim::{
     checking::{invariants, names},
-    cluster::implementation::{Evidence, Implementation},
+    cluster::implementation::{Evidence, Implementation, UPGRADED_TO},
     random::explore::Summary,
 };
 
 use super::{Exploration, runner::Unfinished};
-use crate::command::{implementations, render};
+use crate::command::{binaries, implementations, render};
 
 const POWER_LOSS: &str = "power_loss";
+
+/// The faults that act between servers, and those that also need another server to take over.
+const NEED_PEERS: [&str; 6] =
+    ["partition", "one_way_cut", "duplicate", "spared_message", "transfer", "clock_drift"];
+const NEED_SUCCESSOR: [&str; 3] = ["hold", "short_term", "lost_server"];
+
+/// A cluster that can replace its leader does so within this many runs, or attempts to depose it.
+const ENOUGH_TO_DEPOSE: u64 = 5;
+
+/// A fault that can be injected at all is injected if it is planned this often.
+const ENOUGH_PLANS: u64 = 50;
+
+/// The configurations of this many seeds show the sizes that a cluster can have.
+const SAMPLED_SEEDS: u64 = 64;
 
 #[derive(Default)]
 pub(super) struct Gaps {
@@ -29,7 +45,7 @@ impl Gaps {
         // Skip these warnings if most runs fail. Such runs end before most faults and checks, and
         // the failure report matters more.
         if summary.failed.is_empty() || 2 * (summary.failed.len() as u64 + summary.known) <= summary.runs() {
-            gaps.add_idle(found);
+            gaps.add_idle(found, program);
             gaps.warnings.extend(gaps.evidence.iter().flat_map(|evidence| evidence.warnings.clone()));
         }
         gaps.warnings.extend(gaps.evidence.iter().filter_map(|evidence| evidence.own_warning.clone()));
@@ -37,8 +53,27 @@ impl Gaps {
         gaps
     }
 
+    /// Warns of the idle faults for which more seeds would not help, and returns the other idle faults.
+    fn explain_futile<'s>(&mut self, summary: &'s Summary, has_one_server: bool) -> Vec<&'s str> {
+        let mut by_reason = BTreeMap::<_, Vec<_>>::new();
+        let mut others = Vec::new();
+        for fault in summary.idle_faults() {
+            match why_futile(fault, summary, has_one_server).filter(|_| !lacks(summary, fault)) {
+                Some(reason) => by_reason.entry(reason).or_default().push(fault),
+                None => others.push(fault),
+            }
+        }
+        for (reason, faults) in by_reason {
+            self.warnings.push(format!(
+                "{}: never took effect, and therefore not tested ({reason})",
+                faults.join(", ")
+            ));
+        }
+        others
+    }
+
     /// Adds the faults that never took effect and the checks that were never exercised.
-    fn add_idle(&mut self, found: &Exploration<'_>) {
+    fn add_idle(&mut self, found: &Exploration<'_>, program: Option<&dyn Implementation>) {
         let more = match (found.is_interrupted, found.wanted) {
             (true, _) => ": this exploration was interrupted".to_owned(),
             (false, None) => ", with a longer --until".to_owned(),
@@ -47,11 +82,7 @@ impl Gaps {
         let explained = self.evidence.as_ref().map_or(&[][..], |evidence| &evidence.explained_checks);
         let mut checks = found.summary.idle_checks();
         checks.retain(|check| explained.iter().all(|other| other != check));
-        let mut faults = found.summary.idle_faults();
-        if let Some(warning) = nothing_lost(found.summary) {
-            faults.retain(|fault| *fault != POWER_LOSS);
-            self.warnings.push(format!("{warning}{more}"));
-        }
+        let faults = self.explain_futile(found.summary, program.is_some_and(has_one_server));
         for (idle, what) in [
             (faults, "never took effect, and therefore not tested"),
             (checks, "never exercised, and therefore not verified"),
@@ -69,13 +100,14 @@ impl Gaps {
 
 /// Returns the warnings that the short search of an exam has too.
 pub(super) fn about_runs(found: &Exploration<'_>) -> Vec<String> {
-    let mut warnings = Vec::from_iter(no_preemption(found.summary));
+    let is_binary = found.implementation.split(UPGRADED_TO).any(|name| binaries::is_service_file(name, true));
+    let mut warnings = Vec::from_iter(no_preemption(found.summary, is_binary));
     let without = implementations::known().without;
     if !without.is_empty() {
         warnings.push(format!("{}: turned off, and therefore not tested", without.join(", ")));
     }
     if found.summary.passed == 0 && 0 < found.summary.known {
-        warnings.push("no run passed: each ended early".to_owned());
+        warnings.push("no run passed: each ended early, so these runs verify nothing".to_owned());
     }
     warnings.extend_from_slice(&found.caveats);
     warnings
@@ -90,25 +122,50 @@ pub(super) fn cut_off(Unfinished { seed, time }: Unfinished, implementation: &st
     )
 }
 
-/// Returns a warning if servers lost power, but never any data. "Not tested" would mislead the
-/// author of a server that leaves nothing unsynced.
-fn nothing_lost(summary: &Summary) -> Option<String> {
+fn has_one_server(program: &dyn Implementation) -> bool {
+    let known = implementations::known();
+    (0..SAMPLED_SEEDS).all(|seed| known.options(program, seed).tank.servers() == 1)
+}
+
+/// Returns why more seeds would not make this idle fault take effect.
+fn why_futile(fault: &str, summary: &Summary, has_one_server: bool) -> Option<&'static str> {
+    let counters = |name: &str| summary.faults.get(name).copied().unwrap_or_default();
+    let needs_successor = NEED_SUCCESSOR.contains(&fault);
+    if has_one_server && (needs_successor || NEED_PEERS.contains(&fault)) {
+        return Some("the cluster has only one server");
+    }
+    // A fixed primary counts as elected at each restart, so failed attempts to depose it count too.
+    let mut deposals = counters("hold");
+    deposals.add(counters("short_term"));
+    let resists = ENOUGH_TO_DEPOSE <= deposals.fired && deposals.effective == 0;
+    let most_elections = summary.richness.iter().map(|run| run.elections).max();
+    let has_one_leader = most_elections == Some(1) && ENOUGH_TO_DEPOSE <= summary.runs();
+    if needs_successor && (resists || has_one_leader || most_elections == Some(0)) {
+        return Some("no other server was seen to take over from a leader");
+    }
+    if fault == "torn_sector" && counters(POWER_LOSS).armed + counters(POWER_LOSS).fired == 0 {
+        return Some("no run had a power loss");
+    }
+    let is_impossible = ENOUGH_PLANS <= counters(fault).armed && counters(fault).fired == 0;
+    is_impossible.then_some("often planned, but no run had an opportunity for it")
+}
+
+/// Returns a remark if servers lost power, but never any data.
+pub(super) fn nothing_lost(summary: &Summary) -> Option<&'static str> {
     let counters = summary.faults.get(POWER_LOSS)?;
-    (0 < counters.fired && counters.effective == 0).then(|| {
-        format!(
-            "{POWER_LOSS}: injected, but no unsynced data was ever lost. This is likely if every write is \
-             synced immediately. Otherwise, run more seeds"
-        )
-    })
+    (0 < counters.fired && counters.effective == 0)
+        .then_some("no power loss destroyed any data, as is expected if every write is synced immediately")
 }
 
 /// Returns a warning if preemptions were planned, but the implementation has no preemption points.
-fn no_preemption(summary: &Summary) -> Option<String> {
-    const WARNING: &str = "no goroutine was preempted, so races between critical sections were not tested. \
+fn no_preemption(summary: &Summary, is_binary: bool) -> Option<String> {
+    const FOR_GO: &str = "no goroutine was preempted, so races between critical sections were not tested. \
         Only packages other than `main` that lock or send in their own goroutines have preemption points";
-    // Failing runs may end before any goroutine is held.
+    const FOR_BINARY: &str = "no thread was preempted, so races between threads were not tested";
+    // Failing runs may end before any thread is held.
     let is_idle = summary.faults.get("preemption").is_some_and(|counters| counters.fired == 0);
-    (is_idle && summary.failed.is_empty()).then(|| WARNING.to_owned())
+    let warning = if is_binary { FOR_BINARY } else { FOR_GO };
+    (is_idle && summary.failed.is_empty()).then(|| warning.to_owned())
 }
 
 /// Whether the feature that this fault or check is about was seen in no run.
@@ -135,6 +192,34 @@ mod tests {
             let counters = summary.faults.entry(POWER_LOSS.to_owned()).or_default();
             (counters.armed, counters.fired, counters.effective) = (3, fired, effective);
             assert_eq!(nothing_lost(&summary).is_some(), is_explained, "{effective} of {fired}");
+            assert_eq!(summary.idle_faults().is_empty(), 0 < fired);
         }
+    }
+
+    fn idle(fault: &str, armed: u64, fired: u64) -> Summary {
+        let mut summary = Summary::default();
+        let counters = summary.faults.entry(fault.to_owned()).or_default();
+        (counters.armed, counters.fired) = (armed, fired);
+        summary
+    }
+
+    #[test]
+    fn more_seeds_are_advised_only_if_they_can_help() {
+        for (summary, has_one_server, can_help) in [
+            (idle("partition", 3, 0), false, true),
+            (idle("partition", 3, 0), true, false),
+            (idle("hold", 1, 1), false, true),
+            (idle("hold", 9, 9), false, false),
+            (idle("torn_sector", 3, 0), false, false),
+            (idle("change", 90, 0), false, false),
+        ] {
+            let left = Gaps::default().explain_futile(&summary, has_one_server);
+            assert_eq!(!left.is_empty(), can_help, "{:?}", summary.faults);
+        }
+    }
+
+    #[test]
+    fn a_binary_has_threads() {
+        assert!(no_preemption(&idle("preemption", 1, 0), true).unwrap().starts_with("no thread"));
     }
 }

@@ -26,7 +26,7 @@ use crate::{
 
 use super::{
     Exploration, first_line,
-    gaps::Gaps,
+    gaps::{Gaps, nothing_lost},
     groups::{self, Group},
 };
 
@@ -118,6 +118,9 @@ fn print_gaps(found: &Exploration<'_>, output: &mut Output) {
     let Gaps { warnings, unsupported, evidence } = gaps(found);
     for warning in warnings {
         output.styled(OPEN, "warning", format_args!(": {warning}"));
+    }
+    if let Some(remark) = nothing_lost(found.summary) {
+        output.line(remark);
     }
     if !unsupported.is_empty() {
         output.line(format_args!("not seen in any run, possibly unsupported: {}", unsupported.join(", ")));
@@ -247,6 +250,7 @@ fn print_verdict(found: &Exploration<'_>, output: &mut Output) {
     }
     let (failed, inconclusive) = (summary.failed.len() as u64, summary.inconclusive.len() as u64);
     let (style, word) = match found.exit() {
+        Exit::Passed if summary.passed == 0 => (OPEN, "nothing verified"),
         Exit::Passed => (PASSED, "passed"),
         Exit::Violation => (FAILED, "FAILED"),
         _ if found.is_interrupted => (OPEN, "interrupted"),
