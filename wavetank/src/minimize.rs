@@ -35,7 +35,7 @@ use wavetank_sim::{
         event::{Event, What},
     },
     environment::time::Time,
-    failure::shrink::{self, OtherFailure, Progress, Reduced, Searched, Work},
+    failure::shrink::{self, OtherFailure, Progress, Reduced, Searched},
     limits::{cutoff::Cutoff, stopwatch::Stopwatch},
     script::Script,
 };
@@ -55,8 +55,8 @@ const TIME_TO_DESCRIBE: Duration = Duration::from_millis(800);
 /// How long after that it may still be played on the correct implementation.
 const TIME_FOR_CORE: Duration = Duration::from_millis(300);
 
-/// A try in which a program hangs takes seconds, and few events. So such a failure is shrunk for this time.
-const TIME_FOR_HANGS: Duration = Duration::from_secs(30);
+/// A run in which a program hangs takes seconds. So the search for needed faults ends after this many.
+const MOST_HANGS: u64 = 3;
 
 /// About how many [lines](Account::lines) an account has.
 pub(crate) const ACCOUNT_LINES: usize = 11;
@@ -82,23 +82,18 @@ pub(crate) fn minimize(
     let FailingRun { subject, violation, .. } = *run;
     let check = &violation.check;
     let Limit { work, cutoff, end, .. } = limit;
-    let hangs_before = wavetank_pipe::hangs();
-    let mut is_hang = None;
     let stopwatch = Stopwatch::start();
     let time_of_play = Arc::new(OnceLock::new());
     let go_on = &mut |so_far: Progress<'_>| {
         // The search has played the whole run when it first tells its progress.
         time_of_play.get_or_init(|| stopwatch.elapsed());
-        let is_hang = *is_hang.get_or_insert_with(|| hangs_before < wavetank_pipe::hangs());
         progress(so_far);
-        if is_hang && matches!(work, Work::Events(_)) && TIME_FOR_HANGS < stopwatch.elapsed() {
-            return ControlFlow::Break(());
-        }
         ControlFlow::Continue(())
     };
     let Searched { reduced, is_rebuilt, others, suits_other_rafts } =
         limit.of_search(&time_of_play).enter(|| shrink::reduce_run(run, *work, go_on))?;
 
+    let hangs_before = wavetank_pipe::hangs();
     // Describing the steps matters more than finding the required faults, so it may use the time
     // reserved for that search.
     let played = end.delayed(TIME_TO_DESCRIBE).apply(|| {
@@ -108,8 +103,14 @@ pub(crate) fn minimize(
     });
     let (mut found, mut account) = played.unwrap_or_else(|| unplayed(reduced, violation))?;
     let has_hung = hangs_before < wavetank_pipe::hangs();
-    let end = if has_hung { end.or(&Cutoff::after(TIME_FOR_HANGS)) } else { end.clone() };
-    account.needs = end.enter(|| found.needed_faults(&account, subject, || ControlFlow::Continue(())));
+    let until_hangs = || {
+        if wavetank_pipe::hangs() - hangs_before <= MOST_HANGS {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
+        }
+    };
+    account.needs = end.enter(|| found.needed_faults(&account, subject, until_hangs));
     account.needs.extend(end.enter(|| found.needed_retry(violation, run.recording, subject())));
 
     if let Some(scenario) = found.scenario.as_ref().filter(|_| suits_other_rafts)

@@ -13,3 +13,6 @@ pub mod memory;
 pub mod debugger;
 #[doc(hidden)] // Internal.
 pub mod watchdog;
+
+#[doc(hidden)] // Internal.
+pub use wavetank_pipe::hangs;

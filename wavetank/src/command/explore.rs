@@ -442,9 +442,9 @@ impl Exploration<'_> {
         // Failures matter more, so warnings get the time that is left.
         let left = effort.after(stopwatch.elapsed());
         // Without shrinking, there are still trials.
-        let for_trials = if effort.is_none() { groups::TIME_WITHOUT_SHRINKING } else { left.time() };
-        let cutoff = interrupt.cutoff(Some(left.time()));
-        let trials = interrupt.cutoff(Some(for_trials)).delayed(TIME_FOR_TRIALS);
+        let for_trials = if effort.is_none() { Some(groups::TIME_WITHOUT_SHRINKING) } else { left.time() };
+        let cutoff = interrupt.cutoff(left.time());
+        let trials = interrupt.cutoff(for_trials).delayed(TIME_FOR_TRIALS);
         let blind_spots = trials.apply(|| self.blind_spots());
         let (warnings, are_complete) = self.warnings(left, &cutoff, &trials);
         // An exam has looked for blind spots before.

@@ -19,8 +19,8 @@ const USUAL_EVENTS: u64 = 1_200_000;
 /// The usual work for a failure that is only listed, and for a warning.
 const MINOR_EVENTS: u64 = USUAL_EVENTS / 24;
 
-/// The usual work ends after this time, if a Raft or a computer is very slow.
-const LAST_RESORT: Duration = Duration::from_secs(300);
+/// The time to suggest if the usual work was not enough.
+const LONGER_THAN_USUAL: Duration = Duration::from_secs(600);
 
 /// The result is played twice to describe it. Each time may take as long as the search needed to begin.
 const PLAYS_TO_DESCRIBE: u32 = 2;
@@ -42,22 +42,22 @@ impl Effort {
         time.map_or(Self::Usual, Self::For)
     }
 
-    /// The time after which it ends in any case.
-    pub(crate) fn time(self) -> Duration {
+    /// The time limit, if the user has set one.
+    pub(crate) fn time(self) -> Option<Duration> {
         match self {
-            Self::Usual => LAST_RESORT,
-            Self::For(time) => time,
+            Self::Usual => None,
+            Self::For(time) => Some(time),
         }
     }
 
     pub(crate) fn is_none(self) -> bool {
-        self.time().is_zero()
+        self.time() == Some(Duration::ZERO)
     }
 
     /// The time to suggest if this effort was not enough.
     pub(crate) fn longer(self) -> Duration {
         match self {
-            Self::Usual => 2 * LAST_RESORT,
+            Self::Usual => LONGER_THAN_USUAL,
             Self::For(time) => time.max(Duration::from_secs(5)).saturating_mul(12),
         }
     }
@@ -90,14 +90,12 @@ impl Effort {
     }
 
     fn limit_with(self, usual_events: u64, cutoff: &Cutoff) -> Limit {
-        let work = match self {
-            Self::Usual => Work::Events(usual_events),
-            Self::For(_) => Work::Runs(u64::MAX),
-        };
+        let Self::For(time) = self else { return Limit::until(Work::Events(usual_events), cutoff) };
+        let work = Work::Runs(u64::MAX);
         // The last tenth of the time is for the needed faults, which say most if the search has to end early.
-        let for_search = self.time() / 10 * 9;
+        let for_search = time / 10 * 9;
         let limit = Limit::until(work, &cutoff.or(&Cutoff::after(for_search))).due_in(Some(for_search));
-        Limit { end: cutoff.or(&Cutoff::after(self.time())), ..limit }
+        Limit { end: cutoff.or(&Cutoff::after(time)), ..limit }
     }
 }
 
@@ -133,5 +131,16 @@ impl Limit {
             time - kept <= stopwatch.elapsed()
         };
         self.cutoff.or(&Cutoff::when(is_time_to_describe))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_user_sets_a_deadline() {
+        assert!(Effort::Usual.limit(&Cutoff::NEVER).deadline.is_none());
+        assert!(Effort::For(Duration::from_secs(1)).limit(&Cutoff::NEVER).deadline.is_some());
     }
 }

@@ -13,7 +13,7 @@ use wavetank_sim::{
         choices::{Choices, Random},
         time::Span,
     },
-    failure::shrink::Shrunk,
+    failure::shrink::{Shrunk, Work},
     limits::cutoff::Cutoff,
     random::{fault_injector::Budget, run::Verdict, swarm::RunOptions},
     script::{ScenarioCluster, Step},

@@ -95,6 +95,7 @@ fn simplest(whole: &Failing, oracle: &Oracle<'_, '_>, budget: &mut Budget<'_>) -
     let mut search = Search {
         best: whole.clone(),
         annotated: Annotated::without_situations(&whole.script),
+        cost: budget.events(),
         rounds: 0,
         oracle,
         budget,
@@ -107,6 +108,8 @@ struct Search<'s, 'o, 'a, 'b> {
     best: Failing,
     /// The same steps, with their situations.
     annotated: Annotated,
+    /// The events that one attempt at these steps is charged.
+    cost: u64,
     /// How often endings were tried.
     rounds: u64,
     oracle: &'s Oracle<'o, 'a>,
@@ -169,8 +172,9 @@ impl Search<'_, '_, '_, '_> {
         if self.annotated.steps.len() <= SHORT {
             return ControlFlow::Continue(());
         }
+        let most_events = self.budget.events() + endings::allowance(self.cost);
         for batch in endings::of(&self.annotated, self.rounds).chunks(BATCH) {
-            if self.adopt_first(batch)?.is_some() {
+            if most_events <= self.budget.events() || self.adopt_first(batch)?.is_some() {
                 break;
             }
         }
@@ -233,13 +237,13 @@ impl Search<'_, '_, '_, '_> {
             // removed steps.
             let most = annotated.steps.len().max(self.annotated.steps.len().saturating_sub(1));
             match taken.filter(|taken| taken.steps.len() <= most) {
-                Some(taken) => _ = result.set(taken),
+                Some(taken) => _ = result.set((taken, attempt.events)),
                 None => attempt.failing = None,
             }
             attempt
         })?;
         ControlFlow::Continue(found.map(|(position, failing)| {
-            self.annotated = candidates[position].1.take().expect("it has failed");
+            (self.annotated, self.cost) = candidates[position].1.take().expect("it has failed");
             self.best = Failing { script: self.annotated.script(), ..failing };
             position
         }))

@@ -4,7 +4,10 @@ use std::{ops::ControlFlow, sync::OnceLock};
 
 use rayon::prelude::*;
 use wavetank_engine::{
-    limits::cutoff::{self, Cutoff},
+    limits::{
+        cutoff::{self, Cutoff},
+        hangs,
+    },
     script::Script,
 };
 
@@ -24,6 +27,12 @@ const LEAST_STEPS_TO_WAIT_FOR: u64 = 7;
 
 /// An event of a Raft that can be copied is this many times as quick as one behind a pipe or on tokio.
 const QUICK_EVENTS_FOR_ONE: u64 = 8;
+
+/// A run in which a program hangs takes seconds, and few events. So a search ends after this many.
+const MOST_HANGS: u64 = 24;
+
+/// If the failure itself is a hang, each gain costs one. Such a hang counts as this many.
+const WEIGHT_OF_WANTED_HANG: u64 = 8;
 
 /// The most other failures that a search remembers.
 const MOST_OTHERS: usize = 2;
@@ -92,6 +101,7 @@ pub(crate) struct Budget<'b> {
     events_for_one: u64,
     runs: u64,
     events: u64,
+    hangs: u64,
     /// The fewest steps so far, and after how many events the search had them.
     fewest_steps: usize,
     events_at_gain: u64,
@@ -108,6 +118,7 @@ impl<'b> Budget<'b> {
             events_for_one: 1,
             runs: 0,
             events: 0,
+            hangs: 0,
             fewest_steps: usize::MAX,
             events_at_gain: 0,
             others: Vec::new(),
@@ -181,7 +192,7 @@ impl<'b> Budget<'b> {
         if patience < events - self.events_at_gain {
             return Some(Ending::NoGain);
         }
-        (most_events <= events).then_some(Ending::Early)
+        (most_events <= events || MOST_HANGS <= self.hangs).then_some(Ending::Early)
     }
 
     /// Like [`first`], but breaks if the search has to end. `best` is its result so far.
@@ -199,13 +210,21 @@ impl<'b> Budget<'b> {
         if self.is_over() {
             return ControlFlow::Break(());
         }
-        let found = first(candidates, attempt);
+        let noted = Vec::from_iter(candidates.iter().map(|candidate| (candidate, OnceLock::new())));
+        let found = first(&noted, |(candidate, own_hangs)| {
+            let before = hangs();
+            let result = attempt(candidate);
+            let weight = if result.is_some() { WEIGHT_OF_WANTED_HANG } else { 1 };
+            _ = own_hangs.set(weight * (hangs() - before));
+            result
+        });
         // Only the runs that a single thread would have made count, or the result would depend on threads.
         let tried = match &found {
             Some((position, _)) => position + 1,
             None => candidates.len(),
         };
         self.runs += tried as u64;
+        self.hangs += noted[..tried].iter().filter_map(|(_, own_hangs)| own_hangs.get()).sum::<u64>();
         ControlFlow::Continue(found)
     }
 

@@ -27,7 +27,7 @@ use crate::{random::trial::Feature, signature::Signature};
 pub(super) const EVENTS_TO_START: u64 = 20;
 
 /// To start a program again after its crash takes about as long as this many events.
-const EVENTS_TO_RESTART: u64 = 1_500;
+pub(super) const EVENTS_TO_RESTART: u64 = 1_500;
 
 /// The events of a script that never ends are slow, so it counts as this many more.
 const EVENTS_IF_ENDLESS: u64 = 20_000;

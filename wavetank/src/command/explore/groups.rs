@@ -152,7 +152,7 @@ pub(in crate::command) fn groups(
 ) -> Result<Vec<Group>, Mistake> {
     let kinds = kinds(failed);
     let stopwatch = Stopwatch::start();
-    let end = interrupt.cutoff(Some(if effort.is_none() { TIME_WITHOUT_SHRINKING } else { effort.time() }));
+    let end = interrupt.cutoff(if effort.is_none() { Some(TIME_WITHOUT_SHRINKING) } else { effort.time() });
     let mut groups = Vec::new();
     for (place, outcomes) in kinds.iter().enumerate() {
         let check = outcomes[0].check().unwrap_or_default();

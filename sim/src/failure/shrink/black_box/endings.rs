@@ -9,6 +9,7 @@ use super::{
     is_fault, is_request,
     roles::{Annotated, Situation, client_of},
 };
+use crate::failure::shrink::oracle::{EVENTS_TO_RESTART, EVENTS_TO_START};
 
 /// The numbers of last faults that are kept. The end of a fault counts as one too.
 const FAULTS: [usize; 8] = [2, 3, 4, 6, 8, 12, 18, 28];
@@ -20,27 +21,19 @@ const REQUESTS: usize = 2;
 const STEPS_PER_ROUND: usize = 3_000;
 const STEPS_TO_START: usize = 15;
 
-/// A script that waits for at most this many client timeouts is about the start of a cluster. Its endings would
-/// skip that start, and take as long as the script itself.
-const TIMEOUTS_OF_START: u64 = 3;
+/// The endings of one round may cost as much as playing the steps of the whole script this often.
+const PLAYS_PER_ROUND: u64 = 24;
 
-fn ends_soon(script: &Annotated) -> bool {
-    let timeout = script.cluster.client_timeout.0;
-    let waits = script.steps.iter().map(|(step, _)| match step {
-        Step::RunFor(span) => span.0,
-        // Its time limit was rounded up, by about one timeout.
-        Step::RunUntilDisk { within, .. } => within.0.saturating_sub(timeout),
-        Step::Recover => u64::MAX,
-        _ => 0,
-    });
-    waits.fold(0, u64::saturating_add) / TIMEOUTS_OF_START <= timeout
+/// Returns the events that a round may spend on the endings of a script, which itself costs `whole`.
+///
+/// An ending has to start a cluster too, so it can only save the rest. If that is little, removing
+/// steps is as cheap, and more likely to succeed.
+pub(super) fn allowance(whole: u64) -> u64 {
+    PLAYS_PER_ROUND * whole.saturating_sub(EVENTS_TO_START + EVENTS_TO_RESTART)
 }
 
 /// Returns candidates with at most two thirds of the steps. The shorter an ending is, the more seeds it gets.
 pub(super) fn of(whole: &Annotated, round: u64) -> Vec<Annotated> {
-    if ends_soon(whole) {
-        return Vec::new();
-    }
     let with_faults = |faults| [true, false].map(|is_sparse| ending(whole, faults, is_sparse));
     let mut endings = FAULTS.into_iter().flat_map(with_faults).map(|ending| (ending, 0)).collect::<Vec<_>>();
     endings.retain(|(ending, _)| 3 * ending.steps.len() <= 2 * whole.steps.len());
@@ -105,33 +98,12 @@ fn ending(whole: &Annotated, faults: usize, is_sparse: bool) -> Annotated {
 
 #[cfg(test)]
 mod tests {
-    use wavetank_engine::{environment::time::Span, script::Server};
-
     use super::*;
 
-    /// Counts the candidates for twenty crashes and restarts, with this step before each.
-    fn candidates(wait: &Step) -> usize {
-        let server = Server::Number(1);
-        let outage = [wait.clone(), Step::Crash(server), Step::Restart(server)];
-        let steps = std::iter::repeat_n(outage, 20).flatten().map(|step| (step, Situation::default()));
-        let cluster =
-            ScenarioCluster { client_timeout: Span::from_millis(1_000), ..ScenarioCluster::default() };
-        of(&Annotated::new(cluster, steps), 0).len()
-    }
-
     #[test]
-    fn only_a_script_that_outlasts_the_start_of_its_cluster_has_endings() {
-        let run_for = |millis| Step::RunFor(Span::from_millis(millis));
-        assert_eq!(candidates(&run_for(100)), 0);
-        assert_ne!(candidates(&run_for(500)), 0);
-
-        let run_until_disk = |millis| Step::RunUntilDisk {
-            server: Server::Number(1),
-            begins: "sync log".into(),
-            nth: None,
-            within: Span::from_millis(millis),
-        };
-        assert_eq!(candidates(&run_until_disk(1_000)), 0);
-        assert_ne!(candidates(&run_until_disk(2_000)), 0);
+    fn endings_get_work_in_proportion_to_what_they_can_save() {
+        let start = EVENTS_TO_START + EVENTS_TO_RESTART;
+        assert!(allowance(start + 100) < 2 * start);
+        assert!(100 * start < allowance(start + 10_000));
     }
 }
