@@ -365,7 +365,8 @@ fn from_script(
         recording: &whole.recording,
         script,
     };
-    let of_service = target.seed().and_then(|seed| limit.cutoff.enter(|| shrink::script_of_seed(&run, seed)));
+    let of_service =
+        target.seed_of(whole).and_then(|seed| limit.cutoff.enter(|| shrink::script_of_seed(&run, seed)));
     minimize(&FailingRun { script: script.or(of_service.as_ref()), ..run }, limit, show)
 }
 

@@ -34,6 +34,9 @@ use super::{
     mistake::Mistake,
 };
 
+/// Begins the comment with the seed of a service's saved run. It is stored in users' files, so it must not change.
+const SEED_COMMENT: &str = "// recorded from seed ";
+
 /// Selects the run to operate on.
 #[derive(Debug, Args)]
 pub(super) struct GivenRun {
@@ -77,6 +80,8 @@ pub(super) struct Target {
     pub(super) options: RunOptions,
     pub(super) programs: Vec<Arc<dyn Implementation>>,
     source: Source,
+    /// The seed from which a saved run was recorded, if its file names it.
+    saved_seed: Option<u64>,
     known: Implementations,
 }
 
@@ -100,12 +105,31 @@ impl Target {
         let implementation = implementation.map_or_else(implementations::usual, str::to_owned);
         let programs = known.find(&[implementation])?;
         let options = known.options(&*programs[0], seed);
-        Ok(Self { name: format!("seed {seed}"), options, programs, source: Source::Seed(seed), known })
+        Ok(Self {
+            name: format!("seed {seed}"),
+            options,
+            programs,
+            source: Source::Seed(seed),
+            saved_seed: None,
+            known,
+        })
     }
 
     /// The content of a file that replays this report.
     pub(super) fn saved_text(&self, report: &Report) -> String {
-        binaries::with_hashes(SavedRun::of(self.options.clone(), report).to_text(), &self.options.programs)
+        let mut text = SavedRun::of(self.options.clone(), report).to_text();
+        // A service is shrunk from the times of its faults and requests, which a recording does not have.
+        if self.programs[0].declaration().service.is_some()
+            && let Some(seed) = self.seed_of(report)
+        {
+            text += &format!("{SEED_COMMENT}{seed}\n");
+        }
+        binaries::with_hashes(text, &self.options.programs)
+    }
+
+    /// The seed that has produced this report, directly or by way of a saved run that still has its hash.
+    pub(super) fn seed_of(&self, report: &Report) -> Option<u64> {
+        self.seed().or(self.saved_seed.filter(|_| self.missed_hash(report).is_none()))
     }
 
     /// The run in the text of a file. If it looks like neither kind of file with a run, it is read as
@@ -160,7 +184,8 @@ impl Target {
             in_file(name, mistake.in_a_line(), "select a different implementation with --implementation")
         })?;
         binaries::note_changed_files(path, text, &options.programs);
-        Ok(Self { name: path.to_owned(), options, programs, source, known })
+        let saved_seed = text.lines().find_map(|line| input::seed(line.trim().strip_prefix(SEED_COMMENT)?));
+        Ok(Self { name: path.to_owned(), options, programs, source, saved_seed, known })
     }
 
     /// Replaces the timer seed of a scenario. A saved run has its own choices.
@@ -236,7 +261,7 @@ impl Target {
     /// A run of the same cluster that consists of these actions.
     pub(super) fn with_recording(self, done: Vec<Entry>) -> Self {
         let saved = SavedRun { hash: None, options: self.options.clone(), done };
-        Self { source: Source::File(Box::new(saved)), ..self }
+        Self { source: Source::File(Box::new(saved)), saved_seed: None, ..self }
     }
 
     /// Where the run comes from; `None` for a scenario that is not [listed](Self::listed).

@@ -198,6 +198,31 @@ mod command {
     }
 
     #[test]
+    fn a_saved_run_shrinks_like_its_seed() {
+        let command = |words: String| {
+            run_test("verdicts::gated", &[("BUG", "PanicsAtRestart(1)"), ("WAVETANK", &words)]).1
+        };
+        let [saved, shrunk] =
+            ["saved", "shrunk"].map(|name| format!("{}/service-{name}.ron", env!("CARGO_TARGET_TMPDIR")));
+        let scenario = |run: &str| {
+            _ = fs::remove_file(&shrunk);
+            assert_says(&command(format!("shrink {run} --save {shrunk}")), &["shrunk to"]);
+            fs::read_to_string(&shrunk).unwrap()
+        };
+        command(format!("replay 1 --without crash --until 0 --save {saved}"));
+        let of_seed = scenario("1 --without crash");
+        assert_says(&of_seed, &[r#"without: ["crash"]"#, "lose_power"]);
+        assert_eq!(scenario(&saved), of_seed);
+
+        let trace = command(format!("run {shrunk} --trace"));
+        assert_eq!(
+            trace.matches("planted/src/black_box.rs").count(),
+            1,
+            "the violation is printed once: {trace}"
+        );
+    }
+
+    #[test]
     fn a_frequent_failure_names_its_fault_which_can_be_turned_off() {
         let gate = Gate::with("needs", "");
         let expect = |words, passes, says: &str| {
