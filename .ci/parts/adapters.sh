@@ -51,9 +51,9 @@ part_other_examples() {
 # Runs the exam on the Raft $1, of which only the failures in the file $2 are expected. WAVETANK_ACCEPT=1
 # updates that file, as it does for the gates that are tests in Rust.
 gate() {
-    local options=(--known "$2" ${SMALL:+--until 0})
+    local options=(${SMALL:+--until 0})
     [[ ${WAVETANK_ACCEPT:-0} == 0 ]] || options+=(--accept)
-    step "$1" "$CARGO_TARGET_DIR/debug/wavetank" exam "$1" "${options[@]}"
+    step "$1" with_recorded_rates "$2" "$CARGO_TARGET_DIR/debug/wavetank" exam "$1" "${options[@]}"
 }
 
 # The third-party Rafts that the command can run, with all their features.

@@ -49,7 +49,7 @@ part_services() {
     for example in hashicorp-service raftexample etcd-server nats; do
         service=./examples/$example/$example
         step "compiling $example" "examples/$example/build"
-        step "$example" "$wavetank" explore "$service" --known "examples/$example/known.ron" --seeds "$(amount 200 10)"
+        step "$example" with_rates "examples/$example/known.ron" "$wavetank" explore "$service" --seeds "$(amount 200 10)"
         step "the same runs twice" examples/hashicorp-raft/compare_hashes "$wavetank" "$service" "$(amount 50 4)"
     done
     for example in etcd-server nats; do
@@ -61,8 +61,8 @@ part_services() {
     step "the benchmark of released bugs" benches/services/run --wavetank "$wavetank" --seeds 4 nats-2.10.22
     service=$CARGO_TARGET_DIR/planted-service
     step "compiling etcd 3.4.23" quality/mutants/services/build etcd-server "$service"
-    step "etcd 3.4.23 without a planted bug" "$wavetank" explore "$service" \
-        --known quality/mutants/services/etcd-server/known.ron --seeds "$(amount 200 10)"
+    step "etcd 3.4.23 without a planted bug" with_rates quality/mutants/services/etcd-server/known.ron \
+        "$wavetank" explore "$service" --seeds "$(amount 200 10)"
     local patch
     for patch in quality/mutants/services/*/*.patch; do
         step "compiling $patch" quality/mutants/services/build "$patch" "$service"
@@ -96,7 +96,7 @@ part_binary_examples() {
     test_hashes of_a_binary
     for example in ovsdb restate hashicorp-service; do
         service=./examples/$example/service.ron
-        step "$example" "$wavetank" explore "$service" --known "examples/$example/known.ron" --seeds "$(amount 200 10)"
+        step "$example" with_rates "examples/$example/known.ron" "$wavetank" explore "$service" --seeds "$(amount 200 10)"
         step "the same runs twice" examples/hashicorp-raft/compare_hashes "$wavetank" "$service" "$(amount 50 4)"
     done
     step "compiling a planted bug" quality/mutants/services/build --plain \
