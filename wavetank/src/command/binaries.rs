@@ -45,6 +45,11 @@ pub(super) fn is_service_file(name: &str, is_implementation: bool) -> bool {
     kind.map_or(is_implementation && !programs::is_executable(path), |kind| kind == FileKind::Service)
 }
 
+/// Whether this implementation is a binary, or an upgrade with one.
+pub(super) fn is_binary(implementation: &str) -> bool {
+    implementation.split(UPGRADED_TO).any(|name| is_service_file(name, true))
+}
+
 fn read(path: &str) -> Result<BinaryService, Mistake> {
     const TITLE: &str = "invalid service file";
     if !wavetank_loader::IS_SUPPORTED {

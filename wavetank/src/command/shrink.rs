@@ -97,6 +97,9 @@ const PREVIEW_INTERVAL: Duration = Duration::from_secs(5);
 /// How long after the cutoff an earlier scenario may still be played.
 const TIME_FOR_EARLIER: Duration = Duration::from_millis(300);
 
+/// A binary runs only about 1,000 events a second. With this part of the usual work, it gets at most 400 runs.
+const BINARY_WORK_DIVISOR: u64 = 2;
+
 /// A preview has fewer steps than this.
 const PREVIEW_STEPS: usize = 40;
 
@@ -365,9 +368,15 @@ fn from_script(
         recording: &whole.recording,
         script,
     };
+    let mut limit = limit.clone();
+    if let Work::Events(events) = &mut limit.work
+        && binaries::is_binary(&target.implementation())
+    {
+        *events /= BINARY_WORK_DIVISOR;
+    }
     let of_service =
         target.seed_of(whole).and_then(|seed| limit.cutoff.enter(|| shrink::script_of_seed(&run, seed)));
-    minimize(&FailingRun { script: script.or(of_service.as_ref()), ..run }, limit, show)
+    minimize(&FailingRun { script: script.or(of_service.as_ref()), ..run }, &limit, show)
 }
 
 /// The fewest steps so far, while the search goes on.

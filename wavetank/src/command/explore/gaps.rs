@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use wavetank_sim::{
     checking::{invariants, names},
-    cluster::implementation::{Evidence, Implementation, UPGRADED_TO},
+    cluster::implementation::{Evidence, Implementation},
     random::explore::Summary,
 };
 
@@ -100,7 +100,7 @@ impl Gaps {
 
 /// Returns the warnings that the short search of an exam has too.
 pub(super) fn about_runs(found: &Exploration<'_>) -> Vec<String> {
-    let is_binary = found.implementation.split(UPGRADED_TO).any(|name| binaries::is_service_file(name, true));
+    let is_binary = binaries::is_binary(found.implementation);
     let mut warnings = Vec::from_iter(no_preemption(found.summary, is_binary));
     let without = implementations::known().without;
     if !without.is_empty() {
