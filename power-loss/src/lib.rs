@@ -78,6 +78,7 @@ mod key_value;
 mod raft_log;
 #[cfg(feature = "raft")]
 mod storage;
+mod cargo;
 mod place;
 mod process;
 mod recording;

@@ -9,6 +9,8 @@ use std::{
     thread,
 };
 
+use crate::cargo;
+
 thread_local! {
     /// How many tests this thread has begun: a test function may contain several.
     static CALLS: Cell<u64> = const { Cell::new(0) };
@@ -54,10 +56,14 @@ impl Place {
             let words: Vec<_> = env::args().map(|word| quoted(&word)).collect();
             return format!("{variables}{}", words.join(" "));
         };
-        let package = env::var("CARGO_PKG_NAME").map(|package| format!(" -p {package}")).unwrap_or_default();
-        let target = target(Path::new(self.line.file())).map(|target| format!(" --test {target}"));
-        let target = target.unwrap_or_default();
-        format!("{variables}cargo test{package}{target} {test} -- --exact --nocapture")
+        let executable = env::current_exe().unwrap_or_default();
+        match env::var("CARGO_PKG_NAME").ok().and_then(|package| cargo::test_command(&executable, &package)) {
+            Some(cargo) => format!("{variables}{cargo} {test} -- --exact --include-ignored --nocapture"),
+            None => format!(
+                "{variables}{} {test} --exact --include-ignored --nocapture",
+                quoted(&executable.to_string_lossy())
+            ),
+        }
     }
 
     /// The folder for what was found, in the build directory. Each test has its own.
@@ -88,14 +94,6 @@ fn program() -> Option<String> {
     Some(plain.unwrap_or(name).to_owned())
 }
 
-/// The integration test that a file belongs to. `None` for unit tests.
-fn target(file: &Path) -> Option<&str> {
-    let folders: Vec<_> = file.iter().filter_map(|folder| folder.to_str()).collect();
-    let tests = folders.iter().position(|folder| *folder == "tests")?;
-    let name = folders.get(tests + 1).filter(|_| !folders[..tests].contains(&"src"))?;
-    Some(name.strip_suffix(".rs").unwrap_or(name))
-}
-
 /// A word as a shell understands it.
 fn quoted(word: &str) -> String {
     shlex::try_quote(word).unwrap_or(word.into()).into_owned()
@@ -104,14 +102,6 @@ fn quoted(word: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn commands_name_the_test_as_cargo_does() {
-        assert_eq!(target(Path::new("storage/tests/durable.rs")), Some("durable"));
-        assert_eq!(target(Path::new("tests/durable/log.rs")), Some("durable"));
-        assert_eq!(target(Path::new("storage/src/tests/log.rs")), None);
-        assert_eq!(target(Path::new("src/log.rs")), None);
-    }
 
     #[test]
     fn each_test_in_a_function_has_its_own_folder() {

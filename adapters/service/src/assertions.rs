@@ -68,7 +68,7 @@ impl Assertion {
 /// Puts `null` for the numbers that the SDK for C++ prints although JSON lacks them.
 fn without_bare_words(line: &str) -> String {
     let mut line = line.to_owned();
-    for before in [":", ",", "["] {
+    for before in [":", ": ", ",", ", ", "["] {
         for word in ["nan", "-nan", "inf", "-inf"] {
             line = line.replace(&format!("{before}{word}"), &format!("{before}null"));
         }

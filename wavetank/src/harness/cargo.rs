@@ -3,6 +3,8 @@
 //! `cargo test NAME` succeeds if there is no such test, for example because a feature is missing. Cargo
 //! does not pass the features to a test, but records them in the build directory. That format is not
 //! stable, so anything unexpected in it gives no command, rather than a guess.
+//!
+//! `power-loss` links to this file, so that it need not depend on the simulator.
 
 use std::{fs, path::Path};
 

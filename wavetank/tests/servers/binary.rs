@@ -4,6 +4,10 @@ mod probe;
 mod runs;
 mod endings;
 mod files;
+mod linux;
+mod warnings;
+mod signatures;
+mod clients;
 
 use std::{fs, os::unix::fs::symlink, process::Command, sync::Once};
 
@@ -52,6 +56,17 @@ fn unattended(words: &str) -> Subject {
     store(words).without("client").with(r#"client: ["./static-probe", "sleep"]"#)
 }
 
+/// A server in C. `source` defines `void run(void)`, after which the server sleeps.
+fn program(source: &str) -> Subject {
+    program_with(&[], source)
+}
+
+fn program_with(flags: &[&str], source: &str) -> Subject {
+    let subject = unattended("").without("first").without("setup").edited(r#": "store","#, r#": "program","#);
+    subject.compile(flags, source);
+    subject.edited("sizes: [3]", "sizes: [1]")
+}
+
 /// Edits of the service file.
 impl Subject {
     #[track_caller]
@@ -60,6 +75,16 @@ impl Subject {
         assert!(file.contains(old), "{old} is missing in {file}");
         self.write("service.ron", file.replacen(old, new, 1));
         self
+    }
+
+    fn compile(&self, flags: &[&str], source: &str) {
+        self.write("program.c", [include_str!("binary/prelude.h"), source].concat());
+        output_of(
+            Command::new("gcc")
+                .args(flags)
+                .args(["-pthread", "-o", "program", "program.c"])
+                .current_dir(self.path("")),
+        );
     }
 
     fn with(self, field: &str) -> Self {

@@ -24,6 +24,8 @@ use crate::{
     warning::{Warning, blind_spot::BlindSpots},
 };
 
+use wavetank_process::service_branches::OPERATION_SUCCEEDED;
+
 use super::{
     Exploration, first_line,
     gaps::{Gaps, nothing_lost},
@@ -137,7 +139,10 @@ fn print_depth(summary: &Summary, output: &mut Output) {
     let Some(most) = summary.richness.iter().map(|run| run.writes).max().filter(|most| 0 < *most) else {
         return;
     };
-    let mut parts = vec![count(writes, "acknowledged write")];
+    // The simulator cannot tell which of a service's own operations write.
+    let has_own = summary.branches.get(OPERATION_SUCCEEDED).is_some_and(|successes| 0 < *successes);
+    let noun = if has_own { "operation" } else { "write" };
+    let mut parts = vec![count(writes, &format!("acknowledged {noun}"))];
     if 0 < elections {
         parts.push(count(elections, "election"));
     }
@@ -147,7 +152,7 @@ fn print_depth(summary: &Summary, output: &mut Output) {
     output.line(format_args!(
         "depth of the median run: {}; deepest: {}",
         parts.join(", "),
-        count(most, "write")
+        count(most, noun)
     ));
 }
 

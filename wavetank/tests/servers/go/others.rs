@@ -40,6 +40,12 @@ fn a_service_on_hashicorps_raft_has_only_known_failures() {
 }
 
 #[test]
+fn the_summary_shows_that_a_raft_fails_over() {
+    let report = service("hashicorp-service", "").search_for(&[], |report| !report.has_warning("fail over"));
+    report.lists(&["writes succeed while a server is down", "fail-over from the first leader"], &[]);
+}
+
+#[test]
 fn an_unsuitable_build_is_rejected() {
     service("listener", "").explore(1).is_rejected(&["has opened a real socket", "Testing a service"]);
     let mut build = wavetank_go(repository("adapters/go/service/testdata/store"));

@@ -17,9 +17,11 @@ use super::{
     panics::{self, Panic},
 };
 use crate::{
-    cluster::world::World,
+    cluster::{
+        event::{FAILED_READ, FAILED_SYNC, FAILED_WRITE, What},
+        world::World,
+    },
     environment::disk::{DiskFault, DiskOperation},
-    event::{FAILED_READ, FAILED_SYNC, FAILED_WRITE, What},
 };
 
 impl SimulatedServer {

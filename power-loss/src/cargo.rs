@@ -1,0 +1,1 @@
+../../wavetank/src/harness/cargo.rs

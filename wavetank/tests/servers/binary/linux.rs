@@ -1,0 +1,188 @@
+//! The simulated Linux is neither kinder nor harsher than the real one.
+
+use std::process::Command;
+
+use super::{program, program_with, store};
+use crate::subject::{KILL, POWER_LOSS, WAIT, output_of};
+
+/// The program's assertions must hold on the real Linux and in the simulation.
+#[track_caller]
+fn assert_holds(source: &str) {
+    let subject = program(source);
+    output_of(Command::new(subject.path("program")).current_dir(subject.path("")));
+    subject.start().passes().shows(&["done"]);
+}
+
+#[test]
+fn a_sync_of_a_range_covers_only_that_range() {
+    for (sync, survivors) in [
+        (r#"pwrite(open_file(O_DSYNC), "\1", 1, 0)"#, "found 1 0"),
+        (r#"pwritev2(open_file(0), &(struct iovec){"\1", 1}, 1, 0, RWF_DSYNC)"#, "found 1 0"),
+        ("msync(map, PAGE, MS_SYNC)", "found 1 0"),
+        ("msync(map + PAGE, PAGE, MS_SYNC)", "found 0 2"),
+        ("fdatasync(open_file(0))", "found 1 2"),
+    ] {
+        let source = r#"void run(void) {
+            char *map = map_file(PROT_READ | PROT_WRITE);
+            printf("found %d %d\n", map[0], map[PAGE]);
+            sync();
+            map[0] = 1;
+            map[PAGE] = 2;
+            SYNC;
+        }"#;
+        program(&source.replace("SYNC", sync))
+            .play(&[WAIT, POWER_LOSS])
+            .passes()
+            .shows(&["found 0 0", survivors]);
+    }
+}
+
+#[test]
+fn a_read_may_return_a_part_of_a_write() {
+    let subject = program(
+        r#"void run(void) {
+        char message[3000] = "";
+        struct sockaddr_in n1 = {AF_INET, htons(7001), {htonl(0x0a000001)}};
+        int own = socket(AF_INET, SOCK_STREAM, 0);
+        if (bind(own, (void *)&n1, sizeof n1) == 0) {
+            listen(own, 1);
+            assert(read(accept(own, 0, 0), message, sizeof message) == sizeof message);
+        } else {
+            usleep(100000);
+            connect(own, (void *)&n1, sizeof n1);
+            usleep(100000);
+            write(own, message, sizeof message);
+        }
+    }"#,
+    )
+    .on("voters: 2");
+    subject.start().passes().warns("without SO_REUSEADDR");
+    subject
+        .on("voters: 2, environment: (short_reads: true)")
+        .start()
+        .violates("Panic", &["== sizeof message"]);
+}
+
+#[test]
+fn the_limit_on_descriptors_holds() {
+    assert_holds(
+        "void run(void) {
+        setrlimit(RLIMIT_NOFILE, &(struct rlimit){64, 64});
+        int last = 0;
+        for (int next; last < 99 && (next = open_file(0)) >= 0;) last = next;
+        assert(last == 63 && errno == EMFILE);
+        assert(socket(AF_INET, SOCK_STREAM, 0) < 0 && errno == EMFILE);
+        closefrom(3);
+        assert(open_file(0) == 3);
+    }",
+    );
+}
+
+#[test]
+fn the_hosts_limit_on_descriptors_does_not_reach_a_server() {
+    program(r#"void run(void) { for (int i = 0; i < 600; i++) assert(open("/mounted/letters", O_RDONLY) >= 0); }"#)
+        .prefixed("ulimit -Sn 300;").start().passes().shows(&["done"]);
+}
+
+#[test]
+fn a_pid_file_is_stale_after_a_restart() {
+    let subject = program(
+        "void run(void) {
+        int *pid = (int *)map_file(PROT_READ | PROT_WRITE);
+        assert(*pid == 0 || kill(*pid, 0) < 0);
+        *pid = getpid();
+        assert(kill(*pid, 0) == 0);
+    }",
+    );
+    subject.play(&[WAIT, KILL, KILL]).passes().shows(&["done"; 3]);
+}
+
+#[test]
+fn a_store_shows_in_another_threads_map() {
+    assert_holds(
+        "sem_t stored;
+    void *reader(void *unused) {
+        char *second = map_file(PROT_READ);
+        sem_wait(&stored);
+        assert(second[0] == 7);
+    }
+    void run(void) {
+        char *first = map_file(PROT_READ | PROT_WRITE);
+        pthread_t thread = spawn(reader);
+        usleep(20000);
+        first[0] = 7;
+        sem_post(&stored);
+        pthread_join(thread, 0);
+    }",
+    );
+}
+
+#[test]
+fn ordinary_calls_work() {
+    assert_holds(
+        r#"void *idle(void *unused) { pause(); }
+    void run(void) {
+        char *map = map_file(PROT_READ | PROT_WRITE);
+        assert(gettimeofday((void *)map, 0) == 0 && *(long *)map > 0);
+        assert(time((void *)map + PAGE) > 0 && *(long *)(map + PAGE) > 0);
+        assert(if_nametoindex("lo") == 1);
+        assert(pthread_setname_np(spawn(idle), "idle") == 0);
+        assert(access("/dev", F_OK) == 0);
+        assert(access("/var/tmp", F_OK) == 0);
+        assert(open("/dev/fd/1", O_WRONLY) >= 0);
+    }"#,
+    );
+}
+
+#[test]
+fn an_old_c_library_finds_the_simulated_clock() {
+    let subject = program(
+        r#"void run(void) {
+        void *vdso = dlopen("linux-vdso.so.1", RTLD_LAZY | RTLD_NOLOAD);
+        assert(dlsym(vdso, "__vdso_gettimeofday") && dlsym(vdso, "__vdso_getcpu"));
+        long (*now)(void *) = dlsym(vdso, "__vdso_time");
+        printf("time %ld\n", now(0));
+    }"#,
+    );
+    subject.start().passes().shows(&["time 1767225600"]);
+}
+
+#[test]
+fn a_stack_may_be_executable() {
+    let source = "void run(void) { char only_returns[] = {0xc3}; ((void (*)(void))only_returns)(); }";
+    program_with(&["-zexecstack"], source).start().passes().shows(&["done"]);
+    program(source).start().violates("Panic", &["SIGSEGV"]);
+}
+
+#[test]
+fn a_build_that_cannot_run_is_not_blamed() {
+    program_with(&["-fsanitize=address"], "void run(void) {}")
+        .start()
+        .violates("Unsupported", &["AddressSanitizer"]);
+    let subject = program_with(&["-shared", "-fPIC"], "");
+    subject.link(&subject.path("program"), "libown.so");
+    std::fs::remove_file(subject.path("program")).unwrap();
+    subject.compile(&["-Wl,--no-as-needed", "-L.", "-lown"], "void run(void) {}");
+    subject.start().violates("Unsupported", &["libown.so", "LD_LIBRARY_PATH"]);
+}
+
+#[test]
+fn the_hosts_timer_cannot_end_a_loop_that_changes_memory() {
+    let subject = program(
+        r#"volatile long flag, sum;
+    void *release(void *unused) { usleep(1000); flag = 1; }
+    void run(void) {
+        spawn(release);
+        while (!flag) __asm__("addq $4096, %0" : "+m"(sum));
+    }"#,
+    );
+    let report = subject.prefixed("WAVETANK_ANSWER_SECONDS=1").start();
+    assert!(!report.exits(1).log_of(1).contains("done"), "{report}");
+}
+
+#[test]
+fn a_file_of_the_service_replaces_a_built_in_one() {
+    let subject = store("prints /etc/hosts").edited("files: {", r#"files: {"/etc/hosts": "hosts", "#);
+    subject.write("hosts", "{ip} db{id-1}");
+    subject.start().passes().shows(&["10.0.0.1 db0"]);
+}
