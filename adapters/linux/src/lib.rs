@@ -16,9 +16,9 @@ mod call;
 mod status;
 mod events;
 mod disk;
+mod device;
 mod network;
 mod pipe;
-mod device;
 mod descriptors;
 mod kernel;
 

@@ -118,9 +118,10 @@ impl Log {
         self.later_messages == 0
     }
 
-    pub(crate) fn take_notices(&mut self) -> Vec<Notice> {
+    /// `rest` is the time for which the process will now do nothing by itself.
+    pub(crate) fn take_notices(&mut self, rest: Duration) -> Vec<Notice> {
         let mut notices = Vec::new();
-        if let Some(panic) = self.panic.take_if(|panic| LAST_MOMENT <= self.uptime - panic.uptime) {
+        if let Some(panic) = self.panic.take_if(|panic| LAST_MOMENT <= self.uptime + rest - panic.uptime) {
             notices.push(Notice::Warning(format!(
                 "a server has survived a panic in one of its threads: {}",
                 panic.text

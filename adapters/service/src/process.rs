@@ -421,7 +421,10 @@ impl<S: System> Process for Supervisor<S> {
             self.deliver(ServiceInput::Wake, context);
         }
         self.system().send(context);
-        for notice in self.system().take_notices().into_iter().chain(self.log.take_notices()) {
+        let is_resting = self.child.is_some() && !self.is_delayed() && !self.is_midway;
+        let rest = if is_resting { self.timer.unwrap_or(u64::MAX).saturating_sub(self.now) } else { 0 };
+        let of_log = self.log.take_notices(Duration::from_nanos(rest));
+        for notice in self.system().take_notices().into_iter().chain(of_log) {
             self.notices.push(context.pending(notice));
         }
     }

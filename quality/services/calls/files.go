@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -23,6 +24,13 @@ func create(name string, size int64) *os.File {
 	return file
 }
 
+func storeFaults(memory []byte) (hasFaulted bool) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() { hasFaulted = recover() != nil }()
+	memory[0]++
+	return false
+}
+
 func maps() {
 	file := create("mapped", 2*page)
 	shared := mapFile(file, 3*page, unix.MAP_SHARED)
@@ -35,6 +43,13 @@ func maps() {
 	must(os.Truncate("mapped", page-1))
 	value(file.WriteAt([]byte("x"), page))
 	equal(string(shared[page-2:][:4]), "S\x00x\x00")
+
+	readOnly := value(unix.Mmap(int(file.Fd()), 0, page, unix.PROT_READ, unix.MAP_SHARED))
+	equal(storeFaults(readOnly), true)
+	value(file.WriteAt([]byte("w"), 0))
+	equal(readOnly[0], 'w')
+	equal(storeFaults(readOnly), true)
+	must(unix.Munmap(readOnly))
 
 	private := mapFile(file, page, unix.MAP_PRIVATE)
 	private[page-2]++

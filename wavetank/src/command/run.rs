@@ -406,7 +406,7 @@ impl PlayedFile {
     /// Returns the warnings about a service, unless they are part of a violation's report.
     fn caveats(&self) -> Vec<&String> {
         let has_passed = matches!(self.outcome.verdict, Ok(Verdict::Pass));
-        wavetank_sim::cluster::event::Event::backdrop(&self.outcome.trace)
+        Event::backdrop(&self.outcome.trace)
             .filter(|_| has_passed)
             .iter()
             .flat_map(|it| &it.warnings)

@@ -147,6 +147,13 @@ impl Client {
         true
     }
 
+    /// When the next call is overdue. Nothing waits for a status.
+    pub(super) fn deadline(&self) -> Option<u64> {
+        let calls =
+            self.open.iter().filter(|(id, _)| matches!(self.requests[*id].purpose, Purpose::Call(..)));
+        calls.map(|(_, deadline)| *deadline).min()
+    }
+
     /// Ends the requests whose answers are overdue.
     pub(super) fn give_up(&mut self, now: u64, error: &str, events: &mut VecDeque<ServiceEvent>) {
         while let Some(position) = self.open.iter().position(|(_, deadline)| *deadline <= now) {

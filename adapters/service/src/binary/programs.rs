@@ -183,7 +183,7 @@ impl Programs {
         if !(has_status && self.client.sample_status(self.now, self.is_midway())) {
             let timer_of = |program: &Option<Program>| program.as_ref()?.timer;
             let timers = [self.start_time, of_kernel, timer_of(&self.server), timer_of(&self.client_program)];
-            let timer = timers.into_iter().flatten().min();
+            let timer = timers.into_iter().flatten().chain(self.client.deadline()).min();
             self.events.push_back(ServiceEvent::Idle { timer, is_midway: self.is_midway() });
         }
         Ok(())

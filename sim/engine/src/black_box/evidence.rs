@@ -29,7 +29,10 @@ pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts
     }
     audit.noticed();
     audit.recovery();
-    audit.fault_tolerance();
+    // Only these services report the start and the end of each call.
+    if service.runs_on_linux {
+        audit.fault_tolerance();
+    }
     if !service.has(Function::Get) {
         audit.evidence.explained_checks.push(names::LINEARIZABILITY.to_owned());
     } else {
@@ -39,7 +42,9 @@ pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts
     audit.assertions();
     audit.damage();
     let is_cut = (audit.has(seen::SHORT_READ), "no TCP message between servers was cut in two");
-    audit.property("short reads", "short reads", &[is_cut]);
+    if service.runs_on_linux {
+        audit.property("short reads", "short reads", &[is_cut]);
+    }
     audit.status();
     audit.snapshots();
     audit.members(members_change);

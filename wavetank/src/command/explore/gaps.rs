@@ -91,8 +91,11 @@ impl Gaps {
                 idle.into_iter().partition(|name| lacks(found.summary, name));
             self.unsupported.extend(unsupported.into_iter().map(str::to_owned));
             if !idle.is_empty() {
-                let advice = "if the implementation supports this, run more seeds";
-                self.warnings.push(format!("{}: {what} ({advice}{more})", idle.join(", ")));
+                let advice = match found.summary.passed {
+                    0 if !found.is_interrupted => "no run has passed".to_owned(),
+                    _ => format!("if the implementation supports this, run more seeds{more}"),
+                };
+                self.warnings.push(format!("{}: {what} ({advice})", idle.join(", ")));
             }
         }
     }

@@ -48,7 +48,7 @@ fn contradicting_answers_give_a_warning() {
 
 #[test]
 fn a_crash_of_the_client_cannot_be_accepted() {
-    let subject = single_store("").with_prologue("raise SystemExit(3)");
+    let subject = with_client("_thread.start_new_thread(serve, (json.loads(line),))", "sys.exit(3)");
     subject.write("known.ron", include_str!("earlier_known.ron"));
     subject.explore_with(1, &["--known=known.ron", "--accept"]);
     assert_eq!(

@@ -22,7 +22,8 @@ fn assert_separate(subject: Subject) {
 
 #[test]
 fn without_symbols() {
-    assert_separate(with_causes(&["-s"], "int *null;", ["null[0] = 1", "null[1] = 1"]));
+    let functions = "int *null; void append(void) { *null = 1; } void compact(void) { *null = 2; }";
+    assert_separate(with_causes(&["-s"], functions, ["append()", "compact()"]));
     assert_separate(with_causes(&["-s"], "int sorted, whole;", ["assert(sorted)", "assert(whole)"]));
 }
 

@@ -49,7 +49,7 @@ fn a_scenario_says_if_its_check_did_not_run() {
 #[test]
 fn data_in_the_temporary_folder_gives_a_warning() {
     let subject = program(
-        r#"void run(void) { chdir("/tmp"); char byte; write(open_file(0), "x", 1); read(open_file(0), &byte, 1); }"#,
+        r#"void run(void) { chdir("/tmp"); char byte; read(open_file(0), &byte, 1); write(open_file(0), "x", 1); }"#,
     );
     assert!(!subject.start().passes().has_warning("/tmp"));
     subject.play(&[WAIT, KILL]).passes().warns("/tmp");

@@ -76,6 +76,9 @@ fn transfer(
     let request = match dice.below(if pair.is(descriptor, ON_DISK) { 5 } else { 12 }) {
         0 => request!(vectored, descriptor, halves(dice, &bytes), 2),
         1 => request!(positioned, descriptor, bytes, length, offset(dice)),
+        2 if both == __NR_pwritev && dice.below(2) == 0 => {
+            request!(__NR_pwritev2, descriptor, halves(dice, &bytes), 2, offset(dice).max(0), 0, RWF_DSYNC)
+        }
         2 => request!(both, descriptor, halves(dice, &bytes), 2, offset(dice)),
         _ => request!(plain, descriptor, bytes, length),
     };
