@@ -59,10 +59,20 @@ pub const ASSERTION_HELD: &str = "assertion_held: ";
 /// The prefix for the name of a Linux feature that a binary has requested, and that is not simulated.
 pub const REFUSED: &str = "refused: ";
 
-/// Returns the line with which the report of a failure lists such names.
-pub fn line_about_gaps(names: &[String]) -> Option<String> {
-    (!names.is_empty())
-        .then(|| format!("wavetank refused these, which most programs can do without: {}", names.join(", ")))
+/// Such a name may be this prefix, followed by a path that exists only on the user's computer.
+pub const UNMOUNTED: &str = "unmounted ";
+
+/// Returns the lines with which the report of a failure lists such names.
+pub fn line_about_gaps(names: &[String]) -> Vec<String> {
+    let paths = Vec::from_iter(names.iter().filter_map(|name| name.strip_prefix(UNMOUNTED)));
+    let features =
+        Vec::from_iter(names.iter().map(String::as_str).filter(|name| !name.starts_with(UNMOUNTED)));
+    let lists = [
+        ("the server looked for these paths, which your computer has but `mounts` lacks", paths),
+        ("wavetank refused these", features),
+    ];
+    let filled = lists.iter().filter(|(_, items)| !items.is_empty());
+    filled.map(|(heading, items)| format!("{heading}: {}", items.join(", "))).collect()
 }
 
 /// These prefixes are followed by the text of a warning, and by a server that was down during a successful write.

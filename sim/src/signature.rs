@@ -96,7 +96,13 @@ impl StableSignature {
     /// Returns the stable signature of a violation.
     pub fn of(violation: &Violation) -> Self {
         let present = Self::from_parts(violation, &violation.about);
-        let former = violation.about.former.as_ref().map(|former| Self::from_parts(violation, former));
+        // Some limits of the simulation used to be reported as crashes.
+        let check = if violation.check == names::UNSUPPORTED { names::PANIC } else { &violation.check };
+        let former = violation
+            .about
+            .former
+            .as_ref()
+            .map(|former| Self { check: check.to_owned(), ..Self::from_parts(violation, former) });
         Self { former: former.filter(|former| *former != present).map(Box::new), ..present }
     }
 

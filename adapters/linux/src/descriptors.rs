@@ -30,6 +30,7 @@ pub(crate) struct Open {
     pub(crate) flags: u32,
     pub(crate) object: Object,
     pub(crate) descriptors: Vec<i32>,
+    pub(crate) is_shared_with_child: bool,
     /// Whether the file was readable, and whether it was writable, as far as the process knows.
     pub(crate) known_readiness: [bool; 2],
     pub(crate) edges: Edges,
@@ -119,6 +120,7 @@ impl Descriptors {
             flags: kept,
             object,
             descriptors: Vec::new(),
+            is_shared_with_child: false,
             known_readiness: [false; 2],
             edges: Edges::default(),
         };
@@ -132,12 +134,12 @@ impl Descriptors {
         self.open[&descriptor.id].descriptors.push(number);
     }
 
-    /// Removes a descriptor. Returns its open file if no other descriptor refers to that file.
-    pub(crate) fn remove(&mut self, number: i32) -> Outcome<Option<Box<Open>>> {
+    /// Removes a descriptor, and returns its open file.
+    pub(crate) fn remove(&mut self, number: i32) -> Outcome<Id> {
         let open = self.any(number)?;
         open.descriptors.retain(|other| *other != number);
-        let unused = open.descriptors.is_empty().then_some(open.id);
+        let id = open.id;
         self.table[number as usize] = None;
-        Ok(unused.and_then(|id| self.open.remove(&id)))
+        Ok(id)
     }
 }

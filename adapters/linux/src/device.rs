@@ -1,10 +1,11 @@
 //! The standard streams, and the few files that every server has outside its disk.
 
 use linux_raw_sys::general::*;
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{
     network::{MAX_SERVERS, ip_of},
+    random::Random,
     status::{Status, USER},
 };
 
@@ -30,17 +31,18 @@ pub(crate) enum Device {
     },
 }
 
-pub(crate) fn host_name(server: u64) -> String {
-    format!("n{server}")
+pub(crate) fn host_name(server: u64, domain: Option<&str>) -> String {
+    domain.map_or_else(|| format!("n{server}"), |domain| format!("n{server}.{domain}"))
 }
 
 impl Device {
-    pub(crate) fn at(path: &[u8]) -> Option<Self> {
+    pub(crate) fn at(path: &[u8], domain: Option<&str>) -> Option<Self> {
         let content = match path {
             b"/dev/null" | b"/dev/stdin" => return Some(Self::Null),
             b"/dev/zero" => return Some(Self::Zeros),
             b"/dev/random" | b"/dev/urandom" => return Some(Self::Random),
-            b"/dev/stdout" | b"/dev/stderr" | b"/dev/fd/1" | b"/dev/fd/2" => return Some(Self::Log),
+            b"/dev/stdout" | b"/dev/stderr" | b"/dev/fd/1" | b"/dev/fd/2" | b"/proc/self/fd/1"
+            | b"/proc/self/fd/2" => return Some(Self::Log),
             // The executable appears empty, because its real content differs between builds.
             EXECUTABLE | LINK_TO_EXECUTABLE => String::new(),
             b"/etc/passwd" => format!("service:x:{USER}:{USER}::/:/bin/sh\n"),
@@ -50,8 +52,10 @@ impl Device {
             // gRPC ignores the error.
             b"/etc/resolv.conf" => "nameserver 127.0.0.1\noptions use-vc\n".to_owned(),
             b"/etc/hosts" => {
-                let lines =
-                    (1..=MAX_SERVERS).map(|server| format!("{} {}\n", ip_of(server), host_name(server)));
+                let lines = (1..=MAX_SERVERS).map(|server| {
+                    let alias = domain.map(|_| format!(" {}", host_name(server, None))).unwrap_or_default();
+                    format!("{} {}{alias}\n", ip_of(server), host_name(server, domain))
+                });
                 format!("127.0.0.1 localhost\n{}", lines.collect::<String>())
             }
             _ if path == ASSERTIONS.as_bytes() => return Some(Self::Assertions),
@@ -88,38 +92,5 @@ impl Device {
                 bytes
             }
         }
-    }
-}
-
-/// Seeded random numbers: the hashes of a counter.
-#[derive(Debug, Default)]
-pub struct Random {
-    seed: u64,
-    count: u64,
-}
-
-impl Random {
-    /// Counts from 0, and seeds the hash.
-    pub fn new(seed: u64) -> Self {
-        Self { seed, count: 0 }
-    }
-
-    pub(crate) fn counting_from(count: u64) -> Self {
-        Self { seed: 0, count }
-    }
-
-    /// Returns the next number.
-    pub fn number(&mut self) -> u64 {
-        self.count = self.count.wrapping_add(1);
-        xxh3_64_with_seed(&self.count.to_le_bytes(), self.seed)
-    }
-
-    /// Returns the next number, reduced to this bound.
-    pub fn below(&mut self, bound: usize) -> usize {
-        self.number() as usize % bound
-    }
-
-    pub(crate) fn bytes(&mut self, count: usize) -> Vec<u8> {
-        (0..count).map(|_| self.number() as u8).collect()
     }
 }

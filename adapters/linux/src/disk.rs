@@ -72,6 +72,7 @@ pub(crate) struct Disk {
     pub(crate) syncs: u64,
     /// A digest of all that was written.
     pub(crate) digest: u64,
+    pub(crate) has_cleared_shared_memory: bool,
     pub(crate) unread_damage: Vec<Damage>,
     /// The files in `/tmp` that an earlier process has left, and that this one has not changed.
     pub(crate) old_temporary_files: Vec<u64>,
@@ -124,6 +125,7 @@ impl Disk {
             refusals: 0,
             syncs: 0,
             digest: 0,
+            has_cleared_shared_memory: false,
             unread_damage: Vec::new(),
             old_temporary_files: Vec::new(),
         }
@@ -135,6 +137,14 @@ impl Disk {
         self.map_changes.clear();
         self.change_folder(TOP).expect("the root is a folder");
         self.umask = USUAL_UMASK;
+    }
+
+    pub(crate) fn forget_operations(&mut self) {
+        while self.files.borrow_mut().take_operation(u64::MAX).is_some() {}
+    }
+
+    pub(crate) fn has_links(&self) -> bool {
+        self.files.borrow().attributes.values().any(|node| node.target.is_some())
     }
 
     pub(crate) fn attributes(&self, node: u64) -> Attributes {

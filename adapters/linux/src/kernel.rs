@@ -19,13 +19,15 @@ use wavetank_fs::simulated::disk::Files;
 use crate::{
     call::{Call, Id, Memory, Outcome, Stop},
     descriptors::{Descriptors, Limits, Object},
-    device::{Device, Random},
+    device::Device,
     disk::Disk,
     network::{Message, Network},
+    random::Random,
     status::SECOND,
 };
 pub use calls::{CALLS, Scope, Support, name_of_call, support};
 pub use news::{Forecast, News, Shortcut};
+pub use paths::TEMPORARY_FOLDERS;
 pub use programs::{Attempt, Quiet, Side};
 pub use remarks::Remark;
 
@@ -69,6 +71,8 @@ pub struct Kernel {
     remarks: Vec<Remark>,
     /// The id of the process, and of its first thread. Each process gets a new one.
     pub process_id: u32,
+    /// What follows `n1.` in the name of a host.
+    pub domain: Option<String>,
     /// The open files whose [`Forecast`] may have changed, in the order of the changes.
     changed: Vec<Id>,
     /// Whether a call has blocked since the last [`News::Retry`].
@@ -92,6 +96,7 @@ impl Kernel {
             news: Vec::new(),
             remarks: Vec::new(),
             process_id: FIRST_PROCESS_ID + settings.boots as u32 * IDS_PER_BOOT,
+            domain: None,
             changed: Vec::new(),
             has_blocked: false,
             programs: programs::Programs::new(settings.seed),
@@ -119,6 +124,7 @@ impl Kernel {
 
     /// Cleans up after a process that has exited, and prepares for the next one.
     pub fn end_process(&mut self) {
+        self.end_children();
         self.close_all();
         self.disk.end_process();
         self.descriptors.limits = Limits::default();
@@ -178,7 +184,7 @@ impl Kernel {
 
     /// Writes back a dirty page of a shared map.
     pub fn store(&mut self, address: u64, page: &[u8]) -> Outcome<()> {
-        self.disk.store(address, page)
+        self.on_own_disk(|kernel| kernel.disk.store(address, page))
     }
 
     /// Returns how many syncs have begun.

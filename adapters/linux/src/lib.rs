@@ -16,8 +16,9 @@ mod call;
 mod status;
 mod events;
 mod disk;
-mod device;
+mod random;
 mod network;
+mod device;
 mod pipe;
 mod descriptors;
 mod kernel;
@@ -26,12 +27,12 @@ pub use device::ASSERTIONS;
 #[doc(hidden)] // Internal.
 pub use {
     call::{Errno, Memory, Outcome, Stop},
-    device::Random,
     disk::MapChange,
     kernel::{
         Attempt, CALLS, EPOCH, Forecast, Kernel, News, Quiet, Remark, Scope, Settings, Shortcut, Side,
-        Support, UPTIME, name_of_call, support,
+        Support, TEMPORARY_FOLDERS, UPTIME, name_of_call, support,
     },
     network::{Message, ip_of, refuse, render},
+    random::Random,
     status::{Status, USER, directory_entry, next_entries},
 };

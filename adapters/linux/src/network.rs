@@ -48,7 +48,7 @@ pub(crate) struct Network {
     due: Vec<Id>,
     outgoing: Vec<(u64, Segment)>,
     /// Chooses which segments arrive in two parts, if any do.
-    pub(crate) cuts: Option<crate::device::Random>,
+    pub(crate) cuts: Option<crate::random::Random>,
     pub(crate) short_reads: u64,
     loopback: VecDeque<Segment>,
 }
@@ -179,7 +179,7 @@ impl Network {
                 connection.unacknowledged.extend(&bytes);
                 self.mark_due(id);
             }
-            State::Paired(peer) if socket.is_stream => {
+            State::Paired(peer) if socket.is_stream && !socket.has_packets => {
                 self.sockets[&peer].unread.extend(&bytes);
                 self.changed.push(peer);
             }

@@ -11,10 +11,12 @@ mod vdso;
 mod spins;
 
 mod link;
+mod gaps;
 mod threads;
 mod clocks;
 mod futexes;
 mod signals;
+mod locks;
 mod code;
 mod holds;
 mod forecasts;
@@ -22,10 +24,13 @@ mod forwarding;
 mod polling;
 mod views;
 mod mounted;
+mod signal_descriptors;
+mod transfers;
 mod computer;
 mod paths;
 mod memory;
 mod start;
+mod processes;
 mod calls;
 mod scheduler;
 
@@ -51,6 +56,10 @@ struct Guest {
     mounted: mounted::Descriptors,
     space: memory::Space,
     turn: scheduler::Turn,
+    gaps: gaps::Gaps,
+    transfers: transfers::Transfers,
+    /// The names that a client has created in its temporary folder.
+    temporary_names: Vec<String>,
 }
 
 pub(super) fn run() -> ! {
@@ -77,6 +86,9 @@ pub(super) fn run() -> ! {
         mounted: mounted::Descriptors::default(),
         space: memory::Space::default(),
         turn: scheduler::Turn::default(),
+        gaps: gaps::Gaps::default(),
+        transfers: transfers::Transfers::default(),
+        temporary_names: Vec::new(),
     };
     guest.threads.next_id = guest.launch.process_id;
     host::raise_descriptor_limit();

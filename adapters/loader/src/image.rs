@@ -1,7 +1,7 @@
 //! What is known about an executable or a library: how to load it, and which function is where.
 
 mod elf;
-mod instructions;
+pub(crate) mod instructions;
 mod unwinding;
 mod names;
 
@@ -17,6 +17,14 @@ use crate::{
     protocol::{Frame, Layout, Rule},
 };
 use unwinding::{Span, Tables};
+
+/// Each has one argument, so all other scratch registers are free at its start.
+const LOCK_FUNCTIONS: [&[u8]; 4] = [
+    b"pthread_mutex_lock\0",
+    b"pthread_mutex_trylock\0",
+    b"pthread_rwlock_rdlock\0",
+    b"pthread_rwlock_wrlock\0",
+];
 
 /// An executable, prepared for loading.
 #[derive(Debug, Default)]
@@ -64,6 +72,7 @@ impl Image {
             image.symbols.push(Span { start: symbol.st_value(LE), length: symbol.st_size(LE), entry });
         }
         image.symbols.sort_unstable();
+        image.find_locks();
 
         for code in sections.iter().filter(|section| section.sh_flags(LE).contains(SHF_EXECINSTR)) {
             image.find_sites(file, code.sh_addr(LE), code.sh_offset(LE), code.sh_size(LE));
@@ -74,6 +83,22 @@ impl Image {
             }
         }
         Ok(image)
+    }
+
+    fn find_locks(&mut self) {
+        for symbol in &self.symbols {
+            let name = self.names.get(symbol.entry..).unwrap_or_default();
+            if LOCK_FUNCTIONS.iter().any(|lock| name.starts_with(lock)) {
+                let segment = self
+                    .layout
+                    .segments
+                    .iter()
+                    .find(|it| symbol.start.wrapping_sub(it.address) < it.length_in_file);
+                self.layout.locks.extend(segment.map(|it| it.offset + (symbol.start - it.address)));
+            }
+        }
+        // A function has a symbol for each of its versions.
+        self.layout.locks.dedup();
     }
 
     /// Finds the instructions that must trap. Decoding restarts at each known function, since data

@@ -56,6 +56,11 @@ pub struct Launch {
     pub is_client: bool,
     /// A folder, and the only entries that a listing of it shows.
     pub fixed_listing: Option<(String, Vec<String>)>,
+    /// The folder of the service file, on the host.
+    pub users_folder: String,
+    /// Whether the disk has symbolic links, which may lead into a mount.
+    pub disk_has_links: bool,
+    pub fork: Fork,
     pub process_id: u32,
     pub traces_calls: bool,
     pub seed: u64,
@@ -66,6 +71,17 @@ pub struct Launch {
     pub max_memory: u64,
     /// The milliseconds of processor time that one input may take.
     pub max_computation: u64,
+}
+
+/// What happens when a guest starts a child process.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Fork {
+    #[default]
+    Unsupported,
+    Fails,
+    /// The child exists, and never runs.
+    Idle,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -109,6 +125,12 @@ pub enum Report {
     Used(String),
     /// The guest was refused something that a real Linux would have given it.
     Gap(String),
+    /// Says what has failed just before the guest's end, through no fault of the guest.
+    Suspect(String),
+    /// It has got an idle child.
+    Forked,
+    /// The guest has become the executable at this path.
+    Executed(String),
     /// Describes a system call.
     Traced(String),
     /// A thread has reached this place for the first time.
@@ -138,6 +160,8 @@ pub enum Ending {
     Unsupported(String),
     OutOfMemory,
     Hung,
+    /// Like `Hung`, but the thread may only be waiting for another one that cannot get the processor.
+    Starved,
     /// The host cannot run the guest, for this reason.
     NotRun(String),
 }
@@ -156,6 +180,8 @@ pub struct Layout {
     /// For each instruction whose result would depend on the processor: the file offset of its
     /// opcode, and the number of prefix bytes before the opcode.
     pub sites: Vec<(u64, u8)>,
+    /// The file offset of each function that takes a lock.
+    pub locks: Vec<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

@@ -81,7 +81,8 @@ impl BinaryService {
     /// Returns the hash of the file at this path in the simulation, if it can be read.
     pub fn hash_of(&self, path: &str) -> Option<FileHash> {
         let Recipe { mounts, folder, .. } = &*self.recipe;
-        let on_host = if path.starts_with('/') { mounts.on_host(path)? } else { format!("{folder}/{path}") };
+        let on_host =
+            if path.starts_with('/') { mounts.file_on_host(path)? } else { format!("{folder}/{path}") };
         Some(FileHash { path: path.to_owned(), hash: images::hash(&on_host)? })
     }
 

@@ -168,6 +168,11 @@ impl Log {
             crash.former = Some(Box::new(crash.clone()));
         }
 
+        if let Some(suspect) = &end.suspect {
+            crash
+                .report
+                .insert_str(crash.report.find('\n').unwrap_or(crash.report.len()), &format!("\n  {suspect}"));
+        }
         crash.report.extend(end.notes.iter().flat_map(|note| ["\n  ", note]));
         if !recent.is_empty() && crash.cause != CrashCause::Host {
             crash.report += "\n  last log lines:";

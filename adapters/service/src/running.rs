@@ -20,6 +20,8 @@ pub(crate) struct End {
     pub(crate) exit: Option<Exit>,
     /// Whether a runtime may have printed a panic before it ended the process in this way.
     pub(crate) may_be_panic: bool,
+    /// What the simulation has denied just before. It becomes the second line of the report.
+    pub(crate) suspect: Option<String>,
     /// The last lines of the report.
     pub(crate) notes: Vec<String>,
 }

@@ -8,6 +8,8 @@ mod linux;
 mod warnings;
 mod signatures;
 mod clients;
+mod threads;
+mod starts;
 
 use std::{fs, os::unix::fs::symlink, process::Command, sync::Once};
 

@@ -21,6 +21,15 @@ const MAX_LINES: usize = 720;
 /// Directories that differ from computer to computer.
 const MACHINE_DIRECTORIES: [&str; 6] = ["/work", "/tmp", "/home", "/root", "/Users", "/mnt"];
 
+/// In these files, `/tmp` is a folder of a simulated server.
+const WITH_SIMULATED_TMP: [&str; 5] = [
+    "adapters/linux/",
+    "adapters/service/",
+    "docs/services.md",
+    "docs/binaries.md",
+    "wavetank/tests/servers/binary/",
+];
+
 pub(crate) fn leftovers(files: &[File]) -> Vec<String> {
     let is_finished = |file: &&File| !file.path.starts_with(THESE_RULES) && file.path != TEMPLATE;
     let sources = files.iter().filter(|file| file.has_extension("rs")).filter(is_finished);
@@ -68,7 +77,11 @@ pub(crate) fn absolute_paths(files: &[File]) -> Vec<String> {
     let lines = judged.flat_map(|file| file.lines().map(move |line| (file, line)));
     lines
         .flat_map(|(file, (number, line))| {
-            let found = MACHINE_DIRECTORIES.into_iter().filter(move |directory| mentions(line, directory));
+            let is_simulated = WITH_SIMULATED_TMP.iter().any(|path| file.path.starts_with(path));
+            let real = MACHINE_DIRECTORIES
+                .into_iter()
+                .filter(move |directory| !(is_simulated && *directory == "/tmp"));
+            let found = real.filter(move |directory| mentions(line, directory));
             found.map(move |directory| format!("{}:{number}: {directory}", file.path))
         })
         .collect()

@@ -33,7 +33,8 @@ impl Kernel {
         ensure(flags & !(O_CLOEXEC | O_NONBLOCK) == 0, EINVAL)?;
         let numbers = self.free_pair(call, call.args[0])?;
         let ids = [self.network.next_private_id(), self.network.next_private_id()];
-        let [reader, writer] = PipeEnd::pair(ids);
+        let reader = PipeEnd::new(ids[0], O_RDONLY);
+        let writer = reader.join(ids[1], O_WRONLY);
         self.add(numbers[0], ids[0], flags | O_RDONLY, Object::Pipe(reader));
         self.add(numbers[1], ids[1], flags | O_WRONLY, Object::Pipe(writer));
         Ok(0)
@@ -44,16 +45,24 @@ impl Kernel {
         if let Some(node) = self.descriptors.usable(number).ok().and_then(|open| open.node()) {
             self.disk.locks.release(node, Owner::Process, Lock::WHOLE_FILE);
         }
-        let unused = self.descriptors.remove(number)?;
+        let id = self.descriptors.remove(number)?;
         self.report_closed(number);
-        let Some(open) = unused else { return Ok(0) };
+        self.release_if_unused(id);
+        Ok(0)
+    }
+
+    pub(super) fn release_if_unused(&mut self, id: Id) {
+        let open = &self.descriptors.open[&id];
+        if open.is_shared_with_child || !open.descriptors.is_empty() {
+            return;
+        }
+        let open = self.descriptors.open.remove(&id).expect("it is open");
         match open.object {
             Object::File(file) => self.disk.close(file.node, open.id),
-            Object::Pipe(end) => self.changed.push(end.other),
+            Object::Pipe(end) => end.mark_others(&mut self.changed),
             Object::Socket => self.network.close(open.id),
             Object::Device(_) | Object::Event(_) => (),
         }
-        Ok(0)
     }
 
     /// Duplicates a descriptor to the lowest free number from `least` on.

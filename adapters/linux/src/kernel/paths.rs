@@ -5,15 +5,19 @@ use wavetank_fs::disk::{PAGE, Rename, TOP};
 
 use super::{Kernel, Remark};
 use crate::{
-    call::{Call, Outcome, ensure, refused},
+    call::{Call, Outcome, Stop, ensure, refused},
     descriptors::Object,
     device::{Device, EXECUTABLE, LINK_TO_EXECUTABLE},
     disk::{File, Follow, MAX_FILE_BYTES, PERMISSIONS, Path},
+    pipe::PipeEnd,
     status::{SECOND, Status},
 };
 
 /// Some programs assume that these folders exist, and others expect an empty disk. So each is created on first use.
-const TEMPORARY_FOLDERS: [&str; 2] = ["/tmp", "/var/tmp"];
+pub const TEMPORARY_FOLDERS: [&str; 3] = ["/tmp", "/var/tmp", SHARED_MEMORY];
+
+/// As in a container, this is empty after each start.
+const SHARED_MEMORY: &str = "/dev/shm";
 
 /// Libraries read system information from these folders, and tolerate missing files.
 const SYSTEM_FOLDERS: [&str; 7] =
@@ -36,6 +40,13 @@ impl Target {
             Self::Special(_) => Err(EPERM.into()),
         }
     }
+}
+
+fn descriptor_at(path: &[u8]) -> Option<i32> {
+    str::from_utf8(path.strip_prefix(b"/proc/self/fd/").or(path.strip_prefix(b"/dev/fd/"))?)
+        .ok()?
+        .parse()
+        .ok()
 }
 
 impl Kernel {
@@ -61,6 +72,13 @@ impl Kernel {
                 // Programs never sync these entries themselves, since they did not create them.
                 folder.match_indices('/').try_for_each(|(slash, _)| self.sync_path(&folder[..=slash]))?;
             }
+            if is_named
+                && folder == SHARED_MEMORY
+                && !std::mem::replace(&mut self.disk.has_cleared_shared_memory, true)
+            {
+                self.disk
+                    .clear_folder(self.disk.find(&Path { start, text: folder.into() }, Follow::Never)?)?;
+            }
         }
         Ok(Path { start, text })
     }
@@ -69,21 +87,33 @@ impl Kernel {
     /// `dirfd`, and the next one is the path.
     fn changeable_path(&mut self, call: &mut Call<'_>, nth: usize) -> Outcome<Path> {
         let text = call.text(nth + 1)?;
-        ensure(Device::at(&text).is_none(), EACCES)?;
+        ensure(Device::at(&text, None).is_none(), EACCES)?;
         self.path(call.int(nth), text)
     }
 
     /// A service file may put its own version of a file such as `/etc/hosts` on the disk. That comes first, and the
     /// built-in lines follow, so that the servers still find each other.
     fn device_at(&self, path: &[u8]) -> Option<Device> {
-        let mut device = Device::at(path)?;
+        let mut device = Device::at(path, self.domain.as_deref())?;
+        let disk = self.servers_disk();
         if let Device::Text { content, .. } = &mut device
-            && let Ok(own) = self.disk.find(&Path { start: TOP, text: path.into() }, Follow::Always)
+            && let Ok(own) = disk.find(&Path { start: TOP, text: path.into() }, Follow::Always)
         {
-            let lines = self.disk.read(own, 0, self.disk.size(own) as usize);
+            let lines = disk.read(own, 0, disk.size(own) as usize);
             *content = format!("{}\n{content}", String::from_utf8_lossy(&lines).trim_end());
         }
         Some(device)
+    }
+
+    /// Returns the target of a link in `/proc/self/fd`.
+    fn link_of_descriptor(&mut self, path: &[u8]) -> Option<Vec<u8>> {
+        let open = self.descriptors.any(descriptor_at(path)?).ok()?;
+        Some(match &open.object {
+            Object::File(file) => self.disk.path_of(file.node).unwrap_or_else(|| b"/ (deleted)".into()),
+            Object::Pipe(end) => format!("pipe:[{}]", end.inode).into(),
+            Object::Socket => format!("socket:[{}]", open.id).into(),
+            Object::Device(_) | Object::Event(_) => b"anon_inode:[other]".into(),
+        })
     }
 
     pub(super) fn target_of_descriptor(&mut self, number: i32) -> Outcome<Target> {
@@ -91,7 +121,7 @@ impl Kernel {
         Ok(Target::Special(match &open.object {
             Object::File(file) => return Ok(Target::Node(file.node)),
             Object::Device(device) => device.status(),
-            Object::Pipe(end) => Status::special(open.id.min(end.other), S_IFIFO | 0o600),
+            Object::Pipe(end) => Status::special(end.inode, S_IFIFO | 0o600),
             Object::Event(_) => Status::special(open.id, 0o600),
             Object::Socket => Status::special(open.id, S_IFSOCK | 0o777),
         }))
@@ -112,6 +142,9 @@ impl Kernel {
         }
         if let Some(device) = self.device_at(&text) {
             return Ok(Target::Special(device.status()));
+        }
+        if let Some(number) = descriptor_at(&text) {
+            return self.target_of_descriptor(number).or(Err(ENOENT.into()));
         }
         let follow = if flags & AT_SYMLINK_NOFOLLOW == 0 { Follow::Always } else { Follow::BeforeSlash };
         let path = self.path(folder, text)?;
@@ -147,11 +180,44 @@ impl Kernel {
             self.remarks.extend(matches!(device, Device::Assertions).then_some(Remark::AssertionsOpened));
             Object::Device(device)
         } else {
+            let text = self.link_of_descriptor(&text).unwrap_or(text);
             let path = self.path(call.int(0), text)?;
+            if let Ok(node) = self.disk.find(&path, Follow::Always)
+                && self.disk.kind(node) == S_IFIFO
+                && flags & (O_PATH | O_EXCL | O_DIRECTORY) == 0
+            {
+                return self.open_named_pipe(number, node, flags);
+            }
             Object::File(File::open(&mut self.disk, &path, flags, call.flags(3))?)
         };
         let id = self.network.next_private_id();
         Ok(self.add(number, id, flags, object))
+    }
+
+    /// A reader waits for the first writer in its first read, and not here.
+    fn open_named_pipe(&mut self, number: i32, node: u64, flags: u32) -> Outcome {
+        let other = self.descriptors.open.values().find_map(|open| match &open.object {
+            Object::Pipe(end) if end.node == Some(node) => Some(end),
+            _ => None,
+        });
+        if flags & O_ACCMODE == O_WRONLY && !other.is_some_and(PipeEnd::has_reader) {
+            return Err(if flags & O_NONBLOCK == 0 { Stop::Blocked } else { ENXIO.into() });
+        }
+        let id = self.network.next_private_id();
+        let mut end = other.map_or_else(|| PipeEnd::new(id, flags), |other| other.join(id, flags));
+        end.node = Some(node);
+        end.mark_others(&mut self.changed);
+        Ok(self.add(number, id, flags, Object::Pipe(end)))
+    }
+
+    pub(super) fn mknodat(&mut self, call: &mut Call<'_>) -> Outcome {
+        let kind = match call.flags(2) & S_IFMT {
+            0 => S_IFREG,
+            kind @ (S_IFREG | S_IFIFO | S_IFSOCK) => kind,
+            _ => return Err(EPERM.into()),
+        };
+        let path = self.changeable_path(call, 0)?;
+        self.disk.create(&path, kind | call.flags(2) & PERMISSIONS).and(Ok(0))
     }
 
     pub(super) fn mkdirat(&mut self, call: &mut Call<'_>) -> Outcome {
@@ -200,6 +266,9 @@ impl Kernel {
         let text = call.text(1)?;
         if text == LINK_TO_EXECUTABLE {
             return call.scatter(&call.buffer(2), EXECUTABLE);
+        }
+        if let Some(target) = self.link_of_descriptor(&text) {
+            return call.scatter(&call.buffer(2), &target);
         }
         let refusal = if text.is_empty() { ENOENT } else { EINVAL };
         let link = self.target(call.int(0), text, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH)?;

@@ -38,7 +38,14 @@ impl Kernel {
 
     pub(super) fn uname(&self, call: &mut Call<'_>) -> Outcome {
         let mut bytes = Vec::new();
-        for name in ["Linux", &host_name(self.settings.server), "6.1.0", "#1", "x86_64", "(none)"] {
+        for name in [
+            "Linux",
+            &host_name(self.settings.server, self.domain.as_deref()),
+            "6.1.0",
+            "#1",
+            "x86_64",
+            "(none)",
+        ] {
             bytes.extend_from_slice(name.as_bytes());
             bytes.resize(bytes.len().next_multiple_of(NAME_BYTES), 0);
         }

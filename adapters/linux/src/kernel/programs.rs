@@ -4,7 +4,7 @@
 //! the kernel, and has a second process beside it: its client.
 //!
 //! Invariant: only the client's traffic can change what the server sees. So the client has its own
-//! descriptors, random bytes and ids.
+//! descriptors, random bytes and ids, and a disk for its temporary files.
 
 mod polling;
 mod timers;
@@ -12,7 +12,7 @@ mod streams;
 mod netlink;
 mod operator;
 
-use std::mem;
+use std::{mem, rc::Rc};
 
 use linux_raw_sys::{errno::*, general::*};
 
@@ -20,10 +20,11 @@ use super::Kernel;
 use crate::{
     call::{Call, Id, Memory, Outcome, Stop, ensure},
     descriptors::{Descriptor, Limits, Object},
-    device::{Device, Random},
-    disk::MapChange,
+    device::Device,
+    disk::{Disk, MapChange},
     events::Event,
     pipe::PipeEnd,
+    random::Random,
 };
 pub use polling::Quiet;
 
@@ -60,11 +61,18 @@ pub(super) struct Programs {
     table: Vec<Option<Descriptor>>,
     random: Random,
     limits: Limits,
-    umask: u32,
+    /// That of the client, except while the client uses it.
+    other_disk: Disk,
+    uses_clients_disk: bool,
     last_private_id: Option<Id>,
     /// Our ends of the client's standard input and output.
     client_streams: Vec<PipeEnd>,
     partial_transfers: u64,
+}
+
+/// Nothing that happens on it takes time, or reaches the simulator.
+fn empty_disk() -> Disk {
+    Disk::new(Rc::default(), super::EPOCH.cast_signed(), 0)
 }
 
 impl Programs {
@@ -79,7 +87,8 @@ impl Programs {
             table: Vec::new(),
             random: Random::counting_from(!seed),
             limits: Limits::default(),
-            umask: 0,
+            other_disk: empty_disk(),
+            uses_clients_disk: false,
             last_private_id: Some(FIRST_ID_OF_CLIENT),
             client_streams: Vec::new(),
             partial_transfers: 0,
@@ -95,19 +104,58 @@ impl Kernel {
             mem::swap(&mut other.table, &mut self.descriptors.table);
             mem::swap(&mut other.random, &mut self.random);
             mem::swap(&mut other.limits, &mut self.descriptors.limits);
-            mem::swap(&mut other.umask, &mut self.disk.umask);
             mem::swap(&mut other.last_private_id, &mut self.network.last_private_id);
+        }
+    }
+
+    /// Acts on the disk of the running process.
+    pub(super) fn on_own_disk<T>(&mut self, act: impl FnOnce(&mut Self) -> T) -> T {
+        if self.programs.side == Side::Server {
+            return act(self);
+        }
+        self.programs.other_disk.now = self.disk.now;
+        self.swap_disks();
+        let result = act(self);
+        self.disk.forget_operations();
+        self.swap_disks();
+        result
+    }
+
+    fn swap_disks(&mut self) {
+        mem::swap(&mut self.disk, &mut self.programs.other_disk);
+        self.programs.uses_clients_disk ^= true;
+    }
+
+    pub(super) fn servers_disk(&self) -> &Disk {
+        if self.programs.uses_clients_disk { &self.programs.other_disk } else { &self.disk }
+    }
+
+    /// An idle child keeps the pipes and Unix sockets open that it would have after `exec`.
+    pub fn share_with_child(&mut self) {
+        for descriptor in self.descriptors.table.iter().flatten().filter(|it| !it.closes_on_exec) {
+            let is_unix = self.network.sockets.get(&descriptor.id).is_some_and(|it| it.local.is_unix());
+            let open = &mut self.descriptors.open[&descriptor.id];
+            open.is_shared_with_child = is_unix || matches!(open.object, Object::Pipe(_));
+        }
+    }
+
+    pub(super) fn end_children(&mut self) {
+        for id in Vec::from_iter(self.descriptors.open.keys().copied()) {
+            self.descriptors.open[&id].is_shared_with_child = false;
+            self.release_if_unused(id);
         }
     }
 
     /// Closes what an earlier client has left open, and prepares for the next one.
     pub fn renew_client(&mut self) {
         self.switch_to(Side::Client);
-        self.close_all();
+        self.on_own_disk(Self::close_all);
+        self.programs.other_disk = empty_disk();
         self.programs.client_streams.clear();
         for (number, flags) in [(0, O_RDONLY), (1, O_WRONLY)] {
             let id = self.network.next_private_id();
-            let [theirs, ours] = PipeEnd::pair([id, id]);
+            let theirs = PipeEnd::new(id, flags);
+            let ours = theirs.join(id, flags ^ O_WRONLY);
             self.add(number, id, flags, Object::Pipe(theirs));
             self.programs.client_streams.push(ours);
         }
@@ -120,13 +168,13 @@ impl Kernel {
     pub fn write_to_client(&mut self, bytes: &[u8]) {
         let input = &self.programs.client_streams[0];
         input.write(bytes);
-        self.changed.push(input.other);
+        self.changed.push(input.id);
     }
 
     /// Takes what the client has written to its standard output.
     pub fn read_from_client(&mut self) -> Vec<u8> {
         let output = &self.programs.client_streams[1];
-        output.read(usize::MAX).inspect(|_| self.changed.push(output.other)).unwrap_or_default()
+        output.read(usize::MAX).inspect(|_| self.changed.push(output.id)).unwrap_or_default()
     }
 
     /// Returns how many attempts have transferred bytes, and are blocked nevertheless.
@@ -140,17 +188,19 @@ impl Kernel {
     }
 
     /// Returns `true` if a store through one map may have to show in another.
-    pub fn has_overlapping_maps(&self) -> bool {
-        self.disk.has_overlapping_maps()
+    pub fn has_overlapping_maps(&mut self) -> bool {
+        self.on_own_disk(|kernel| kernel.disk.has_overlapping_maps())
     }
 
     /// Takes the changes that the server must apply to its maps before it resumes.
     pub fn take_map_changes(&mut self) -> Vec<MapChange> {
         // These only concern forecasts.
         self.news.clear();
-        self.disk.remapped.clear();
-        self.disk.reload_stale_maps();
-        mem::take(&mut self.disk.map_changes)
+        self.on_own_disk(|Self { disk, .. }| {
+            disk.remapped.clear();
+            disk.reload_stale_maps();
+            mem::take(&mut disk.map_changes)
+        })
     }
 
     /// Prepares a call for its first attempt. For `poll`, `select` and `epoll_wait`, the timeout
@@ -184,7 +234,12 @@ impl Kernel {
             return Err(Stop::Blocked);
         }
         self.changed.extend(attempt.open);
-        let outcome = self.transfer_all(attempt, call);
+        // A client reaches its server's Unix sockets by their paths.
+        let outcome = if [__NR_connect, __NR_bind, __NR_sendto, __NR_sendmsg].contains(&attempt.number) {
+            self.transfer_all(attempt, call)
+        } else {
+            self.on_own_disk(|kernel| kernel.transfer_all(attempt, call))
+        };
         // Sample before loopback delivery, which may drain a buffer that the call has just filled.
         // Edge-triggered `epoll` must see that transition.
         self.sample_edges();

@@ -31,7 +31,7 @@ impl Kernel {
 
     /// Lets some TCP segments to other servers arrive in two parts.
     pub fn cut_segments(&mut self) {
-        self.network.cuts = Some(crate::device::Random::new(self.settings.seed));
+        self.network.cuts = Some(crate::random::Random::new(self.settings.seed));
     }
 
     /// Asks for a remark when the process reads these bytes of a file, unless it has replaced them.

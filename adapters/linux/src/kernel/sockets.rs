@@ -35,13 +35,13 @@ fn kind_of_socket(call: &Call<'_>) -> Outcome<(bool, bool)> {
         // for the local addresses.
         (AF_INET6, _) => return Err(refused(EAFNOSUPPORT, "IPv6")),
         (AF_NETLINK, _) => return Err(refused(EAFNOSUPPORT, "netlink beyond interfaces")),
-        (AF_UNIX, SOCK_STREAM | SOCK_DGRAM) => AF_UNIX,
+        (AF_UNIX, SOCK_STREAM | SOCK_DGRAM | SOCK_SEQPACKET) => AF_UNIX,
         (AF_INET, SOCK_STREAM) => IPPROTO_TCP as u32,
         (AF_INET, SOCK_DGRAM) => IPPROTO_UDP as u32,
         _ => return unsupported(&format!("a socket of family {family} and type {kind}")),
     };
     ensure(protocol == 0 || protocol == usual_protocol, EPROTONOSUPPORT)?;
-    Ok((family == AF_UNIX, kind == SOCK_STREAM))
+    Ok((family == AF_UNIX, kind != SOCK_DGRAM))
 }
 
 pub(super) fn report_address(
@@ -106,6 +106,7 @@ impl Kernel {
         let (is_unix, is_stream) = kind_of_socket(call)?;
         let number = self.descriptors.free(0)?;
         let id = self.network.open(is_unix, is_stream);
+        self.network.sockets[&id].has_packets = call.flags(1) & MAX_TYPE == SOCK_SEQPACKET;
         Ok(self.add(number, id, O_RDWR | call.flags(1) & TYPE_FLAGS, Object::Socket))
     }
 
@@ -114,6 +115,7 @@ impl Kernel {
         ensure(is_unix, EOPNOTSUPP)?;
         let [one, other] = self.free_pair(call, call.args[3])?.map(|number| {
             let id = self.network.open(is_unix, is_stream);
+            self.network.sockets[&id].has_packets = call.flags(1) & MAX_TYPE == SOCK_SEQPACKET;
             self.add(number, id, O_RDWR | call.flags(1) & TYPE_FLAGS, Object::Socket);
             id
         });

@@ -66,8 +66,9 @@ impl Kernel {
                     .inspect(|_| self.note_read(node, offset, most as u64))
             }
             Object::Device(device) => Ok(device.read(at, most, &mut self.random)),
+            Object::Pipe(end) if end.awaits_writer() && open.flags & O_NONBLOCK != 0 => Ok(Vec::new()),
             Object::Pipe(end) => {
-                self.changed.push(end.other);
+                end.mark_others(&mut self.changed);
                 end.read(most)
             }
             Object::Event(event) => event.read(most).inspect(|_| open.edges.for_writers += 1),
@@ -99,7 +100,7 @@ impl Kernel {
             Object::Device(_) => Ok(wanted as u64),
             Object::Pipe(end) => end.admit(wanted).and_then(|count| {
                 end.write(&call.gather(&buffers, count)?);
-                self.changed.push(end.other);
+                end.mark_others(&mut self.changed);
                 Ok(count as u64)
             }),
             Object::Event(event) => {

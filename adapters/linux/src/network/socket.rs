@@ -62,6 +62,8 @@ pub(crate) struct Received {
 #[derive(Debug)]
 pub(crate) struct Socket {
     pub(crate) is_stream: bool,
+    /// Whether it is a stream that keeps the boundaries of writes. They are then queued as datagrams.
+    pub(crate) has_packets: bool,
     pub(crate) local: Address,
     pub(super) peer: Option<Address>,
     pub(super) state: State,
@@ -92,6 +94,7 @@ impl Socket {
     pub(super) fn new(is_stream: bool, local: Address, capacity: Capacity) -> Self {
         Self {
             is_stream,
+            has_packets: false,
             local,
             peer: None,
             state: State::Unconnected,
@@ -203,6 +206,9 @@ impl Socket {
         if self.is_listening() || matches!(self.state, State::Unconnected) && !has_ended {
             return Err(if self.is_tcp() { ENOTCONN } else { EINVAL }.into());
         }
+        if !self.datagrams.is_empty() {
+            return self.read_datagram(peeks);
+        }
         if self.unread.is_empty() {
             if !self.has_peer_ended {
                 self.take_error()?;
@@ -248,6 +254,7 @@ impl Socket {
         ensure(level != options::TCP || self.is_tcp(), EOPNOTSUPP)?;
         let number = match name {
             (SOL_SOCKET, SO_ERROR) => self.error.take().unwrap_or(0),
+            (SOL_SOCKET, SO_TYPE) if self.has_packets => SOCK_SEQPACKET,
             (SOL_SOCKET, SO_TYPE) if self.is_stream => SOCK_STREAM,
             (SOL_SOCKET, SO_TYPE) => SOCK_DGRAM,
             (SOL_SOCKET, SO_DOMAIN) if self.local.is_unix() => AF_UNIX,

@@ -53,6 +53,7 @@ impl Network {
         let has_name = |socket: &Socket| (is_file || socket.is_stream == is_stream) && !socket.borrows_name;
         let found = self.receiver(address, &has_name).ok_or(ECONNREFUSED)?;
         ensure(self.sockets[&found].is_stream == is_stream, EPROTOTYPE)?;
+        ensure(self.sockets[&found].has_packets == self.sockets[&id].has_packets, EPROTOTYPE)?;
         Ok(found)
     }
 
@@ -79,6 +80,7 @@ impl Network {
         let local = listener.local.clone();
         let accepted = self.open(true, true);
         self.sockets[&accepted].local = local;
+        self.sockets[&accepted].has_packets = self.sockets[&id].has_packets;
         self.sockets[&accepted].borrows_name = true;
         self.pair(id, accepted);
         self.offer(found, accepted);
@@ -101,7 +103,7 @@ impl Network {
     /// How many more bytes of a stream, or how many more datagrams, the peer takes. `None` without a peer.
     pub(super) fn unix_room(&self, id: Id) -> Option<usize> {
         let peer = &self.sockets[&self.partner(id)?];
-        Some(match peer.is_stream {
+        Some(match peer.is_stream && !peer.has_packets {
             true => self.sockets[&id].send_capacity.bytes.saturating_sub(peer.unread.len()),
             false => MAX_DATAGRAMS.saturating_sub(peer.datagrams.len()),
         })
@@ -114,7 +116,7 @@ impl Network {
         ensure(!socket.is_write_shut, EPIPE)?;
         let room = self.unix_room(id).ok_or(EPIPE)?;
         ensure(wanted == 0 || 0 < room, EAGAIN)?;
-        Ok(wanted.min(room))
+        Ok(if socket.has_packets { wanted } else { wanted.min(room) })
     }
 
     pub(super) fn admit_unix_datagram(&mut self, id: Id, wanted: usize) -> Outcome<usize> {

@@ -91,6 +91,8 @@ impl Call {
             __NR_eventfd => (__NR_eventfd2, &[first]),
             __NR_epoll_create => (__NR_epoll_create1, &[]),
             __NR_nanosleep => (__NR_clock_nanosleep, &[CLOCK_MONOTONIC.into(), 0, first, second]),
+            __NR_signalfd => (__NR_signalfd4, &[first, second, third]),
+            __NR_mknod => (__NR_mknodat, &[HERE, first, second, third]),
             __NR_tkill => (__NR_tgkill, &[0, first, second]),
             _ => return self,
         };

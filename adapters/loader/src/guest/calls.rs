@@ -8,11 +8,9 @@ use super::{
     call::{Call, Outcome, Stop},
     clocks::{read_time, write_time},
     host,
-    threads::Wait,
+    threads::{ANY_HANDLER, Wait},
 };
 use crate::protocol::{Ending, Report};
-
-const ANY_HANDLER: Wait = Wait::Signal { set: 0, details_at: 0 };
 
 impl Guest {
     /// Adds a line to the trace, much as `strace` would.
@@ -60,9 +58,23 @@ impl Guest {
             }
             __NR_prctl => self.prctl(call),
             __NR_arch_prctl => self.arch_prctl(call),
-            __NR_fork | __NR_vfork | __NR_execve | __NR_execveat => self.another_process(),
-            __NR_wait4 | __NR_waitid => Err(ECHILD.into()),
+            __NR_fork | __NR_vfork => self.fork(),
+            __NR_execve => self.execve(call),
+            __NR_wait4 => self.await_child(call.flags(2)),
+            __NR_waitid => self.await_child(call.flags(3)),
 
+            __NR_io_setup => self.io_setup(call.flags(0), second),
+            __NR_io_destroy => self.io_destroy(first),
+            __NR_io_submit => self.io_submit(first, second, third),
+            __NR_io_getevents | __NR_io_pgetevents => self.io_getevents(call),
+            // Linux cannot cancel a transfer of a file either.
+            __NR_io_cancel => Err(EINVAL.into()),
+
+            __NR_signalfd4 => self.signalfd(call),
+            __NR_rt_sigqueueinfo => self.sigqueue(call.flags(0), None, call.flags(1), third),
+            __NR_rt_tgsigqueueinfo => {
+                self.sigqueue(call.flags(0), Some(call.flags(1)), call.flags(2), call.args[3])
+            }
             __NR_rt_sigaction => self.signals.sigaction(call),
             __NR_rt_sigprocmask => self.sigprocmask(call),
             __NR_rt_sigpending => self.sigpending(first),

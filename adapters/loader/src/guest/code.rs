@@ -7,8 +7,8 @@ use wavetank_linux::UPTIME;
 
 use super::{
     Guest,
-    call::{Outcome, PAGE, name_of_signal},
-    host::{self, READ_WRITE},
+    call::{Outcome, name_of_signal},
+    host,
     processor::{self, ESCAPE, General, HALT, RBP, RIP, RSP},
     traps,
 };
@@ -31,7 +31,7 @@ pub(super) struct Code {
     parts: Vec<Part>,
     /// The number of prefixes of each instruction that was made to trap, by its address.
     sites: LiteMap<u64, u8>,
-    frames: LiteMap<u64, Rc<Frame>>,
+    pub(super) frames: LiteMap<u64, Rc<Frame>>,
     is_generated: bool,
 }
 
@@ -59,13 +59,12 @@ impl Guest {
         for (site, prefixes) in layout.sites {
             let address = (addresses.start + site).wrapping_sub(offset);
             if addresses.contains(&address) {
-                let page = address - address % PAGE;
-                host::protect(page, PAGE, READ_WRITE)?;
-                host::write(address, &[HALT])?;
-                host::protect(page, PAGE, protection)?;
+                host::patch(address, &[HALT], protection)?;
                 self.code.sites.insert(address - u64::from(prefixes), prefixes);
             }
         }
+        let locks = layout.locks.iter().map(|lock| (addresses.start + lock).wrapping_sub(offset));
+        self.count_locks_of(&Vec::from_iter(locks.filter(|lock| addresses.contains(lock))), protection)?;
         self.code.parts.push(Part { addresses, offset, path_on_host: path_on_host.to_owned() });
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! What a guest learns about its process and its computer, beyond what the simulated Linux says.
 
 use linux_raw_sys::{errno::*, general::*, prctl::*};
+use wavetank_linux::{EPOCH, UPTIME};
 
 use super::{
     Guest,
@@ -25,14 +26,47 @@ impl Guest {
     /// Returns the content of a file in `/proc` or `/sys` that runtimes need. All of them describe
     /// an idle system.
     pub(super) fn system_file(&self, path: &str) -> Option<String> {
+        if !path.starts_with("/proc/") && !path.starts_with("/sys/") {
+            return None;
+        }
         let kibibytes = self.launch.max_memory >> 10;
         let stack = &self.space.stack;
         let stack_pages = (stack.end - stack.start) / PAGE;
+        let id = self.launch.process_id;
+        let threads = self.threads.all.len();
+        let name = self.launch.executable.rsplit('/').next().unwrap_or_default();
+        let uptime = (UPTIME + self.now) / SECOND;
         Some(match own_entry(path, self.launch.process_id).unwrap_or(path) {
             // The C library finds the first thread's stack here.
             "maps" => format!("{:x}-{:x} rw-p 00000000 00:00 0 [stack]\n", stack.start, stack.end),
             "cmdline" => self.launch.arguments.join("\0") + "\0",
             "statm" => format!("{stack_pages} {stack_pages} 0 0 0 {stack_pages} 0\n"),
+            "stat" => {
+                let [faults_and_times, rest] = [9, 24].map(|count| " 0".repeat(count));
+                let start = UPTIME / SECOND * TICKS_PER_SECOND;
+                let memory =
+                    format!("{} {stack_pages} {} 0 0 {}", stack_pages * PAGE, u64::MAX, stack.end - PAGE);
+                format!(
+                    "{id} ({name:.15}) R 1 {id} {id} 0 -1{faults_and_times} 20 0 {threads} 0 {start} {memory}{rest}\n"
+                )
+            }
+            "status" => {
+                let sizes = ["Peak", "Size", "HWM", "RSS"]
+                    .map(|kind| format!("Vm{kind}:\t{} kB\n", (stack_pages * PAGE) >> 10));
+                format!(
+                    "Name:\t{name:.15}\nState:\tR (running)\nPid:\t{id}\nPPid:\t1\n{}Threads:\t{threads}\n",
+                    sizes.concat()
+                )
+            }
+            "mounts" | "/proc/mounts" => "/dev/root / ext4 rw,noatime 0 0\n".to_owned(),
+            "/proc/uptime" => format!("{uptime}.00 {uptime}.00\n"),
+            "/proc/stat" => {
+                let times = format!("0 0 0 {} 0 0 0 0 0 0", uptime * TICKS_PER_SECOND);
+                format!(
+                    "cpu  {times}\ncpu0 {times}\nctxt 0\nbtime {}\nprocesses 1\n",
+                    (EPOCH - UPTIME) / SECOND
+                )
+            }
             "/proc/cpuinfo" => PROCESSOR.to_owned(),
             "/proc/meminfo" => {
                 ["Total", "Free", "Available"].map(|kind| format!("Mem{kind}: {kibibytes} kB\n")).concat()
@@ -54,6 +88,8 @@ impl Guest {
             PR_GET_NAME => host::write(call.args[1], &self.thread().name),
             // These options only affect core dumps, debuggers and memory performance.
             PR_SET_VMA | PR_SET_DUMPABLE | PR_SET_PTRACER | PR_SET_THP_DISABLE => Ok(0),
+            // No parent ever dies, no program has privileges, and timers are late anyway.
+            PR_SET_PDEATHSIG | PR_SET_NO_NEW_PRIVS | PR_SET_TIMERSLACK => Ok(0),
             other => self.refuse(&format!("option {other} of prctl"), EINVAL),
         }
     }
@@ -81,7 +117,16 @@ impl Guest {
             let mut wanted = addresses.iter().filter(|address| **address != 0);
             wanted.try_fold(0, |_, address| host::write(*address, &(value as u32).to_le_bytes()))
         };
+        let keeps_ids = |count| {
+            let is_own = |nth| call.int(nth) == -1 || u64::from(call.flags(nth)) == USER;
+            ensure((0..count).all(is_own), EPERM).and(Ok(0))
+        };
         match call.number {
+            __NR_setuid | __NR_setgid => keeps_ids(1),
+            __NR_setreuid | __NR_setregid => keeps_ids(2),
+            __NR_setresuid | __NR_setresgid => keeps_ids(3),
+            __NR_setfsuid | __NR_setfsgid => Ok(USER),
+            __NR_setpgid => Ok(0),
             __NR_getcpu => fill(&call.args[..2], 0),
             __NR_getresuid | __NR_getresgid => fill(&call.args[..3], USER),
             __NR_sched_getparam => fill(&call.args[1..2], 0),

@@ -8,12 +8,13 @@ use wavetank_linux::name_of_call;
 
 use super::{
     Guest,
-    call::{Call, MICROSECOND, Outcome, outcome_of},
+    call::{Call, MICROSECOND, Outcome, Stop, outcome_of},
     forecasts::Forecast,
     host, signals,
     threads::Wait,
+    vdso::SCRATCH,
 };
-use crate::protocol::{self, Answer, Order, Report};
+use crate::protocol::{self, Answer, Order, Report, ThreadId};
 
 /// The virtual time that a forwarded call takes.
 const CALL_TIME: u64 = 2 * MICROSECOND;
@@ -53,7 +54,7 @@ impl Regions {
             __NR_write | __NR_pwrite64 | __NR_sendto | __NR_connect | __NR_bind => {
                 regions.add(args[1], args[2]);
             }
-            __NR_writev | __NR_pwritev => regions.add_vectors(args[1], args[2], true),
+            __NR_writev | __NR_pwritev | __NR_pwritev2 => regions.add_vectors(args[1], args[2], true),
             __NR_readv | __NR_preadv => regions.add_vectors(args[1], args[2], false),
             __NR_sendmsg | __NR_recvmsg => {
                 let [_, _, vectors, count] = host::read_words(args[1]).unwrap_or_default();
@@ -85,9 +86,9 @@ fn raises_sigpipe(call: Call) -> bool {
 }
 
 impl Guest {
-    fn packed(&mut self, call: Call) -> protocol::Call {
+    fn packed_as(&self, thread: ThreadId, call: Call) -> protocol::Call {
         let Call { number, args } = call;
-        protocol::Call { thread: self.thread().id, now: self.now, number, args, regions: Regions::of(call).0 }
+        protocol::Call { thread, now: self.now, number, args, regions: Regions::of(call).0 }
     }
 
     pub(super) fn forward(&mut self, call: Call) -> Outcome {
@@ -96,17 +97,18 @@ impl Guest {
 
     pub(super) fn forward_within(&mut self, call: Call, timeout: Option<u64>) -> Outcome {
         self.work_for(CALL_TIME);
+        let thread = self.thread().id;
         match self.forecast(call) {
             Some(Forecast::FindsNoEvent) => return Ok(0),
             Some(Forecast::WouldBlock) => return Err(EAGAIN.into()),
             Some(Forecast::Waits) => {
-                let report = Report::Wait(self.packed(call));
+                let report = Report::Wait(self.packed_as(thread, call));
                 self.tell(&report);
                 return self.wait(Wait::Kernel(call), timeout);
             }
             None => (),
         }
-        let report = Report::Call(self.packed(call));
+        let report = Report::Call(self.packed_as(thread, call));
         let Order::Answer(answer) = self.ask(&report) else { unreachable!() };
         match answer {
             Answer::Returned(result) => {
@@ -119,6 +121,26 @@ impl Guest {
             Answer::Unsupported(what) => self.unsupported(&what),
             Answer::Unknown => self.unsupported(&format!("the system call {}", name_of_call(call.number))),
         }
+    }
+
+    /// Makes a call that cannot block, on behalf of no thread. If it waits for the disk, it returns
+    /// `Stop::NoReturn`, and is completed under this ticket.
+    pub(super) fn forward_as(&mut self, ticket: ThreadId, call: Call) -> Outcome {
+        let report = Report::Call(self.packed_as(ticket, call));
+        match self.ask(&report) {
+            Order::Answer(Answer::Returned(result)) => outcome_of(self.unless_faulted(result)),
+            Order::Answer(Answer::Refused(errno, feature)) => self.refuse(&feature, errno),
+            Order::Answer(Answer::Syncing) => Err(Stop::NoReturn),
+            Order::Answer(Answer::Unsupported(what)) => self.unsupported(&what),
+            _ => self.unsupported("asynchronous I/O on something that is not a file"),
+        }
+    }
+
+    /// Adds 1 to an `eventfd`, or with `__NR_read` clears it.
+    pub(super) fn change_counter(&mut self, number: u32, descriptor: u64) {
+        _ = host::write_words(SCRATCH, &[1]);
+        // The guest may have closed it.
+        _ = self.forward_as(0, Call::new(number, &[descriptor, SCRATCH, size_of::<u64>() as u64]));
     }
 
     pub(super) fn unless_faulted(&mut self, result: u64) -> u64 {
@@ -138,7 +160,7 @@ impl Guest {
 
     /// Fails a call as a Linux without some feature would.
     pub(super) fn refuse(&mut self, feature: &str, errno: u32) -> Outcome {
-        self.note_gap(feature);
+        self.note_refusal(feature);
         Err(errno.into())
     }
 

@@ -1,4 +1,4 @@
-//! Holds a thread before a system call, while the others continue.
+//! Holds a thread before a system call or a lock, while the others continue.
 //!
 //! A *place* is named after two functions and the kind of the call, as in `commit/append:sync`. The
 //! simulator requests either a specific place, or a class of places and a seed.
@@ -10,7 +10,7 @@ use litemap::LiteMap;
 use wavetank_linux::Random;
 use wavetank_process::preemption::{Hold, PlaceClass};
 
-use super::{Guest, call::Call, futexes, threads::Wait};
+use super::{Guest, call::Call, futexes, locks::LOCK_CALL, threads::Wait};
 use crate::protocol::{Function, Report};
 
 /// A place is rare until it has been reached more often than this.
@@ -19,6 +19,11 @@ const RARE_VISITS: usize = 3;
 /// One in this many places is chosen. A binary has far fewer places than a Go service has locks.
 const RARE_ODDS: usize = 6;
 const SOON_ODDS: usize = 4;
+
+/// Watching locks is slow, and they would crowd out all other places. So only one in this many lotteries includes
+/// them, and only the next so many.
+const LOCK_LOTTERY_ODDS: u64 = 3;
+const LOCKS_PER_LOTTERY: usize = 10_000;
 
 const NAMED_FUNCTIONS: usize = 2;
 
@@ -40,6 +45,7 @@ pub(super) struct Holds {
     places: LiteMap<String, Place>,
     wanted: Vec<String>,
     lottery: Option<(Odds, Random)>,
+    locks_left: usize,
 }
 
 /// Returns the kind of a call before which a thread can be held, and whether it changes files.
@@ -50,10 +56,11 @@ fn kind_of(call: Call) -> Option<(&'static str, bool)> {
         __NR_unlinkat => ("remove", true),
         __NR_ftruncate => ("truncate", true),
         __NR_openat if call.flags(2) & O_CREAT != 0 => ("create", true),
-        __NR_pwrite64 | __NR_pwritev => ("write", true),
+        __NR_pwrite64 | __NR_pwritev | __NR_pwritev2 | __NR_io_submit => ("write", true),
         __NR_write | __NR_writev => ("write", false),
         __NR_sendto | __NR_sendmsg => ("send", false),
         __NR_read | __NR_pread64 | __NR_recvfrom | __NR_recvmsg => ("read", false),
+        LOCK_CALL => ("lock", false),
         __NR_connect => ("connect", false),
         __NR_futex if futexes::operation(call) == FUTEX_WAKE => ("wake", false),
         __NR_futex | __NR_sched_yield | __NR_clock_nanosleep => ("wait", false),
@@ -69,7 +76,10 @@ impl Holds {
     pub(super) fn want(&mut self, hold: Hold) {
         let (class, random) = match hold {
             Hold::At(place) => return self.wanted.push(place),
-            Hold::In(class, seed) => (class, Random::new(seed)),
+            Hold::In(class, seed) => {
+                self.locks_left = if seed.is_multiple_of(LOCK_LOTTERY_ODDS) { LOCKS_PER_LOTTERY } else { 0 };
+                (class, Random::new(seed))
+            }
         };
         let odds: Odds = match class {
             PlaceClass::Rare => odds_if_rare,
@@ -81,6 +91,11 @@ impl Holds {
         };
         self.places.iter_mut().for_each(|(_, place)| place.is_drawn = false);
         self.lottery = Some((odds, random));
+    }
+
+    pub(super) fn watch_locks(&self) -> bool {
+        let are_drawn = self.lottery.is_some() && 0 < self.locks_left;
+        !self.are_over && (are_drawn || self.wanted.iter().any(|place| place.ends_with(":lock")))
     }
 
     fn want_frequent(&mut self, needs_storage: bool, mut random: Random) {
@@ -114,6 +129,7 @@ impl Guest {
         let Some((kind, changes_files)) = kind_of(call).filter(|_| !self.holds.are_over) else {
             return false;
         };
+        self.holds.locks_left = self.holds.locks_left.saturating_sub((call.number == LOCK_CALL).into());
         self.thread().changes_files |= changes_files;
         let stack = self.stack(NAMED_FUNCTIONS);
         let [functions, former] =

@@ -15,7 +15,7 @@ use linux_raw_sys::{errno::*, general::*};
 use super::call::{Call, Outcome, PAGE, ensure, outcome_of};
 
 /// For executables with fixed addresses, and for Go's heap. Our allocator uses the addresses after these.
-const LOW: Range<u64> = 0x1_0000..1 << 40;
+pub(super) const LOW: Range<u64> = 0x1_0000..1 << 40;
 
 /// Linux puts our own executable, libraries and stack below or above these.
 pub(super) const HIGH: Range<u64> = 0x3000_0000_0000..0x5000_0000_0000;
@@ -115,6 +115,15 @@ pub(super) fn write(address: u64, bytes: &[u8]) -> Outcome {
     Ok(0)
 }
 
+/// Writes to protected memory, and leaves it with this protection.
+pub(super) fn patch(address: u64, bytes: &[u8], protection: u32) -> Outcome {
+    let start = address - address % PAGE;
+    let length = address % PAGE + bytes.len() as u64;
+    protect(start, length, READ_WRITE)?;
+    write(address, bytes)?;
+    protect(start, length, protection)
+}
+
 pub(super) fn read(address: u64, length: usize) -> Outcome<Vec<u8>> {
     let mut bytes = vec![0; length];
     read_into(address, &mut bytes).map(|()| bytes)
@@ -122,11 +131,16 @@ pub(super) fn read(address: u64, length: usize) -> Outcome<Vec<u8>> {
 
 /// Returns the NUL-terminated string at this address, without the NUL.
 pub(super) fn read_text(address: u64) -> Outcome<Vec<u8>> {
+    read_long_text(address, PATH_MAX as usize)
+}
+
+/// A longer string is cut somewhere after `most` bytes.
+pub(super) fn read_long_text(address: u64, most: usize) -> Outcome<Vec<u8>> {
     /// The string is read in aligned chunks of this size. It divides the page size, so no read
     /// touches a page beyond the end of the string.
     const PART: u64 = PAGE / 32;
     let mut text = Vec::new();
-    while text.len() <= PATH_MAX as usize {
+    while text.len() <= most {
         let next = address + text.len() as u64;
         let part = read(next, (PART - next % PART) as usize)?;
         let end = part.iter().position(|byte| *byte == 0);

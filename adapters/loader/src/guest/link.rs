@@ -10,7 +10,7 @@ use std::{
 use linux_raw_sys::general::SIGTERM;
 
 use super::{Guest, host};
-use crate::protocol::{self, Bytes, Ending, Inbox, Order, Report, ThreadId};
+use crate::protocol::{self, Bytes, Inbox, Order, Report, ThreadId};
 
 /// The default capacity of a pipe.
 const CHUNK: usize = 1 << 16;
@@ -26,9 +26,6 @@ pub(super) struct Link {
     pub(super) quiet: Bytes,
     /// Whether the kernel has written to an invalid address since the last result.
     pub(super) has_faulted: bool,
-    gaps: Vec<String>,
-    /// A feature that was refused since the guest last waited, and without which hardly any program can continue.
-    pub(super) vital_gap: Option<&'static str>,
 }
 
 impl Link {
@@ -45,8 +42,6 @@ impl Link {
             completed: Vec::new(),
             quiet: Bytes::new(),
             has_faulted: false,
-            gaps: Vec::new(),
-            vital_gap: None,
         }
     }
 
@@ -124,25 +119,5 @@ impl Guest {
         if self.views.may_be_stale() {
             self.ask(&Report::Published);
         }
-    }
-
-    /// Records that the guest used a feature that is not simulated. A failure report mentions the
-    /// feature, because it may be the cause.
-    pub(super) fn note_gap(&mut self, what: &str) {
-        if !self.link.gaps.iter().any(|known| known == what) {
-            self.link.gaps.push(what.to_owned());
-            self.link.send(&Report::Gap(what.to_owned()));
-        }
-    }
-
-    pub(super) fn unsupported(&mut self, what: &str) -> ! {
-        self.end(Ending::Unsupported(what.to_owned()))
-    }
-
-    pub(super) fn end(&mut self, ending: Ending) -> ! {
-        let ending = self.link.vital_gap.map_or(ending, |what| Ending::Unsupported(what.to_owned()));
-        let stack = self.stack(usize::MAX).iter().map(|frame| frame.function.clone()).collect();
-        self.ask(&Report::Ended(ending, stack));
-        unreachable!("the simulator kills a loader that has ended")
     }
 }

@@ -65,7 +65,7 @@ impl Guest {
             outcome = outcome.inspect(|_| self.space.next += length).or(Err(ENOMEM.into()));
         }
         if flags & MAP_FIXED != 0 && !host::is_of_guest(address, length) {
-            self.link.vital_gap = Some(
+            self.gaps.vital = Some(
                 "fixed addresses that wavetank needs itself. Build it without AddressSanitizer or ThreadSanitizer",
             );
         }

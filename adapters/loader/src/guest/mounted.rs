@@ -1,7 +1,7 @@
 //! The open files that the loader serves itself: those of the host, and a few in `/proc`.
 //!
 //! The simulated Linux allocates their descriptors, and treats each as a read-only `/dev/null`. Invariant:
-//! a server learns nothing about such a file but its content, and whether it is executable.
+//! a server learns nothing about such a file but its content, whether it is executable, and the time of a Python source.
 
 use std::{
     cell::Cell,
@@ -42,6 +42,8 @@ pub(super) enum Content {
     Text(String),
     /// A `struct linux_dirent64` for each entry.
     Folder(Vec<Vec<u8>>),
+    /// A `signalfd` for this set, and whether the simulated Linux has it as readable.
+    Signals(Cell<u64>, Cell<bool>),
 }
 
 #[derive(Clone, Copy)]
@@ -69,31 +71,14 @@ impl Status {
     }
 }
 
-/// Lists a folder in the order of its names.
-fn listing(path: &str, on_host: &str, visible: Option<&Vec<String>>) -> io::Result<Vec<Vec<u8>>> {
-    let mut names = BTreeSet::new();
-    names.insert((".".to_owned(), true));
-    names.insert(("..".to_owned(), true));
-    for entry in fs::read_dir(on_host)? {
-        let entry = entry?;
-        if visible.is_some_and(|names| names.iter().all(|name| entry.file_name() != **name)) {
-            continue;
-        }
-        let kind = entry.file_type()?;
-        let is_folder = kind.is_dir() || kind.is_symlink() && entry.path().is_dir();
-        names.insert((entry.file_name().to_string_lossy().into_owned(), is_folder));
-    }
-    let mut entries = Vec::new();
-    for ((name, is_folder), next_offset) in names.iter().zip(1..) {
-        let mode = if *is_folder { S_IFDIR } else { S_IFREG };
-        entries.push(directory_entry(
-            name.as_bytes(),
-            inode_of(&format!("{path}/{name}")),
-            mode,
-            next_offset,
-        ));
-    }
-    Ok(entries)
+/// Encodes a folder with these names and types, in the order of its names.
+pub(super) fn listing(path: &str, names: Vec<(String, u32)>) -> Content {
+    let mut all = BTreeSet::from_iter(names);
+    all.extend([".", ".."].map(|name| (name.to_owned(), S_IFDIR)));
+    let entries = all.iter().zip(1..).map(|((name, mode), next_offset)| {
+        directory_entry(name.as_bytes(), inode_of(&format!("{path}/{name}")), *mode, next_offset)
+    });
+    Content::Folder(entries.collect())
 }
 
 impl Mounted {
@@ -107,6 +92,7 @@ impl Mounted {
             }
             Content::Text(text) => Ok(text.as_bytes()[start as usize..][..length].to_vec()),
             Content::Folder(_) => Err(EISDIR.into()),
+            Content::Signals(..) => Err(ESPIPE.into()),
         }
     }
 
@@ -136,20 +122,49 @@ impl Guest {
 
     pub(super) fn status_on_host(&self, path: &str, real: &Metadata) -> Status {
         let fixed = self.fixed_status(path, real.mode(), real.len());
-        // The client sees the real mtime, because Python only uses cached bytecode whose source has
-        // the recorded mtime.
-        if self.launch.is_client && real.is_file() {
+        // Python only uses cached bytecode whose source has the recorded mtime.
+        if (self.launch.is_client || path.ends_with(".py")) && real.is_file() {
             Status { modified: real.mtime().cast_unsigned(), ..fixed }
         } else {
             fixed
         }
     }
 
+    fn names_on_host(&self, path: &str, on_host: &str) -> io::Result<Vec<(String, u32)>> {
+        let fixed = self.launch.fixed_listing.as_ref().filter(|(folder, _)| *folder == normalised(path));
+        let mut names = Vec::new();
+        for entry in fs::read_dir(on_host)? {
+            let entry = entry?;
+            let name = entry.file_name().to_string_lossy().into_owned();
+            let mode = match entry.file_type()? {
+                kind if kind.is_symlink()
+                    && self.launch.mounts.target_of(&format!("{path}/{name}")).is_some() =>
+                {
+                    S_IFLNK
+                }
+                kind if kind.is_dir() || kind.is_symlink() && entry.path().is_dir() => S_IFDIR,
+                _ => S_IFREG,
+            };
+            if fixed.is_none_or(|(_, visible)| visible.contains(&name)) {
+                names.push((name, mode));
+            }
+        }
+        Ok(names)
+    }
+
+    /// Returns each open descriptor with its flags.
+    pub(super) fn open_descriptors(&mut self) -> Vec<(u64, u64)> {
+        // That list has an entry for each descriptor that was ever open.
+        let numbers = 0..self.link.quiet.len() as u64;
+        numbers
+            .filter_map(|it| Some((it, self.forward(Call::new(__NR_fcntl, &[it, F_GETFD.into()])).ok()?)))
+            .collect()
+    }
+
     pub(super) fn open_on_host(&mut self, path: &str, on_host: String) -> Outcome<Mounted> {
         let real = fs::metadata(&on_host).map_err(stop)?;
         let content = if real.is_dir() {
-            let fixed = self.launch.fixed_listing.as_ref().filter(|(folder, _)| *folder == normalised(path));
-            Content::Folder(listing(path, &on_host, fixed.map(|(_, names)| names)).map_err(stop)?)
+            listing(path, self.names_on_host(path, &on_host).map_err(stop)?)
         } else {
             // A device or a pipe would connect the guest to the host.
             ensure(real.is_file(), EACCES)?;
@@ -182,6 +197,9 @@ impl Guest {
             return Ok(new);
         }
         let Some(file) = file else { return self.forward(call) };
+        if let (Content::Signals(set, _), __NR_read) = (&file.content, call.number) {
+            return self.read_signals(call, set.get());
+        }
         match call.number {
             __NR_read | __NR_readv => {
                 let count = self.read_mounted(&file, call, file.offset.get())?;

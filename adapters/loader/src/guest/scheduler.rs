@@ -12,6 +12,7 @@ use super::{
     Guest,
     call::{Call, MICROSECOND, MILLISECOND, SECOND},
     host,
+    locks::{self, LOCK_CALL},
     processor::{R8, R9, R10, RAX, RDI, RDX, RSI},
     spins,
     threads::{Thread, Wait},
@@ -27,6 +28,9 @@ const YIELD_TIME: u64 = 10 * MICROSECOND;
 
 /// How many times in a row a thread can read the clock without a trap.
 const FREE_READINGS: u64 = 64;
+
+/// A thread seems to poll if it takes this many locks without a trap.
+const FREE_LOCKS: u64 = 20_000;
 
 /// How much virtual time a guest may use before the simulator's clock has to advance.
 const MAX_WORK: u64 = 2 * MILLISECOND;
@@ -128,6 +132,8 @@ impl Guest {
     fn end_waits(&mut self) {
         self.threads.all.retain(|thread| thread.wait != Some(Wait::Ended));
         self.signals.fire_alarm(self.now);
+        self.finish_transfers();
+        self.update_signal_descriptors();
         for position in 0..self.threads.all.len() {
             let thread = &self.threads.all[position];
             // Skip idle threads early. Most threads of a server wait for a long time, and this loop
@@ -145,6 +151,7 @@ impl Guest {
                 Wait::Spin => Ok(self.thread().registers.general[RAX]),
                 Wait::Kernel(call) => self.time_out(call),
                 Wait::Futex { .. } => Err(ETIMEDOUT.into()),
+                Wait::Transfers(call) => self.take_events(call),
                 Wait::Signal { .. } => Err(EAGAIN.into()),
                 _ => Ok(0),
             };
@@ -163,7 +170,7 @@ impl Guest {
     }
 
     fn await_timer(&mut self) {
-        self.link.vital_gap = None;
+        self.gaps.vital = None;
         let waits = self.threads.all.iter().filter_map(|thread| Some((thread.deadline?, thread.since)));
         let next = waits.chain(self.signals.alarm.map(|due| (due, 0))).min();
         let timer = match next.filter(|(end, _)| *end < NEVER) {
@@ -206,10 +213,10 @@ impl Guest {
 
     /// Returns `None` if the thread spins.
     fn run_to_trap(&mut self) -> Option<Trap> {
-        let reading_time = if self.launch.is_client { 0 } else { READING_TIME };
+        let reading_time = if self.launch.is_client { 0 } else { READING_TIME + self.jitter(READING_TIME) };
         let clock = [self.now, FREE_READINGS, reading_time, EPOCH, UPTIME];
         _ = host::write_words(vdso::CLOCK, &clock);
-        let trap = self.run_until_spin().err();
+        let trap = self.run_past_locks();
         let [now, readings_left] = host::read_words(vdso::CLOCK).unwrap_or([self.now, FREE_READINGS]);
         self.now = now;
         let has_polled_clock = readings_left == 0;
@@ -217,10 +224,40 @@ impl Guest {
         trap
     }
 
+    /// If each reading took the same time, a loop that calibrates a clock might never see it change.
+    fn jitter(&self, bound: u64) -> u64 {
+        Random::new(self.launch.seed ^ self.now).number() % bound
+    }
+
+    /// Invariant: watching locks changes nothing unless a thread is held at one.
+    fn run_past_locks(&mut self) -> Option<Trap> {
+        let mut left = FREE_LOCKS;
+        loop {
+            _ = host::write_words(locks::COUNTER, &[left, self.holds.watch_locks().into()]);
+            let Err(trap) = self.run_until_spin() else {
+                self.thread().is_in_cycle = true;
+                return None;
+            };
+            if trap.signal != SIGSYS || self.thread().registers.general[RAX] != u64::from(LOCK_CALL) {
+                return Some(trap);
+            }
+            left = host::read_word(locks::COUNTER).unwrap_or(0);
+            if left == 0 {
+                return None;
+            }
+            if self.is_held_before(Call::new(LOCK_CALL, &[])) {
+                _ = self.wait(Wait::Held, None);
+                return Some(trap);
+            }
+        }
+    }
+
     /// Runs the current thread until it traps or is found to spin. Invariant: the timing of the
     /// host's ticks does not affect the run, unless the guest exceeds a limit.
     fn run_until_spin(&mut self) -> Result<(), Trap> {
-        if 0 < self.thread().spins && spins::continues(self.traps, &mut self.thread().registers)? {
+        if mem::take(&mut self.thread().is_in_cycle)
+            && spins::continues(self.traps, &mut self.thread().registers)?
+        {
             return Ok(());
         }
         let mut ticks = 0_u64;
@@ -245,7 +282,11 @@ impl Guest {
         self.enforce_memory_limit();
         self.turn.ticks += 1;
         if self.launch.max_computation < self.turn.ticks * TICK_MILLISECONDS {
-            self.end(Ending::Hung);
+            let could_run = |it: &&Thread| {
+                it.deadline.is_some() || matches!(it.wait, None | Some(Wait::Held | Wait::Sync))
+            };
+            let starves_another = 1 < self.threads.all.iter().filter(could_run).count();
+            self.end(if starves_another { Ending::Starved } else { Ending::Hung });
         }
         self.link.send(&Report::Computing);
         self.link.flush();
@@ -268,20 +309,28 @@ impl Guest {
     fn handle(&mut self, trap: Trap) {
         self.thread().spins = 0;
         match trap.signal {
+            SIGSYS if self.thread().wait == Some(Wait::Held) => self.publish_stores(),
             SIGSYS => {
                 let general = &self.thread().registers.general;
                 let args = [RDI, RSI, RDX, R10, R8, R9].map(|register| general[register]);
                 let call = Call { number: general[RAX] as u32, args }.modernised();
                 self.publish_stores();
                 self.views.allow_results(&call.args);
+                self.gaps.count_call(call);
+                if matches!(call.number, __NR_clock_gettime | __NR_gettimeofday | __NR_time) {
+                    self.work_for(self.jitter(TRAP_TIME));
+                }
                 let outcome =
                     if self.is_held_before(call) { self.wait(Wait::Held, None) } else { self.answer(call) };
                 if self.launch.traces_calls {
                     self.trace(call, outcome);
                 }
                 self.thread().finish(outcome);
+                self.update_signal_descriptors();
             }
-            SIGSEGV if trap.code == SI_KERNEL as i32 && self.emulate() => (),
+            SIGSEGV if trap.code == SI_KERNEL as i32 && self.emulate() => {
+                self.work_for(self.jitter(TRAP_TIME))
+            }
             SIGSEGV if self.views.allow_store(trap.address) => (),
             SIGSEGV if self.views.is_past_end_of_file(trap.address) => {
                 self.deliver(Trap { signal: SIGBUS, code: BUS_ADRERR as i32, ..trap });

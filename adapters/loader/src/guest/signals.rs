@@ -40,6 +40,9 @@ pub(super) struct Signals {
     /// When `setitimer` sends the next SIGALRM, and how often after that.
     pub(super) alarm: Option<u64>,
     alarm_period: u64,
+    /// The pending signals that have a value, oldest first.
+    queued: Vec<Trap>,
+    pub(super) has_descriptors: bool,
 }
 
 pub(super) const fn bit(signal: u32) -> u64 {
@@ -52,7 +55,12 @@ fn first_of(set: u64) -> Option<u32> {
 
 fn write_details(address: u64, trap: Trap) -> Outcome {
     let mut words = [0; DETAILS_BYTES as usize / size_of::<u64>()];
-    words[..3].copy_from_slice(&[trap.signal.into(), trap.code.cast_unsigned().into(), trap.address]);
+    words[..4].copy_from_slice(&[
+        trap.signal.into(),
+        trap.code.cast_unsigned().into(),
+        trap.address,
+        trap.value,
+    ]);
     host::write_if_wanted(address, &words)
 }
 
@@ -69,7 +77,14 @@ fn signal_stack(thread: &Thread) -> [u64; 3] {
 
 impl Default for Signals {
     fn default() -> Self {
-        Self { actions: [Action::default(); COUNT + 1], pending: 0, alarm: None, alarm_period: 0 }
+        Self {
+            actions: [Action::default(); COUNT + 1],
+            pending: 0,
+            alarm: None,
+            alarm_period: 0,
+            queued: Vec::new(),
+            has_descriptors: false,
+        }
     }
 }
 
@@ -80,6 +95,13 @@ impl Signals {
 
     pub(super) fn pending_for(&self, thread: &Thread) -> u64 {
         self.pending | thread.pending
+    }
+
+    /// After `exec`, only the ignored signals stay as they were.
+    pub(super) fn forget_handlers(&mut self) {
+        for action in self.actions.iter_mut().filter(|action| action.handler != IGNORE) {
+            *action = Action::default();
+        }
     }
 
     fn is_ignored(&self, signal: u32) -> bool {
@@ -116,15 +138,19 @@ impl Signals {
 
 impl Guest {
     /// Takes the first signal of this set that is pending for the current thread.
-    fn take_signal(&mut self, set: u64) -> Option<Trap> {
+    pub(super) fn take_signal(&mut self, set: u64) -> Option<Trap> {
         let thread = &mut self.threads.all[self.threads.current];
         let signal = first_of(self.signals.pending_for(thread) & set)?;
         let (pending, code) = match thread.pending & bit(signal) {
             0 => (&mut self.signals.pending, SI_USER as i32),
             _ => (&mut thread.pending, SI_TKILL),
         };
-        *pending &= !bit(signal);
-        Some(Trap { signal, errno: 0, code, address: u64::from(self.launch.process_id) | USER << u32::BITS })
+        let queued = self.signals.queued.extract_if(.., |trap| trap.signal == signal).next();
+        if self.signals.queued.iter().all(|trap| trap.signal != signal) {
+            *pending &= !bit(signal);
+        }
+        let sender = u64::from(self.launch.process_id) | USER << u32::BITS;
+        queued.or(Some(Trap { signal, code, address: sender, ..Trap::default() }))
     }
 
     /// Delivers a signal to the current thread, if one is due. That may end its wait.
@@ -134,6 +160,11 @@ impl Guest {
             && let Some(trap) = self.take_signal(set)
         {
             return self.thread().finish(write_details(details_at, trap).and(Ok(trap.signal.into())));
+        }
+        if let Some(Wait::SignalDescriptor(set)) = wait
+            && self.signals.pending_for(&self.threads.all[self.threads.current]) & set & mask != 0
+        {
+            return self.thread().repeat_call();
         }
         if matches!(wait, Some(Wait::Sync | Wait::Held | Wait::Ended)) {
             return;
@@ -159,7 +190,7 @@ impl Guest {
                 0 => !call.is_poll(),
                 transferred => return self.thread().finish(Ok(transferred)),
             },
-            other => matches!(other, Wait::Futex { .. }),
+            other => matches!(other, Wait::Futex { .. } | Wait::SignalDescriptor(_)),
         };
         if may_restart && can_restart && deadline.is_none() {
             self.thread().repeat_call();
@@ -280,6 +311,9 @@ impl Guest {
     /// Sends a signal to one thread, or to the whole process if `thread` is `None`.
     pub(super) fn kill(&mut self, process: u32, thread: Option<u32>, signal: u32) -> Outcome {
         ensure(signal as usize <= COUNT, EINVAL)?;
+        if self.threads.children.contains(&process) {
+            return Ok(0);
+        }
         ensure([0, self.launch.process_id].contains(&process), ESRCH)?;
         let pending = match thread {
             Some(id) => &mut self.threads.with_id(id)?.pending,
@@ -287,6 +321,23 @@ impl Guest {
         };
         if signal != 0 {
             *pending |= bit(signal);
+        }
+        Ok(0)
+    }
+
+    /// Like `kill`, with the `siginfo_t` at this address.
+    pub(super) fn sigqueue(
+        &mut self,
+        process: u32,
+        thread: Option<u32>,
+        signal: u32,
+        details_at: u64,
+    ) -> Outcome {
+        let [_, code, address, value] = host::read_words(details_at)?;
+        self.kill(process, thread, signal)?;
+        let is_merged = signal < SIGRTMIN && self.signals.queued.iter().any(|trap| trap.signal == signal);
+        if signal != 0 && !is_merged {
+            self.signals.queued.push(Trap { signal, errno: 0, code: code as i32, address, value });
         }
         Ok(0)
     }

@@ -9,11 +9,16 @@ use super::{
     call::{Call, Outcome, PAGE, Stop, USER, whole_pages},
     computer::TICKS_PER_SECOND,
     host::{self, ANONYMOUS, READ_WRITE},
-    paths::{SCRATCH, SCRATCH_BYTES},
     processor::Registers,
-    vdso,
+    vdso::{self, SCRATCH, SCRATCH_BYTES},
 };
-use crate::protocol::{Layout, Segment};
+use crate::{
+    mounts::interpreter_of,
+    protocol::{Layout, Segment},
+};
+
+/// The interpreter of a script may be a script too.
+const MAX_INTERPRETERS: usize = 5;
 
 const STACK_BYTES: u64 = 8 << 20;
 const STACK_ALIGNMENT: u64 = 16;
@@ -34,9 +39,35 @@ impl Guest {
         }
     }
 
+    /// Returns the path of the ELF file that a command runs. For a script, the arguments change too.
+    pub(super) fn find_executable(
+        &mut self,
+        mut path: String,
+        arguments: &mut Vec<String>,
+    ) -> Outcome<String> {
+        for _ in 0..MAX_INTERPRETERS {
+            let absolute = match &*path {
+                "/proc/self/exe" => self.launch.executable.clone(),
+                _ if path.starts_with('/') => path.clone(),
+                _ => format!("{}/{path}", self.launch.folder),
+            };
+            let real = self.launch.mounts.real_path(&absolute);
+            let Some(on_host) = self.launch.mounts.on_host(&real) else {
+                self.note_missing(&real);
+                return self.refuse("an executable outside the mounts", EACCES).and(Ok(real));
+            };
+            let Some(interpreter) = interpreter_of(&on_host) else {
+                return self.layout(&on_host).and(Ok(real)).or(Err(ENOEXEC.into()));
+            };
+            arguments.splice(..arguments.len().min(1), interpreter.into_iter().chain([path]));
+            path = arguments[0].clone();
+        }
+        Err(ELOOP.into())
+    }
+
     /// Maps an ELF file. Returns its layout and its load bias.
     fn load(&mut self, path: &str) -> Outcome<(Layout, u64)> {
-        let on_host = self.launch.mounts.on_host(path).ok_or(ENOENT)?;
+        let on_host = self.launch.mounts.file_on_host(path).ok_or(ENOENT)?;
         let layout = self.layout(&on_host).or(Err(ENOEXEC))?;
         let file = self.open_on_host(path, on_host)?;
         let end = layout.segments.last().map_or(0, |last| last.address + last.length);
@@ -62,6 +93,9 @@ impl Guest {
     }
 
     fn execute(&mut self) -> Outcome {
+        let mut arguments = self.launch.arguments.clone();
+        self.launch.executable = self.find_executable(self.launch.executable.clone(), &mut arguments)?;
+        self.launch.arguments = arguments;
         vdso::map()?;
         host::map(SCRATCH, SCRATCH_BYTES, READ_WRITE, ANONYMOUS, None)?;
         let (layout, base) = self.load(&self.launch.executable.clone())?;

@@ -31,11 +31,17 @@ pub(super) enum Wait {
         set: u64,
         details_at: u64,
     },
+    /// It reads a `signalfd` for this set.
+    SignalDescriptor(u64),
+    /// It has made this call of `io_getevents`.
+    Transfers(Call),
     /// It was stopped in a loop without system calls.
     Spin,
     Held,
     Ended,
 }
+
+pub(super) const ANY_HANDLER: Wait = Wait::Signal { set: 0, details_at: 0 };
 
 pub(super) struct Thread {
     pub(super) id: ThreadId,
@@ -45,6 +51,8 @@ pub(super) struct Thread {
     pub(super) deadline: Option<u64>,
     /// How often in a row it was found in the same spin.
     pub(super) spins: u64,
+    /// Whether that spin repeats its states, as opposed to taking many locks.
+    pub(super) is_in_cycle: bool,
     pub(super) changes_files: bool,
     pub(super) name: [u8; NAME_BYTES],
     pub(super) cleared_at_exit: u64,
@@ -64,6 +72,8 @@ pub(super) struct Threads {
     pub(super) all: Vec<Thread>,
     pub(super) current: usize,
     pub(super) next_id: u32,
+    /// The ids of the child processes, which never run.
+    pub(super) children: Vec<u32>,
 }
 
 impl Thread {
@@ -103,6 +113,7 @@ impl Threads {
             since: 0,
             deadline: None,
             spins: 0,
+            is_in_cycle: false,
             changes_files: false,
             name: [0; NAME_BYTES],
             cleared_at_exit: 0,
@@ -139,17 +150,6 @@ impl Guest {
         Err(Stop::NoReturn)
     }
 
-    pub(super) fn another_process(&mut self) -> Outcome {
-        // Client libraries run tools such as `ldconfig` and `uname`, and can do without them.
-        if self.launch.is_client {
-            return self.refuse("another process", ENOSYS);
-        }
-        self.unsupported(
-            "another process (fork or exec). If the program runs as a daemon or through a wrapper, start it \
-             directly and in the foreground",
-        )
-    }
-
     pub(super) fn clone3(&mut self, address: u64) -> Outcome {
         let [flags, _, child_id_at, parent_id_at, _, stack, size, thread_pointer] =
             host::read_words(address)?;
@@ -162,7 +162,7 @@ impl Guest {
     ) -> Outcome {
         let has = |flag: u32| flags & u64::from(flag) != 0;
         if !(has(CLONE_THREAD) && has(CLONE_FILES)) {
-            return self.another_process();
+            return self.fork();
         }
         if MAX_THREADS <= self.threads.all.len() {
             self.unsupported(&format!("more than {MAX_THREADS} threads"));

@@ -31,6 +31,8 @@ pub(super) struct Trap {
     pub(super) code: i32,
     /// The address of a fault. For a signal that was sent, the ids of its sender.
     pub(super) address: u64,
+    /// The value that was given to `sigqueue`.
+    pub(super) value: u64,
 }
 
 /// Linux's `struct ucontext`.
@@ -107,7 +109,7 @@ unsafe extern "C" {
 }
 
 extern "C" fn save(registers: &mut Registers, cause: &Trap, context: &Context, trap: &mut Trap) {
-    *trap = *cause;
+    *trap = Trap { value: 0, ..*cause };
     registers.general = context.general;
     // SAFETY: this points into the signal stack. That stack has padding above it, so the read stays
     // in bounds even if the processor has saved a smaller `xsave` area.

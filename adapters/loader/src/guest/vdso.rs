@@ -17,6 +17,10 @@ pub(super) const ADDRESS: u64 = HIGH.start;
 /// traps, how long each read takes, and the origins of the real-time and the monotonic clock.
 pub(super) const CLOCK: u64 = ADDRESS + PAGE;
 
+/// The loader keeps the arguments of its own calls in this memory of the guest: a page for each argument.
+pub(super) const SCRATCH: u64 = CLOCK + PAGE;
+pub(super) const SCRATCH_BYTES: u64 = 6 * PAGE;
+
 const IMAGE_BYTES: usize = 1_024;
 
 global_asm!(

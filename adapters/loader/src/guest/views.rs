@@ -67,10 +67,7 @@ impl Views {
 
     /// Copies changed file content into a view.
     pub(super) fn fill(&mut self, address: u64, bytes: &[u8]) {
-        let start = address - address % PAGE;
-        let length = address % PAGE + bytes.len() as u64;
-        let written = host::protect(start, length, READ_WRITE).and_then(|_| host::write(address, bytes));
-        written.and(host::protect(start, length, PROT_READ)).expect(HAS_MEMORY);
+        host::patch(address, bytes, PROT_READ).expect(HAS_MEMORY);
     }
 
     /// Handles a write fault in a view, by making the page writable and marking it dirty. Returns

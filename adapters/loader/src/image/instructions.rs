@@ -90,6 +90,22 @@ fn measure(code: &[u8]) -> Option<(usize, usize)> {
     Some((count, count + opcode_length + following))
 }
 
+/// Returns the length of the first instruction, if it is one of those with which functions usually begin, and means
+/// the same at any address.
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+pub(crate) fn movable_length(code: &[u8]) -> Option<usize> {
+    const RELATIVE_OPERAND: u8 = 5;
+    let (prefixes, length) = measure(code)?;
+    let is_movable = match code[prefixes..] {
+        // `endbr64`, `nop`, `push`, and `mov` of a constant.
+        [0x0f, 0x1e, ..] | [0x90 | 0x50..=0x57 | 0xb8..=0xbf, ..] => true,
+        // `xor`, arithmetic with a constant, `test`, `mov` and `lea`.
+        [0x31 | 0x80..=0x8d | 0xf6, operand, ..] => operand & 0xc7 != RELATIVE_OPERAND,
+        _ => false,
+    };
+    is_movable.then_some(length)
+}
+
 /// Adds the sites in code that begins with a function, at this offset of its file.
 pub(super) fn find_sites(code: &[u8], offset: u64, sites: &mut Vec<(u64, u8)>) {
     let mut position = 0;

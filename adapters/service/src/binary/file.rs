@@ -6,6 +6,7 @@ use serde::{
     Deserialize, Deserializer,
     de::{self, MapAccess, Visitor},
 };
+use wavetank_loader::protocol::Fork;
 use wavetank_process::{Service, named_fields, service::snake_case};
 
 use super::template::List;
@@ -13,6 +14,9 @@ use crate::declaration::{self, FUNCTIONS, Problem, ensure};
 
 /// The most entries of one map.
 const MAX_ENTRIES: usize = 1_000;
+
+/// A whole host name has at most 64 bytes.
+const MAX_DOMAIN_BYTES: usize = 56;
 
 named_fields! {
     /// The content of a service file.
@@ -27,6 +31,8 @@ named_fields! {
         pub(super) first: Role,
         pub(super) added: Role,
         pub(super) lists: Map<List>,
+        pub(super) fork: Fork,
+        pub(super) domain: Option<String>,
         pub(super) client: Vec<String>,
         pub(super) client_env: Map<String>,
         /// As it is written, such as `1s`.
@@ -140,6 +146,11 @@ impl ServiceFile {
             let has_blank = parts.iter().any(|part| part.trim().is_empty());
             ensure(!has_blank, field, "a blank string would match every line")?;
         }
+        let is_name = |domain: &String| {
+            (1..=MAX_DOMAIN_BYTES).contains(&domain.len())
+                && domain.bytes().all(|it| it.is_ascii_alphanumeric() || b".-".contains(&it))
+        };
+        ensure(self.domain.as_ref().is_none_or(is_name), "domain", "expected a short name such as \"test\"")?;
         ensure(service.recovery_factor != Some(0), "recovery_factor", "expected at least 1")?;
         Ok(service)
     }

@@ -87,6 +87,14 @@ pub(super) fn describe(program: &str, ending: &Ending, stack: &[Function]) -> En
                 *MAX_MEMORY >> 20
             ),
         ),
+        Ending::Starved => {
+            let report = format!(
+                "{program} uses a loop that cannot be interrupted, while another thread could run\n  threads switch only \
+                 at system calls and at the C library's locks. If the loop is just slow, set WAVETANK_ANSWER_SECONDS"
+            );
+            let former = Some(Box::new(describe(program, &Ending::Hung, &[]).crash));
+            crashed(CrashInfo { report, cause: CrashCause::Unsupported, former, ..CrashInfo::default() })
+        }
         Ending::Hung => {
             let report = format!(
                 "{program} seems to spin for ever: it keeps computing, and threads switch only at system calls\n  if it \

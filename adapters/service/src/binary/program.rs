@@ -195,17 +195,15 @@ impl Program {
 
     /// Sends the order for which the loader waits, after what it has to know first.
     fn proceed(&mut self, kernel: &mut Kernel, order: &Order) -> Result<(), Ended> {
-        if self.side == Side::Server {
-            let changes = kernel.take_map_changes();
-            if changes.iter().any(|change| matches!(change, MapChange::Resize(..))) {
-                self.link.queue(&Order::MapsOverlap(kernel.has_overlapping_maps()));
-            }
-            for change in changes {
-                self.link.queue(&match change {
-                    MapChange::Resize(address, length) => Order::ResizeMap(address, length),
-                    MapChange::Fill(address, bytes) => Order::FillMap(address, bytes.into()),
-                });
-            }
+        let changes = kernel.take_map_changes();
+        if changes.iter().any(|change| matches!(change, MapChange::Resize(..))) {
+            self.link.queue(&Order::MapsOverlap(kernel.has_overlapping_maps()));
+        }
+        for change in changes {
+            self.link.queue(&match change {
+                MapChange::Resize(address, length) => Order::ResizeMap(address, length),
+                MapChange::Fill(address, bytes) => Order::FillMap(address, bytes.into()),
+            });
         }
         let quiet = Vec::from_iter(kernel.quiet_descriptors().map(|kind| kind as u8));
         if self.quiet != quiet {
@@ -273,6 +271,7 @@ impl Program {
                 let hashed = if self.side == Side::Client { own } else { Some(&*path) };
                 recipe.used.lock().unwrap_or_else(PoisonError::into_inner).extend(hashed.map(str::to_owned));
             }
+            Report::Forked => linux.kernel.share_with_child(),
             Report::Published => self.proceed(&mut linux.kernel, &Order::Answer(Answer::Returned(0)))?,
             report @ Report::Idle(timer, is_midway) => {
                 self.timer = timer;

@@ -48,6 +48,8 @@ pub(super) struct Programs {
     /// It comes after the events.
     ended: Option<Ended>,
     gaps: Vec<String>,
+    /// The most likely cause of the end that follows.
+    suspect: Option<String>,
     is_preemptible: bool,
     is_terminating: bool,
 }
@@ -106,6 +108,7 @@ impl Programs {
             events: VecDeque::new(),
             ended: None,
             gaps: Vec::new(),
+            suspect: None,
             is_preemptible: true,
             is_terminating: false,
             recipe,
@@ -122,6 +125,7 @@ impl Programs {
 
     fn start_next_command(&mut self, kernel: &mut Kernel) -> Result<(), Ended> {
         if !mem::replace(&mut self.has_begun, true) {
+            kernel.domain.clone_from(&self.recipe.file.domain);
             disk::begin(kernel, &mut self.plan).map_err(unprepared)?;
         }
         if self.plan.commands.len() == 1 && mem::take(&mut self.needs_marker) {
@@ -133,7 +137,11 @@ impl Programs {
         let launch = self.plan.commands.remove(0);
         let kind = if self.is_set_up() { "" } else { "the set-up command " };
         self.name = format!("{kind}{}", launch.executable);
-        let mut program = Program::spawn(Launch { process_id: kernel.process_id, ..launch })?;
+        let mut program = Program::spawn(Launch {
+            process_id: kernel.process_id,
+            disk_has_links: kernel.has_links(),
+            ..launch
+        })?;
         program.syncs_in_background = self.is_set_up();
         if !self.is_set_up() || !self.is_preemptible {
             program.inform(&loader::Order::EndHolds);
@@ -243,6 +251,10 @@ impl Programs {
                 }
             }
             Some(loader::Report::Warning(warning)) => self.events.push_back(ServiceEvent::Warning(warning)),
+            Some(loader::Report::Suspect(what)) => self.suspect = Some(format!("just before, {what}")),
+            Some(loader::Report::Executed(path)) if side == Side::Server && self.is_set_up() => {
+                self.name = path
+            }
             Some(loader::Report::Traced(line)) => {
                 let line = if side == Side::Client { format!("client {line}") } else { line };
                 self.events.push_back(ServiceEvent::log(Source::Loader, line));
@@ -314,6 +326,7 @@ impl Running for Programs {
                 linux.kernel.renew_client();
                 // The simulator drops the notices of an input that ends the run.
                 end.notes.extend(service_branches::line_about_gaps(&self.gaps));
+                end.suspect = self.suspect.take();
                 return Err(end);
             }
             let before = linux.mark();

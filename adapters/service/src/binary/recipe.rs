@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeSet, env, fs, io, path::Path, sync::Mutex};
 
-use wavetank_linux::ASSERTIONS;
+use wavetank_linux::{ASSERTIONS, TEMPORARY_FOLDERS};
 use wavetank_loader::{
-    mounts::{Mounts, normalised},
+    mounts::{Mounts, interpreter_of, normalised},
     protocol::Launch,
 };
 use wavetank_process::Service;
@@ -30,7 +30,7 @@ pub(super) type ReadText<'r> = &'r dyn Fn(&Path) -> io::Result<String>;
 /// A service file that has been checked.
 #[derive(Debug)]
 pub(super) struct Recipe {
-    file: ServiceFile,
+    pub(super) file: ServiceFile,
     pub(super) declared: &'static Service,
     /// The absolute path of the file's folder.
     pub(super) folder: String,
@@ -81,11 +81,25 @@ impl Recipe {
         folder: &Path,
         read: ReadText<'_>,
     ) -> Result<Self, Problem> {
-        let mut mounts = Vec::new();
-        for (inside, on_host) in &file.mounts.0 {
-            let is_below_root = inside.starts_with('/') && normalised(inside) != "/";
-            ensure(is_below_root, inside, "expected an absolute path in the simulation, such as \"/app\"")?;
-            mounts.push((normalised(inside), real_path(&folder.join(on_host), on_host)?));
+        let mut mounts = Mounts::default();
+        for (inside, name) in &file.mounts.0 {
+            ensure(
+                inside.starts_with('/'),
+                inside,
+                "expected an absolute path in the simulation, such as \"/app\"",
+            )?;
+            let given = folder.join(name);
+            let real = real_path(&given, name)?;
+            if normalised(inside) == "/" {
+                ensure(given.is_dir(), name, "only a folder can be mounted at \"/\"")?;
+                mounts.root = Some(real);
+            } else if given.is_symlink() && given.is_file() {
+                // An executable finds its libraries from the target of its link.
+                let link = std::path::absolute(&given).map_or(real, |link| link.display().to_string());
+                mounts.listed.push((normalised(inside), link));
+            } else {
+                mounts.listed.push((normalised(inside), real));
+            }
         }
         let mut templates = Vec::new();
         for files in [Some(&file.files), file.first.files.as_ref(), file.added.files.as_ref()] {
@@ -106,7 +120,6 @@ impl Recipe {
         file.client[0] = found;
         let is_python = client_executable.rsplit('/').next().is_some_and(|name| name.starts_with("python"));
         let client_listing = is_python.then(|| imports::listing(Path::new(&folder), &file.client));
-        let mounts = Mounts::Listed(mounts);
         let mut recipe = Self {
             file,
             declared,
@@ -139,7 +152,7 @@ impl Recipe {
             let plan = self.plan(values, 0)?;
             for path in plan.files.iter().map(|(path, _)| path).chain(&plan.folders) {
                 ensure(
-                    self.mounts.on_host(path).is_none(),
+                    Mounts { root: None, ..self.mounts.clone() }.on_host(path).is_none(),
                     path,
                     "this path is in a mount, which is read-only",
                 )?;
@@ -152,19 +165,28 @@ impl Recipe {
         Ok(())
     }
 
-    /// Also mounts the executable's dynamic linker, wherever the host has it.
+    /// Also mounts the interpreter of a script and the dynamic linker, wherever the host has them.
     fn check_executable(&mut self, path: &str) -> Result<(), String> {
-        let on_host = self.mounts.on_host(path).ok_or("this executable is in none of the `mounts`")?;
-        let Some(linker) = images::at(&on_host)?.layout.interpreter.clone() else { return Ok(()) };
-        let mounted = self.mounts.on_host(&linker);
-        let lacks_linker = |problem| format!("this executable needs a dynamic linker: {problem}");
-        images::at(mounted.as_ref().unwrap_or(&linker)).map_err(lacks_linker)?;
-        if mounted.is_none()
-            && let Mounts::Listed(mounts) = &mut self.mounts
-        {
-            mounts.push((normalised(&linker), linker));
+        let mut on_host =
+            self.mounts.file_on_host(path).ok_or("this executable is in none of the `mounts`")?;
+        if let Some(words) = interpreter_of(&on_host) {
+            on_host = self
+                .provide(&words[0])
+                .map_err(|problem| format!("this script needs an interpreter: {problem}"))?;
         }
-        Ok(())
+        let Some(linker) = images::at(&on_host)?.layout.interpreter.clone() else { return Ok(()) };
+        self.provide(&linker)
+            .map(drop)
+            .map_err(|problem| format!("this executable needs a dynamic linker: {problem}"))
+    }
+
+    /// Mounts the host's executable at this path, unless a mount has one there. Returns its path on the host.
+    fn provide(&mut self, path: &str) -> Result<String, String> {
+        let on_host = self.mounts.file_on_host(path).unwrap_or_else(|| {
+            self.mounts.listed.push((self.mounts.real_path(path), path.to_owned()));
+            path.to_owned()
+        });
+        images::at(&on_host).and(Ok(on_host))
     }
 
     fn launch(
@@ -199,6 +221,9 @@ impl Recipe {
             mounts: self.mounts.clone(),
             is_client: false,
             fixed_listing: None,
+            users_folder: self.folder.clone(),
+            disk_has_links: false,
+            fork: self.file.fork,
             process_id: 0,
             traces_calls: env::var_os("WAVETANK_TRACE_CALLS").is_some_and(|value| value == "1"),
             seed,
@@ -213,13 +238,17 @@ impl Recipe {
     }
 
     pub(super) fn client(&self, values: Values<'_>, seed: u64) -> Result<Launch, Problem> {
+        let mut variables = self.file.client_env.0.clone();
+        if variables.iter().all(|(name, _)| name != "TMPDIR") {
+            variables.push(("TMPDIR".to_owned(), TEMPORARY_FOLDERS[0].to_owned()));
+        }
         Ok(Launch {
             executable: self.client_executable.clone(),
             folder: self.folder.clone(),
-            mounts: Mounts::All,
+            mounts: Mounts { has_all: true, ..Mounts::default() },
             is_client: true,
             fixed_listing: self.client_listing.clone(),
-            ..self.launch(&self.file.client, &self.file.client_env.0, values, seed)?
+            ..self.launch(&self.file.client, &variables, values, seed)?
         })
     }
 
@@ -233,7 +262,7 @@ impl Recipe {
         };
         let mut plan = Plan::default();
         for folder in &file.folders {
-            plan.folders.push(normalised(&expand(values, folder)?));
+            plan.folders.push(self.mounts.real_path(&normalised(&expand(values, folder)?)));
         }
         for (path, name) in &role.files.as_ref().unwrap_or(&file.files).0 {
             let (_, template) = self.templates.iter().find(|(known, _)| known == name).expect("it was read");
@@ -261,6 +290,9 @@ impl Recipe {
             values,
             seed,
         )?);
+        for launch in &mut plan.commands {
+            launch.mounts.replaced.extend(plan.files.iter().map(|(path, _)| path.clone()));
+        }
         Ok(plan)
     }
 }

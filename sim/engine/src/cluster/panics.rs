@@ -42,8 +42,8 @@ pub(crate) enum Panic {
     Removed(CommittedRemoved),
     /// Such a program has checks of its own, and one of them has failed.
     Reported(FailedCheck),
-    /// The process uses something that wavetank cannot simulate.
-    Unsupported(String),
+    /// The process uses something that wavetank cannot simulate. Earlier releases may have reported a crash instead.
+    Unsupported(String, Option<Box<CrashInfo>>),
     /// The real computer has failed to run the process.
     OfHost(String),
 }
@@ -55,7 +55,7 @@ impl Panic {
             Self::InRust { .. } | Self::OfProgram { .. } | Self::Crashed(_) => names::PANIC,
             Self::Removed(_) => names::MONOTONIC,
             Self::Reported(failed) => &failed.check,
-            Self::Unsupported(_) | Self::OfHost(_) => names::UNSUPPORTED,
+            Self::Unsupported(..) | Self::OfHost(_) => names::UNSUPPORTED,
         }
     }
 
@@ -67,7 +67,7 @@ impl Panic {
             Self::Crashed(crash) => format!("{who} runs {}", crash.report),
             Self::Removed(CommittedRemoved { report: words, .. })
             | Self::Reported(FailedCheck { message: words, .. }) => format!("{who}: {words}"),
-            Self::Unsupported(words) => format!("this is a wavetank limitation, not a bug: {who} {words}"),
+            Self::Unsupported(words, _) => format!("this is a wavetank limitation, not a bug: {who} {words}"),
             Self::OfHost(words) => format!(
                 "this is a problem of this computer, not a bug: {who} runs {words}\n  check its free memory \
                  and its limits (`ulimit -a`), and run again, perhaps with fewer threads"
@@ -87,6 +87,9 @@ impl Panic {
                 is_self_reported: true,
                 ..About::default()
             },
+            Self::Unsupported(_, Some(crash)) => {
+                About { former: Some(Box::new(Self::Crashed(crash.clone()).about())), ..About::default() }
+            }
             Self::OfHost(_) => About { kind: Some(HOST.into()), ..About::default() },
             Self::Crashed(crash) if crash.former.is_some() => {
                 let mut present = crash.clone();
@@ -136,7 +139,7 @@ impl Panic {
             Self::OfProgram { .. }
             | Self::Removed(_)
             | Self::Reported(_)
-            | Self::Unsupported(_)
+            | Self::Unsupported(..)
             | Self::OfHost(_) => None,
         }
     }
@@ -152,11 +155,13 @@ impl Panic {
             return Self::Reported(failed.clone());
         }
         if let Some(Unsupported(words)) = payload.downcast_ref() {
-            return Self::Unsupported(words.clone());
+            return Self::Unsupported(words.clone(), None);
         }
         if let Some(crash) = payload.downcast_ref::<CrashInfo>() {
             return match crash.cause {
-                CrashCause::Unsupported => Self::Unsupported(format!("runs {}", crash.report)),
+                CrashCause::Unsupported => {
+                    Self::Unsupported(format!("runs {}", crash.report), crash.former.clone())
+                }
                 CrashCause::Host => Self::OfHost(crash.report.clone()),
                 CrashCause::Implementation | CrashCause::OutOfMemory | CrashCause::EndlessOutput => {
                     Self::Crashed(Box::new(crash.clone()))

@@ -188,7 +188,7 @@ fn start(process: &mut dyn Process, disk: &mut SectorDisk, files: &Rc<RefCell<Fi
 /// Calls an implementation. A panic is returned in words.
 fn caught<T>(act: impl FnOnce() -> T) -> Result<T, Unread> {
     panics::catch(act).map_err(|panic| match panic {
-        Panic::Unsupported(_) | Panic::OfHost(_) => Unread::Unsupported(panic.told_of("it")),
+        Panic::Unsupported(..) | Panic::OfHost(_) => Unread::Unsupported(panic.told_of("it")),
         Panic::InRust { .. }
         | Panic::OfProgram { .. }
         | Panic::Crashed(_)

@@ -186,3 +186,100 @@ fn a_file_of_the_service_replaces_a_built_in_one() {
     subject.write("hosts", "{ip} db{id-1}");
     subject.start().passes().shows(&["10.0.0.1 db0"]);
 }
+
+/// Writes a byte with these flags, and waits for its event.
+const ASYNCHRONOUS_WRITE: &str = r#"void run(void) {
+    printf("found %d\n", *map_file(PROT_READ));
+    fsync(open_file(0));
+    aio_context_t context = 0;
+    struct io_event event;
+    eventfd_t count;
+    struct iocb write = {.aio_data = 5, .aio_lio_opcode = IOCB_CMD_PWRITE, .aio_fildes = open_file(0),
+        .aio_buf = (long)"\7", .aio_nbytes = 1, .aio_rw_flags = FLAGS,
+        .aio_flags = IOCB_FLAG_RESFD, .aio_resfd = eventfd(0, 0)}, *list = &write;
+    assert(syscall(SYS_io_setup, 1, &context) == 0);
+    assert(syscall(SYS_io_getevents, context, 1, 1, &event, &(struct timespec){0, 1000}) == 0);
+    assert(syscall(SYS_io_submit, context, 1, &list) == 1);
+    assert(syscall(SYS_io_getevents, context, 1, 1, &event, 0) == 1);
+    assert(event.data == 5 && event.obj == (long)list && event.res == 1);
+    assert(eventfd_read(write.aio_resfd, &count) == 0 && count == 1);
+    write.aio_fildes = 99;
+    assert(syscall(SYS_io_submit, context, 1, &list) < 0 && errno == EBADF);
+    assert(syscall(SYS_io_destroy, context) == 0);
+    assert(syscall(SYS_io_destroy, context) < 0 && errno == EINVAL);
+}"#;
+
+#[test]
+fn an_asynchronous_write_is_durable_only_if_it_asks_for_that() {
+    let durable = ["writes 1 byte", "n1 syncs", "done", "found 7"];
+    for (flags, trace) in [("RWF_DSYNC", &durable[..]), ("0", &["done", "found 0"])] {
+        let source = ASYNCHRONOUS_WRITE.replace("FLAGS", flags);
+        assert_holds(&source);
+        program(&source).play(&[WAIT, POWER_LOSS]).passes().shows(trace);
+    }
+}
+
+#[test]
+fn signals_can_be_queued_and_read() {
+    let source = "void run(void) {
+        sigset_t set;
+        sigfillset(&set);
+        sigprocmask(SIG_BLOCK, &set, 0);
+        struct pollfd own = {signalfd(-1, &set, 0), POLLIN};
+        struct signalfd_siginfo got[3];
+        assert(read(signalfd(-1, &set, SFD_NONBLOCK), got, sizeof got) < 0 && errno == EAGAIN);
+        for (int value = 7; value < 9; value++) sigqueue(getpid(), SIGRTMIN, (union sigval){value});
+        assert(poll(&own, 1, 0) == 1 && read(own.fd, got, sizeof got) == 2 * sizeof *got);
+        assert(got[0].ssi_int == 7 && got[1].ssi_int == 8 && got[1].ssi_pid == getpid());
+        assert(poll(&own, 1, 0) == 0);
+        ualarm(5000, 0);
+        assert(read(own.fd, got, sizeof got) == sizeof *got && got->ssi_signo == SIGALRM);
+    }";
+    assert_holds(source);
+    let waiting = source.replace("ualarm(5000, 0)", "poll(&own, 1, -1)").replace("SIGALRM", "SIGTERM");
+    program(&waiting).play(&[WAIT, "terminate(n1)", WAIT]).passes().shows(&["gets SIGTERM", "done"]);
+}
+
+#[test]
+fn named_pipes_and_packets_work() {
+    assert_holds(
+        r#"void *writer(void *unused) { int end = open("pipe", O_WRONLY); write(end, "ab", 2); close(end); }
+    void run(void) {
+        char bytes[9];
+        assert(mkfifo("pipe", 0600) == 0);
+        assert(open("pipe", O_WRONLY | O_NONBLOCK) < 0 && errno == ENXIO);
+        spawn(writer);
+        int reader = open("pipe", O_RDONLY), pair[2];
+        assert(read(reader, bytes, 9) == 2 && read(reader, bytes, 9) == 0);
+        assert(socketpair(AF_UNIX, SOCK_SEQPACKET, 0, pair) == 0);
+        assert(write(pair[0], "abc", 3) == 3 && write(pair[0], "de", 2) == 2);
+        close(pair[0]);
+        assert(read(pair[1], bytes, 1) == 1 && read(pair[1], bytes, 9) == 2 && read(pair[1], bytes, 9) == 0);
+    }"#,
+    );
+}
+
+#[test]
+fn a_daemon_can_look_at_itself() {
+    assert_holds(
+        r#"void run(void) {
+        assert(setgid(getgid()) == 0 && setuid(getuid()) == 0 && setpgid(0, 0) == 0);
+        char text[999] = "";
+        dup2(open_file(0), 40);
+        assert(readlink("/proc/self/fd/40", text, sizeof text) > 0 && strstr(text, "/file"));
+        DIR *descriptors = opendir("/proc/self/fd");
+        while (strcmp(readdir(descriptors)->d_name, "40"));
+        int fields = 0;
+        for (FILE *stat = fopen("/proc/self/stat", "r"); fscanf(stat, "%s", text) == 1;) fields++;
+        assert(fields == 52);
+    }"#,
+    );
+}
+
+#[test]
+fn shared_memory_is_empty_after_a_restart() {
+    let source = r#"void run(void) {
+        assert(shm_open("/own", O_RDWR | O_CREAT | O_EXCL, 0600) >= 0 && shm_open("/own", O_RDWR, 0) >= 0);
+    }"#;
+    program(source).play(&[WAIT, KILL]).passes().shows(&["done"; 2]);
+}

@@ -19,6 +19,11 @@ impl Kernel {
         self.disk.find(&path_of(path), Follow::Always).is_ok()
     }
 
+    /// Returns `true` if the disk may have a symbolic link.
+    pub fn has_links(&self) -> bool {
+        self.disk.has_links()
+    }
+
     /// Creates a folder and its parents where they are missing, without a sync.
     pub fn create_folders(&mut self, path: &str) -> Outcome<()> {
         let mut parent = TOP;

@@ -51,7 +51,7 @@ impl Kernel {
         match &open.object {
             Object::Device(Device::Log) => Level { events: WRITABLE, ..Level::default() },
             Object::File(_) | Object::Device(_) => Level { events: READABLE | WRITABLE, ..Level::default() },
-            Object::Pipe(end) => end.level(open.may_read()),
+            Object::Pipe(end) => end.level(),
             Object::Socket => self.network.sockets[&open.id].level(self.network.is_writable(open.id)),
             &Object::Event(Event::Counter { count, .. }) => {
                 Level::new(&[(EPOLLIN, 0 < count), (EPOLLOUT, count < u64::MAX - 1)], 0)
@@ -115,6 +115,7 @@ impl Kernel {
             Object::File(_) | Object::Device(_) => Quiet::No,
             _ if !open.may_read() || self.level(open).events & !WRITABLE != 0 => Quiet::No,
             Object::Event(Event::Poller(_)) => Quiet::Poller,
+            Object::Pipe(end) if end.awaits_writer() => Quiet::Other,
             Object::Pipe(_) if is_blocking => Quiet::BlockingPipe,
             Object::Pipe(_) => Quiet::Pipe,
             Object::Socket if !is_blocking && self.network.sockets[&open.id].is_listening() => {

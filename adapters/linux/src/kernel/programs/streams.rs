@@ -61,8 +61,8 @@ impl Kernel {
         let open = self.descriptors.usable(call.int(0))?;
         let socket = self.network.sockets.get(&open.id);
         attempt.timeout = socket.and_then(|socket| socket.timeout(is_read));
-        let is_stream =
-            socket.is_some_and(|socket| socket.is_stream) || matches!(open.object, Object::Pipe(_));
+        let is_stream = socket.is_some_and(|socket| socket.is_stream && !socket.has_packets)
+            || matches!(open.object, Object::Pipe(_));
         let is_blocking = open.flags & O_NONBLOCK == 0 && flags & (MSG_DONTWAIT | MSG_PEEK) == 0;
         let wants_all = is_stream && is_blocking && (is_write || flags & MSG_WAITALL != 0);
         let count = match outcome {
@@ -124,7 +124,7 @@ impl Kernel {
                     Object::File(file) => {
                         self.disk.size(file.node).wrapping_sub(file.position(&self.disk, 0, SEEK_CUR)?)
                     }
-                    Object::Pipe(end) => end.level(true).unread,
+                    Object::Pipe(end) => end.unread(),
                     Object::Socket => self.network.sockets[&open.id].next_read()?,
                     Object::Device(_) | Object::Event(_) => return Err(ENOTTY.into()),
                 };

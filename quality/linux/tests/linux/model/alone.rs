@@ -26,6 +26,8 @@ pub(crate) fn calls() -> Vec<(Request, Outcome)> {
         (request!(__NR_execve, "program", 0, 0), unsupported("another program")),
         (request!(__NR_kill, 0, SIGTERM), unsupported("a signal to its own process")),
         (request!(__NR_kill, 12_345, 0), Err(ESRCH.into())),
+        // A named pipe would block a sequence. The tests of binaries compare it with Linux.
+        (request!(__NR_mknodat, AT_FDCWD, "pipe", S_IFIFO), Ok(0)),
         // These always fail, as the README's row Fallbacks says.
         (request!(__NR_splice, FILE, 0, 1, 0, 1), Err(EINVAL.into())),
         (request!(__NR_sendfile, 1, FILE, 0, 1), Err(EINVAL.into())),

@@ -96,7 +96,7 @@ impl SimulatedServer {
     ) -> Result<(), Panic> {
         let has_left = self.may_exit(world) && matches!(&panic, Panic::Crashed(crash) if crash.has_exited);
         let may_end = match &panic {
-            Panic::Unsupported(_) | Panic::OfHost(_) => false,
+            Panic::Unsupported(..) | Panic::OfHost(_) => false,
             _ if world.is_damaged(self.id) => true,
             // A hang or memory exhaustion is not an acceptable way to stop, except after an
             // operator error, when nothing is guaranteed.

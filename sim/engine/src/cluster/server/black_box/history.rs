@@ -43,7 +43,7 @@ pub(super) fn record(id @ (server, _): (NodeId, u64), value: &str, service: &Ser
     history.bytes += BYTES_PER_RECORD + value.len();
     if MAX_MIB << 20 < history.bytes {
         let words = format!("records a value beyond the {MAX_MIB} MiB that a history may have. Record less");
-        let limit = Panic::Unsupported(words);
+        let limit = Panic::Unsupported(words, None);
         return world.violate(limit.check(), limit.told_of(server), limit.about());
     }
     let Some(call) = history.call(id) else { return };

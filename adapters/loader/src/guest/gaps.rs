@@ -1,0 +1,113 @@
+//! Remembers what the simulation has denied the guest, since that may be the cause of its failure.
+
+use std::path::Path;
+
+use linux_raw_sys::general::*;
+use wavetank_process::service_branches::UNMOUNTED;
+
+use super::{Guest, call::Call};
+use crate::protocol::{Ending, Report};
+
+/// Standard libraries try these, and have another way.
+const HARMLESS: [&str; 7] =
+    ["rseq", "statx", "membarrier", "openat2", "pidfd_open", "copy_file_range", "splice"];
+
+/// These are nearly always harmless, so they are mentioned only if the guest's end follows at once.
+const MOSTLY_HARMLESS: [&str; 2] = ["IPv6", "get_mempolicy"];
+
+/// The C library and other standard libraries look for paths that begin like these, and do without them.
+const OPTIONAL_PATHS: [&str; 14] = [
+    "/etc/ld.so",
+    "/etc/localtime",
+    "/etc/timezone",
+    "/etc/gai.conf",
+    "/etc/host.conf",
+    "/etc/services",
+    "/etc/ssl/",
+    "/usr/lib/ssl/",
+    "/usr/lib/locale",
+    "/usr/share/locale",
+    "/usr/share/zoneinfo",
+    "/usr/lib/x86_64-linux-gnu/gconv",
+    "/etc/os-release",
+    "/dev/",
+];
+const MAX_UNMOUNTED: usize = 20;
+
+/// The guest has got over a refusal after this many further calls. Writes do not count, since it may print a stack.
+const SUSPECT_CALLS: u32 = 24;
+
+#[derive(Default)]
+pub(super) struct Gaps {
+    reported: Vec<String>,
+    /// A feature that was refused since the guest last waited, and without which hardly any program can continue.
+    pub(super) vital: Option<&'static str>,
+    suspect: String,
+    calls_left: u32,
+}
+
+impl Gaps {
+    pub(super) fn count_call(&mut self, call: Call) {
+        let is_write = matches!(call.number, __NR_write | __NR_writev);
+        self.calls_left = self.calls_left.saturating_sub((!is_write).into());
+    }
+
+    pub(super) fn suspect(&mut self, what: String) {
+        self.suspect = what;
+        self.calls_left = SUSPECT_CALLS;
+    }
+}
+
+impl Guest {
+    /// The report of any later failure lists this feature.
+    pub(super) fn note_gap(&mut self, what: &str) {
+        if !self.gaps.reported.iter().any(|known| known == what) {
+            self.gaps.reported.push(what.to_owned());
+            self.link.send(&Report::Gap(what.to_owned()));
+        }
+    }
+
+    pub(super) fn note_refusal(&mut self, feature: &str) {
+        if HARMLESS.contains(&feature) {
+            return;
+        }
+        self.gaps.suspect(format!("wavetank refused {feature}"));
+        if !MOSTLY_HARMLESS.contains(&feature) {
+            self.note_gap(feature);
+        }
+    }
+
+    /// Notes a normalised path that the guest has not found, if the user may have meant to mount it.
+    pub(super) fn note_missing(&mut self, path: &str) {
+        if path.starts_with("/proc/") || path.starts_with("/sys/") {
+            return self.gaps.suspect(format!("it looked for {path}, which is not simulated"));
+        }
+        let is_optional = OPTIONAL_PATHS.iter().any(|start| path.starts_with(start));
+        let noted = self.gaps.reported.iter().filter(|gap| gap.starts_with(UNMOUNTED)).count();
+        if is_optional || self.launch.is_client || MAX_UNMOUNTED <= noted {
+            return;
+        }
+        if Path::new(path).exists() {
+            self.note_gap(&format!("{UNMOUNTED}{path}"));
+        } else if Path::new(&self.launch.users_folder)
+            .join(Path::new(path).file_name().unwrap_or_default())
+            .is_file()
+        {
+            self.note_gap(&format!("{UNMOUNTED}{path} (beside the service file)"));
+        }
+    }
+
+    pub(super) fn unsupported(&mut self, what: &str) -> ! {
+        self.end(Ending::Unsupported(what.to_owned()))
+    }
+
+    pub(super) fn end(&mut self, ending: Ending) -> ! {
+        let ending = self.gaps.vital.map_or(ending, |what| Ending::Unsupported(what.to_owned()));
+        if 0 < self.gaps.calls_left && matches!(ending, Ending::Exited(1..) | Ending::Killed(..)) {
+            self.link.send(&Report::Suspect(self.gaps.suspect.clone()));
+        }
+        let stack = self.stack(usize::MAX).iter().map(|frame| frame.function.clone()).collect();
+        self.ask(&Report::Ended(ending, stack));
+        unreachable!("the simulator kills a loader that has ended")
+    }
+}

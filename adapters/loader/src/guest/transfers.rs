@@ -1,0 +1,178 @@
+//! Linux's asynchronous I/O. A transfer begins when it is submitted, and is complete when the disk has ended its sync.
+
+use std::collections::VecDeque;
+
+use linux_raw_sys::{errno::*, general::*};
+use litemap::LiteMap;
+
+use super::{
+    Guest,
+    call::{Call, Outcome, PAGE, Stop, ensure},
+    clocks::read_time,
+    host::{self, READ_WRITE},
+    threads::Wait,
+    vdso::SCRATCH,
+};
+use crate::protocol::ThreadId;
+
+/// The opcodes and a flag of `struct iocb`.
+const READ: u16 = 0;
+const WRITE: u16 = 1;
+const SYNC: u16 = 2;
+const SYNC_DATA: u16 = 3;
+const READ_VECTORS: u16 = 7;
+const WRITE_VECTORS: u16 = 8;
+const HAS_COUNTER: u64 = 1;
+
+/// Linux rounds the capacity of a context up to at least a page of events.
+const LEAST_CAPACITY: u32 = 127;
+
+/// Tickets count down from the highest id, which no thread has.
+#[derive(Default)]
+pub(super) struct Transfers {
+    contexts: LiteMap<u64, Context>,
+    running: LiteMap<ThreadId, Transfer>,
+    last_ticket: ThreadId,
+}
+
+struct Context {
+    room: u32,
+    /// Each is a `struct io_event`.
+    events: VecDeque<[u64; 4]>,
+}
+
+struct Transfer {
+    context: u64,
+    /// The address of its `struct iocb`, and the user's data in that.
+    address: u64,
+    data: u64,
+    /// The `eventfd` that announces its end.
+    counter: Option<u64>,
+}
+
+impl Guest {
+    fn context(&mut self, id: u64) -> Outcome<&mut Context> {
+        Ok(self.transfers.contexts.get_mut(&id).ok_or(EINVAL)?)
+    }
+
+    pub(super) fn io_setup(&mut self, capacity: u32, id_at: u64) -> Outcome {
+        ensure(host::read_word(id_at)? == 0 && 0 < capacity, EINVAL)?;
+        // Libraries look for a ring of events at this address, and make a call if there is none.
+        let id = self.allocate(0, PAGE, READ_WRITE, 0)?;
+        let room = capacity.saturating_mul(2).max(LEAST_CAPACITY);
+        self.transfers.contexts.insert(id, Context { room, events: VecDeque::new() });
+        host::write_words(id_at, &[id])
+    }
+
+    pub(super) fn io_destroy(&mut self, id: u64) -> Outcome {
+        self.transfers.contexts.remove(&id).ok_or(EINVAL)?;
+        self.wake_for_events();
+        host::unmap(id, PAGE)
+    }
+
+    pub(super) fn io_submit(&mut self, context: u64, count: u64, list: u64) -> Outcome {
+        self.context(context)?;
+        ensure(0 <= count.cast_signed(), EINVAL)?;
+        for (done, entry) in (0..count).zip((list..).step_by(size_of::<u64>())) {
+            if let Err(error) = host::read_word(entry).and_then(|address| self.submit(context, address)) {
+                return if done == 0 { Err(error) } else { Ok(done) };
+            }
+        }
+        Ok(count)
+    }
+
+    fn submit(&mut self, context: u64, address: u64) -> Outcome<()> {
+        ensure(0 < self.context(context)?.room, EAGAIN)?;
+        let [data, key_and_flags, opcode_and_file, buffer, length, offset, _, notification] =
+            host::read_words(address)?;
+        ensure(0 <= offset.cast_signed(), EINVAL)?;
+        let file = opcode_and_file >> u32::BITS;
+        // Submitting never waits here, and there are no priorities.
+        let flags = key_and_flags >> u32::BITS & !u64::from(RWF_NOWAIT | RWF_HIPRI);
+        host::write_words(SCRATCH, &[buffer, length])?;
+        let call = match opcode_and_file as u16 {
+            READ => Call::new(__NR_pread64, &[file, buffer, length, offset]),
+            READ_VECTORS => Call::new(__NR_preadv, &[file, buffer, length, offset]),
+            WRITE => Call::new(__NR_pwritev2, &[file, SCRATCH, 1, offset, 0, flags]),
+            WRITE_VECTORS => Call::new(__NR_pwritev2, &[file, buffer, length, offset, 0, flags]),
+            SYNC => Call::new(__NR_fsync, &[file]),
+            SYNC_DATA => Call::new(__NR_fdatasync, &[file]),
+            other => return self.refuse(&format!("opcode {other} of io_submit"), EINVAL).map(drop),
+        };
+        let ticket = self.transfers.last_ticket.wrapping_sub(1);
+        self.transfers.last_ticket = ticket;
+        let is_mounted = self.mounted.contains_key(&call.int(0));
+        let outcome = if is_mounted { self.call_on_descriptor(call) } else { self.forward_as(ticket, call) };
+        ensure(outcome != Err(EBADF.into()), EBADF)?;
+        self.count_written(outcome.unwrap_or(0));
+        self.context(context)?.room -= 1;
+        let counter = (notification & HAS_COUNTER != 0).then_some(notification >> u32::BITS);
+        let transfer = Transfer { context, address, data, counter };
+        match outcome {
+            Ok(count) => self.complete(&transfer, count),
+            Err(Stop::Error(errno)) => self.complete(&transfer, u64::from(errno).wrapping_neg()),
+            Err(Stop::NoReturn) => _ = self.transfers.running.insert(ticket, transfer),
+        }
+        Ok(())
+    }
+
+    fn complete(&mut self, transfer: &Transfer, result: u64) {
+        let Ok(context) = self.context(transfer.context) else { return };
+        context.events.push_back([transfer.data, transfer.address, result, 0]);
+        self.wake_for_events();
+        if let Some(counter) = transfer.counter {
+            self.change_counter(__NR_write, counter);
+        }
+    }
+
+    /// Completes the transfers whose syncs have ended.
+    pub(super) fn finish_transfers(&mut self) {
+        let running = &self.transfers.running;
+        let ended =
+            Vec::from_iter(self.link.completed.extract_if(.., |(ticket, _)| running.contains_key(ticket)));
+        for (ticket, result) in ended {
+            let transfer = self.transfers.running.remove(&ticket).expect("it was running");
+            self.complete(&transfer, result);
+        }
+    }
+
+    fn has_too_few_events(&mut self, call: Call) -> bool {
+        self.context(call.args[0]).is_ok_and(|context| (context.events.len() as u64) < call.args[1])
+    }
+
+    fn wake_for_events(&mut self) {
+        for position in 0..self.threads.all.len() {
+            if let Some(Wait::Transfers(call)) = self.threads.all[position].wait
+                && !self.has_too_few_events(call)
+            {
+                let outcome = self.take_events(call);
+                self.threads.all[position].finish(outcome);
+            }
+        }
+    }
+
+    pub(super) fn io_getevents(&mut self, call: Call) -> Outcome {
+        let [_, least, most, _, timeout_at, mask_at] = call.args;
+        ensure(least <= most && 0 <= most.cast_signed(), EINVAL)?;
+        if call.number == __NR_io_pgetevents {
+            self.mask_during_call(host::read_word(mask_at).unwrap_or(0))?;
+        }
+        if self.has_too_few_events(call) {
+            return self.wait(Wait::Transfers(call), read_time(timeout_at, 1)?);
+        }
+        let count = self.take_events(call)?;
+        if count == 0 {
+            self.give_way();
+        }
+        Ok(count)
+    }
+
+    pub(super) fn take_events(&mut self, call: Call) -> Outcome {
+        let context = self.context(call.args[0])?;
+        let count = context.events.len().min(call.args[2] as usize);
+        host::write_words(call.args[3], context.events.make_contiguous()[..count].as_flattened())?;
+        context.events.drain(..count);
+        context.room += count as u32;
+        Ok(count as u64)
+    }
+}

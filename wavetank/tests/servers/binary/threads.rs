@@ -1,0 +1,57 @@
+//! A thread that makes no system calls does not keep the others from running.
+
+use super::{program, program_with};
+use crate::subject::WAIT;
+
+const POLLS: &str = "
+pthread_mutex_t lock;
+volatile long is_ready, polls;
+void *prepare(void *unused) { usleep(5000); is_ready = 1; }
+void run(void) {
+    spawn(prepare);
+    for (; !is_ready; polls++) { pthread_mutex_lock(&lock); pthread_mutex_unlock(&lock); }
+    printf(\"%ld polls\\n\", polls);
+}";
+
+#[test]
+fn a_loop_that_takes_locks_ends_at_the_same_count() {
+    for flag in ["-pie", "-static"] {
+        let subject = program_with(&[flag], POLLS);
+        assert_eq!(subject.start().passes().shows(&["done"]).log_of(1), subject.start().log_of(1));
+    }
+}
+
+#[test]
+fn another_loop_is_not_blamed_but_its_old_entry_matches() {
+    let subject =
+        program(&POLLS.replace("pthread_mutex_lock(&lock);", "")).prefixed("WAVETANK_ANSWER_SECONDS=1");
+    subject.start().violates("Unsupported", &["cannot be interrupted", "run"]);
+    let entry = r#"(signature: (check: "Panic", kind: "hung"), reason: "")"#;
+    subject.write("known.ron", format!("KnownFailures(version: 2, failures: [{entry}])"));
+    subject.explore_with(1, &["--known=known.ron"]).exits(0);
+}
+
+#[test]
+fn a_thread_can_be_held_before_a_lock() {
+    let subject = program(
+        "pthread_mutex_t lock;
+    int balance;
+    void store(int value) { pthread_mutex_lock(&lock); assert(balance++ == value); pthread_mutex_unlock(&lock); }
+    void *deposit(void *unused) { for (;; usleep(100000)) store(balance); }
+    void run(void) { spawn(deposit); spawn(deposit); }",
+    );
+    subject.play(&[WAIT; 2]).passes();
+    subject
+        .play(&[WAIT, r#"preempt(n1, "deposit/store:lock")"#, WAIT, "resume(n1)", WAIT])
+        .violates("Panic", &["balance++"]);
+    subject.search_for(&[], |report| report.lines.iter().any(|line| line["violation"]["check"] == "Panic"));
+}
+
+#[test]
+fn a_calibration_of_the_clock_ends() {
+    let subject = program(
+        "long now(void) { struct timeval time; gettimeofday(&time, 0); return time.tv_usec / 1000; }
+    void run(void) { for (int changes = 0; changes < 20;) changes += now() != now(); }",
+    );
+    subject.on("voters: 5").start().passes().shows(&["done"; 5]);
+}
