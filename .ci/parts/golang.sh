@@ -72,6 +72,7 @@ part_services() {
 
 part_binaries() {
     need python3:/usr/bin/python3 gcc libc6-dev:/usr/lib/x86_64-linux-gnu/libc.a
+    step "the module for clients" /usr/bin/python3 quality/binaries/test_client.py
     step "unchanged binaries" test_servers binary::
 }
 

@@ -43,6 +43,7 @@ part_lints() {
     need_from_pip mypy==2.5.0 PySyncObj==0.3.17 ruff==0.17.8
     local python=(docs/found/pysyncobj docs/found/raftexample/bugs.py quality/rafts quality/mutants/automatic.py)
     python+=(examples/hashicorp-raft/benchmark benches/services/{run,*.py})
+    python+=(wavetank/embedded/service/wavetank_client.py quality/binaries/test_client.py)
     local client clients=({examples/*,quality/binaries/store,quality/mutants/services/*/plain}/client.py)
     clients+=(wavetank/embedded/service/client.py)
     step "Python" python3 -m ruff check --no-cache "${python[@]}" "${clients[@]}"

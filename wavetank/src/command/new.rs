@@ -48,9 +48,10 @@ enum Kind {
 /// The name and the content of a file.
 type Starter = (&'static str, &'static str);
 
-const SERVICE_FILES: [Starter; 2] = [
+const SERVICE_FILES: [Starter; 3] = [
     ("service.ron", include_str!("../../embedded/service/service.ron")),
     ("client.py", include_str!("../../embedded/service/client.py")),
+    ("wavetank_client.py", include_str!("../../embedded/service/wavetank_client.py")),
 ];
 
 /// Writes all of these files or none, and returns the path of the first.
@@ -88,9 +89,10 @@ fn new_raft(folder: &Path, interpreter: &str, file: Starter, output: &mut Output
 
 fn new_service(folder: &Path, output: &mut Output) -> Result<(), Mistake> {
     let path = write(folder, &SERVICE_FILES)?;
-    output.line(format_args!("wrote {path} and client.py. Adapt both to your server, and then run:"));
+    output.line(format_args!("wrote {path}, client.py and its module wavetank_client.py"));
+    output.line(format_args!("Adapt the first two to your server, and then run:"));
     output.line(format_args!("  {} explore {} --seeds 20", implementations::command(), quoted(&path)));
-    output.line(format_args!("For a description of both files, see {}", manual::page("binaries.md")));
+    output.line(format_args!("For a description of these files, see {}", manual::page("binaries.md")));
     Ok(())
 }
 

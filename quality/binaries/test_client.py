@@ -1,0 +1,111 @@
+"""Tests wavetank_client.py outside the simulation, with real pipes and loopback connections."""
+
+import json
+import socket
+import subprocess
+import sys
+import threading
+import unittest
+from pathlib import Path
+
+FOLDER = Path(__file__).resolve().parents[2] / "wavetank/embedded/service"
+CLIENT = """
+import _queue, _thread, signal, sys
+signal.alarm(30)
+before = set(sys.modules)
+from wavetank_client import Refused, Server, loads, serve
+
+def refuse(request):
+    raise Refused
+
+server, queue = Server(int(sys.argv[1])), _queue.SimpleQueue()
+serve(
+    echo=lambda request: print("noise") or request.value,
+    parse=lambda request: loads(request.value),
+    refuse=refuse,
+    invalid=lambda request: b"x",
+    record=lambda request: request.record([3]),
+    wait=lambda request: queue.get(),
+    thread=lambda request: _thread.get_native_id(),
+    imports=lambda request: list(set(sys.modules) - before),
+    http=lambda request: server.http("GET", "/", timeout=request.timeout),
+)
+"""
+RESPONSE = b"HTTP/1.0 200 OK\r\nConnection: Keep-Alive\r\ncontent-length: 1\r\n\r\n"
+
+
+class ClientTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        command = [sys.executable, "-BSc", CLIENT, str(self.listener.getsockname()[1])]
+        pipe = subprocess.PIPE
+        client = self.enterContext(subprocess.Popen(command, cwd=FOLDER, stdin=pipe, stdout=pipe, text=True))
+        assert client.stdin and client.stdout
+        self.requests, self.answers = client.stdin, client.stdout
+
+    def send(self, op: str, **fields: object) -> None:
+        print(json.dumps({"id": 7, "op": op, "timeout": 10, **fields}), file=self.requests, flush=True)
+
+    def ask(self, op: str, **fields: object) -> dict:
+        self.send(op, **fields)
+        return json.loads(self.answers.readline())
+
+    def respond(self, *responses: bytes) -> threading.Thread:
+        """Answers the requests on the next connection, and then closes it."""
+
+        def run() -> None:
+            with self.listener.accept()[0] as connection:
+                for response in responses:
+                    if connection.recv(4096):
+                        connection.sendall(response)
+
+        thread = threading.Thread(target=run, daemon=True)
+        thread.start()
+        return thread
+
+    def test_values_are_json_and_printing_does_not_disturb_them(self) -> None:
+        value = {'"é\n😀': [None, True, 2**63, -0.5]}
+        self.assertEqual(self.ask("echo", value=value), {"id": 7, "result": "ok", "value": value})
+
+    def test_only_refused_is_a_refusal(self) -> None:
+        self.assertEqual(self.ask("refuse")["result"], "refused")
+        for op, error in {"invalid": "b'x' is not a JSON value", "missing": "no handler", "parse": "value"}.items():
+            answer = self.ask(op)
+            self.assertEqual(answer["result"], "unknown")
+            self.assertIn(error, answer["error"])
+
+    def test_incomplete_json_is_a_value_error(self) -> None:
+        for text in ["", "[", '{"a', '{"a": 1', "{}{}"]:
+            self.assertRegex(self.ask("parse", value=text)["error"], "^(Value|JSONDecode)Error")
+
+    def test_a_record_precedes_its_answer(self) -> None:
+        self.assertEqual(self.ask("record"), {"id": 7, "record": [3]})
+        self.assertEqual(json.loads(self.answers.readline())["result"], "ok")
+
+    def test_requests_overlap_and_threads_are_reused(self) -> None:
+        self.send("wait")
+        self.assertEqual(self.ask("thread")["value"], self.ask("thread")["value"])
+
+    def test_no_slow_module_is_imported(self) -> None:
+        self.assertLessEqual(set(self.ask("imports")["value"]), {"wavetank_client", "_json", "_socket", "select"})
+
+    def test_a_connection_is_reused_until_the_server_closes_it(self) -> None:
+        server = self.respond(RESPONSE + b"a", RESPONSE + b"b")
+        self.assertEqual([self.ask("http")["value"] for _ in range(2)], [[200, "a"], [200, "b"]])
+        server.join()
+        self.respond(b"HTTP/1.0 404 Not Found\r\n\r\nno length")
+        self.assertEqual(self.ask("http")["value"], [404, "no length"])
+
+    def test_a_connection_is_dropped_after_a_timeout(self) -> None:
+        self.respond(b"", RESPONSE + b"a")
+        self.assertIn("timed out", self.ask("http", timeout=0.2)["error"])
+        self.respond(RESPONSE + b"b")
+        self.assertEqual(self.ask("http")["value"], [200, "b"])
+
+    def test_a_truncated_response_is_unknown(self) -> None:
+        self.respond(RESPONSE)
+        self.assertIn("closed the connection", self.ask("http")["error"])
+
+
+if __name__ == "__main__":
+    unittest.main()
