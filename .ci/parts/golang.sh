@@ -100,6 +100,10 @@ part_binary_examples() {
         step "$example" with_rates "examples/$example/known.ron" "$wavetank" explore "$service" --seeds "$(amount 200 10)"
         step "the same runs twice" examples/hashicorp-raft/compare_hashes "$wavetank" "$service" "$(amount 50 4)"
     done
+    step "installing dqlite" examples/dqlite/install
+    service=./examples/dqlite/service.ron
+    step "dqlite" "$wavetank" explore "$service" --seeds "$(amount 50 10)"
+    step "the same runs twice" examples/hashicorp-raft/compare_hashes "$wavetank" "$service" "$(amount 50 4)"
     step "compiling a planted bug" quality/mutants/services/build --plain \
         quality/mutants/services/hashicorp-service/apply-reads-the-clock.patch "$CARGO_TARGET_DIR/planted-binary"
     step "the planted bug is found" expect 1 'violates StateMachineSafety' \
