@@ -110,6 +110,14 @@ part_binary_examples() {
         "$wavetank" explore "$CARGO_TARGET_DIR/planted-binary/service.ron" --seeds 10 --shrink 0
 }
 
+part_runtimes() {
+    need python3:/usr/bin/python3 nodejs:/usr/bin/node
+    need openjdk-17-jdk-headless:/usr/lib/jvm/java-17-openjdk-amd64/bin/javac
+    apt-cache show erlang-base &> /dev/null || step "updating the package lists" apt-get update -qq
+    step "the command" build_command
+    step "a server on each runtime" quality/binaries/runtimes/test "$CARGO_TARGET_DIR/debug/wavetank"
+}
+
 part_oldest_go() {
     test_go 1.25
 }

@@ -30,7 +30,7 @@ part_lints() {
 
     local scripts
     mapfile -t scripts < <(grep -rl '^#!/usr/bin/env bash' .ci benches docs quality/compat quality/mutants)
-    scripts+=(examples/*/install examples/restate/reproduce)
+    scripts+=(examples/*/install examples/restate/reproduce quality/binaries/runtimes/{build,test})
     step "scripts" shellcheck --external-sources --check-sourced "${scripts[@]}"
     step "the CI script" .ci/test_run
     if has_micromamba; then
@@ -43,8 +43,8 @@ part_lints() {
     need_from_pip mypy==2.5.0 PySyncObj==0.3.17 ruff==0.17.8
     local python=(docs/found/pysyncobj docs/found/raftexample/bugs.py quality/rafts quality/mutants/automatic.py)
     python+=(examples/hashicorp-raft/benchmark benches/services/{run,*.py})
-    python+=(wavetank/embedded/service/wavetank_client.py quality/binaries/test_client.py)
-    local client clients=({examples/*,quality/binaries/store,quality/mutants/services/*/plain}/client.py)
+    python+=(wavetank/embedded/service/wavetank_client.py quality/binaries/{test_client,runtimes/server}.py)
+    local client clients=({examples/*,quality/binaries/*,quality/mutants/services/*/plain}/client.py)
     clients+=(wavetank/embedded/service/client.py)
     step "Python" python3 -m ruff check --no-cache "${python[@]}" "${clients[@]}"
     local mypy=(python3 -m mypy --cache-dir "$CARGO_TARGET_DIR/mypy" --ignore-missing-imports --disallow-untyped-defs)
