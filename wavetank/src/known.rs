@@ -84,7 +84,10 @@ impl Gate {
     pub(crate) fn excuses(&self, violation: &Violation, source: Source<'_>) -> bool {
         let Some(file) = &self.file else { return false };
         // These two violations are never excused, because they make all other results unreliable.
-        if [names::DETERMINISM, names::UNSUPPORTED].contains(&&*violation.check) {
+        // But an entry keeps matching what an earlier release reported as a crash.
+        if [names::DETERMINISM, names::UNSUPPORTED].contains(&&*violation.check)
+            && violation.about.former.is_none()
+        {
             return false;
         }
         let signature = StableSignature::of(violation);

@@ -74,9 +74,9 @@ pub(super) fn update(opened: &KnownFile, seen: &Seen) -> Result<(KnownFile, Chan
     Ok((file, change))
 }
 
-/// The crash of a client is a bug in the test, and says nothing about the server.
+/// The crash of a client is a bug in the test, and says nothing about the server. Nor does a limit of wavetank.
 pub(super) fn is_acceptable(signature: &StableSignature) -> bool {
-    signature.kind.as_deref() != Some(names::CLIENT)
+    signature.kind.as_deref() != Some(names::CLIENT) && signature.check != names::UNSUPPORTED
 }
 
 fn apply(file: &mut KnownFile, seen: &Seen) -> Change {

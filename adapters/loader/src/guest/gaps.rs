@@ -79,7 +79,7 @@ impl Guest {
 
     /// Notes a normalised path that the guest has not found, if the user may have meant to mount it.
     pub(super) fn note_missing(&mut self, path: &str) {
-        if path.starts_with("/proc/") || path.starts_with("/sys/") {
+        if ["/proc", "/sys"].iter().any(|folder| Path::new(path).starts_with(folder)) {
             return self.gaps.suspect(format!("it looked for {path}, which is not simulated"));
         }
         let is_optional = OPTIONAL_PATHS.iter().any(|start| path.starts_with(start));

@@ -119,6 +119,10 @@ impl Guest {
             return Ok(address);
         }
         ensure(!(mounted.is_some() && is_shared && is_writable), EACCES)?;
+        // As on a file system with `noexec`. Compilers that map their code twice then use plain memory.
+        if mounted.is_none() && is_shared && protection & PROT_EXEC != 0 {
+            return self.refuse("code in a shared map", EPERM);
+        }
         let address = self.allocate(wanted, length, PROT_NONE, flags)?;
         if let Some(file) = mounted {
             return self.map_mounted(&file, address..address + length, protection, offset);

@@ -45,7 +45,8 @@ fn an_unsuitable_executable_is_rejected() {
     let mut foreign = fs::read(built("probe")).unwrap();
     let truncated = foreign[..5_000].to_vec();
     foreign[PROCESSOR_BYTE] += 1;
-    let cases = [(truncated, "damaged"), (b"#!/bin/sh\n".into(), "a script"), (foreign, "x86-64")];
+    let cases =
+        [(truncated, "damaged"), (b"#!/bin/missing\n".into(), "needs an interpreter"), (foreign, "x86-64")];
     for (subject, (content, message)) in subjects.into_iter().zip(cases) {
         subject.write("other", content);
         assert_rejected_in_place(subject, r#""store","#, r#""other","#, message);

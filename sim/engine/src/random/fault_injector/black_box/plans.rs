@@ -35,6 +35,9 @@ const STALL_TIMEOUTS: u64 = 6;
 /// The maximum number of leaders that are deposed in a row.
 const MAX_TERMS: u64 = 4;
 
+/// A power loss gives up waiting for unsynced data after about this many writes.
+const MEAN_SYNCED_WRITES: u64 = 12;
+
 type Link = (NodeId, NodeId);
 
 pub(super) fn cut(links: &[Link]) -> impl Iterator<Item = Stage> {
@@ -175,11 +178,27 @@ pub(super) fn cut_power_after_write(turn: &mut Turn<'_>, victim: NodeId) -> Vec<
         all.iter().filter(is_slowed).map(action).collect::<Vec<_>>()
     };
     let mut stages = set_disks(&slow);
-    stages.extend([Stage::Write(leader), Stage::Await(Goal::Answered, turn.timeout() / 2)]);
+    stages.push(Stage::Then(write_until_unsynced, leader));
     stages.extend(all.iter().map(|&server| Stage::Do(Action::LosePower { server, fate: None })));
     stages.extend(set_disks(usual));
     stages.extend(all.iter().map(|&server| Stage::Do(Action::Start(server))));
     stages
+}
+
+/// A sync may miss only some writes, such as those that cross a page. So this looks for one that leaves something to lose.
+fn write_until_unsynced(turn: &mut Turn<'_>, leader: NodeId) -> Vec<Stage> {
+    let repeat_if_synced = |turn: &mut Turn<'_>, leader| {
+        if turn.cluster.is_all_synced() && !turn.one_in(MEAN_SYNCED_WRITES) {
+            write_until_unsynced(turn, leader)
+        } else {
+            Vec::new()
+        }
+    };
+    vec![
+        Stage::Write(leader),
+        Stage::Await(Goal::Answered, turn.timeout() / 2),
+        Stage::If(Goal::Acknowledged, repeat_if_synced, leader),
+    ]
 }
 
 /// Lets a few syncs take so long that the others may elect a leader meanwhile.
