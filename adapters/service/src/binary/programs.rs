@@ -203,7 +203,10 @@ impl Programs {
         for line in text.lines().filter(|line| !line.trim().is_empty()) {
             let event = self.client.receive(line, self.now, self.is_midway()).map_err(|problem| {
                 let quoted = String::from_iter(line.chars().take(QUOTED_CHARACTERS));
-                failure(ERROR, format!("{ERROR}: {problem}\n  {quoted}"))
+                let mut end = failure(ERROR, format!("{ERROR}: {problem}\n  {quoted}"));
+                // The end of a long line may be read between two turns, when neither program runs.
+                end.crash.is_of_client = true;
+                end
             })?;
             self.events.extend(self.client.warnings.drain(..).map(ServiceEvent::Warning).chain(event));
         }
