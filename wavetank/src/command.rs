@@ -24,6 +24,7 @@ mod manual;
 mod mistake;
 mod output;
 mod render;
+mod trace;
 mod shell;
 mod programs;
 mod go_module;

@@ -25,6 +25,8 @@ pub mod action;
 #[doc(hidden)] // Internal.
 pub mod backdrop;
 pub mod event;
+#[doc(hidden)] // Internal.
+pub mod live;
 mod causes;
 mod panics;
 mod self_audit;

@@ -29,6 +29,7 @@ use super::{
     shrink,
     style::OPEN,
     target::{GivenRun, Target},
+    trace::TracePrinter,
 };
 
 /// Replay a run from a seed or a file
@@ -91,7 +92,10 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     if arguments.save.is_some() {
         target.assert_listable()?;
     }
-    let report = target.play(Keep { trace: true, recording: true, ..Keep::default() })?;
+    let mut printer = TracePrinter::new(arguments.trace, arguments.json);
+    let keep = Keep { trace: true, recording: true, ..Keep::default() };
+    let report = printer.stream(output, || target.play(keep))?;
+    printer.finish(&report.trace, output);
     breakpoint.assert_reached(report.events)?;
     let checked = arguments.check_determinism;
     let difference = if checked { check_determinism(arguments, &target, &report)? } else { None };
@@ -211,11 +215,6 @@ impl Replayed<'_> {
     }
 
     fn print_json(&self, output: &mut Output) {
-        if self.arguments.trace {
-            for line in self.report.trace.iter().filter(|event| event.what.is_in_json()) {
-                output.json(line);
-            }
-        }
         let line = Object::default()
             .with_verdict(&self.verdict)
             .with("hash", self.report.hash.to_string())
@@ -233,7 +232,6 @@ impl Replayed<'_> {
 
     fn print(&self, output: &mut Output) {
         if self.arguments.trace {
-            render::trace(output, &self.report.trace);
             output.line("");
         }
         let Report { hash, events, operations, tally, .. } = &self.report;

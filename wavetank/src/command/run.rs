@@ -40,6 +40,7 @@ use super::{
     shell::quoted,
     style::OPEN,
     target::Target,
+    trace::TracePrinter,
 };
 
 /// Run scenarios
@@ -112,12 +113,13 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output) -> Result<Exit, Mi
     let files = scenario_files(paths)?;
     files::assert_kept(&files, &[&arguments.html])?;
     for path in files {
-        let mut played = PlayedFile::of(&path, implementation, arguments.timer_seed);
+        let mut printer = TracePrinter::new(arguments.trace, arguments.json);
+        let mut played = PlayedFile::of(&path, implementation, arguments.timer_seed, &mut printer, output);
         played.pass_through(&gate);
         played_by.extend(played.target.as_ref().map(Target::implementation));
         exit = exit.max(counts.add(&played));
         memory::note(exit);
-        played.print(arguments, output);
+        played.print(arguments, &printer, output);
         played.add_warnings(&mut warnings);
         output.flush();
         all.extend(arguments.html.is_some().then_some(played));
@@ -242,7 +244,13 @@ struct PlayedFile {
 
 impl PlayedFile {
     /// Plays the run in a file.
-    fn of(path: &Path, implementation: Option<&str>, timer_seed: Option<u64>) -> Self {
+    fn of(
+        path: &Path,
+        implementation: Option<&str>,
+        timer_seed: Option<u64>,
+        printer: &mut TracePrinter,
+        output: &mut Output,
+    ) -> Self {
         let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
         let file = path.display().to_string();
         let source = match io::read(path, io::MAX_RUN_BYTES) {
@@ -259,9 +267,10 @@ impl PlayedFile {
                 target.seed_timers(seed);
             }
             let (outcome, tally) = match target.scenario() {
-                Some(scenario) => play::play_warned(scenario, target.subject()),
+                Some(scenario) => printer.stream(output, || play::play_warned(scenario, target.subject())),
                 None => {
-                    let report = target.play(Keep { trace: true, ..Keep::default() })?;
+                    let report =
+                        printer.stream(output, || target.play(Keep { trace: true, ..Keep::default() }))?;
                     let verdict = Ok(replay::verdict_of(&target, &report, None));
                     let Report { trace, events, hash, tally, .. } = report;
                     (Outcome { verdict, passed_over: Vec::new(), trace, events, hash }, tally)
@@ -343,14 +352,12 @@ impl PlayedFile {
         trace
     }
 
-    fn print(&self, arguments: &Arguments, output: &mut Output) {
+    fn print(&self, arguments: &Arguments, printer: &TracePrinter, output: &mut Output) {
         let Outcome { verdict, passed_over, trace, .. } = &self.outcome;
         match (arguments.trace, arguments.json) {
             (false, _) => (),
-            (true, true) => {
-                trace.iter().filter(|event| event.what.is_in_json()).for_each(|line| output.json(line));
-            }
-            (true, false) => render::trace(output, &self.trace_before_verdict()),
+            (true, true) => printer.finish(trace, output),
+            (true, false) => printer.finish(&self.trace_before_verdict(), output),
         }
         if let Err(mistake) = verdict {
             output.mistake(&Mistake::Scenario(mistake.clone()));

@@ -106,6 +106,7 @@ impl World {
             shown_numbers: self.shown_numbers.clone(),
             beginning: self.beginning.clone(),
             trace: self.trace.clone(),
+            live: None,
             recording: self.recording.clone(),
             branches: self.branches.clone(),
             places: self.places.clone(),

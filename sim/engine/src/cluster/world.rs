@@ -28,6 +28,7 @@ use super::{
     entry::{Entry, FIRST_ADDED},
     exchange::Arrivals,
     implementation::Implementation,
+    live::LiveTrace,
     per_server::PerServer,
     queue::{Queue, Scheduled},
     service_state::{History, Outages, Roster, ServiceState, Setup, Statuses, Work},
@@ -101,6 +102,7 @@ pub(super) struct World {
     pub(super) fingerprint: Fingerprint,
     /// The trace, if it is kept.
     pub(super) trace: Option<Vec<Event>>,
+    pub(super) live: Option<LiveTrace>,
     /// The beginning of a disk request, if nothing has been added to the trace since.
     pub(super) beginning: Option<Box<(ServerRequest, Event)>>,
     /// The actions so far, if they are kept.
@@ -186,6 +188,7 @@ impl World {
             shown_numbers: LiteMap::new(),
             fingerprint: Fingerprint::default(),
             trace: keep.trace.then(Vec::new),
+            live: keep.trace.then(LiveTrace::claim).flatten(),
             beginning: None,
             recording: keep.recording.then(Vec::new),
             is_manual: false,
@@ -234,6 +237,13 @@ impl World {
     }
 
     fn add_to_trace(&mut self, cause: Option<u64>, what: What) {
+        self.push_event(cause, what);
+        if let (Some(live), Some(trace)) = (&mut self.live, &self.trace) {
+            live.update(trace);
+        }
+    }
+
+    fn push_event(&mut self, cause: Option<u64>, what: What) {
         let Some(trace) = &mut self.trace else { return };
         trace.extend(self.beginning.take().map(|beginning| beginning.1));
         let cause = cause.map(|cause| self.shown_numbers.get(&cause).copied().unwrap_or(cause));
@@ -242,7 +252,7 @@ impl World {
 
     /// Notes that a request begins. The trace shows this only if something else comes before its end.
     pub(super) fn note_beginning(&mut self, request: ServerRequest, what: What) {
-        self.add_to_trace(None, what);
+        self.push_event(None, what);
         self.beginning = self.trace.as_mut().and_then(Vec::pop).map(|event| Box::new((request, event)));
     }
 
