@@ -3,6 +3,8 @@
 mod calls;
 mod declaration;
 
+use std::net::SocketAddrV4;
+
 use raft_core::{LogIndex, MemberChange, NodeId};
 
 pub use calls::*;
@@ -57,6 +59,26 @@ pub enum Notice {
         name: String,
         details: String,
     },
+    Clue(Clue),
+}
+
+/// Something that may explain why a service does not serve. It never affects a run.
+#[derive(Clone, Debug)]
+pub enum Clue {
+    Listens(SocketAddrV4),
+    Dials(Dial),
+    /// The set-up command that runs from now on, or `None` once the server itself starts.
+    SetUpCommand(Option<String>),
+}
+
+/// An attempt to open a TCP connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Dial {
+    pub address: SocketAddrV4,
+    /// The number of the server with that address, if there can be one.
+    pub server: Option<u64>,
+    /// Always `false` in a Go service, whose client is a part of the server's process.
+    pub is_of_client: bool,
 }
 
 /// A notice or a log line that counts only when the file operations before it are done.

@@ -40,6 +40,7 @@ mod interrupt;
 mod memory;
 mod determinism;
 mod target;
+mod diagnosis;
 mod shrink;
 mod journal;
 mod known;
@@ -99,7 +100,7 @@ struct Arguments {
     /// Number of threads to use [default: one per core]
     #[arg(long, global = true, display_order = 100, value_name = "N", value_parser = value_parser!(u64).range(1..=MAX_THREADS))]
     threads: Option<u64>,
-    /// Kinds of faults to leave out of random runs (e.g. power_loss,pause)
+    /// Kinds of faults to leave out of random runs (e.g. power_loss,pause), or all
     #[arg(long, global = true, display_order = 99, value_name = "FAULTS", value_delimiter = ',', value_parser = input::parse_fault)]
     without: Vec<String>,
 }

@@ -7,7 +7,7 @@ use wavetank_process::{
     Boot, Context, Label, Output, Service,
     fs::simulated,
     raft_core::NodeId,
-    service::{Instruction, Notice, Remains},
+    service::{Clue, Dial, Instruction, Notice, Remains},
     service_branches,
 };
 
@@ -182,6 +182,10 @@ impl System for Linux {
             Remark::AssertionsOpened => Notice::Counted(service_branches::ASSERTIONS_OPENED),
             Remark::NoAddressReuse => Notice::Warning(NO_ADDRESS_REUSE.to_owned()),
             Remark::ReliesOnTemporaryFile => Notice::Warning(DATA_IN_TMP.to_owned()),
+            Remark::Listens(address) => Notice::Clue(Clue::Listens(address)),
+            Remark::Dials { address, server, is_of_client } => {
+                Notice::Clue(Clue::Dials(Dial { address, server, is_of_client }))
+            }
         };
         self.kernel.take_remarks().into_iter().map(notice).collect()
     }

@@ -75,6 +75,8 @@ pub(crate) enum ServiceEvent {
     Assertions(String),
     /// The simulation has refused this, and the service has continued.
     Gap(String),
+    /// See [`Clue::SetUpCommand`](wavetank_process::service::Clue::SetUpCommand).
+    SetUpCommand(Option<String>),
     /// See [`Notice::Warning`](wavetank_process::service::Notice::Warning).
     Warning(String),
     /// The service cannot continue. The text begins with a verb, such as "uses".

@@ -11,7 +11,7 @@ use wavetank_process::{
     logging::{self, Level, Line},
     preemption::{Hold, Preemption, PreemptionOrder},
     raft_core::{LogIndex, MemberChange, NodeId},
-    service::{Instruction, Notice, Pending, Remains, Status},
+    service::{Clue, Instruction, Notice, Pending, Remains, Status},
     service_branches::{self, interned},
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -210,6 +210,9 @@ impl<S: System> Supervisor<S> {
                 self.notices.push(context.pending(Notice::Counted(counter)));
             }
             ServiceEvent::Warning(warning) => self.notices.push(context.pending(Notice::Warning(warning))),
+            ServiceEvent::SetUpCommand(command) => {
+                self.notices.push(context.pending(Notice::Clue(Clue::SetUpCommand(command))));
+            }
             ServiceEvent::Unsupported(what) => panic_any(Unsupported(what)),
             ServiceEvent::Declaration(_) | ServiceEvent::UseInInit(_) | ServiceEvent::Verdict(_) => (),
         }
@@ -298,8 +301,17 @@ impl<S: System> Supervisor<S> {
                 context.emit(Output::Halt { reason: format!("it exits with the code {code} after SIGTERM") });
             }
             _ if is_excused => self.await_restart(context),
-            _ => self.fail(end.crash, exit),
+            _ => {
+                self.keep_clues();
+                self.fail(end.crash, exit)
+            }
         }
+    }
+
+    /// The run is about to end, so the clues of this input cannot wait for its file operations.
+    fn keep_clues(&mut self) {
+        let clues = self.system().take_notices().into_iter().filter(|it| matches!(it, Notice::Clue(_)));
+        self.notices.extend(clues.map(|report| Pending { report, file_operations: 0 }));
     }
 
     fn await_restart(&mut self, context: &mut Context<'_>) {

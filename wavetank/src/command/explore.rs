@@ -37,6 +37,7 @@ use wavetank_sim::{
 };
 
 use super::{
+    diagnosis::Diagnosis,
     duration::parse_duration,
     exit::{Exit, exit_codes},
     files::FOLDER,
@@ -212,6 +213,18 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output) -> Result<Exit
     let programs = implementations::known().find(&[arguments.implementation.or_usual()])?;
     let interrupt = &Interrupt::watch()?;
     let explored = run_seeds(arguments, &programs[0], gate, interrupt, output)?;
+    if let Some(diagnosis) = &explored.diagnosis {
+        diagnosis.print(output);
+        let (command, flag) = (implementations::command(), implementations::flag(explored.implementation));
+        output.hint(format_args!(
+            "to see the full trace: {command} replay {} {flag} --without all --trace",
+            diagnosis.seed
+        ));
+        output.hint(
+            "the remaining seeds were skipped. To run them and shrink their failures, add --output FOLDER",
+        );
+        return Ok(Exit::Violation);
+    }
     explored.print(arguments, None, interrupt, output)
 }
 
@@ -246,6 +259,8 @@ struct Explored<'a> {
     /// Whether everything could be written to the output folder.
     kept: Result<(), Mistake>,
     unfinished: Vec<Unfinished>,
+    /// Why the service fails even without faults, if that has stopped the runs.
+    diagnosis: Option<Diagnosis>,
 }
 
 impl Explored<'_> {
@@ -319,7 +334,9 @@ fn run_seeds<'a>(
             || seed % TIMED_SEEDS_APART == TIMED_SEEDS_APART - 1
             || 0 < known.options(&**program, *seed).faults.short_terms
     };
-    let runner = Runner::new(&known, program, gate, seeds.clone().filter(is_run), &cutoff);
+    // JSON, an output folder, known failures and an exam all need the results of every seed.
+    let needs_all_seeds = *json || journal.is_some() || gate.has_file() || arguments.prefers_short_terms;
+    let runner = Runner::new(&known, program, gate, seeds.clone().filter(is_run), &cutoff, !needs_all_seeds);
     let mut left = seeds.clone().skip(summary.runs() as usize).filter(is_run);
     let wanted = seeds.end() - seeds.start() + 1;
     let mut progress = match (enough_events, until) {
@@ -400,6 +417,7 @@ fn run_seeds<'a>(
         wall,
         kept,
         unfinished: runner.unfinished(),
+        diagnosis: runner.into_diagnosis(),
     })
 }
 

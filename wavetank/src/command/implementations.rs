@@ -30,6 +30,9 @@ use super::{
     shell::quoted,
 };
 
+/// Stands for every kind of fault in `--without`.
+pub(super) const ALL_FAULTS: &str = "all";
+
 /// The implementations that can be named, the model of their faults, and the checks.
 #[derive(Clone)]
 pub(crate) struct Implementations {
@@ -93,7 +96,10 @@ pub(super) fn turn_off(faults: &[String]) {
 
 /// The argument that turns the same faults off again, after a space. Empty if all are on.
 pub(super) fn without_flag() -> String {
-    let faults = KNOWN.with_borrow(|known| known.without.join(","));
+    let faults = KNOWN.with_borrow(|known| {
+        let has_none = known.without.len() == FaultModel::reported_names().len();
+        if has_none { ALL_FAULTS.to_owned() } else { known.without.join(",") }
+    });
     if faults.is_empty() { faults } else { format!(" --without {faults}") }
 }
 
@@ -118,6 +124,8 @@ pub(super) fn command() -> String {
 impl Implementations {
     /// The same implementations, whose random runs do not have these faults.
     pub(super) fn without(mut self, faults: &[String]) -> Self {
+        let all = Vec::from_iter(FaultModel::reported_names().into_iter().map(str::to_owned));
+        let faults = if faults.iter().any(|fault| fault == ALL_FAULTS) { &all } else { faults };
         self.model = self.model.without(faults);
         self.without.extend_from_slice(faults);
         self.without.sort();

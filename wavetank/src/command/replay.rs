@@ -18,6 +18,7 @@ use wavetank_sim::{
 
 use super::{
     determinism::{self, Record},
+    diagnosis::Diagnosis,
     duration::parse_limit,
     exit::{Exit, exit_codes},
     files::{self, OutputKind},
@@ -106,10 +107,19 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
     let verdict = verdict_of(&target, &report, difference.as_ref());
     // Before signals are watched, since its trials have no cutoff.
     let warnings = target.warnings(report.tally.warnings);
+    // A trace is the explanation that the user has asked for.
+    let diagnosed_seed = target.seed().filter(|_| !arguments.trace && difference.is_none());
+    let diagnosis = diagnosed_seed
+        .and_then(|seed| Diagnosis::of(&implementations::known(), &target.programs[0], seed, &report));
+    match &diagnosis {
+        Some(diagnosis) if arguments.json => diagnosis.print_aside(),
+        Some(diagnosis) => diagnosis.print(output),
+        None => (),
+    }
+    let is_diagnosed = diagnosis.is_some();
+    let prints_shrunk_run = !(arguments.json || arguments.trace || is_diagnosed);
     let short = match &verdict {
-        Verdict::Fail(_)
-            if difference.is_none() && (arguments.html.is_some() || !(arguments.json || arguments.trace)) =>
-        {
+        Verdict::Fail(_) if difference.is_none() && (arguments.html.is_some() || prints_shrunk_run) => {
             let limit = Effort::of(arguments.until).limit(&Interrupt::watch()?.cutoff(None));
             shrink::with_progress(&target, &report, &limit)
         }
@@ -123,6 +133,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output) -> Result<Exit,
         arguments,
         warnings,
         short,
+        is_diagnosed,
         is_saved: matches!(saved, Some(Ok(()))),
         is_drawn: matches!(drawn, Some(Ok(()))),
         verdict,
@@ -201,6 +212,8 @@ struct Replayed<'a> {
     warnings: Vec<Warning>,
     /// The shrunk run, if the run fails and there is no other explanation.
     short: Option<ShrunkFailure>,
+    /// Whether a diagnosis has already explained the failure.
+    is_diagnosed: bool,
     /// Whether the run was the same every time, if this was checked.
     deterministic: Option<bool>,
     /// Whether the run was saved to a file.
@@ -303,6 +316,9 @@ impl Replayed<'_> {
                 output.line("");
                 let command = self.arguments.given.command("shrink");
                 output.hint(format_args!("to save this as a scenario: {command}"));
+            }
+            None if self.is_diagnosed => {
+                output.line(violation.to_string().lines().next().unwrap_or_default());
             }
             None => {
                 output.lines(violation);

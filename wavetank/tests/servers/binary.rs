@@ -59,7 +59,7 @@ fn unattended(words: &str) -> Subject {
 }
 
 /// A server in C. `source` defines `void run(void)`, after which the server sleeps.
-fn program(source: &str) -> Subject {
+pub(crate) fn program(source: &str) -> Subject {
     program_with(&[], source)
 }
 
@@ -72,7 +72,7 @@ fn program_with(flags: &[&str], source: &str) -> Subject {
 /// Edits of the service file.
 impl Subject {
     #[track_caller]
-    fn edited(self, old: &str, new: &str) -> Self {
+    pub(crate) fn edited(self, old: &str, new: &str) -> Self {
         let file = self.read("service.ron");
         assert!(file.contains(old), "{old} is missing in {file}");
         self.write("service.ron", file.replacen(old, new, 1));
@@ -99,7 +99,7 @@ impl Subject {
     }
 
     /// Lets the client begin with these lines of Python.
-    fn with_prologue(self, lines: &str) -> Self {
+    pub(crate) fn with_prologue(self, lines: &str) -> Self {
         self.write("client.py", format!("{lines}\n{}", self.read("client.py")));
         self
     }

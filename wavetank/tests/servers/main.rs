@@ -13,5 +13,6 @@ mod report;
 mod subject;
 mod go;
 mod binary;
+mod diagnosis;
 mod hashes;
 mod nightly;

@@ -1,11 +1,14 @@
 //! What the kernel notices about a process, although no call fails because of it.
 
-use std::{mem, ops::Range};
+use std::{mem, net::SocketAddrV4, ops::Range};
 
 use wavetank_fs::disk::TOP;
 
 use super::Kernel;
-use crate::disk::{Damage, Follow, Path};
+use crate::{
+    disk::{Damage, Follow, Path},
+    network::{MAX_SERVERS, ip_of},
+};
 
 /// See the [module documentation](self).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,6 +23,17 @@ pub enum Remark {
     NoAddressReuse,
     /// It has read data that an earlier process has left in `/tmp`.
     ReliesOnTemporaryFile,
+    /// It listens for TCP connections.
+    Listens(SocketAddrV4),
+    /// It has tried to open a TCP connection.
+    Dials {
+        /// The destination.
+        address: SocketAddrV4,
+        /// The number of the server with that address, if there can be one.
+        server: Option<u64>,
+        /// Whether the process is the client of a binary.
+        is_of_client: bool,
+    },
 }
 
 impl Kernel {
@@ -44,6 +58,14 @@ impl Kernel {
         if let Ok(folder) = self.disk.find(&Path { start: TOP, text: b"tmp".into() }, Follow::Never) {
             self.disk.old_temporary_files = self.disk.nodes_from(folder);
         }
+    }
+
+    pub(super) fn note_dial(&mut self, address: SocketAddrV4) {
+        let ip = *address.ip();
+        let own = (ip.is_loopback() || ip.is_unspecified()).then_some(self.settings.server);
+        let server = own.or_else(|| (1..=MAX_SERVERS).find(|server| ip_of(*server) == ip));
+        let is_of_client = self.network.last_private_id.is_some();
+        self.remarks.push(Remark::Dials { address, server, is_of_client });
     }
 
     pub(super) fn note_read(&mut self, file: u64, offset: u64, length: u64) {

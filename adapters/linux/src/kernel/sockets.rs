@@ -164,6 +164,7 @@ impl Kernel {
         self.network.listen(id)?;
         if let Address::Inet(local) = self.network.sockets[&id].local {
             self.report_use(format!("listens on port {}", local.port()));
+            self.remarks.push(Remark::Listens(local));
         }
         Ok(0)
     }
@@ -192,6 +193,9 @@ impl Kernel {
         let address = self.destination(id, &bytes)?;
         if let Address::Inet(remote) = address {
             self.report_use(format!("connects to port {}", remote.port()));
+            if self.network.sockets[&id].is_stream {
+                self.note_dial(remote);
+            }
         }
         let connected = self.network.connect(id, &address);
         // An unconnected socket polls as ready. Reset the known readiness, so that the process is

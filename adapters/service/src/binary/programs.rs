@@ -137,6 +137,8 @@ impl Programs {
         let launch = self.plan.commands.remove(0);
         let kind = if self.is_set_up() { "" } else { "the set-up command " };
         self.name = format!("{kind}{}", launch.executable);
+        let command = (!self.is_set_up()).then(|| launch.arguments.join(" "));
+        self.events.push_back(ServiceEvent::SetUpCommand(command));
         let mut program = Program::spawn(Launch {
             process_id: kernel.process_id,
             disk_has_links: kernel.has_links(),

@@ -1,11 +1,15 @@
 //! Information about a cluster that reports need but that events do not contain. It is stored in
 //! the first event of a trace, so that a report can be generated from the trace alone.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddrV4,
+};
 
 use wavetank_process::{
     Bytes, ClientId, Observation, Vocabulary,
     raft_core::{EntryId, LogIndex, NodeId},
+    service::{Clue, Dial, Ending, Notice},
 };
 
 use crate::{
@@ -31,12 +35,52 @@ pub struct Backdrop {
     pub calls: BTreeMap<String, wavetank_process::RequestId>,
     /// What the user has to know about a service, although it fails no check.
     pub warnings: BTreeSet<String>,
+    /// What each server of a service has shown of its configuration.
+    #[doc(hidden)] // Internal.
+    pub clues: BTreeMap<NodeId, Clues>,
     /// Names the time limit that the cluster has missed, and how to raise it. It is not part of the violation,
     /// because a recording has the same violation without waiting.
     pub time_limit: Option<String>,
     /// The final state of the run. `None` if the run is still in progress or its last events were
     /// scheduled manually.
     pub end: Option<End>,
+}
+
+/// Follows the finding in a service's violation of liveness. The report of a run without faults leaves it out.
+#[doc(hidden)] // Internal.
+pub const DESPITE_HEALING: &str = ", although all faults were healed long ago";
+
+/// What may explain why one server of a service does not serve.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)] // Internal.
+pub struct Clues {
+    /// Includes those that have been closed since.
+    pub listeners: BTreeSet<SocketAddrV4>,
+    pub dials: BTreeSet<Dial>,
+    /// The set-up command that is still running.
+    pub set_up_command: Option<String>,
+    /// The error of the first call that had one.
+    pub first_error: Option<String>,
+    pub has_refused: bool,
+    pub has_served: bool,
+    /// The index in its last status.
+    pub applied: Option<LogIndex>,
+}
+
+impl Clues {
+    pub(super) fn add(&mut self, notice: &Notice) {
+        match notice {
+            Notice::Clue(Clue::Listens(address)) => _ = self.listeners.insert(*address),
+            Notice::Clue(Clue::Dials(dial)) => _ = self.dials.insert(*dial),
+            Notice::Clue(Clue::SetUpCommand(command)) => self.set_up_command.clone_from(command),
+            Notice::Finished(_, Ending::Unknown(error)) => {
+                _ = self.first_error.get_or_insert_with(|| error.clone());
+            }
+            Notice::Finished(_, Ending::Refused) => self.has_refused = true,
+            Notice::Finished(_, Ending::Succeeded(_)) => self.has_served = true,
+            _ => (),
+        }
+    }
 }
 
 /// The state of a cluster after the last event of a run.

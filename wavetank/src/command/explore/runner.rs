@@ -1,11 +1,11 @@
-//! Runs the seeds of an exploration. Stops early if the implementation hangs or turns out to be
-//! nondeterministic, since further runs would be useless.
+//! Runs the seeds of an exploration. Stops early if the implementation hangs, turns out to be
+//! nondeterministic or fails even without faults, since further runs would be useless.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     slice,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc, Mutex, OnceLock, PoisonError,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -18,7 +18,7 @@ use wavetank_sim::{
 };
 
 use crate::{
-    command::implementations::Implementations,
+    command::{diagnosis::Diagnosis, implementations::Implementations},
     determinism,
     hangs::{self, Hangs},
     known::{Gate, Source},
@@ -26,6 +26,9 @@ use crate::{
 
 /// This many seeds of a user's implementation are run twice at the beginning. So is every seed that fails.
 const REPEATED_SEEDS: usize = 3;
+
+/// Among this many seeds of a service, the first of each cluster size is diagnosed if it fails.
+const EARLY_SEEDS: usize = 16;
 
 /// A seed that is cut off is reported if it has run for this many times the average, and at least this long.
 const LONG_RUN_FACTOR: u32 = 10;
@@ -68,6 +71,16 @@ fn is_disturbed(report: &Report) -> bool {
     matches!(&report.verdict, Verdict::Fail(violation) if violation.is_of_host())
 }
 
+/// Returns the first seed of each cluster size, since a single server works even with wrong addresses of peers.
+fn first_of_each_size(
+    known: &Implementations,
+    program: &dyn Implementation,
+    seeds: impl Iterator<Item = u64>,
+) -> Vec<u64> {
+    let mut sizes = BTreeSet::new();
+    seeds.take(EARLY_SEEDS).filter(|seed| sizes.insert(known.options(program, *seed).tank.voters)).collect()
+}
+
 /// Runs seeds, on any thread.
 pub(super) struct Runner<'a> {
     known: &'a Implementations,
@@ -76,7 +89,11 @@ pub(super) struct Runner<'a> {
     repeated: Vec<u64>,
     cutoff: Cutoff,
     hangs: Hangs,
-    is_unrepeatable: Arc<AtomicBool>,
+    /// Whether further runs would be useless.
+    is_stopped: Arc<AtomicBool>,
+    diagnosed_seeds: Vec<u64>,
+    diagnosis: OnceLock<Diagnosis>,
+    stops_at_diagnosis: bool,
     /// The runs that have failed, until they are [taken](Self::take_failures).
     failures: Mutex<BTreeMap<u64, Report>>,
     times: Mutex<Times>,
@@ -87,13 +104,18 @@ impl<'a> Runner<'a> {
         known: &'a Implementations,
         program: &'a Arc<dyn Implementation>,
         gate: &'a Gate,
-        seeds: impl Iterator<Item = u64>,
+        seeds: impl Iterator<Item = u64> + Clone,
         cutoff: &Cutoff,
+        stops_at_diagnosis: bool,
     ) -> Self {
         let hangs = Hangs::default();
-        let is_unrepeatable = Arc::new(AtomicBool::new(false));
-        let flag = Arc::clone(&is_unrepeatable);
+        let is_stopped = Arc::new(AtomicBool::new(false));
+        let flag = Arc::clone(&is_stopped);
         let cutoff = cutoff.or(&hangs.cutoff()).or(&Cutoff::when(move || flag.load(Ordering::Relaxed)));
+        let diagnosed_seeds = match program.declaration().service {
+            Some(_) => first_of_each_size(known, &**program, seeds.clone()),
+            None => Vec::new(),
+        };
         // The tests of wavetank show that its own implementations are deterministic.
         let is_built_in = known.is_program && known.has(program.name());
         let repeated = seeds.take(if is_built_in { 0 } else { REPEATED_SEEDS }).collect();
@@ -104,7 +126,10 @@ impl<'a> Runner<'a> {
             repeated,
             cutoff,
             hangs,
-            is_unrepeatable,
+            is_stopped,
+            diagnosed_seeds,
+            diagnosis: OnceLock::new(),
+            stops_at_diagnosis,
             failures: Mutex::default(),
             times: Mutex::default(),
         }
@@ -132,6 +157,9 @@ impl<'a> Runner<'a> {
         let mut report = report?;
         let is_first = self.repeated.contains(&seed);
         let is_new_failure = |verdict: &Verdict| matches!(verdict, Verdict::Fail(violation) if !self.gate.excuses(violation, Source::Seed(seed)));
+        if self.diagnosed_seeds.contains(&seed) && is_new_failure(&report.verdict) {
+            self.diagnose(seed, &report);
+        }
         if !has_hung && !is_disturbed(&report) && (is_first || is_new_failure(&report.verdict)) {
             if is_first {
                 // What a program draws when it starts differs only in another process.
@@ -140,13 +168,33 @@ impl<'a> Runner<'a> {
             if run().is_some_and(|again| again.hash != report.hash && !is_disturbed(&again)) {
                 let violation = determinism::unrepeatable(&format!("seed {seed}"), || self.run_traced(seed));
                 report.verdict = Verdict::Fail(violation);
-                self.is_unrepeatable.store(true, Ordering::Relaxed);
+                self.is_stopped.store(true, Ordering::Relaxed);
             }
         }
         if is_new_failure(&report.verdict) {
             self.failures.lock().unwrap_or_else(PoisonError::into_inner).insert(seed, report.clone());
         }
         Some(report)
+    }
+
+    fn diagnose(&self, seed: u64, report: &Report) {
+        let diagnosis = self.cutoff.apply(|| Diagnosis::of(self.known, self.program, seed, report)).flatten();
+        // A known failure of the trial does not explain the new failure of this seed.
+        let is_new = |it: &Diagnosis| !self.gate.excuses(&it.violation, Source::Seed(seed));
+        let Some(diagnosis) = diagnosis.filter(is_new) else { return };
+        self.diagnosis.get_or_init(|| {
+            if self.stops_at_diagnosis {
+                self.is_stopped.store(true, Ordering::Relaxed);
+            } else {
+                diagnosis.print_aside();
+            }
+            diagnosis
+        });
+    }
+
+    /// The diagnosis that has stopped the runs, if there is one.
+    pub(super) fn into_diagnosis(self) -> Option<Diagnosis> {
+        self.diagnosis.into_inner().filter(|_| self.stops_at_diagnosis)
     }
 
     /// Runs a seed with a trace, in a new subprocess if the implementation is one.

@@ -10,8 +10,8 @@ use wavetank_process::{
 use crate::{
     checking::{checks::About, members::listed, names},
     cluster::{
-        Cluster, action::Demand, implementation::Implementation, panics::Panic, service_state::CHECK_NOT_RUN,
-        world::World,
+        Cluster, action::Demand, backdrop::DESPITE_HEALING, implementation::Implementation, panics::Panic,
+        service_state::CHECK_NOT_RUN, world::World,
     },
     environment::client::Unsettled,
 };
@@ -56,7 +56,7 @@ fn lagging_member(cluster: &Cluster, index: LogIndex) -> Option<Unsettled> {
             Some(shown) => {
                 (MEMBERS_DISAGREE, format!("{id} has only applied index {}, and not {index}", shown.applied))
             }
-            None => ("no-status", format!("{id} reports no status")),
+            None => (Unsettled::NO_STATUS, format!("{id} reports no status")),
         };
         Some(Unsettled { kind, servers: vec![id], words })
     })?;
@@ -87,7 +87,7 @@ pub(super) fn check(cluster: &mut Cluster, demand: Demand, has_status: bool) {
     let mut about = About { clause: Some(INVARIANT.into()), kind: Some(kind.into()), ..About::default() };
     about.symptom = symptom(cluster, kind, has_status).map(Box::from);
     about.error = root_error(cluster, &servers).map(Box::from);
-    let mut message = format!("{words}, although all faults were healed long ago");
+    let mut message = format!("{words}{DESPITE_HEALING}");
     message.extend(cluster.lost_member().map(|lost| format!(", except that {lost} stays down")));
     if !cluster.roster().damaged.is_empty() {
         message += &format!(", except for the damage to {}", listed(&cluster.roster().damaged));

@@ -84,7 +84,11 @@ pub(super) fn observe(
 
 fn take_notice(notice: &Notice, service: &Service, server: &SimulatedServer, world: &mut World) {
     let id = server.id();
+    if let Some(backdrop) = world.backdrop() {
+        backdrop.clues.entry(id).or_default().add(notice);
+    }
     match notice {
+        Notice::Clue(_) => (),
         Notice::Confirmed(change) => {
             let is_removal = matches!(change, MemberChange::Remove(_));
             world.reach(id, if is_removal { branches::MEMBER_REMOVED } else { branches::VOTER_ADDED });
@@ -117,6 +121,9 @@ fn read_status(server: &SimulatedServer, world: &mut World) {
     let Some((digest, status)) = shown.filter(|_| server.status().hears()) else { return };
     world.fingerprint.absorb(halves(digest));
     if let Some(status) = status {
+        if let Some(backdrop) = world.backdrop() {
+            backdrop.clues.entry(server.id()).or_default().applied = Some(status.applied);
+        }
         statuses::record(status, server, world);
     }
 }

@@ -187,8 +187,9 @@ pub struct Unsettled {
 }
 
 impl Unsettled {
-    pub(crate) const CLIENT_NOT_SERVED: &str = "client-not-served";
-    pub(crate) const MEMBER_DOES_NOT_SERVE: &str = "member-does-not-serve";
+    pub const CLIENT_NOT_SERVED: &str = "client-not-served";
+    pub const MEMBER_DOES_NOT_SERVE: &str = "member-does-not-serve";
+    pub const NO_STATUS: &str = "no-status";
 }
 
 impl Fork for dyn Recorder {

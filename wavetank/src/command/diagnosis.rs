@@ -1,0 +1,102 @@
+//! Explains why a service does not start or serve even without faults.
+//!
+//! The cause is then usually in its configuration or its client, and a report about faults would mislead. So a
+//! seed that fails like this is followed by a trial: the recovery phase alone, on a new cluster of the same size.
+//!
+//! Invariant: a diagnosis changes no verdict, and a seed that passes costs no trial.
+
+mod clues;
+
+use std::{io::Write as _, slice, sync::Arc};
+
+use linearizability::printable::printable;
+use wavetank_sim::{
+    checking::{checks::Violation, names},
+    cluster::{Keep, backdrop::DESPITE_HEALING, implementation::Implementation},
+    environment::client::Unsettled,
+    random::run::{self, Report},
+};
+
+use super::{
+    implementations::{ALL_FAULTS, Implementations},
+    output::Output,
+    render::count,
+    style::FAILED,
+};
+use crate::report::inert;
+
+/// Why a service fails without faults.
+pub(super) struct Diagnosis {
+    pub(super) seed: u64,
+    /// That of the trial.
+    pub(super) violation: Violation,
+    heading: String,
+    lines: Vec<String>,
+}
+
+/// Returns the violation of a run in which the service, or one of its members, may never have worked.
+fn failure_to_serve(report: &Report) -> Option<&Violation> {
+    let violation = report.verdict.violation().filter(|violation| !violation.is_of_host())?;
+    let is_suspect = match &*violation.check {
+        names::LIVENESS => true,
+        names::PANIC | names::UNSUPPORTED => !report.tally.has_served,
+        _ => false,
+    };
+    is_suspect.then_some(violation)
+}
+
+impl Diagnosis {
+    /// Returns `None` unless the run of this seed has failed, and a run without faults fails the same check.
+    pub(super) fn of(
+        known: &Implementations,
+        program: &Arc<dyn Implementation>,
+        seed: u64,
+        report: &Report,
+    ) -> Option<Self> {
+        program.declaration().service?;
+        let original = failure_to_serve(report)?;
+
+        let mut options = known.clone().without(&[ALL_FAULTS.to_owned()]).options(&**program, seed);
+        // The shortest fault phase. The recovery phase then sends requests to every member.
+        options.faults.events = 1;
+        let keep = Keep { trace: true, ..Keep::default() };
+        let trial = run::run(&options, known.subject(slice::from_ref(program)), seed, keep);
+        let violation = failure_to_serve(&trial).filter(|it| it.check == original.check)?;
+        let problem = match violation.about.kind.as_deref() {
+            Some(names::CLIENT) => "has a client that fails",
+            _ if violation.check != names::LIVENESS => "fails before it serves",
+            // The seed has shown that it can serve, so it only needs longer to start than the trial allows.
+            Some(Unsettled::CLIENT_NOT_SERVED) if report.tally.has_served && !trial.tally.has_served => {
+                return None;
+            }
+            Some(Unsettled::CLIENT_NOT_SERVED) => "does not serve",
+            Some(Unsettled::MEMBER_DOES_NOT_SERVE | Unsettled::NO_STATUS) => {
+                "has a member that does not serve"
+            }
+            _ if clues::idle_member(&trial).is_some() => "has a member that applies nothing",
+            // Wrong values are bugs, which a shrunk run explains better.
+            _ => return None,
+        };
+        let size = count(options.tank.voters, "server");
+        let heading = format!("{} {problem}, even without faults ({size})", program.name());
+        let message = format!("{}: {}", violation.check, violation.message.replacen(DESPITE_HEALING, "", 1));
+        let lines = message.lines().map(str::to_owned).chain(clues::lines(&trial, violation)).collect();
+        Some(Self { seed, violation: violation.clone(), heading, lines })
+    }
+
+    pub(super) fn print(&self, output: &mut Output) {
+        output.styled(FAILED, &self.heading, "");
+        self.lines.iter().for_each(|line| output.line(line));
+        output.line("");
+        output.flush();
+    }
+
+    /// Prints to standard error, for a command whose results must stay as they are.
+    pub(super) fn print_aside(&self) {
+        let mut stderr = anstream::stderr().lock();
+        for line in [&self.heading].into_iter().chain(&self.lines) {
+            // If standard error is closed, the results still have the failure.
+            _ = writeln!(stderr, "{}", inert(&printable(line)));
+        }
+    }
+}

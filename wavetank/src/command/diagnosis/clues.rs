@@ -1,0 +1,140 @@
+//! Describes what the servers did in a run without faults. Servers that did the same share a line.
+
+use std::{collections::BTreeMap, net::SocketAddrV4};
+
+use wavetank_process::{
+    raft_core::{LogIndex, NodeId},
+    service::Dial,
+    service_branches,
+};
+use wavetank_sim::{
+    checking::{checks::Violation, names},
+    cluster::{
+        backdrop::Clues,
+        event::{Event, What},
+    },
+    random::run::Report,
+};
+
+type Servers = BTreeMap<NodeId, Clues>;
+
+/// These keep a diagnosis on one screen.
+const MAX_LINES_OF_A_KIND: usize = 6;
+const LOG_LINES: usize = 4;
+
+/// The targets of log lines in a trace, each with the words that follow the server's name.
+const LOGS: [(&str, &str); 2] = [("log", ""), ("client", "'s client")];
+
+pub(super) fn lines(trial: &Report, violation: &Violation) -> Vec<String> {
+    let Some(backdrop) = Event::backdrop(&trial.trace) else { return Vec::new() };
+    let servers = &backdrop.clues;
+    // A crash ends the run while other servers are still starting, and its message already has the log.
+    let has_waited = violation.check == names::LIVENESS;
+    let mut lines = Vec::new();
+    if has_waited {
+        lines.extend(grouped(servers, |clues| {
+            clues.set_up_command.as_ref().map(|command| format!("the set-up command `{command}` never exits"))
+        }));
+    }
+    lines.extend(grouped(servers, |clues| match joined(&clues.listeners) {
+        none if none.is_empty() => has_waited.then(|| "listens on no TCP port".to_owned()),
+        addresses => Some(format!("listens on {addresses}")),
+    }));
+    let failed_dials =
+        grouped(servers, |clues| clues.dials.iter().filter_map(|dial| failed_dial(dial, servers)));
+    let has_failed_dials = !failed_dials.is_empty();
+    lines.extend(failed_dials);
+    if has_waited {
+        // The first error of a server that works only shows that it was still starting.
+        let works = |clues: &Clues| clues.has_served && trial.tally.has_served;
+        lines.extend(grouped(servers, |clues| first_error(clues).filter(|_| !works(clues))));
+        let gaps = trial.branches.keys().filter_map(|name| name.strip_prefix(service_branches::REFUSED));
+        lines.extend(service_branches::line_about_gaps(&Vec::from_iter(gaps.map(str::to_owned))));
+        let blamed = violation.about.servers.iter().chain(servers.keys()).next();
+        if let Some(server) = idle_member(trial).or(blamed.copied()) {
+            lines.extend(last_log_lines(&trial.trace, server));
+        }
+        // This comes last, because a service is rarely just slow.
+        lines.extend(backdrop.time_limit.clone().filter(|_| !has_failed_dials));
+    }
+    lines
+}
+
+/// Returns a server that has applied nothing, although another one has.
+pub(super) fn idle_member(trial: &Report) -> Option<NodeId> {
+    const NOTHING: Option<LogIndex> = Some(LogIndex(0));
+    let servers = &Event::backdrop(&trial.trace)?.clues;
+    let (idle, _) = servers.iter().find(|(_, clues)| clues.applied == NOTHING)?;
+    servers.values().any(|clues| NOTHING < clues.applied).then_some(*idle)
+}
+
+fn joined(items: impl IntoIterator<Item = impl ToString>) -> String {
+    Vec::from_iter(items.into_iter().map(|item| item.to_string())).join(", ")
+}
+
+/// Returns a line for each finding, which begins with the servers that it applies to.
+fn grouped<'s, Findings: IntoIterator<Item = String>>(
+    servers: &'s Servers,
+    findings: impl Fn(&'s Clues) -> Findings,
+) -> Vec<String> {
+    let mut groups = BTreeMap::<String, Vec<NodeId>>::new();
+    for (id, clues) in servers {
+        for finding in findings(clues) {
+            groups.entry(finding).or_default().push(*id);
+        }
+    }
+    let shown =
+        groups.iter().take(MAX_LINES_OF_A_KIND).map(|(finding, ids)| format!("{}: {finding}", joined(ids)));
+    let omitted = groups.len().saturating_sub(MAX_LINES_OF_A_KIND);
+    shown.chain((0 < omitted).then(|| format!("  and {omitted} more"))).collect()
+}
+
+/// Returns `None` if anything has ever listened at the address, since dials fail in every cluster while it starts.
+fn failed_dial(dial: &Dial, servers: &Servers) -> Option<String> {
+    let Dial { address, server, is_of_client } = *dial;
+    let who = if is_of_client { "the client " } else { "" };
+    let Some(number) = server else {
+        return Some(format!("{who}dials {address}, which is not an address in the cluster"));
+    };
+    let listeners =
+        servers.iter().filter(|(id, _)| id.number() == number).flat_map(|(_, clues)| &clues.listeners);
+    let on_port = Vec::from_iter(listeners.filter(|listener| listener.port() == address.port()));
+    if on_port.iter().any(|listener| accepts(**listener, address)) {
+        return None;
+    }
+    let name = if address.ip().is_loopback() { String::new() } else { format!(" (n{number})") };
+    Some(match on_port.first() {
+        Some(listener) => {
+            format!("{who}dials {address}{name}, but that port is only open on {}", listener.ip())
+        }
+        None => format!("{who}dials {address}{name}, where nothing listens"),
+    })
+}
+
+fn accepts(listener: SocketAddrV4, dialed: SocketAddrV4) -> bool {
+    // Linux sends a dial of 0.0.0.0 to the loopback address.
+    let is_looped_back = dialed.ip().is_unspecified() && listener.ip().is_loopback();
+    listener == dialed || listener.ip().is_unspecified() || is_looped_back
+}
+
+fn first_error(clues: &Clues) -> Option<String> {
+    match &clues.first_error {
+        Some(error) => Some(format!("the client's first error: {}", error.trim().lines().next()?)),
+        None => (clues.has_refused && !clues.has_served).then(|| "every request is refused".to_owned()),
+    }
+}
+
+fn last_log_lines(trace: &[Event], id: NodeId) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (target, whose) in LOGS {
+        let mut log = Vec::from_iter(trace.iter().filter_map(|event| match &event.what {
+            What::Logged { server, line } if *server == id && line.target == target => Some(&line.message),
+            _ => None,
+        }));
+        // A loop of retries would hide what came before it.
+        log.dedup();
+        lines.extend((!log.is_empty()).then(|| format!("last log lines of {id}{whose}:")));
+        lines.extend(log[log.len().saturating_sub(LOG_LINES)..].iter().map(|line| format!("  {line}")));
+    }
+    lines
+}
