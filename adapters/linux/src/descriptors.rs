@@ -1,5 +1,7 @@
 //! The table of descriptors. Several of them may refer to one open file, and share its flags and offset.
 
+use std::{cell::Cell, rc::Rc};
+
 use linux_raw_sys::{errno::*, general::*};
 use litemap::LiteMap;
 
@@ -34,6 +36,8 @@ pub(crate) struct Open {
     /// Whether the file was readable, and whether it was writable, as far as the process knows.
     pub(crate) known_readiness: [bool; 2],
     pub(crate) edges: Edges,
+    /// Whether a read would wait, as of the last sample of the edges.
+    pub(crate) blocks_readers: Rc<Cell<bool>>,
 }
 
 impl Open {
@@ -71,21 +75,39 @@ impl Default for Limits {
     }
 }
 
+/// The descriptors of one process.
+#[derive(Debug, Default)]
+pub(crate) struct Table {
+    pub(crate) entries: Vec<Option<Descriptor>>,
+    pub(crate) limits: Limits,
+    /// All lower numbers are in use.
+    maybe_free: usize,
+    /// The numbers whose [outlook](crate::Outlook) may have changed.
+    pub(crate) touched: Vec<i32>,
+}
+
+impl Table {
+    pub(crate) fn touch(&mut self, open: &Open) {
+        let is_own =
+            |number: &&i32| matches!(self.entries.get(**number as usize), Some(Some(it)) if it.id == open.id);
+        self.touched.extend(open.descriptors.iter().filter(is_own));
+    }
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Descriptors {
-    /// The descriptor table of the running process.
-    pub(crate) table: Vec<Option<Descriptor>>,
-    pub(crate) limits: Limits,
+    /// That of the running process.
+    pub(crate) table: Table,
     pub(crate) open: LiteMap<Id, Box<Open>>,
 }
 
 impl Descriptors {
     pub(crate) fn numbers(&self) -> Vec<i32> {
-        (0..).zip(&self.table).filter_map(|(number, descriptor)| descriptor.map(|_| number)).collect()
+        (0..).zip(&self.table.entries).filter_map(|(number, descriptor)| descriptor.map(|_| number)).collect()
     }
 
     pub(crate) fn descriptor(&mut self, number: i32) -> Outcome<&mut Descriptor> {
-        Ok(self.table.get_mut(number as usize).and_then(Option::as_mut).ok_or(EBADF)?)
+        Ok(self.table.entries.get_mut(number as usize).and_then(Option::as_mut).ok_or(EBADF)?)
     }
 
     /// Returns what a descriptor refers to, even if it was opened with `O_PATH`.
@@ -102,14 +124,14 @@ impl Descriptors {
 
     /// New descriptors have lower numbers than this.
     pub(crate) fn limit(&self) -> usize {
-        let [soft, _] = self.limits.0[RLIMIT_NOFILE as usize];
+        let [soft, _] = self.table.limits.0[RLIMIT_NOFILE as usize];
         MAX_DESCRIPTORS.min(soft as usize)
     }
 
     /// The lowest number from `least` on that is not in use.
     pub(crate) fn free(&self, least: usize) -> Outcome<i32> {
-        let is_free = |number: &usize| self.table.get(*number).is_none_or(Option::is_none);
-        Ok((least..self.limit()).find(is_free).ok_or(EMFILE)? as i32)
+        let is_free = |number: &usize| self.table.entries.get(*number).is_none_or(Option::is_none);
+        Ok((least.max(self.table.maybe_free)..self.limit()).find(is_free).ok_or(EMFILE)? as i32)
     }
 
     /// Assigns the unused descriptor `number` to a newly opened file.
@@ -123,14 +145,18 @@ impl Descriptors {
             is_shared_with_child: false,
             known_readiness: [false; 2],
             edges: Edges::default(),
+            blocks_readers: Rc::default(),
         };
         self.open.insert(id, Box::new(open));
         self.insert(number, Descriptor { id, closes_on_exec: flags & O_CLOEXEC != 0 });
     }
 
     pub(crate) fn insert(&mut self, number: i32, descriptor: Descriptor) {
-        self.table.resize(self.table.len().max(number as usize + 1), None);
-        self.table[number as usize] = Some(descriptor);
+        self.table.entries.resize(self.table.entries.len().max(number as usize + 1), None);
+        self.table.entries[number as usize] = Some(descriptor);
+        self.table.maybe_free +=
+            self.table.entries[self.table.maybe_free..].iter().take_while(|it| it.is_some()).count();
+        self.table.touched.push(number);
         self.open[&descriptor.id].descriptors.push(number);
     }
 
@@ -139,7 +165,9 @@ impl Descriptors {
         let open = self.any(number)?;
         open.descriptors.retain(|other| *other != number);
         let id = open.id;
-        self.table[number as usize] = None;
+        self.table.entries[number as usize] = None;
+        self.table.maybe_free = self.table.maybe_free.min(number as usize);
+        self.table.touched.push(number);
         Ok(id)
     }
 }

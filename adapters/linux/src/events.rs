@@ -64,6 +64,8 @@ pub(crate) struct Edges {
     pub(crate) for_readers: u64,
     pub(crate) for_writers: u64,
     for_all: u64,
+    /// The sum of these at the last sample.
+    sampled: u64,
 }
 
 impl Level {
@@ -75,12 +77,15 @@ impl Level {
 }
 
 impl Edges {
-    pub(crate) fn sample(&mut self, level: Level) {
+    /// Returns `true` if there has been an edge since the last sample.
+    pub(crate) fn sample(&mut self, level: Level) -> bool {
         let new = level.events & !self.last.events;
         self.for_readers += u64::from(new & READABLE != 0 || self.last.unread < level.unread);
         self.for_writers += u64::from(new & WRITABLE != 0);
         self.for_all += u64::from(new & (ALWAYS | EPOLLRDHUP) != 0 || self.last.shutdowns < level.shutdowns);
         self.last = level;
+        let count = self.count(READABLE | WRITABLE);
+        mem::replace(&mut self.sampled, count) != count
     }
 
     pub(crate) fn count(&self, wanted: u32) -> u64 {

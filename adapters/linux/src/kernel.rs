@@ -28,7 +28,7 @@ use crate::{
 pub use calls::{CALLS, Scope, Support, name_of_call, support};
 pub use news::{Forecast, News, Shortcut};
 pub use paths::TEMPORARY_FOLDERS;
-pub use programs::{Attempt, Quiet, Side};
+pub use programs::{Attempt, CERTAIN_ROOM, Outlook, Quiet, Side};
 pub use remarks::Remark;
 
 /// The time at which a server's clock begins: 1 January 2026, in nanoseconds since 1970.
@@ -127,7 +127,7 @@ impl Kernel {
         self.end_children();
         self.close_all();
         self.disk.end_process();
-        self.descriptors.limits = Limits::default();
+        self.descriptors.table.limits = Limits::default();
         self.process_id += 1;
         self.news.clear();
         self.assertions.clear();

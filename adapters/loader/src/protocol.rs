@@ -29,8 +29,14 @@ pub enum Order {
     Write(u64, Bytes),
     /// A call that had to wait has returned this result, or this negated `errno`.
     Completed(ThreadId, u64),
-    /// A [`wavetank_linux::Quiet`] for each descriptor.
-    Quiet(Bytes),
+    /// A descriptor, and the two fields of its [`wavetank_linux::Outlook`].
+    Outlook(i32, u8, bool),
+    /// Makes a [copy](Report::Copied) of an idle loader, which has this seed and uses the pipes at these paths.
+    Copy {
+        input: String,
+        output: String,
+        seed: u64,
+    },
     /// The address of a file's map, and its accessible length.
     ResizeMap(u64, u64),
     FillMap(u64, Bytes),
@@ -109,6 +115,10 @@ pub enum Report {
     Call(Call),
     /// A call that is certain to wait. It gets no answer.
     Wait(Call),
+    /// A write that is certain to succeed. It gets no answer.
+    Write(Call),
+    /// The process id of the copy, unless the host has refused it.
+    Copied(Option<u32>),
     /// Ends a call that waits. If the flag is set, the answer is the number of bytes that it has transferred.
     Cancel(ThreadId, bool),
     Memory(Option<Bytes>),
@@ -256,6 +266,10 @@ pub struct Inbox {
 }
 
 impl Inbox {
+    pub fn is_empty(&self) -> bool {
+        self.taken == self.bytes.len()
+    }
+
     /// Returns `None` until the next message is complete.
     pub fn take<Message: DeserializeOwned>(&mut self) -> Option<Message> {
         let unread = self.bytes[self.taken..].split_first_chunk();

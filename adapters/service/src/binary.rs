@@ -6,6 +6,7 @@ mod template;
 mod images;
 mod imports;
 mod file;
+mod link;
 mod recipe;
 mod program;
 mod output;

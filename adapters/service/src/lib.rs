@@ -8,6 +8,8 @@
 //! Only the `wavetank` command uses this crate, and its interface may change in any version.
 
 mod parts;
+mod cores;
+mod costs;
 mod assertions;
 mod declaration;
 mod start;
@@ -24,6 +26,7 @@ mod binary;
 #[doc(hidden)] // Internal.
 pub use {
     binary::{BinaryService, FileHash, ServiceFile},
+    costs::advice_on_cost,
     declaration::Problem,
     go::GoService,
 };

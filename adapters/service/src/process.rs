@@ -3,7 +3,7 @@
 
 mod calls;
 
-use std::{collections::BTreeMap, fmt::Display, mem, panic::panic_any, time::Duration};
+use std::{collections::BTreeMap, fmt::Display, mem, panic::panic_any, rc::Rc, time::Duration};
 
 use wavetank_process::{
     Boot, Context, Control, CrashCause, CrashInfo, Input, Label, LastError, LocalTime, Observation, Output,
@@ -18,6 +18,8 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::{
     assertions,
+    cores::Pin,
+    costs::Cost,
     log::{Log, time_to_exit},
     messages::{Change, Sample, ServiceEvent, ServiceInput, Source, State},
     running::{End, Ended, Exit, Launcher, QUOTED_CHARACTERS, Running},
@@ -66,6 +68,9 @@ pub(crate) struct Supervisor<S> {
     is_terminating: bool,
     notices: Vec<Pending<Notice>>,
     logged: Vec<Pending<Line>>,
+    /// Whether the child has listened on a port or served a request.
+    has_started: bool,
+    _pin: Option<Rc<Pin>>,
 }
 
 /// The beginning of a text's first line.
@@ -98,6 +103,8 @@ impl<S: System> Supervisor<S> {
             is_terminating: false,
             notices: Vec::new(),
             logged: Vec::new(),
+            has_started: false,
+            _pin: Pin::of_thread(),
         }
     }
 
@@ -377,10 +384,8 @@ impl<S: System> Supervisor<S> {
             (false, _) => (),
         }
     }
-}
 
-impl<S: System> Process for Supervisor<S> {
-    fn handle(&mut self, input: Input, context: &mut Context<'_>) {
+    fn take_input(&mut self, input: Input, context: &mut Context<'_>) {
         self.count_uptime(context.now().0);
         for order in mem::take(&mut self.preemption.orders) {
             match order {
@@ -437,8 +442,21 @@ impl<S: System> Process for Supervisor<S> {
         let rest = if is_resting { self.timer.unwrap_or(u64::MAX).saturating_sub(self.now) } else { 0 };
         let of_log = self.log.take_notices(Duration::from_nanos(rest));
         for notice in self.system().take_notices().into_iter().chain(of_log) {
+            self.has_started |= matches!(notice, Notice::Clue(Clue::Listens(_)));
             self.notices.push(context.pending(notice));
         }
+    }
+}
+
+impl<S: System> Process for Supervisor<S> {
+    fn handle(&mut self, input: Input, context: &mut Context<'_>) {
+        self.has_started |= self.calls.has_served;
+        let cost = match input {
+            _ if !self.has_started => Cost::Starts,
+            Input::Timer => Cost::Timers,
+            _ => Cost::Other,
+        };
+        cost.count(|| self.take_input(input, context));
     }
 
     fn deadline(&self) -> Option<LocalTime> {

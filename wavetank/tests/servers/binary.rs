@@ -10,6 +10,7 @@ mod signatures;
 mod clients;
 mod threads;
 mod starts;
+mod costs;
 
 use std::{fs, os::unix::fs::symlink, process::Command, sync::Once};
 

@@ -54,7 +54,7 @@ impl Kernel {
 
     /// Reads new limits from one address, and stores the old ones at the other. Both may be 0.
     pub(super) fn limit(&mut self, call: &mut Call<'_>, resource: u32, new_at: u64, old_at: u64) -> Outcome {
-        let limits = self.descriptors.limits.0.get_mut(resource as usize).ok_or(EINVAL)?;
+        let limits = self.descriptors.table.limits.0.get_mut(resource as usize).ok_or(EINVAL)?;
         let old = *limits;
         if new_at != 0 {
             let [soft, hard] = call.read_words(new_at)?;

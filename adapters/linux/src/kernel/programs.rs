@@ -7,29 +7,38 @@
 //! descriptors, random bytes and ids, and a disk for its temporary files.
 
 mod polling;
+mod outlooks;
 mod timers;
 mod streams;
 mod netlink;
 mod operator;
 
-use std::{mem, rc::Rc};
+use std::{cell::Cell, mem, rc::Rc};
 
 use linux_raw_sys::{errno::*, general::*};
 
-use super::Kernel;
+use super::{Kernel, Remark};
 use crate::{
     call::{Call, Id, Memory, Outcome, Stop, ensure},
-    descriptors::{Descriptor, Limits, Object},
+    descriptors::{Object, Table},
     device::Device,
     disk::{Disk, MapChange},
     events::Event,
     pipe::PipeEnd,
     random::Random,
 };
-pub use polling::Quiet;
+pub use outlooks::{CERTAIN_ROOM, Outlook, Quiet};
 
 /// The client's private ids start here, far above any id that the server uses.
 const FIRST_ID_OF_CLIENT: Id = 1 << 60;
+
+/// The first argument of `poll` and `select` is not a descriptor. These numbers are literals,
+/// because other architectures than x86-64 lack the constants.
+const POLL_AND_SELECT: [u32; 2] = [7, 23];
+const EPOLL_WAIT: u32 = 232;
+
+const READS: [u32; 5] = [__NR_read, __NR_readv, __NR_recvfrom, __NR_recvmsg, __NR_accept4];
+const WRITES: [u32; 4] = [__NR_write, __NR_writev, __NR_sendto, __NR_sendmsg];
 
 /// The two processes of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,19 +57,28 @@ pub struct Attempt {
     /// The open file that the first argument referred to when the call began.
     open: Option<Id>,
     has_begun: bool,
+    obstacle: Option<Obstacle>,
     /// The bytes that earlier attempts have transferred.
     pub transferred: usize,
     /// The send or receive timeout of the call's socket, in nanoseconds.
     pub timeout: Option<u64>,
 }
 
+/// Why the last attempt was blocked.
+#[derive(Debug)]
+enum Obstacle {
+    /// A read stays blocked while this flag of its open file is set.
+    NoInput(Rc<Cell<bool>>),
+    /// A poll stays blocked while there has been this number of wakeups.
+    NoEvent(u64),
+}
+
 /// The client's streams, and the state of the process that is not running.
 #[derive(Debug)]
 pub(super) struct Programs {
     side: Side,
-    table: Vec<Option<Descriptor>>,
+    table: Table,
     random: Random,
-    limits: Limits,
     /// That of the client, except while the client uses it.
     other_disk: Disk,
     uses_clients_disk: bool,
@@ -68,6 +86,10 @@ pub(super) struct Programs {
     /// Our ends of the client's standard input and output.
     client_streams: Vec<PipeEnd>,
     partial_transfers: u64,
+    /// Counts the changes that may end a poll.
+    wakeups: u64,
+    /// The ids of the `timerfd`s, some of which may be closed.
+    timers: Vec<Id>,
 }
 
 /// Nothing that happens on it takes time, or reaches the simulator.
@@ -84,14 +106,15 @@ impl Programs {
     pub(super) fn new(seed: u64) -> Self {
         Self {
             side: Side::Server,
-            table: Vec::new(),
+            table: Table::default(),
             random: Random::counting_from(!seed),
-            limits: Limits::default(),
             other_disk: empty_disk(),
             uses_clients_disk: false,
             last_private_id: Some(FIRST_ID_OF_CLIENT),
             client_streams: Vec::new(),
             partial_transfers: 0,
+            wakeups: 0,
+            timers: Vec::new(),
         }
     }
 }
@@ -103,7 +126,6 @@ impl Kernel {
         if mem::replace(&mut other.side, side) != side {
             mem::swap(&mut other.table, &mut self.descriptors.table);
             mem::swap(&mut other.random, &mut self.random);
-            mem::swap(&mut other.limits, &mut self.descriptors.limits);
             mem::swap(&mut other.last_private_id, &mut self.network.last_private_id);
         }
     }
@@ -132,7 +154,7 @@ impl Kernel {
 
     /// An idle child keeps the pipes and Unix sockets open that it would have after `exec`.
     pub fn share_with_child(&mut self) {
-        for descriptor in self.descriptors.table.iter().flatten().filter(|it| !it.closes_on_exec) {
+        for descriptor in self.descriptors.table.entries.iter().flatten().filter(|it| !it.closes_on_exec) {
             let is_unix = self.network.sockets.get(&descriptor.id).is_some_and(|it| it.local.is_unix());
             let open = &mut self.descriptors.open[&descriptor.id];
             open.is_shared_with_child = is_unix || matches!(open.object, Object::Pipe(_));
@@ -162,6 +184,12 @@ impl Kernel {
         let id = self.network.next_private_id();
         self.add(2, id, O_WRONLY, Object::Device(Device::Log));
         self.switch_to(Side::Server);
+    }
+
+    /// Returns `true` if the calls so far might have had other results on another server, or at another time.
+    pub fn has_met_surroundings(&self) -> bool {
+        let uses_network = |remark: &Remark| matches!(remark, Remark::Dials { .. } | Remark::Listens(_));
+        self.remarks.iter().any(uses_network) || !self.programs.timers.is_empty()
     }
 
     /// Adds to the client's standard input.
@@ -211,22 +239,23 @@ impl Kernel {
             args,
             open: self.first_open(number, args),
             has_begun: false,
+            obstacle: None,
             transferred: 0,
             timeout: None,
         }
     }
 
     fn first_open(&mut self, number: u32, args: [u64; 6]) -> Option<Id> {
-        /// The first argument of `poll` and `select` is not a descriptor. The numbers are literals,
-        /// because other architectures than x86-64 lack the constants.
-        const POLL_AND_SELECT: [u32; 2] = [7, 23];
         let descriptor = self.descriptors.descriptor(args[0] as i32).ok()?;
         (!POLL_AND_SELECT.contains(&number)).then_some(descriptor.id)
     }
 
     /// Like [`call`](Self::call). If the call is blocked, the caller attempts it again after each change.
     pub fn attempt(&mut self, attempt: &mut Attempt, memory: &mut dyn Memory) -> Outcome {
-        self.sample_edges();
+        if self.is_still_blocked(attempt) {
+            return Err(Stop::Blocked);
+        }
+        let wakeups = self.programs.wakeups;
         let is_repeated = mem::replace(&mut attempt.has_begun, true);
         let call = &mut Call { args: attempt.args, is_repeated, skipped: attempt.transferred, memory };
         // As on Linux, closing a descriptor does not wake the threads that wait for it.
@@ -244,7 +273,31 @@ impl Kernel {
         // Edge-triggered `epoll` must see that transition.
         self.sample_edges();
         self.network.deliver_loopback();
+        let is_read = READS.contains(&attempt.number);
+        let is_poll = POLL_AND_SELECT.contains(&attempt.number) || attempt.number == EPOLL_WAIT;
+        attempt.obstacle = match (&outcome, attempt.open) {
+            (Err(Stop::Blocked), _) if is_poll => Some(Obstacle::NoEvent(wakeups)),
+            (Err(Stop::Blocked), Some(id)) if is_read => {
+                Some(Obstacle::NoInput(Rc::clone(&self.descriptors.open[&id].blocks_readers)))
+            }
+            _ => None,
+        };
+        // Other calls may change what a thread polls, without any new event.
+        self.programs.wakeups += u64::from(!is_read && !is_poll && !WRITES.contains(&attempt.number));
         outcome
+    }
+
+    /// A quick test, since each call is followed by an attempt of all that wait.
+    #[inline]
+    pub fn is_still_blocked(&mut self, attempt: &Attempt) -> bool {
+        if self.has_changes() {
+            self.sample_edges();
+        }
+        match &attempt.obstacle {
+            Some(Obstacle::NoInput(blocks_readers)) => blocks_readers.get(),
+            Some(Obstacle::NoEvent(wakeups)) => *wakeups == self.programs.wakeups,
+            None => false,
+        }
     }
 
     pub(super) fn eventfd(&mut self, count: u32, flags: u32) -> Outcome {
@@ -256,6 +309,7 @@ impl Kernel {
         ensure(flags & !(O_CLOEXEC | O_NONBLOCK) == 0, EINVAL)?;
         let number = self.descriptors.free(0)?;
         let id = self.network.next_private_id();
+        self.programs.timers.extend(matches!(event, Event::Timer(_)).then_some(id));
         Ok(self.add(number, id, O_RDWR | flags, Object::Event(event)))
     }
 }

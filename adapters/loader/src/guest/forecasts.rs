@@ -1,8 +1,11 @@
-//! Recognises the reads and polls that will find no input. They are half of an event loop's calls,
-//! and are answered without a round trip to the simulator.
+//! Recognises the reads and polls that will find no input, and the writes that will succeed. They are most of an event
+//! loop's calls, and are answered without a round trip to the simulator.
 
-use linux_raw_sys::{general::*, net::MSG_DONTWAIT};
-use wavetank_linux::Quiet;
+use linux_raw_sys::{
+    general::*,
+    net::{MSG_DONTWAIT, MSG_NOSIGNAL},
+};
+use wavetank_linux::{CERTAIN_ROOM, Quiet};
 
 use super::{Guest, call::Call, host};
 
@@ -12,11 +15,21 @@ pub(super) enum Forecast {
     FindsNoEvent,
     /// It fails with `EAGAIN`.
     WouldBlock,
+    /// It writes its whole buffer.
+    Writes,
 }
 
 impl Guest {
     fn is(&self, descriptor: i32, kind: Quiet) -> bool {
-        self.link.quiet.get(descriptor as usize).copied().unwrap_or(Quiet::No as u8) == kind as u8
+        self.link.outlooks.get(descriptor as usize).map_or(Quiet::No as u8, |(quiet, _)| *quiet) == kind as u8
+    }
+
+    fn fits(&self, call: Call) -> bool {
+        let [_, buffer, length, ..] = call.args;
+        let has_room = matches!(self.link.outlooks.get(call.int(0) as usize), Some((_, true)));
+        has_room
+            && length <= CERTAIN_ROOM - self.link.used_room
+            && host::read(buffer, length as usize).is_ok()
     }
 
     fn polls_only_quiet_input(&self, call: Call) -> bool {
@@ -41,6 +54,15 @@ impl Guest {
             __NR_read if has_room && (is(Quiet::Socket) || is(Quiet::Pipe)) => Forecast::WouldBlock,
             __NR_recvfrom if has_room && is(Quiet::Socket) && has_only(MSG_DONTWAIT) => Forecast::WouldBlock,
             __NR_accept4 if is(Quiet::Listener) && has_only(O_CLOEXEC | O_NONBLOCK) => Forecast::WouldBlock,
+            __NR_write if self.fits(call) => Forecast::Writes,
+            __NR_sendto
+                if is(Quiet::Socket)
+                    && call.args[4] == 0
+                    && has_only(MSG_DONTWAIT | MSG_NOSIGNAL)
+                    && self.fits(call) =>
+            {
+                Forecast::Writes
+            }
             _ => return None,
         })
     }

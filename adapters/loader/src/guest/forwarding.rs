@@ -106,7 +106,12 @@ impl Guest {
                 self.tell(&report);
                 return self.wait(Wait::Kernel(call), timeout);
             }
-            None => (),
+            Some(Forecast::Writes) => {
+                self.link.used_room += call.args[2];
+                self.tell(&Report::Write(self.packed_as(thread, call)));
+                return self.returned(call, call.args[2]);
+            }
+            None => self.link.used_room = 0,
         }
         let report = Report::Call(self.packed_as(thread, call));
         let Order::Answer(answer) = self.ask(&report) else { unreachable!() };

@@ -208,3 +208,9 @@ pub(super) fn writable_pages() -> Vec<u64> {
     }
     pages
 }
+
+/// Like `fork`, but the copy is a child of the simulator too.
+pub(super) fn fork_sibling() -> Outcome {
+    // SAFETY: a loader has only one real thread, so the copy's memory is consistent.
+    unsafe { linux(__NR_clone, &[(CLONE_PARENT | SIGCHLD).into()]) }
+}

@@ -8,9 +8,10 @@ use std::{
 };
 
 use linux_raw_sys::general::SIGTERM;
+use wavetank_linux::Random;
 
-use super::{Guest, host};
-use crate::protocol::{self, Bytes, Inbox, Order, Report, ThreadId};
+use super::{Guest, host, traps};
+use crate::protocol::{self, Inbox, Order, Report, ThreadId};
 
 /// The default capacity of a pipe.
 const CHUNK: usize = 1 << 16;
@@ -23,7 +24,10 @@ pub(super) struct Link {
     unsent: Vec<u8>,
     /// The results for threads that still count as waiting.
     pub(super) completed: Vec<(ThreadId, u64)>,
-    pub(super) quiet: Bytes,
+    /// The last [`Order::Outlook`] of each descriptor.
+    pub(super) outlooks: Vec<(u8, bool)>,
+    /// The bytes that were written without an answer since the outlooks were last up to date.
+    pub(super) used_room: u64,
     /// Whether the kernel has written to an invalid address since the last result.
     pub(super) has_faulted: bool,
 }
@@ -40,7 +44,8 @@ impl Link {
             inbox: Inbox::default(),
             unsent: Vec::new(),
             completed: Vec::new(),
-            quiet: Bytes::new(),
+            outlooks: Vec::new(),
+            used_room: 0,
             has_faulted: false,
         }
     }
@@ -89,7 +94,15 @@ impl Guest {
                     let result = self.unless_faulted(result);
                     self.link.completed.push((thread, result));
                 }
-                Order::Quiet(kinds) => self.link.quiet = kinds,
+                Order::Outlook(descriptor, quiet, has_room) => {
+                    let outlooks = &mut self.link.outlooks;
+                    outlooks.resize(outlooks.len().max(descriptor as usize + 1), (0, false));
+                    outlooks[descriptor as usize] = (quiet, has_room);
+                }
+                Order::Copy { input, output, seed } => match self.copy(&input, &output, seed) {
+                    Some(0) => (),
+                    copy => self.link.send(&Report::Copied(copy)),
+                },
                 Order::ResizeMap(address, length) => self.views.resize(address, length),
                 Order::FillMap(address, bytes) => self.views.fill(address, &bytes),
                 Order::MapsOverlap(overlap) => self.views.overlap = overlap,
@@ -100,6 +113,22 @@ impl Guest {
                 other => return other,
             }
         }
+    }
+
+    /// Like `fork`, this returns 0 in the copy.
+    fn copy(&mut self, input: &str, output: &str, seed: u64) -> Option<u32> {
+        let input = File::open(input).ok()?;
+        let output = File::options().write(true).open(output).ok()?;
+        let copy = host::fork_sibling().ok()?;
+        if copy == 0 {
+            self.link.input = input;
+            self.link.output = output;
+            self.launch.seed = seed;
+            self.entropy = Random::new(seed);
+            // Neither the trapping of system calls nor the timer is inherited.
+            traps::set_up().expect("it has worked before");
+        }
+        Some(copy as u32)
     }
 
     /// Sends the dirty pages of mapped files, and then a report. In the opposite order, a crash

@@ -155,7 +155,7 @@ impl Guest {
     /// Returns each open descriptor with its flags.
     pub(super) fn open_descriptors(&mut self) -> Vec<(u64, u64)> {
         // That list has an entry for each descriptor that was ever open.
-        let numbers = 0..self.link.quiet.len() as u64;
+        let numbers = 0..self.link.outlooks.len() as u64;
         numbers
             .filter_map(|it| Some((it, self.forward(Call::new(__NR_fcntl, &[it, F_GETFD.into()])).ok()?)))
             .collect()
@@ -221,7 +221,8 @@ impl Guest {
         const CLOSE_RANGE_CLOEXEC: u32 = 4;
         ensure(call.flags(0) <= call.flags(1), EINVAL)?;
         // That list has an entry for each descriptor that was ever open.
-        for descriptor in (call.flags(0)..=call.flags(1).min(self.link.quiet.len() as u32)).map(u64::from) {
+        for descriptor in (call.flags(0)..=call.flags(1).min(self.link.outlooks.len() as u32)).map(u64::from)
+        {
             _ = self.call_on_descriptor(match call.flags(2) & CLOSE_RANGE_CLOEXEC {
                 0 => Call::new(__NR_close, &[descriptor]),
                 _ => Call::new(__NR_fcntl, &[descriptor, F_SETFD.into(), FD_CLOEXEC.into()]),

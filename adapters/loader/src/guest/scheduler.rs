@@ -76,6 +76,7 @@ impl Guest {
     pub(super) fn await_input(&mut self) {
         let Order::Run(time) = self.next_order() else { unreachable!() };
         self.now = self.now.max(time);
+        self.link.used_room = 0;
         if self.turn.time < time {
             let busy_turns = if self.turn.work < MAX_WORK { 0 } else { self.turn.busy_turns + 1 };
             // The thread order is seeded from the time and not from earlier inputs, so that

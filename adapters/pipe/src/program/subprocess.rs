@@ -141,6 +141,11 @@ impl Subprocess {
         self.wait = wait_for_run();
     }
 
+    /// Waits for the answer to the present input even if the run is cancelled.
+    pub fn ignore_cancellation(&mut self) {
+        self.wait = Wait::at_most(self.wait.left);
+    }
+
     /// Sends bytes. An error describes how the subprocess has ended.
     pub fn write(&mut self, bytes: &[u8]) -> Result<(), Box<CrashInfo>> {
         self.pipes.write(bytes, &mut self.wait).map_err(|broken| self.end(&broken))

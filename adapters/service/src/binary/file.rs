@@ -35,6 +35,7 @@ named_fields! {
         pub(super) domain: Option<String>,
         pub(super) client: Vec<String>,
         pub(super) client_env: Map<String>,
+        pub(super) copy_client: bool,
         /// As it is written, such as `1s`.
         pub election_timeout: Option<String>,
     }

@@ -4,27 +4,23 @@
 
 use std::sync::PoisonError;
 
-use wavetank_linux::{Attempt, EPOCH, Kernel, MapChange, Memory, Outcome, Side, Stop};
-use wavetank_loader::protocol::{self, Answer, Bytes, Call, Inbox, Launch, Order, Report, ThreadId};
-use wavetank_pipe::Subprocess;
-use wavetank_process::{CrashCause, CrashInfo};
+use wavetank_linux::{Attempt, EPOCH, Kernel, MapChange, Memory, Outcome, Outlook, Side, Stop};
+use wavetank_loader::protocol::{Answer, Bytes, Call, Launch, Order, Report, ThreadId};
+use wavetank_process::CrashCause;
 
-use super::{images, recipe::Recipe};
+use super::{images, link::Link, recipe::Recipe};
 use crate::{
     linux::Linux,
     parts::read_region,
-    running::{Ended, crashed, ended, start_process},
+    running::{Ended, ended},
 };
-
-/// A loader needs little memory, and to clear huge pages would take most of the time of its start.
-const ENVIRONMENT: [(&str, &str); 2] = [("MIMALLOC_ALLOW_THP", "0"), ("MIMALLOC_ARENA_RESERVE", "32MiB")];
 
 pub(super) struct Program {
     side: Side,
-    link: Link,
+    pub(super) link: Link,
     waiting: Vec<Waiting>,
-    /// The last [`Order::Quiet`].
-    quiet: Bytes,
+    /// What the loader knows about each descriptor.
+    outlooks: Vec<Option<Outlook>>,
     /// Whether it has an order for which it has to run.
     has_news: bool,
     pub(super) timer: Option<u64>,
@@ -32,12 +28,6 @@ pub(super) struct Program {
     pub(super) is_midway: bool,
     /// Whether only the calling thread waits for a sync.
     pub(super) syncs_in_background: bool,
-}
-
-struct Link {
-    subprocess: Subprocess,
-    unsent: Vec<u8>,
-    inbox: Inbox,
 }
 
 struct Waiting {
@@ -51,36 +41,6 @@ struct GuestMemory<'m> {
     link: &'m mut Link,
     regions: &'m mut Vec<(u64, Bytes)>,
     ended: Option<Ended>,
-}
-
-/// The loader reports every end of its guest. So any other end of its process is not the guest's fault.
-fn without_blame(crash: Box<CrashInfo>) -> Ended {
-    if crash.has_hung || crash.cause == CrashCause::Host {
-        return crashed(*crash);
-    }
-    ended(CrashCause::Unsupported, format!("wavetank's loader has failed: {}", crash.report))
-}
-
-impl Link {
-    fn queue(&mut self, order: &Order) {
-        protocol::push(order, &mut self.unsent);
-    }
-
-    fn send(&mut self, order: &Order) -> Result<(), Ended> {
-        self.queue(order);
-        self.subprocess.write(&self.unsent).map_err(without_blame)?;
-        self.unsent.clear();
-        Ok(())
-    }
-
-    fn receive(&mut self) -> Result<Report, Ended> {
-        loop {
-            if let Some(report) = self.inbox.take() {
-                return Ok(report);
-            }
-            self.subprocess.read(&mut self.inbox.bytes).map_err(without_blame)?;
-        }
-    }
 }
 
 impl Memory for GuestMemory<'_> {
@@ -133,20 +93,22 @@ pub(super) fn unsupported(what: &str) -> Ended {
 }
 
 impl Program {
-    pub(super) fn spawn(launch: Launch) -> Result<Self, Ended> {
-        // This path leads to our executable even if it has been replaced since.
-        let subprocess =
-            start_process(&format!("/proc/self/exe {}", wavetank_loader::ARGUMENT), &ENVIRONMENT)?;
-        let mut program = Self {
-            side: if launch.is_client { Side::Client } else { Side::Server },
-            link: Link { subprocess, unsent: Vec::new(), inbox: Inbox::default() },
+    pub(super) fn new(side: Side, link: Link) -> Self {
+        Self {
+            side,
+            link,
             waiting: Vec::new(),
-            quiet: Bytes::new(),
-            has_news: false,
+            outlooks: Vec::new(),
+            has_news: true,
             timer: None,
             is_midway: false,
             syncs_in_background: false,
-        };
+        }
+    }
+
+    pub(super) fn spawn(launch: Launch) -> Result<Self, Ended> {
+        let mut program =
+            Self::new(if launch.is_client { Side::Client } else { Side::Server }, Link::start()?);
         program.order(&Order::Launch(Box::new(launch)));
         Ok(program)
     }
@@ -165,9 +127,9 @@ impl Program {
     /// Lets the program run if it has something to do. It must then be [served](Self::serve) until it is idle.
     pub(super) fn resume(&mut self, kernel: &mut Kernel, now: u64) -> Result<bool, Ended> {
         kernel.switch_to(self.side);
-        self.link.subprocess.begin_input();
+        self.link.begin_input();
         self.retry(kernel)?;
-        let is_due = self.has_news || self.timer.is_some_and(|timer| timer <= now);
+        let is_due = self.has_news || self.link.is_replaying || self.timer.is_some_and(|timer| timer <= now);
         if is_due {
             self.proceed(kernel, &Order::Run(now))?;
         }
@@ -178,6 +140,10 @@ impl Program {
     fn retry(&mut self, kernel: &mut Kernel) -> Result<(), Ended> {
         let mut position = 0;
         while let Some(waiting) = self.waiting.get_mut(position) {
+            if kernel.is_still_blocked(&waiting.attempt) {
+                position += 1;
+                continue;
+            }
             let before = waiting.attempt.transferred;
             position = match waiting.attempt(kernel, &mut self.link)? {
                 Answer::Returned(result) => {
@@ -205,21 +171,26 @@ impl Program {
                 MapChange::Fill(address, bytes) => Order::FillMap(address, bytes.into()),
             });
         }
-        let quiet = Vec::from_iter(kernel.quiet_descriptors().map(|kind| kind as u8));
-        if self.quiet != quiet {
-            self.quiet = quiet.into();
-            self.link.queue(&Order::Quiet(self.quiet.clone()));
-        }
+        kernel.take_outlooks(|descriptor, outlook| {
+            self.outlooks.resize(self.outlooks.len().max(descriptor as usize + 1), None);
+            if self.outlooks[descriptor as usize].replace(outlook) != Some(outlook) {
+                self.link.queue(&Order::Outlook(descriptor, outlook.quiet as u8, outlook.has_room));
+            }
+        });
         self.has_news = false;
         self.link.send(order)
     }
 
-    fn call(&mut self, call: Call, linux: &mut Linux) -> Result<(), Ended> {
+    fn begin(&self, call: Call, kernel: &mut Kernel) -> Waiting {
         if self.side == Side::Server {
-            linux.kernel.advance_date((EPOCH + call.now).cast_signed());
+            kernel.advance_date((EPOCH + call.now).cast_signed());
         }
+        Waiting::new(call, kernel)
+    }
+
+    fn call(&mut self, call: Call, linux: &mut Linux) -> Result<(), Ended> {
         let earlier_syncs = linux.kernel.syncs();
-        let mut call = Waiting::new(call, &mut linux.kernel);
+        let mut call = self.begin(call, &mut linux.kernel);
         let mut answer = call.attempt(&mut linux.kernel, &mut self.link)?;
         match answer {
             Answer::Blocked(_) => self.waiting.push(call),
@@ -238,9 +209,18 @@ impl Program {
     /// Handles the next report, or returns it if it concerns the caller.
     pub(super) fn serve(&mut self, linux: &mut Linux, recipe: &Recipe) -> Result<Option<Report>, Ended> {
         match self.link.receive()? {
-            Report::Computing => self.link.subprocess.begin_input(),
+            Report::Computing => self.link.begin_input(),
             Report::Call(call) => self.call(call, linux)?,
             Report::Wait(call) => self.waiting.push(Waiting::new(call, &mut linux.kernel)),
+            Report::Write(call) => {
+                let [_, _, length, ..] = call.args;
+                let answer =
+                    self.begin(call, &mut linux.kernel).attempt(&mut linux.kernel, &mut self.link)?;
+                assert!(
+                    matches!(answer, Answer::Returned(count) if count == length),
+                    "a write contradicts its outlook"
+                );
+            }
             Report::Cancel(thread, wants_answer) => {
                 let position = self.waiting.iter().position(|waiting| waiting.thread == thread);
                 let transferred =

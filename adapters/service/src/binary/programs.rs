@@ -2,7 +2,11 @@
 //!
 //! The two take turns, and each runs until it is idle. So the server cannot tell how its client is written.
 
-use std::{collections::VecDeque, io, mem, sync::Arc};
+use std::{
+    collections::VecDeque,
+    io, mem,
+    sync::{Arc, PoisonError},
+};
 
 use wavetank_linux::{Kernel, Side, Stop};
 use wavetank_loader::protocol::{self as loader, Ending, Launch};
@@ -17,6 +21,7 @@ use super::{
     template::Values,
 };
 use crate::{
+    costs::Cost,
     linux::Linux,
     messages::{ServiceEvent, ServiceInput, Source},
     parts::lossy,
@@ -153,18 +158,47 @@ impl Programs {
         Ok(())
     }
 
+    fn start_client(&self, launch: Launch) -> Result<Program, Ended> {
+        if let Some((original, recording)) =
+            &mut *self.recipe.original.lock().unwrap_or_else(PoisonError::into_inner)
+        {
+            return Ok(Program::new(Side::Client, original.copy(recording, launch.seed)?));
+        }
+        let mut program = Program::spawn(launch)?;
+        program.inform(&loader::Order::EndHolds);
+        // The first start is the trial, which gets no request and depends on no seed.
+        program.link.recording = self.recipe.file.copy_client.then(Vec::new);
+        Ok(program)
+    }
+
+    /// Keeps an idle client that is to be copied.
+    fn keep_original(&mut self, kernel: &Kernel) -> Result<(), Ended> {
+        const ERROR: &str =
+            "`copy_client` needs a client that uses no network or timerfd before its first request";
+        let Some(mut client) = self.client_program.take_if(|it| it.link.recording.is_some()) else {
+            return Ok(());
+        };
+        if kernel.has_met_surroundings() {
+            return Err(failure(ERROR, ERROR.to_owned()));
+        }
+        let original = client.link.recording.take().map(|recording| (client.link, recording));
+        *self.recipe.original.lock().unwrap_or_else(PoisonError::into_inner) = original;
+        Ok(())
+    }
+
     fn resume_client(&mut self, kernel: &mut Kernel) -> Result<bool, Ended> {
         let is_needed = self.is_set_up() && (!self.client.unsent.is_empty() || self.server.is_none());
         if let Some(launch) = self.client_launch.take_if(|_| is_needed) {
-            self.client_program
-                .insert(Program::spawn(Launch { process_id: kernel.process_id, ..launch })?)
-                .inform(&loader::Order::EndHolds);
+            self.client_program = Some(
+                Cost::Client
+                    .count(|| self.start_client(Launch { process_id: kernel.process_id, ..launch }))?,
+            );
         }
         let Some(program) = &mut self.client_program else { return Ok(false) };
-        if !self.client.unsent.is_empty() {
+        if !self.client.unsent.is_empty() && !program.link.is_replaying {
             kernel.write_to_client(&mem::take(&mut self.client.unsent));
         }
-        program.resume(kernel, self.now)
+        Cost::Client.count(|| program.resume(kernel, self.now))
     }
 
     /// Lets one program run, or else reports that all are idle.
@@ -189,6 +223,7 @@ impl Programs {
         if transferred < kernel.count_partial_transfers() {
             return self.read_answers(kernel);
         }
+        self.keep_original(kernel)?;
         let has_status = self.is_set_up() && self.server.is_some() && !self.is_terminating;
         if !(has_status && self.client.sample_status(self.now, self.is_midway())) {
             let timer_of = |program: &Option<Program>| program.as_ref()?.timer;
@@ -231,7 +266,8 @@ impl Programs {
     /// Handles one report of the program that runs.
     fn serve(&mut self, side: Side, linux: &mut Linux) -> Result<(), Ended> {
         let program = if side == Side::Server { &mut self.server } else { &mut self.client_program };
-        let served = program.as_mut().expect("it runs").serve(linux, &self.recipe);
+        let mut serve = || program.as_mut().expect("it runs").serve(linux, &self.recipe);
+        let served = if side == Side::Client { Cost::Client.count(serve) } else { serve() };
         let report = served.map_err(|mut end| {
             if side == Side::Client {
                 end.crash.report.insert_str(0, "in its client, ");

@@ -12,6 +12,7 @@ use wavetank_process::Service;
 use super::{
     file::{Role, ServiceFile},
     images, imports,
+    link::Link,
     template::{BUILT_IN, Values},
 };
 use crate::{
@@ -37,6 +38,8 @@ pub(super) struct Recipe {
     pub(super) mounts: Mounts,
     /// The content of each template, by its name in the file.
     templates: Vec<(String, String)>,
+    /// With `copy_client`, the client that has started outside any run, and its reports.
+    pub(super) original: Mutex<Option<(Link, Vec<u8>)>>,
     client_executable: String,
     client_listing: Option<(String, Vec<String>)>,
     /// The mounted files that servers have opened so far, and the relative paths of the client's own files.
@@ -129,6 +132,7 @@ impl Recipe {
             client_executable,
             client_listing,
             used: Mutex::default(),
+            original: Mutex::default(),
         };
         recipe.check_plans()?;
         Ok(recipe)
@@ -148,7 +152,15 @@ impl Recipe {
         let ids = [1, 2, 3];
         for id in ids {
             let values = Values { id, founders: 2, members: &ids, ..Values::default() };
-            self.client(values, 0)?;
+            let client = self.client(values, 0)?;
+            let other =
+                self.client(Values { snapshot_entries: 1, kept_entries: 1, ..Values::default() }, 0)?;
+            let is_same = (client.arguments, client.environment) == (other.arguments, other.environment);
+            ensure(
+                is_same || !self.file.copy_client,
+                "copy_client",
+                "a client with placeholders cannot be copied",
+            )?;
             let plan = self.plan(values, 0)?;
             for path in plan.files.iter().map(|(path, _)| path).chain(&plan.folders) {
                 ensure(

@@ -228,6 +228,9 @@ fn print_figures(found: &Exploration<'_>, output: &mut Output) {
         number(render::rate(summary.events, *wall)),
         render::duration(virtual_time(summary)),
     ));
+    if let Some(advice) = wavetank_service::advice_on_cost() {
+        output.line(advice);
+    }
     if !found.is_verbose {
         let struck = summary.faults.values().filter(|counters| 0 < counters.effective).count() as u64;
         let decided = summary.checks.values().filter(|counters| 0 < counters.non_trivial).count() as u64;

@@ -16,30 +16,11 @@ const EVENT_BYTES: usize = size_of::<u32>() + size_of::<u64>();
 /// The events for which `select` sets a bit in each of its sets.
 const SELECTED: [u32; 3] = [READABLE | ALWAYS, WRITABLE | EPOLLERR, EPOLLPRI];
 
-/// The kind of a *quiet* descriptor: one with no pending input, error or end of file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Quiet {
-    /// The descriptor is not quiet, or is not open.
-    No,
-    /// `epoll_wait` would find nothing.
-    Poller,
-    /// `accept` would fail with `EAGAIN`.
-    Listener,
-    /// `read` and `recv` would fail with `EAGAIN`.
-    Socket,
-    /// `read` would fail with `EAGAIN`.
-    Pipe,
-    /// `read` would wait.
-    BlockingPipe,
-    /// Only the result of `poll` is certain.
-    Other,
-}
-
 fn wait_unless_ready(count: usize, may_wait: u64) -> Outcome {
     if count == 0 && may_wait != 0 { Err(Stop::Blocked) } else { Ok(count as u64) }
 }
 
-fn interests_of(open: &Open) -> &[Interest] {
+pub(super) fn interests_of(open: &Open) -> &[Interest] {
     match &open.object {
         Object::Event(Event::Poller(interests)) => interests,
         _ => &[],
@@ -74,7 +55,10 @@ impl Kernel {
             // The edges of an `epoll` are those of its entries.
             if let Some(open) = self.descriptors.open.get(&id).filter(|open| interests_of(open).is_empty()) {
                 let level = self.level(open);
-                self.descriptors.open[&id].edges.sample(level);
+                self.descriptors.table.touch(open);
+                self.programs.table.touch(open);
+                open.blocks_readers.set(open.flags & O_NONBLOCK == 0 && level.events & !WRITABLE == 0);
+                self.programs.wakeups += u64::from(self.descriptors.open[&id].edges.sample(level));
             }
         }
     }
@@ -96,34 +80,6 @@ impl Kernel {
     fn events_of(&mut self, descriptor: i32) -> Outcome<u32> {
         let id = self.descriptors.usable(descriptor)?.id;
         Ok(self.level(&self.descriptors.open[&id]).events)
-    }
-
-    /// Returns for each descriptor which calls would find no input. The process can then answer
-    /// these calls without a round trip.
-    pub fn quiet_descriptors(&mut self) -> impl Iterator<Item = Quiet> {
-        self.sample_edges();
-        let kernel = &*self;
-        let table = kernel.descriptors.table.iter();
-        table.map(|descriptor| {
-            descriptor.map_or(Quiet::No, |it| kernel.quiet(&kernel.descriptors.open[&it.id]))
-        })
-    }
-
-    fn quiet(&self, open: &Open) -> Quiet {
-        let is_blocking = open.flags & O_NONBLOCK == 0;
-        match &open.object {
-            Object::File(_) | Object::Device(_) => Quiet::No,
-            _ if !open.may_read() || self.level(open).events & !WRITABLE != 0 => Quiet::No,
-            Object::Event(Event::Poller(_)) => Quiet::Poller,
-            Object::Pipe(end) if end.awaits_writer() => Quiet::Other,
-            Object::Pipe(_) if is_blocking => Quiet::BlockingPipe,
-            Object::Pipe(_) => Quiet::Pipe,
-            Object::Socket if !is_blocking && self.network.sockets[&open.id].is_listening() => {
-                Quiet::Listener
-            }
-            Object::Socket if !is_blocking => Quiet::Socket,
-            _ => Quiet::Other,
-        }
     }
 
     pub(crate) fn poll(&mut self, call: &mut Call<'_>) -> Outcome {

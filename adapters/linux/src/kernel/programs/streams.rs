@@ -5,7 +5,7 @@ use std::mem::offset_of;
 use linux_raw_sys::{errno::*, general::*, ioctl::*, net::*};
 use wavetank_fs::disk::SECTOR;
 
-use super::Attempt;
+use super::{Attempt, READS, WRITES};
 use crate::{
     call::{Call, Memory, Outcome, Stop, ensure, refused},
     descriptors::Object,
@@ -35,8 +35,8 @@ impl Kernel {
     /// Performs a call. A blocking write, or a read with `MSG_WAITALL`, stays blocked until it is complete.
     pub(super) fn transfer_all(&mut self, attempt: &mut Attempt, call: &mut Call<'_>) -> Outcome {
         let number = attempt.number;
-        let is_write = matches!(number, __NR_write | __NR_writev | __NR_sendto | __NR_sendmsg);
-        let is_read = matches!(number, __NR_read | __NR_readv | __NR_recvfrom | __NR_recvmsg | __NR_accept4);
+        let is_write = WRITES.contains(&number);
+        let is_read = READS.contains(&number);
         let given_flags = match number {
             __NR_sendto | __NR_recvfrom => &mut call.args[3],
             __NR_sendmsg | __NR_recvmsg => &mut call.args[2],

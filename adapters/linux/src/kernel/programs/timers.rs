@@ -71,8 +71,9 @@ impl Kernel {
     pub fn advance_timer_descriptors(&mut self) -> Option<u64> {
         let now = self.time_of_process();
         let mut next = None;
-        for (id, open) in self.descriptors.open.iter_mut() {
-            let Object::Event(Event::Timer(timer)) = &mut open.object else { continue };
+        self.programs.timers.retain(|id| self.descriptors.open.contains_key(id));
+        for id in &self.programs.timers {
+            let Object::Event(Event::Timer(timer)) = &mut self.descriptors.open[id].object else { continue };
             if timer.advance(now) {
                 self.changed.push(*id);
             }
