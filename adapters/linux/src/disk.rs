@@ -72,7 +72,7 @@ pub(crate) struct Disk {
     pub(crate) syncs: u64,
     /// A digest of all that was written.
     pub(crate) digest: u64,
-    pub(crate) has_cleared_shared_memory: bool,
+    pub(crate) keeps_shared_memory: bool,
     pub(crate) unread_damage: Vec<Damage>,
     /// The files in `/tmp` that an earlier process has left, and that this one has not changed.
     pub(crate) old_temporary_files: Vec<u64>,
@@ -125,7 +125,7 @@ impl Disk {
             refusals: 0,
             syncs: 0,
             digest: 0,
-            has_cleared_shared_memory: false,
+            keeps_shared_memory: false,
             unread_damage: Vec::new(),
             old_temporary_files: Vec::new(),
         }

@@ -27,7 +27,7 @@ use crate::{
 };
 pub use calls::{CALLS, Scope, Support, name_of_call, support};
 pub use news::{Forecast, News, Shortcut};
-pub use paths::TEMPORARY_FOLDERS;
+pub use paths::{SHARED_MEMORY, TEMPORARY_FOLDERS};
 pub use programs::{Attempt, CERTAIN_ROOM, Outlook, Quiet, Side};
 pub use remarks::Remark;
 

@@ -29,8 +29,8 @@ pub use {
     call::{Errno, Memory, Outcome, Stop},
     disk::MapChange,
     kernel::{
-        Attempt, CALLS, CERTAIN_ROOM, EPOCH, Forecast, Kernel, News, Outlook, Quiet, Remark, Scope, Settings,
-        Shortcut, Side, Support, TEMPORARY_FOLDERS, UPTIME, name_of_call, support,
+        Attempt, CALLS, CERTAIN_ROOM, EPOCH, Forecast, Kernel, News, Outlook, Quiet, Remark, SHARED_MEMORY,
+        Scope, Settings, Shortcut, Side, Support, TEMPORARY_FOLDERS, UPTIME, name_of_call, support,
     },
     network::{Message, ip_of, refuse, render},
     random::Random,

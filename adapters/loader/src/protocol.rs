@@ -137,6 +137,8 @@ pub enum Report {
     Gap(String),
     /// Says what has failed just before the guest's end, through no fault of the guest.
     Suspect(String),
+    /// It is about to write in this folder, which so far only the mount at `/` has.
+    NeedsFolder(String),
     /// It has got an idle child.
     Forked,
     /// The guest has become the executable at this path.

@@ -19,8 +19,8 @@ const LAST_MESSAGES: usize = 5;
 const LAST_MOMENT: Duration = Duration::from_millis(100);
 const ERROR_LEVELS: [&str; 2] = ["ERROR", "FATAL"];
 
-/// In lower case. With these words, a line says why a program aborts.
-const ASSERTION_WORDS: [&str; 3] = ["assert", "check failed", "what():"];
+/// In lower case. With one of these groups of words, a line says why a program aborts.
+const ASSERTION_WORDS: [&[&str]; 3] = [&["assert", "fail"], &["check failed"], &["what():"]];
 
 /// Rust, Java and Python, and Go's HTTP server print these words when one thread panics.
 const PANIC_WORDS: [&str; 3] = ["panicked at ", "Exception in thread ", "http: panic serving"];
@@ -192,7 +192,10 @@ fn explain_exit(crash: &mut CrashInfo, last_moment: &[&str], last: &str) {
     // A signature has only the first words of each field, so each of the three lines comes early in one.
     let (latest, earlier) = errors.split_last().unwrap_or((&last, &[]));
     crash.error = (*latest).to_owned();
-    let others = [last].into_iter().chain(earlier.last().copied()).filter(|line| line != latest);
+    // The cause may be a plain line after the last error.
+    let mut after_errors = last_moment.iter().rev().take_while(|line| !is_error(line) && !errors.is_empty());
+    let context = after_errors.nth(1).or(earlier.last());
+    let others = [last].into_iter().chain(context.copied()).filter(|line| line != latest);
     crash.whole_error = Vec::from_iter(others.chain([*latest])).join(" ");
     crash.report.extend(errors.last().map(|cause| format!(" after: {cause}")));
     // The dynamic linker has ended the program before any of its code has run.
@@ -204,7 +207,9 @@ fn explain_exit(crash: &mut CrashInfo, last_moment: &[&str], last: &str) {
 
 /// Many programs abort in one helper function, so only their message tells the causes apart.
 fn explain_abort(crash: &mut CrashInfo, last_moment: &[&str]) {
-    let is_assertion = |line: &str| ASSERTION_WORDS.iter().any(|word| line.to_lowercase().contains(word));
+    let is_assertion = |line: &str| {
+        ASSERTION_WORDS.iter().any(|words| words.iter().all(|word| line.to_lowercase().contains(word)))
+    };
     if let Some(assertion) = last_moment.iter().rfind(|line| is_assertion(line)) {
         crash.whole_error = (*assertion).to_owned();
         // Unlike an address, this text is the same in the next build.

@@ -16,8 +16,8 @@ use crate::{
 /// Some programs assume that these folders exist, and others expect an empty disk. So each is created on first use.
 pub const TEMPORARY_FOLDERS: [&str; 3] = ["/tmp", "/var/tmp", SHARED_MEMORY];
 
-/// As in a container, this is empty after each start.
-const SHARED_MEMORY: &str = "/dev/shm";
+/// As in a container, this is empty after a crash.
+pub const SHARED_MEMORY: &str = "/dev/shm";
 
 /// Libraries read system information from these folders, and tolerate missing files.
 const SYSTEM_FOLDERS: [&str; 7] =
@@ -68,13 +68,11 @@ impl Kernel {
         for folder in TEMPORARY_FOLDERS {
             let is_named = matches!(text.strip_prefix(folder.as_bytes()), Some([] | [b'/', ..]));
             if is_named && !self.exists(folder) {
-                self.create_folders(folder)?;
-                // Programs never sync these entries themselves, since they did not create them.
-                folder.match_indices('/').try_for_each(|(slash, _)| self.sync_path(&folder[..=slash]))?;
+                self.provide_folder(folder)?;
             }
             if is_named
                 && folder == SHARED_MEMORY
-                && !std::mem::replace(&mut self.disk.has_cleared_shared_memory, true)
+                && !std::mem::replace(&mut self.disk.keeps_shared_memory, true)
             {
                 self.disk
                     .clear_folder(self.disk.find(&Path { start, text: folder.into() }, Follow::Never)?)?;

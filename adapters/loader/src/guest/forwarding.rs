@@ -123,6 +123,11 @@ impl Guest {
             Answer::Blocked(of_socket) => self.wait(Wait::Kernel(call), timeout.or(of_socket)),
             Answer::Refused(errno, feature) => self.refuse(&feature, errno),
             Answer::Syncing => self.wait(Wait::Sync, None),
+            Answer::Unsupported(what) if call.number == __NR_sendmsg && !self.threads.children.is_empty() => {
+                self.unsupported(&format!(
+                    "{what}, probably to give work to its idle child, such as starting a program"
+                ))
+            }
             Answer::Unsupported(what) => self.unsupported(&what),
             Answer::Unknown => self.unsupported(&format!("the system call {}", name_of_call(call.number))),
         }

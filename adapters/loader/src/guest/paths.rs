@@ -13,7 +13,10 @@ use super::{
     mounted::{Content, Mounted, Status, listing, stop},
     vdso::SCRATCH,
 };
-use crate::mounts::{MAX_LINKS, below, normalised, splits, through_link};
+use crate::{
+    mounts::{MAX_LINKS, below, normalised, splits, through_link},
+    protocol::Report,
+};
 
 /// Python tries to write its bytecode there, and does without.
 const PYTHON_CACHE: &str = "/__pycache__";
@@ -200,6 +203,14 @@ impl Guest {
             };
         }
         let parent = normalised(&format!("{normal}/.."));
+        // A package brings empty folders for its data.
+        let is_empty = |on_host| fs::read_dir(on_host).is_ok_and(|mut entries| entries.next().is_none());
+        if (call.creates_name() || call.paths().len() == 2)
+            && self.launch.mounts.in_root(&parent).is_some_and(is_empty)
+        {
+            self.tell(&Report::NeedsFolder(parent));
+            return self.forward(call);
+        }
         if !call.creates_name() {
             self.note_missing(&normal);
         } else if self.launch.mounts.lie_below(&parent) && !normal.contains(PYTHON_CACHE) {

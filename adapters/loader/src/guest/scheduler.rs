@@ -31,6 +31,7 @@ const FREE_READINGS: u64 = 64;
 
 /// A thread seems to poll if it takes this many locks without a trap.
 const FREE_LOCKS: u64 = 20_000;
+const TIME_OF_FREE_LOCKS: u64 = 100 * MICROSECOND;
 
 /// How much virtual time a guest may use before the simulator's clock has to advance.
 const MAX_WORK: u64 = 2 * MILLISECOND;
@@ -56,8 +57,10 @@ const NEVER: u64 = 30 * 24 * 3_600 * SECOND;
 /// At one in this many traps, another thread may get the processor.
 const SWITCH_ODDS: usize = 8;
 
-/// A thread is reported after it has been preempted this many times in the same spin loop.
+/// A thread is reported after it has been preempted this many times in the same spin loop, or has taken this many
+/// locks without a system call.
 const MANY_SPINS: u64 = 1_000;
+const MANY_LOCKS: u64 = 100_000_000;
 
 /// The scheduler's state during one instant of the simulator's clock.
 #[derive(Default)]
@@ -244,7 +247,12 @@ impl Guest {
             }
             left = host::read_word(locks::COUNTER).unwrap_or(0);
             if left == 0 {
-                return None;
+                // Without another thread, it cannot be waiting.
+                if 1 < self.threads.all.len() {
+                    return None;
+                }
+                left = FREE_LOCKS;
+                continue;
             }
             if self.is_held_before(Call::new(LOCK_CALL, &[])) {
                 _ = self.wait(Wait::Held, None);
@@ -298,10 +306,16 @@ impl Guest {
         self.thread().spins += 1;
         let is_any_delayed =
             self.threads.all.iter().any(|thread| matches!(thread.wait, Some(Wait::Held | Wait::Sync)));
-        if self.thread().spins == MANY_SPINS && !is_any_delayed {
+        let many = if self.thread().is_in_cycle { MANY_SPINS } else { MANY_LOCKS / FREE_LOCKS };
+        if self.thread().spins == many && !is_any_delayed {
             let stack = self.stack(1);
             let place = stack.last().map_or("", |frame| &frame.function.name);
             self.link.send(&Report::Warning(format!("a thread seems to spin for ever: {place}")));
+        }
+        // Many locks may also be real work, so they take only about the time that they would on Linux.
+        if !self.thread().is_in_cycle {
+            self.work_for(TIME_OF_FREE_LOCKS);
+            return self.give_way();
         }
         let pause = (SHORT_WAIT * self.thread().spins).min(self.launch.slack);
         _ = self.wait(Wait::Spin, Some(pause));

@@ -13,6 +13,9 @@ use std::{
 /// How deep the modules of a package are searched.
 const MAX_DEPTH: usize = 4;
 
+/// With these, a program imports modules whose names it computes.
+const DYNAMIC_IMPORTS: [&str; 4] = ["import_module", "__import__", "pkgutil", "runpy"];
+
 fn entries(folder: &Path) -> Vec<PathBuf> {
     fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
 }
@@ -39,10 +42,13 @@ fn visible(folder: &Path, command: &str) -> Vec<String> {
     while let Some(text) = unread.pop() {
         let words =
             BTreeSet::from_iter(text.split(|letter: char| !letter.is_alphanumeric() && letter != '_'));
+        let may_name_any = DYNAMIC_IMPORTS.iter().any(|word| words.contains(word));
         hidden.retain(|path| {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
-            let is_named =
-                name.split('.').next().is_some_and(|stem| !stem.is_empty() && words.contains(stem));
+            let is_named = name
+                .split('.')
+                .next()
+                .is_some_and(|stem| !stem.is_empty() && (may_name_any || words.contains(stem)));
             let code = is_named.then(|| source(path, 0)).flatten();
             let extension = name.rfind('.').map(|dot| &name[dot..]);
             let is_searched = extension
@@ -58,12 +64,17 @@ fn visible(folder: &Path, command: &str) -> Vec<String> {
 }
 
 /// Returns the folder that such a client lists unasked, with its visible entries.
-pub(super) fn listing(folder: &Path, command: &[String]) -> (String, Vec<String>) {
+pub(super) fn listing(
+    folder: &Path,
+    command: &[String],
+    variables: &[(String, String)],
+) -> (String, Vec<String>) {
     let script = command.iter().skip(1).map(|word| folder.join(word)).find(|path| path.is_file());
     let script = script.and_then(|script| script.canonicalize().ok());
     let text = command.join(" ")
         + " "
         + &script.as_ref().and_then(|it| fs::read_to_string(it).ok()).unwrap_or_default();
+    let text = variables.iter().fold(text, |text, (_, value)| format!("{text} {value}"));
     let listed = script.as_deref().and_then(Path::parent).unwrap_or(folder);
     (listed.display().to_string(), visible(listed, &text))
 }

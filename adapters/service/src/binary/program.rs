@@ -251,6 +251,8 @@ impl Program {
                 let hashed = if self.side == Side::Client { own } else { Some(&*path) };
                 recipe.used.lock().unwrap_or_else(PoisonError::into_inner).extend(hashed.map(str::to_owned));
             }
+            // If this fails, so does the call that follows.
+            Report::NeedsFolder(path) => _ = linux.kernel.provide_folder(&path),
             Report::Forked => linux.kernel.share_with_child(),
             Report::Published => self.proceed(&mut linux.kernel, &Order::Answer(Answer::Returned(0)))?,
             report @ Report::Idle(timer, is_midway) => {

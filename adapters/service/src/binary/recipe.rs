@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, env, fs, io, path::Path, sync::Mutex};
 
-use wavetank_linux::{ASSERTIONS, TEMPORARY_FOLDERS};
+use wavetank_linux::{ASSERTIONS, SHARED_MEMORY};
 use wavetank_loader::{
     mounts::{Mounts, interpreter_of, normalised},
     protocol::Launch,
@@ -122,7 +122,8 @@ impl Recipe {
         let client_executable = real_path(Path::new(&found), &file.client[0])?;
         file.client[0] = found;
         let is_python = client_executable.rsplit('/').next().is_some_and(|name| name.starts_with("python"));
-        let client_listing = is_python.then(|| imports::listing(Path::new(&folder), &file.client));
+        let client_listing =
+            is_python.then(|| imports::listing(Path::new(&folder), &file.client, &file.client_env.0));
         let mut recipe = Self {
             file,
             declared,
@@ -182,6 +183,18 @@ impl Recipe {
         let mut on_host =
             self.mounts.file_on_host(path).ok_or("this executable is in none of the `mounts`")?;
         if let Some(words) = interpreter_of(&on_host) {
+            // `env` searches these folders. If it finds nothing, its report names the missing paths.
+            if let [env, name] = &words[..]
+                && env.ends_with("/env")
+            {
+                let candidates = ["/bin", "/usr/bin"].map(|folder| format!("{folder}/{name}"));
+                if candidates.iter().all(|path| self.mounts.file_on_host(path).is_none()) {
+                    candidates
+                        .iter()
+                        .filter(|path| Path::new(path).is_file())
+                        .for_each(|path| _ = self.provide(path));
+                }
+            }
             on_host = self
                 .provide(&words[0])
                 .map_err(|problem| format!("this script needs an interpreter: {problem}"))?;
@@ -252,7 +265,8 @@ impl Recipe {
     pub(super) fn client(&self, values: Values<'_>, seed: u64) -> Result<Launch, Problem> {
         let mut variables = self.file.client_env.0.clone();
         if variables.iter().all(|(name, _)| name != "TMPDIR") {
-            variables.push(("TMPDIR".to_owned(), TEMPORARY_FOLDERS[0].to_owned()));
+            // No file of the host shows in this folder.
+            variables.push(("TMPDIR".to_owned(), SHARED_MEMORY.to_owned()));
         }
         Ok(Launch {
             executable: self.client_executable.clone(),
@@ -287,7 +301,7 @@ impl Recipe {
                     &format!(" in line {}", template[..offset].lines().count()),
                 )
             })?;
-            let path = normalised(&expand(values, path)?);
+            let path = self.mounts.real_path(&normalised(&expand(values, path)?));
             plan.folders.push(normalised(&format!("{path}/..")));
             plan.files.push((path, content));
         }

@@ -15,6 +15,9 @@ use crate::{
     language::MAX_NAMED,
 };
 
+/// Another fault may cut a few shutdowns short.
+const TELLING_TERMINATIONS: u64 = 3;
+
 pub(super) fn of(service: &'static Service, members_change: bool, counts: Counts<'_>) -> Evidence {
     let evidence = Evidence {
         has_other_runs: counts.passed < counts.runs,
@@ -109,7 +112,7 @@ impl Audit<'_> {
                 .push(format!("panics in your functions after SIGTERM were ignored: {panics}"));
         }
         self.expect(
-            self.has(seen::TERMINATED),
+            TELLING_TERMINATIONS <= self.count(seen::TERMINATED),
             seen::SHUT_DOWN,
             "no server that had served a request exited after SIGTERM, so its shutdown was not tested",
         );
@@ -141,7 +144,8 @@ impl Audit<'_> {
         let mut warnings =
             Vec::from_iter(self.counts.branches.keys().filter_map(|key| key.strip_prefix(seen::WARNING)));
         warnings.dedup_by_key(|warning| warning.split(": ").next());
-        self.evidence.warnings.extend(warnings.into_iter().map(str::to_owned));
+        self.evidence.noticed.extend(warnings.into_iter().map(str::to_owned));
+        self.evidence.warnings.extend_from_slice(&self.evidence.noticed);
     }
 
     fn fault_tolerance(&mut self) {

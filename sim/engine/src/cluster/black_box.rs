@@ -186,10 +186,6 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn is_all_synced(&self) -> bool {
-        self.simulated.iter().all(|server| server.disk.unsynced_bytes() == 0)
-    }
-
     pub(crate) fn restored_snapshots(&self) -> u64 {
         self.branches().get(service_branches::SNAPSHOT_RESTORED).copied().unwrap_or(0)
     }

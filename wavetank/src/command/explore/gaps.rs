@@ -47,6 +47,8 @@ impl Gaps {
         if summary.failed.is_empty() || 2 * (summary.failed.len() as u64 + summary.known) <= summary.runs() {
             gaps.add_idle(found, program);
             gaps.warnings.extend(gaps.evidence.iter().flat_map(|evidence| evidence.warnings.clone()));
+        } else {
+            gaps.warnings.extend(gaps.evidence.iter().flat_map(|evidence| evidence.noticed.clone()));
         }
         gaps.warnings.extend(gaps.evidence.iter().filter_map(|evidence| evidence.own_warning.clone()));
         gaps.warnings.extend(about_runs(found));

@@ -95,3 +95,10 @@ fn the_recovery_brings_the_clocks_together() {
         .passes()
         .shows(&["the lease has expired"]);
 }
+
+#[test]
+fn a_module_with_a_computed_name_is_found() {
+    let subject = single_store("").with_prologue("__import__('dri' + 'ver')");
+    subject.write("driver.py", "");
+    subject.start().passes();
+}

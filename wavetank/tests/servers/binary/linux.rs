@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use super::{program, program_with, store};
+use super::{program, program_with, store, unattended};
 use crate::subject::{KILL, POWER_LOSS, WAIT, output_of};
 
 /// The program's assertions must hold on the real Linux and in the simulation.
@@ -282,4 +282,20 @@ fn shared_memory_is_empty_after_a_restart() {
         assert(shm_open("/own", O_RDWR | O_CREAT | O_EXCL, 0600) >= 0 && shm_open("/own", O_RDWR, 0) >= 0);
     }"#;
     program(source).play(&[WAIT, KILL]).passes().shows(&["done"; 2]);
+}
+
+#[test]
+fn a_listed_folder_in_shared_memory_stays() {
+    unattended("creates /dev/shm/db/log")
+        .edited("folders: [", r#"folders: ["/dev/shm/db", "#)
+        .start()
+        .passes();
+}
+
+#[test]
+fn code_cannot_be_mapped_twice() {
+    program("void run(void) { assert(map_file(PROT_READ | PROT_EXEC) == MAP_FAILED); }")
+        .start()
+        .passes()
+        .shows(&["done"]);
 }

@@ -52,6 +52,8 @@ fn exits() -> Subject {
 #[test]
 fn after_a_harmless_error() {
     assert_separate(exits());
+    let fail = r#"void fail(char *why) { printf("ERROR no metrics\n%s\nexiting\n", why); exit(1); }"#;
+    assert_separate(with_causes(&[], fail, [r#"fail("cannot bind")"#, r#"fail("log is corrupt")"#]));
 }
 
 #[test]

@@ -18,8 +18,10 @@ fn with_command(subject: Subject, mounts: &str, executable: &str) -> Subject {
 #[test]
 fn a_shell_wrapper_starts_the_server() {
     let subject = with_command(single_store(""), r#""/wrapper": "wrapper""#, "/wrapper");
-    subject.write("wrapper", "#!/bin/sh -e\nWORD=wrapped\nexec /app/store \"$@\" $WORD\n");
-    subject.play(&[WAIT, PUT, GET, "recover"]).passes().shows(&[r#"with ["wrapped"]"#]);
+    for interpreter in ["/bin/sh -e", "/usr/bin/env bash"] {
+        subject.write("wrapper", format!("#!{interpreter}\nWORD=wrapped\nexec /app/store \"$@\" $WORD\n"));
+        subject.play(&[WAIT, PUT, GET, "recover"]).passes().shows(&[r#"with ["wrapped"]"#]);
+    }
 }
 
 #[test]
@@ -110,6 +112,7 @@ fn a_package_can_be_mounted_at_the_root() {
         assert(getc(fopen("/etc/db/defaults", "r")) == 'd' && opendir("/etc/db"));
         assert(getc(fopen("/store.conf", "r")) == '#');
         assert(creat("/var/state/log", 0600) >= 0 && access("/data/log", F_OK) == 0);
+        assert(creat("/var/empty/log", 0600) >= 0);
         assert(creat("/etc/db/defaults", 0600) < 0 && errno == EROFS);
     }"#;
     let subject =
@@ -118,6 +121,7 @@ fn a_package_can_be_mounted_at_the_root() {
         subject.write(&format!("root/{file}"), "default");
     }
     subject.link(&subject.path("program"), "root/usr/bin/db");
+    fs::create_dir(subject.path("root/var/empty")).unwrap();
     symlink("/usr/bin", subject.path("root/bin")).unwrap();
     symlink("/data", subject.path("root/var/state")).unwrap();
     subject.start().passes().shows(&["/usr/bin/db", "done"]);

@@ -55,3 +55,19 @@ fn a_calibration_of_the_clock_ends() {
     );
     subject.on("voters: 5").start().passes().shows(&["done"; 5]);
 }
+
+#[test]
+fn work_under_locks_is_not_taken_for_waiting() {
+    let source = "pthread_mutex_t lock;
+    void *idle(void *unused) { pause(); }
+    void run(void) {
+        spawn(idle);
+        for (long i = 0; i < 10000000; i++) { pthread_mutex_lock(&lock); pthread_mutex_unlock(&lock); }
+    }";
+    program(source).start().passes().shows(&["done"]);
+    let alone = program(&source.replace("spawn(idle)", "").replace("i++", ""));
+    assert_eq!(
+        alone.prefixed("WAVETANK_ANSWER_SECONDS=1").start().violates("Panic", &[]).about()["kind"],
+        "hung"
+    );
+}

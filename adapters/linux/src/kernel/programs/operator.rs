@@ -6,7 +6,7 @@ use wavetank_fs::disk::TOP;
 use crate::{
     call::Outcome,
     disk::{File, Follow, Path},
-    kernel::Kernel,
+    kernel::{Kernel, SHARED_MEMORY},
 };
 
 fn path_of(text: &str) -> Path {
@@ -26,6 +26,9 @@ impl Kernel {
 
     /// Creates a folder and its parents where they are missing, without a sync.
     pub fn create_folders(&mut self, path: &str) -> Outcome<()> {
+        // What an operator has put there must stay.
+        self.disk.keeps_shared_memory |=
+            path.strip_prefix(SHARED_MEMORY).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
         let mut parent = TOP;
         for name in path.split('/').filter(|name| !name.is_empty()) {
             let path = Path { start: parent, text: name.into() };
@@ -35,6 +38,12 @@ impl Kernel {
                 .or_else(|_| self.disk.create(&path, S_IFDIR | S_IRWXU))?;
         }
         Ok(())
+    }
+
+    /// Creates a folder that a program expects. It never syncs these entries itself, since it did not create them.
+    pub fn provide_folder(&mut self, path: &str) -> Outcome<()> {
+        self.create_folders(path)?;
+        path.match_indices('/').try_for_each(|(slash, _)| self.sync_path(&path[..=slash]))
     }
 
     /// Makes one file or folder durable.

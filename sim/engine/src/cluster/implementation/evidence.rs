@@ -28,6 +28,8 @@ pub struct Evidence {
     pub unchecked: Vec<String>,
     /// What the user has described, but no run has seen working.
     pub warnings: Vec<String>,
+    /// The warnings about what single runs have noticed. They may explain a failure.
+    pub noticed: Vec<String>,
     /// The names of the checks that these lists account for.
     pub explained_checks: Vec<String>,
     /// A warning about the implementation itself, which does not depend on the runs.

@@ -188,7 +188,9 @@ pub(super) fn cut_power_after_write(turn: &mut Turn<'_>, victim: NodeId) -> Vec<
 /// A sync may miss only some writes, such as those that cross a page. So this looks for one that leaves something to lose.
 fn write_until_unsynced(turn: &mut Turn<'_>, leader: NodeId) -> Vec<Stage> {
     let repeat_if_synced = |turn: &mut Turn<'_>, leader| {
-        if turn.cluster.is_all_synced() && !turn.one_in(MEAN_SYNCED_WRITES) {
+        let is_synced =
+            (0..turn.cluster.servers().len()).all(|server| turn.cluster.unsynced_bytes(server) == 0);
+        if is_synced && !turn.one_in(MEAN_SYNCED_WRITES) {
             write_until_unsynced(turn, leader)
         } else {
             Vec::new()
