@@ -9,7 +9,8 @@ use super::{
     Guest,
     call::{Outcome, name_of_signal},
     host,
-    processor::{self, ESCAPE, General, HALT, RBP, RIP, RSP},
+    processor::{self, ESCAPE, General, HALT, RAX, RBP, RIP, RSP},
+    shortcuts::Shortcuts,
     traps,
 };
 use crate::protocol::{Address, Frame, Function, Layout, Order, Report, Rule};
@@ -23,6 +24,7 @@ const CYCLES_PER_NANOSECOND: u64 = 2;
 struct Part {
     addresses: Range<u64>,
     offset: u64,
+    protection: u32,
     path_on_host: String,
 }
 
@@ -33,6 +35,7 @@ pub(super) struct Code {
     sites: LiteMap<u64, u8>,
     pub(super) frames: LiteMap<u64, Rc<Frame>>,
     is_generated: bool,
+    shortcuts: Shortcuts,
 }
 
 impl Guest {
@@ -65,8 +68,18 @@ impl Guest {
         }
         let locks = layout.locks.iter().map(|lock| (addresses.start + lock).wrapping_sub(offset));
         self.count_locks_of(&Vec::from_iter(locks.filter(|lock| addresses.contains(lock))), protection)?;
-        self.code.parts.push(Part { addresses, offset, path_on_host: path_on_host.to_owned() });
+        self.code.parts.push(Part { addresses, offset, protection, path_on_host: path_on_host.to_owned() });
         Ok(())
+    }
+
+    /// Speeds up the current system call for next time, if it is frequent. Generated code may move, so it stays as it is.
+    pub(super) fn shorten_call(&mut self) {
+        let [place, number] = [RIP, RAX].map(|register| self.thread().registers.general[register]);
+        if self.code.shortcuts.count(place)
+            && let Some(part) = self.code.parts.iter().rfind(|part| part.addresses.contains(&place))
+        {
+            self.code.shortcuts.add(place, number as u32, part.protection);
+        }
     }
 
     pub(super) fn expect_generated_code(&mut self) {

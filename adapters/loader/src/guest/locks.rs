@@ -8,6 +8,7 @@ use linux_raw_sys::general::*;
 
 use super::{
     Guest,
+    assembly::{Assembly, JUMP, JUMP_BYTES},
     call::{Outcome, PAGE},
     host::{self, READ_WRITE},
     vdso,
@@ -23,33 +24,13 @@ pub(super) const LOCK_CALL: u32 = 0x7761;
 /// Two numbers: how many locks are left before one traps, and whether locks are watched.
 pub(super) const COUNTER: u64 = vdso::CLOCK + PAGE / 2;
 
-const JUMP: [u8; 1] = [0xe9];
-const JUMP_BYTES: usize = 5;
-
 /// Enough for the instructions that a jump replaces.
 const PROLOGUE_BYTES: usize = 32;
 
 /// A jump reaches 2 GiB, so the stubs of an executable with fixed addresses lie here.
 const LOW_STUBS: u64 = 0x2_0000;
 
-/// Machine code, with the address of its first byte.
-struct Assembly {
-    start: u64,
-    bytes: Vec<u8>,
-}
-
 impl Assembly {
-    fn end(&self) -> u64 {
-        self.start + self.bytes.len() as u64
-    }
-
-    fn jump(&mut self, opcode: &[u8], target: u64) -> Option<()> {
-        self.bytes.extend(opcode);
-        let distance = target.wrapping_sub(self.end() + size_of::<i32>() as u64).cast_signed();
-        self.bytes.extend(i32::try_from(distance).ok()?.to_le_bytes());
-        Some(())
-    }
-
     fn count_lock(&mut self) {
         let instructions: [&[u8]; 9] = [
             b"\x49\xbb", // mov r11, COUNTER

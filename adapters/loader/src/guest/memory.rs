@@ -9,11 +9,12 @@ use super::{
     call::{Call, Outcome, PAGE, ensure, whole_pages},
     host::{self, ANONYMOUS, HIGH, READ_WRITE},
     mounted::{Content, Mounted},
+    shortcuts::STUBS,
 };
 use crate::protocol::Ending;
 
 /// For `brk`. The vDSO comes before it, and all maps after it.
-const HEAP: Range<u64> = HIGH.start + (1 << 30)..HIGH.start + (1 << 38);
+const HEAP: Range<u64> = HIGH.start + (1 << 30)..STUBS;
 
 /// The periodic check may miss a brief peak, so the memory limit is also checked before a region of
 /// at least this size is freed.
@@ -31,7 +32,7 @@ pub(super) struct Space {
 
 impl Default for Space {
     fn default() -> Self {
-        Self { kept: Vec::new(), next: HEAP.end, end_of_heap: HEAP.start, stack: 0..0 }
+        Self { kept: Vec::new(), next: STUBS + PAGE, end_of_heap: HEAP.start, stack: 0..0 }
     }
 }
 

@@ -326,6 +326,7 @@ impl Guest {
         match trap.signal {
             SIGSYS if self.thread().wait == Some(Wait::Held) => self.publish_stores(),
             SIGSYS => {
+                self.shorten_call();
                 let general = &self.thread().registers.general;
                 let args = [RDI, RSI, RDX, R10, R8, R9].map(|register| general[register]);
                 let call = Call { number: general[RAX] as u32, args }.modernised();

@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use super::{
     call::PAGE,
     host,
-    processor::{FLAGS, R11, RSP, Registers},
+    processor::{FLAGS, R11, RIP, RSP, Registers},
     traps::{self, TICK, Trap, Traps},
 };
 
@@ -27,7 +27,8 @@ const STACK_BYTES: u64 = PAGE / 16;
 
 /// Runs a thread up to its next trap, or for one instruction. Returns `None` in the second case.
 pub(super) fn run(traps: Traps, registers: &mut Registers, is_single_step: bool) -> Option<Trap> {
-    if is_single_step {
+    // The step after a shortcut's jump is a system call, and our own code must not trap.
+    if is_single_step && registers.general[RIP] != traps::shortcut() {
         registers.general[FLAGS] |= TRAP_FLAG;
     }
     let trap = traps::enter(traps, registers);

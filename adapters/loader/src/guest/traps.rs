@@ -52,7 +52,7 @@ static mut IS_IN_GUEST: u8 = 0;
 static mut OWN_STACK: u64 = 0;
 
 global_asm!(
-    ".globl wavetank_enter, wavetank_handle, wavetank_return, wavetank_end",
+    ".globl wavetank_enter, wavetank_handle, wavetank_shortcut, wavetank_return, wavetank_end",
     "wavetank_enter:",
     "push rbx; push rbp; push r12; push r13; push r14; push r15",
     "rdfsbase rax; push rax; push rsi; push rdi",
@@ -85,6 +85,21 @@ global_asm!(
     "pop r15; pop r14; pop r13; pop r12; pop rbp; pop rbx",
     "ret",
 
+    // As after `syscall`, rcx has the return address, and r11 gets the flags.
+    "wavetank_shortcut:",
+    "mov r11, rsp; mov rsp, [rip + {own_stack}]; pushfq; push r11",
+    "mov r11, [rsp + 16]; add r11, {general}",
+    "mov [r11], r8; mov [r11 + 8], r9; mov [r11 + 16], r10; mov [r11 + 32], r12; mov [r11 + 40], r13",
+    "mov [r11 + 48], r14; mov [r11 + 56], r15; mov [r11 + 64], rdi; mov [r11 + 72], rsi; mov [r11 + 80], rbp",
+    "mov [r11 + 88], rbx; mov [r11 + 96], rdx; mov [r11 + 104], rax; mov [r11 + 112], rcx; mov [r11 + 128], rcx",
+    "pop rax; mov [r11 + 120], rax; pop rax; mov [r11 + 136], rax; mov [r11 + 24], rax",
+    "pop rdi; mov eax, {components}; xor edx, edx; xsave64 [rdi]; vzeroupper; cld",
+    "pop rsi; mov dword ptr [rsi], {sigsys}",
+    "pop rax; wrfsbase rax",
+    "mov byte ptr [rip + {is_in_guest}], 0",
+    "pop r15; pop r14; pop r13; pop r12; pop rbp; pop rbx",
+    "ret",
+
     // This system call never traps.
     "wavetank_return: mov eax, {sigreturn}; syscall; ud2",
     "wavetank_end:",
@@ -97,12 +112,14 @@ global_asm!(
     interrupted = const offset_of!(Context, general) + RIP * size_of::<u64>(),
     components = const COMPONENTS,
     tick = const TICK,
+    sigsys = const SIGSYS,
     sigreturn = const __NR_rt_sigreturn,
 );
 
 unsafe extern "C" {
     fn wavetank_enter(registers: &mut Registers, trap: &mut Trap);
     fn wavetank_handle();
+    fn wavetank_shortcut();
     fn wavetank_return();
     fn wavetank_end();
     safe fn getauxval(kind: u64) -> u64;
@@ -114,7 +131,6 @@ extern "C" fn save(registers: &mut Registers, cause: &Trap, context: &Context, t
     // SAFETY: this points into the signal stack. That stack has padding above it, so the read stays
     // in bounds even if the processor has saved a smaller `xsave` area.
     registers.vector = unsafe { *context.vector };
-    registers.clean_vector_header();
 }
 
 /// Handles a signal that has interrupted the loader itself.
@@ -197,5 +213,11 @@ pub(super) fn enter(_: Traps, registers: &mut Registers) -> Trap {
     let mut trap = Trap::default();
     // SAFETY: the guest is trusted, and knows no address of ours. The handler restores what Rust expects.
     unsafe { wavetank_enter(registers, &mut trap) };
+    registers.clean_vector_header();
     trap
+}
+
+/// The address to which a guest can jump instead of making a system call.
+pub(super) fn shortcut() -> u64 {
+    wavetank_shortcut as *const () as u64
 }
