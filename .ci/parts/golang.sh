@@ -74,6 +74,8 @@ part_binaries() {
     need python3:/usr/bin/python3 gcc libc6-dev:/usr/lib/x86_64-linux-gnu/libc.a
     step "the module for clients" /usr/bin/python3 quality/binaries/test_client.py
     step "unchanged binaries" test_servers binary::
+    need_go
+    step "the diagnosis of a first run" test_servers diagnosis::
 }
 
 part_binary_examples() {

@@ -42,7 +42,7 @@ part_lints() {
 
     need_from_pip mypy==2.5.0 PySyncObj==0.3.17 ruff==0.17.8
     local python=(docs/found/pysyncobj docs/found/raftexample/bugs.py quality/rafts quality/mutants/automatic.py)
-    python+=(examples/hashicorp-raft/benchmark benches/services/{run,*.py})
+    python+=(examples/hashicorp-raft/benchmark benches/services/{run,*.py} benches/seed_cost.py)
     python+=(wavetank/embedded/service/wavetank_client.py quality/binaries/{test_client,runtimes/server}.py)
     local client clients=({examples/*,quality/binaries/*,quality/mutants/services/*/plain}/client.py)
     clients+=(wavetank/embedded/service/client.py)

@@ -48,7 +48,12 @@ pub(crate) struct Log {
     unreported_bytes: u64,
 }
 
+/// A command may print its whole usage after such a line.
 fn is_error(line: &str) -> bool {
+    has_error_level(line) || ["Error:", "error:", "fatal:"].iter().any(|start| line.starts_with(start))
+}
+
+fn has_error_level(line: &str) -> bool {
     ERROR_LEVELS.iter().any(|level| line.contains(level))
 }
 
@@ -186,7 +191,10 @@ impl Log {
 /// same for every cause.
 fn explain_exit(crash: &mut CrashInfo, last_moment: &[&str], last: &str) {
     let errors = Vec::from_iter(last_moment.iter().copied().filter(|line| is_error(line)));
-    let former = CrashInfo { error: (*errors.first().unwrap_or(&last)).to_owned(), ..CrashInfo::default() };
+    let former = CrashInfo {
+        error: (*errors.iter().find(|line| has_error_level(line)).unwrap_or(&last)).to_owned(),
+        ..CrashInfo::default()
+    };
     crash.former = Some(Box::new(former));
 
     // A signature has only the first words of each field, so each of the three lines comes early in one.

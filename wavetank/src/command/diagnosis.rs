@@ -38,7 +38,7 @@ pub(super) struct Diagnosis {
 fn failure_to_serve(report: &Report) -> Option<&Violation> {
     let violation = report.verdict.violation().filter(|violation| !violation.is_of_host())?;
     let is_suspect = match &*violation.check {
-        names::LIVENESS => true,
+        names::LIVENESS | names::LINEARIZABILITY | names::STATE_MACHINE_SAFETY | names::HISTORY => true,
         names::PANIC | names::UNSUPPORTED => !report.tally.has_served,
         _ => false,
     };
@@ -61,10 +61,14 @@ impl Diagnosis {
         options.faults.events = 1;
         let keep = Keep { trace: true, ..Keep::default() };
         let trial = run::run(&options, known.subject(slice::from_ref(program)), seed, keep);
-        let violation = failure_to_serve(&trial).filter(|it| it.check == original.check)?;
+        let violation = failure_to_serve(&trial)?;
+        let is_crash = [names::PANIC, names::UNSUPPORTED].contains(&&*violation.check);
+        let is_wrong_value = !is_crash && violation.check != names::LIVENESS;
         let problem = match violation.about.kind.as_deref() {
+            _ if is_wrong_value && clues::are_separate(&trial) => "has servers that disagree",
+            _ if is_wrong_value || violation.check != original.check => return None,
             Some(names::CLIENT) => "has a client that fails",
-            _ if violation.check != names::LIVENESS => "fails before it serves",
+            _ if is_crash => "fails before it serves",
             // The seed has shown that it can serve, so it only needs longer to start than the trial allows.
             Some(Unsettled::CLIENT_NOT_SERVED) if report.tally.has_served && !trial.tally.has_served => {
                 return None;

@@ -90,12 +90,12 @@ impl Subject {
         );
     }
 
-    fn with(self, field: &str) -> Self {
+    pub(crate) fn with(self, field: &str) -> Self {
         self.edited("Service(", &format!("Service(\n{field},"))
     }
 
     #[track_caller]
-    fn without(self, name: &str) -> Self {
+    pub(crate) fn without(self, name: &str) -> Self {
         self.edited(&format!(" {name}:"), " //")
     }
 

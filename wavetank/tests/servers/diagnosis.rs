@@ -134,3 +134,20 @@ fn a_stray_line_is_a_failure_of_the_client() {
         subject.is_diagnosed(&["has a client that fails", "invalid line"]);
     }
 }
+
+#[test]
+fn separate_clusters_are_recognised() {
+    store("").edited(r#""backup""#, r#""primary""#).is_diagnosed(&["never contact each other"]);
+}
+
+#[test]
+fn a_cluster_that_nobody_creates_is_recognised() {
+    store("").without("first").is_diagnosed(&["none was seen to lead", "`first`"]);
+}
+
+#[test]
+fn a_library_path_of_the_host_is_named() {
+    program("void run(void) { exit(127); }")
+        .with(r#"env: {"LD_LIBRARY_PATH": "/mounted:target/lib"}"#)
+        .is_diagnosed(&["has target/lib, which"]);
+}

@@ -13,7 +13,8 @@ const HARMLESS: [&str; 7] =
     ["rseq", "statx", "membarrier", "openat2", "pidfd_open", "copy_file_range", "splice"];
 
 /// These are nearly always harmless, so they are mentioned only if the guest's end follows at once.
-const MOSTLY_HARMLESS: [&str; 2] = ["IPv6", "get_mempolicy"];
+const MOSTLY_HARMLESS: [&str; 6] =
+    ["IPv6", "get_mempolicy", "O_TMPFILE", "memfd_create", "perf_event_open", "of prctl"];
 
 /// The C library and other standard libraries look for paths that begin like these, and do without them.
 const OPTIONAL_PATHS: [&str; 14] = [
@@ -72,7 +73,7 @@ impl Guest {
             return;
         }
         self.gaps.suspect(format!("wavetank refused {feature}"));
-        if !MOSTLY_HARMLESS.contains(&feature) {
+        if !MOSTLY_HARMLESS.iter().any(|end| feature.ends_with(end)) {
             self.note_gap(feature);
         }
     }

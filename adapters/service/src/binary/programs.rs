@@ -29,6 +29,9 @@ use crate::{
     start::Start,
 };
 
+/// The dynamic linker exits with this code if it cannot find a library.
+const CODE_OF_LINKER: u8 = 127;
+
 pub(super) struct Programs {
     recipe: Arc<Recipe>,
     plan: Plan,
@@ -310,6 +313,9 @@ impl Programs {
             Some(loader::Report::Ended(ending, stack)) => {
                 self.running = None;
                 self.print(side, b"\n");
+                if matches!((side, &ending), (Side::Server, Ending::Exited(CODE_OF_LINKER))) {
+                    self.suspect = self.recipe.missing_library_folder().or(self.suspect.take());
+                }
                 match (side, &ending) {
                     (Side::Client, _) => return Err(describe("its client", &ending, &stack)),
                     (_, Ending::Exited(0)) if !self.is_set_up() => linux.kernel.end_process(),

@@ -258,6 +258,19 @@ impl Recipe {
         })
     }
 
+    /// Explains an entry of `LD_LIBRARY_PATH` that leads nowhere.
+    pub(super) fn missing_library_folder(&self) -> Option<String> {
+        let (_, folders) = self.file.env.0.iter().find(|(name, _)| name == "LD_LIBRARY_PATH")?;
+        let exists = |folder: &str| {
+            self.mounts.lie_below(folder)
+                || self.mounts.file_on_host(folder).is_some_and(|it| Path::new(&it).is_dir())
+        };
+        let missing = folders.split(':').find(|folder| !exists(folder))?;
+        Some(format!(
+            "LD_LIBRARY_PATH has {missing}, which does not exist in the simulation. Use a path from the left side of `mounts`"
+        ))
+    }
+
     pub(super) fn slack(&self) -> u64 {
         self.declared.election_timeout / TIMERS_PER_TIMEOUT
     }

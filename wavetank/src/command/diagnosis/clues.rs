@@ -18,6 +18,10 @@ use wavetank_sim::{
 
 type Servers = BTreeMap<NodeId, Clues>;
 
+const SEPARATE: &str = "the servers never contact each other, so they form no cluster. Check the settings for peers or for joining";
+const LEADERLESS: &str = "the servers reach each other, but none was seen to lead. If one has to create the cluster, n1 needs its own \
+    settings (`first` in a service file)";
+
 /// These keep a diagnosis on one screen.
 const MAX_LINES_OF_A_KIND: usize = 6;
 const LOG_LINES: usize = 4;
@@ -44,6 +48,12 @@ pub(super) fn lines(trial: &Report, violation: &Violation) -> Vec<String> {
         grouped(servers, |clues| clues.dials.iter().filter_map(|dial| failed_dial(dial, servers)));
     let has_failed_dials = !failed_dials.is_empty();
     lines.extend(failed_dials);
+    let has_started = servers.values().all(|clues| !clues.listeners.is_empty());
+    if has_started && !has_failed_dials && ![names::PANIC, names::UNSUPPORTED].contains(&&*violation.check) {
+        let is_leaderless = 1 < servers.len() && trial.tally.elections == 0 && !trial.tally.has_served;
+        let finding = if are_separate(trial) { Some(SEPARATE) } else { is_leaderless.then_some(LEADERLESS) };
+        lines.splice(..0, finding.map(str::to_owned));
+    }
     if has_waited {
         // The first error of a server that works only shows that it was still starting.
         let works = |clues: &Clues| clues.has_served && trial.tally.has_served;
@@ -66,6 +76,14 @@ pub(super) fn idle_member(trial: &Report) -> Option<NodeId> {
     let servers = &Event::backdrop(&trial.trace)?.clues;
     let (idle, _) = servers.iter().find(|(_, clues)| clues.applied == NOTHING)?;
     servers.values().any(|clues| NOTHING < clues.applied).then_some(*idle)
+}
+
+/// Whether there are several servers, and no message has passed between them.
+pub(super) fn are_separate(trial: &Report) -> bool {
+    let is_between_servers =
+        |event: &Event| matches!(event.what, What::Message(_)) && 1 < event.what.about().servers.len();
+    Event::backdrop(&trial.trace).is_some_and(|it| 1 < it.clues.len())
+        && !trial.trace.iter().any(is_between_servers)
 }
 
 fn joined(items: impl IntoIterator<Item = impl ToString>) -> String {
