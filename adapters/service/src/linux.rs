@@ -169,7 +169,7 @@ impl System for Linux {
         match instruction {
             Instruction::CutSegments => self.kernel.cut_segments(),
             Instruction::WatchDamage { path, bytes, counter } => {
-                self.kernel.watch_damage(&path, bytes, counter)
+                self.kernel.watch_damage(&path, bytes, counter);
             }
             _ => (),
         }

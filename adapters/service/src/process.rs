@@ -390,7 +390,7 @@ impl<S: System> Supervisor<S> {
         for order in mem::take(&mut self.preemption.orders) {
             match order {
                 PreemptionOrder::HoldAt(place) => {
-                    self.deliver(ServiceInput::Hold(&Hold::decode(&place)), context)
+                    self.deliver(ServiceInput::Hold(&Hold::decode(&place)), context);
                 }
                 PreemptionOrder::Resume => {
                     self.holds_thread = false;

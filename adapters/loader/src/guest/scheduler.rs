@@ -345,7 +345,7 @@ impl Guest {
                 self.update_signal_descriptors();
             }
             SIGSEGV if trap.code == SI_KERNEL as i32 && self.emulate() => {
-                self.work_for(self.jitter(TRAP_TIME))
+                self.work_for(self.jitter(TRAP_TIME));
             }
             SIGSEGV if self.views.allow_store(trap.address) => (),
             SIGSEGV if self.views.is_past_end_of_file(trap.address) => {

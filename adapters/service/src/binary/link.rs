@@ -49,9 +49,9 @@ impl Drop for Peer {
 }
 
 /// The loader reports every end of its guest. So any other end of its process is not the guest's fault.
-fn without_blame(crash: Box<CrashInfo>) -> Ended {
+fn without_blame(crash: CrashInfo) -> Ended {
     if crash.has_hung || crash.cause == CrashCause::Host {
-        return crashed(*crash);
+        return crashed(crash);
     }
     ended(CrashCause::Unsupported, format!("wavetank's loader has failed: {}", crash.report))
 }
@@ -112,7 +112,9 @@ impl Link {
     pub(super) fn send(&mut self, order: &Order) -> Result<(), Ended> {
         self.queue(order);
         match &mut self.peer {
-            Peer::Started(subprocess) => subprocess.write(&self.unsent).map_err(without_blame)?,
+            Peer::Started(subprocess) => {
+                subprocess.write(&self.unsent).map_err(|crash| without_blame(*crash))?
+            }
             Peer::Copied(_, input, _) => input.write_all(&self.unsent).map_err(lost_copy)?,
         }
         self.unsent.clear();
@@ -131,7 +133,9 @@ impl Link {
                 return Ok(report);
             }
             match &mut self.peer {
-                Peer::Started(subprocess) => subprocess.read(&mut self.inbox.bytes).map_err(without_blame)?,
+                Peer::Started(subprocess) => {
+                    subprocess.read(&mut self.inbox.bytes).map_err(|crash| without_blame(*crash))?
+                }
                 // A loader limits its own processor time, so this needs no timeout.
                 Peer::Copied(_, _, output) => match output.fill_buf().map_err(lost_copy)? {
                     [] => return Err(lost_copy(io::ErrorKind::UnexpectedEof.into())),

@@ -297,7 +297,7 @@ impl Programs {
             Some(loader::Report::Warning(warning)) => self.events.push_back(ServiceEvent::Warning(warning)),
             Some(loader::Report::Suspect(what)) => self.suspect = Some(format!("just before, {what}")),
             Some(loader::Report::Executed(path)) if side == Side::Server && self.is_set_up() => {
-                self.name = path
+                self.name = path;
             }
             Some(loader::Report::Traced(line)) => {
                 let line = if side == Side::Client { format!("client {line}") } else { line };

@@ -87,7 +87,7 @@ impl Audit<'_> {
         match requirements.iter().chain([&self.has_passed()]).find(|(is_met, _)| !is_met) {
             None => self.evidence.checked.push(self.service.spell(claim)),
             Some((_, reason)) => {
-                self.evidence.unchecked.push(self.service.spell(&format!("{topic} ({reason})")))
+                self.evidence.unchecked.push(self.service.spell(&format!("{topic} ({reason})")));
             }
         }
     }
