@@ -7,6 +7,8 @@ OK = 200
 
 
 def get(request: Request) -> str | None:
+    # A deposed leader answers reads from its old state, but it cannot commit a write.
+    write("fence", "x", request.timeout)
     code, body = SERVER.http("GET", f"/{request.key}", timeout=request.timeout)
     if "no rows in result set" in body:
         return None
@@ -16,7 +18,11 @@ def get(request: Request) -> str | None:
 
 
 def put(request: Request) -> None:
-    _, body = SERVER.http("PUT", f"/{request.key}", request.value, timeout=request.timeout)
+    write(request.key, request.value, request.timeout)
+
+
+def write(key: str, value: str, timeout: float) -> None:
+    _, body = SERVER.http("PUT", f"/{key}", value, timeout=timeout)
     if body != "done\n":
         raise OSError(body.strip())
 
