@@ -93,19 +93,18 @@ part_binary_examples() {
         step "the bug of $example" expect 1 "${bug_of[$example]}" "$wavetank" run --trace \
             "examples/$example/crash_while_joining.ron" --implementation "examples/$example/service.ron"
     done
+    step "installing dqlite" examples/dqlite/install
+    step "the bug of dqlite" expect 1 'unexpected closed segment' "$wavetank" run --trace \
+        examples/dqlite/crash_while_truncating.ron --implementation examples/dqlite/service.ron
     step "the report in the README" expect 1 "${bug_of[ovsdb]}.*shrunk to 4 steps" \
         "$wavetank" shrink 52 examples/ovsdb/service.ron --save "$CARGO_TARGET_DIR/ovsdb.ron"
     step "compiling hashicorp-service" "$GO" -C examples/hashicorp-service build -trimpath -o target/server .
     test_hashes of_a_binary
-    for example in ovsdb restate hashicorp-service; do
+    for example in ovsdb restate dqlite hashicorp-service; do
         service=./examples/$example/service.ron
         step "$example" with_rates "examples/$example/known.ron" "$wavetank" explore "$service" --seeds "$(amount 200 10)"
         step "the same runs twice" examples/hashicorp-raft/compare_hashes "$wavetank" "$service" "$(amount 50 4)"
     done
-    step "installing dqlite" examples/dqlite/install
-    service=./examples/dqlite/service.ron
-    step "dqlite" "$wavetank" explore "$service" --seeds "$(amount 50 10)"
-    step "the same runs twice" examples/hashicorp-raft/compare_hashes "$wavetank" "$service" "$(amount 50 4)"
     step "compiling a planted bug" quality/mutants/services/build --plain \
         quality/mutants/services/hashicorp-service/apply-reads-the-clock.patch "$CARGO_TARGET_DIR/planted-binary"
     step "the planted bug is found" expect 1 'violates StateMachineSafety' \

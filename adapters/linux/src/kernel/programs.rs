@@ -15,9 +15,9 @@ mod operator;
 
 use std::{cell::Cell, mem, rc::Rc};
 
-use linux_raw_sys::{errno::*, general::*};
+use linux_raw_sys::{errno::*, general::*, net::AF_NETLINK};
 
-use super::{Kernel, Remark};
+use super::Kernel;
 use crate::{
     call::{Call, Id, Memory, Outcome, Stop, ensure},
     descriptors::{Object, Table},
@@ -88,6 +88,7 @@ pub(super) struct Programs {
     partial_transfers: u64,
     /// Counts the changes that may end a poll.
     wakeups: u64,
+    has_used_address: bool,
     /// The ids of the `timerfd`s, some of which may be closed.
     timers: Vec<Id>,
 }
@@ -95,6 +96,19 @@ pub(super) struct Programs {
 /// Nothing that happens on it takes time, or reaches the simulator.
 fn empty_disk() -> Disk {
     Disk::new(Rc::default(), super::EPOCH.cast_signed(), 0)
+}
+
+/// Whether a call has an address that may lead to a server. Each C library tries its cache of names, and netlink.
+fn names_peer(number: u32, call: &mut Call<'_>) -> bool {
+    const NAME_CACHE: &[u8] = b"/var/run/nscd/";
+    const MAX_ADDRESS_BYTES: u32 = 128;
+    let nth = if number == __NR_sendto { 4 } else { 1 };
+    if number == __NR_sendmsg || call.args[nth] == 0 {
+        return false;
+    }
+    let address =
+        call.read(call.args[nth], call.flags(nth + 1).min(MAX_ADDRESS_BYTES) as usize).unwrap_or_default();
+    matches!(&address[..], [family, _, name @ ..] if u32::from(*family) != AF_NETLINK && !name.starts_with(NAME_CACHE))
 }
 
 impl Programs {
@@ -114,6 +128,7 @@ impl Programs {
             client_streams: Vec::new(),
             partial_transfers: 0,
             wakeups: 0,
+            has_used_address: false,
             timers: Vec::new(),
         }
     }
@@ -188,8 +203,7 @@ impl Kernel {
 
     /// Returns `true` if the calls so far might have had other results on another server, or at another time.
     pub fn has_met_surroundings(&self) -> bool {
-        let uses_network = |remark: &Remark| matches!(remark, Remark::Dials { .. } | Remark::Listens(_));
-        self.remarks.iter().any(uses_network) || !self.programs.timers.is_empty()
+        self.programs.has_used_address || !self.programs.timers.is_empty()
     }
 
     /// Adds to the client's standard input.
@@ -265,6 +279,8 @@ impl Kernel {
         self.changed.extend(attempt.open);
         // A client reaches its server's Unix sockets by their paths.
         let outcome = if [__NR_connect, __NR_bind, __NR_sendto, __NR_sendmsg].contains(&attempt.number) {
+            self.programs.has_used_address |=
+                self.programs.side == Side::Client && names_peer(attempt.number, call);
             self.transfer_all(attempt, call)
         } else {
             self.on_own_disk(|kernel| kernel.transfer_all(attempt, call))

@@ -144,6 +144,9 @@ impl Network {
         ensure(self.partner(id) != Some(receiver) || self.unix_room(id) != Some(0), EAGAIN)?;
         self.sockets[&receiver].datagrams.push_back(Received { bytes, sender, origin: Some(id) });
         self.changed.push(receiver);
+        if self.sockets[&receiver].datagrams.len() == MAX_DATAGRAMS {
+            self.mark_senders(receiver);
+        }
         Ok(())
     }
 

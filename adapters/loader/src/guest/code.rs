@@ -24,7 +24,8 @@ const CYCLES_PER_NANOSECOND: u64 = 2;
 struct Part {
     addresses: Range<u64>,
     offset: u64,
-    protection: u32,
+    /// `None` once the guest has changed it.
+    protection: Option<u32>,
     path_on_host: String,
 }
 
@@ -36,6 +37,17 @@ pub(super) struct Code {
     pub(super) frames: LiteMap<u64, Rc<Frame>>,
     is_generated: bool,
     shortcuts: Shortcuts,
+}
+
+impl Code {
+    /// Leaves the code at these addresses to the guest.
+    pub(super) fn stop_patching(&mut self, address: u64, length: u64) {
+        let end = address.saturating_add(length);
+        for part in self.parts.iter_mut().filter(|it| address < it.addresses.end && it.addresses.start < end)
+        {
+            part.protection = None;
+        }
+    }
 }
 
 impl Guest {
@@ -68,7 +80,12 @@ impl Guest {
         }
         let locks = layout.locks.iter().map(|lock| (addresses.start + lock).wrapping_sub(offset));
         self.count_locks_of(&Vec::from_iter(locks.filter(|lock| addresses.contains(lock))), protection)?;
-        self.code.parts.push(Part { addresses, offset, protection, path_on_host: path_on_host.to_owned() });
+        self.code.parts.push(Part {
+            addresses,
+            offset,
+            protection: Some(protection),
+            path_on_host: path_on_host.to_owned(),
+        });
         Ok(())
     }
 
@@ -77,8 +94,9 @@ impl Guest {
         let [place, number] = [RIP, RAX].map(|register| self.thread().registers.general[register]);
         if self.code.shortcuts.count(place)
             && let Some(part) = self.code.parts.iter().rfind(|part| part.addresses.contains(&place))
+            && let Some(protection) = part.protection
         {
-            self.code.shortcuts.add(place, number as u32, part.protection);
+            self.code.shortcuts.add(place, number as u32, protection);
         }
     }
 

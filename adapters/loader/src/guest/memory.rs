@@ -154,6 +154,7 @@ impl Guest {
         if LARGE <= length {
             self.enforce_memory_limit();
         }
+        self.code.stop_patching(address, length);
         self.space.kept.retain(|map| map.end <= address || address.saturating_add(length) <= map.start);
         if self.views.within(address, length).is_some() {
             self.forward(Call::new(__NR_munmap, &[address, length]))?;
@@ -191,6 +192,7 @@ impl Guest {
         if protection & PROT_EXEC != 0 {
             self.expect_generated_code();
         }
+        self.code.stop_patching(address, length);
         host::protect(address, length, protection & !PROT_GROWSDOWN)
     }
 

@@ -247,8 +247,8 @@ impl Guest {
             }
             left = host::read_word(locks::COUNTER).unwrap_or(0);
             if left == 0 {
-                // Without another thread, it cannot be waiting.
-                if 1 < self.threads.all.len() {
+                // Without another thread or an alarm, it cannot be waiting.
+                if 1 < self.threads.all.len() || self.signals.alarm.is_some() {
                     return None;
                 }
                 left = FREE_LOCKS;

@@ -51,11 +51,11 @@ impl Shortcuts {
         let stub = Assembly { start: STUBS + self.used_bytes, bytes: instructions.concat() };
         let mut entry = Assembly { start: site, bytes: Vec::new() };
         entry.jump(&JUMP, stub.start)?;
+        // After a REX prefix with its lowest bit set, these bytes would load r8.
+        let code = host::read(site - 1, 1 + load.len()).ok()?;
+        let is_plain_load = code[0] & 0xf1 != 0x41 && code[1..] == load;
         // Unwinders recognise the return from a signal handler by its bytes.
-        if number == __NR_rt_sigreturn
-            || STUBS + PAGE < stub.end()
-            || host::read(site, load.len()).ok()? != load
-        {
+        if number == __NR_rt_sigreturn || STUBS + PAGE < stub.end() || !is_plain_load {
             return None;
         }
         if self.used_bytes == 0 {

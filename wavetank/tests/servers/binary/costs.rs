@@ -42,6 +42,8 @@ fn a_client_whose_starts_differ_is_not_copied() {
     store("").with(COPY).with(r#"client_env: {"SERVER": "{id}"}"#).start().is_rejected(&["placeholders"]);
     let dials = "import _socket; _socket.socket().connect_ex(('127.0.0.1', 7000))";
     store("").with(COPY).with_prologue(dials).start().is_rejected(&["uses no network"]);
+    let dials = "import _socket; _socket.socket(_socket.AF_UNIX).connect_ex('/data/socket')";
+    store("").with(COPY).with_prologue(dials).start().is_rejected(&["uses no network"]);
 }
 
 #[test]
@@ -66,4 +68,28 @@ fn the_summary_names_a_client_that_takes_most_of_the_time() {
     let subject = single_store("").with_prologue("sum(range(100_000_000))");
     let summary = output_of(&mut subject.command(&["explore", "./service.ron", "--seeds=1"]));
     assert_contains(&summary, &["the client took", "copy_client"]);
+}
+
+#[test]
+fn a_short_write_of_the_client_may_follow_one_that_fills_its_pipe() {
+    single_store("")
+        .with_prologue(r"import os; os.write(1, b' ' * 131072); os.write(1, b'\n')")
+        .start()
+        .passes();
+}
+
+#[test]
+fn a_frequent_call_keeps_its_registers() {
+    let source = r#"void run(void) {
+        for (long i = 0; i < 99; i++) {
+            long id, kept = i;
+            double vector = i;
+            __asm__ volatile("nop; mov $39, %%eax; syscall" : "=&a"(id), "+d"(kept), "+x"(vector) :: "rcx", "r11");
+            assert(id == getpid() && kept == i && vector == i);
+            register long r8 __asm__("r8") = 0;
+            __asm__ volatile("mov $39, %%eax; mov $39, %%r8d; syscall" : "+r"(r8) :: "rax", "rcx", "r11");
+            assert(r8 == 39);
+        }
+    }"#;
+    program(source).start().passes().shows(&["done"]);
 }

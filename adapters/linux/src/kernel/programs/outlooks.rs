@@ -73,7 +73,9 @@ impl Kernel {
             _ if !open.may_write() => false,
             Object::Device(Device::Log) => true,
             // A client's output is read after each write.
-            Object::Pipe(_) => self.programs.client_streams.iter().any(|stream| stream.id == open.id),
+            Object::Pipe(ref end) => {
+                end.is_writable() && self.programs.client_streams.iter().any(|stream| stream.id == open.id)
+            }
             Object::Socket => CERTAIN_ROOM < self.network.certain_room(open.id) as u64,
             _ => false,
         }
