@@ -56,7 +56,8 @@ fn cpp_name(mangled: &str) -> Option<String> {
     let symbol = Symbol::new(mangled).ok().filter(|_| mangled.starts_with("_Z"))?;
     let mut name = ShortName::default();
     symbol.structured_demangle(&mut name, &DemangleOptions::new().no_params().no_return_type()).ok()?;
-    Some(name.text)
+    // Only the brackets of the arguments are left.
+    Some(name.text.replace("< >", "").replace("<>", ""))
 }
 
 /// Earlier releases cut a name at its first template argument. Their files must keep matching.

@@ -113,7 +113,7 @@ impl Link {
         self.queue(order);
         match &mut self.peer {
             Peer::Started(subprocess) => {
-                subprocess.write(&self.unsent).map_err(|crash| without_blame(*crash))?
+                subprocess.write(&self.unsent).map_err(|crash| without_blame(*crash))?;
             }
             Peer::Copied(_, input, _) => input.write_all(&self.unsent).map_err(lost_copy)?,
         }
@@ -134,7 +134,7 @@ impl Link {
             }
             match &mut self.peer {
                 Peer::Started(subprocess) => {
-                    subprocess.read(&mut self.inbox.bytes).map_err(|crash| without_blame(*crash))?
+                    subprocess.read(&mut self.inbox.bytes).map_err(|crash| without_blame(*crash))?;
                 }
                 // A loader limits its own processor time, so this needs no timeout.
                 Peer::Copied(_, _, output) => match output.fill_buf().map_err(lost_copy)? {

@@ -77,7 +77,7 @@ fn transfer(
         0 => request!(vectored, descriptor, halves(dice, &bytes), 2),
         1 => request!(positioned, descriptor, bytes, length, offset(dice)),
         2 if both == __NR_pwritev && dice.below(2) == 0 => {
-            request!(__NR_pwritev2, descriptor, halves(dice, &bytes), 2, offset(dice).max(0), 0, RWF_DSYNC)
+            request!(__NR_pwritev2, descriptor, halves(dice, &bytes), 2, offset(dice), 0, RWF_DSYNC)
         }
         2 => request!(both, descriptor, halves(dice, &bytes), 2, offset(dice)),
         _ => request!(plain, descriptor, bytes, length),
