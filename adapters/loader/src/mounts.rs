@@ -110,7 +110,7 @@ impl Mounts {
     }
 
     /// Returns the host's path for an absolute path of the guest, whose links must have been
-    /// [followed](Self::follow_links). In a listed mount, nothing need exist there.
+    /// [followed](Self::real_path). In a listed mount, nothing need exist there.
     pub fn on_host(&self, path: &str) -> Option<String> {
         let normal = normalised(path);
         if self.has_all {

@@ -30,7 +30,7 @@ pub(crate) fn store(words: &str) -> Subject {
     static BUILT: Once = Once::new();
     let sources = repository("quality/binaries");
     BUILT.call_once(|| {
-        _ = output_of(Command::new("sh").args(["-ec", BUILD, &sources]).current_dir(built("")))
+        _ = output_of(Command::new("sh").args(["-ec", BUILD, &sources]).current_dir(built("")));
     });
 
     let subject = Subject::new("./service.ron");

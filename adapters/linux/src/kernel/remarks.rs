@@ -10,7 +10,7 @@ use crate::{
     network::{MAX_SERVERS, ip_of},
 };
 
-/// See the [module documentation](self).
+/// Something that the kernel has noticed about its process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Remark {
     /// The first part of a TCP segment has arrived before the rest.
