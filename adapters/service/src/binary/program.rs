@@ -15,6 +15,9 @@ use crate::{
     running::{Ended, ended},
 };
 
+/// The negated `ENOENT`.
+const NOT_FOUND: u64 = 2_u64.wrapping_neg();
+
 pub(super) struct Program {
     side: Side,
     pub(super) link: Link,
@@ -194,6 +197,8 @@ impl Program {
         let mut answer = call.attempt(&mut linux.kernel, &mut self.link)?;
         match answer {
             Answer::Blocked(_) => self.waiting.push(call),
+            // Naming `/tmp` may sync it. The loader must still see that the path is missing, to look elsewhere.
+            Answer::Returned(NOT_FOUND) => (),
             Answer::Returned(result)
                 if self.syncs_in_background
                     && linux.await_syncs(earlier_syncs, call.thread.into(), result) =>

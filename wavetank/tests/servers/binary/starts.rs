@@ -165,3 +165,9 @@ with open(tempfile.mkdtemp() + '/private', 'w+b', 0) as file:
             .all(|event| !text(&event["text"]).contains("private"))
     );
 }
+
+#[test]
+fn a_missing_file_in_the_temporary_folder_is_named_too() {
+    let source = r#"void run(void) { fopen("/tmp/store.conf", "r"); exit(1); }"#;
+    program(source).start().violates("Panic", &["/tmp/store.conf (beside the service file)"]);
+}
